@@ -34,6 +34,11 @@ export function stateOn(
     readOnly: pulledKeys(options.allKeys),
     hookFailed: ({ hook, path, error }) =>
       logger.warn({ err: error, hook, path }, 'a filter refused or failed'),
+    scannedByRight: (glob, fields) =>
+      logger.warn(
+        { glob, fields },
+        "reads under a right with 'where' scan the whole glob; name its fields by --index, which serves no glob with a read filter",
+      ),
   })
   return new ValueState(
     text,

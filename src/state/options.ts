@@ -31,6 +31,8 @@ export interface StateOptions {
   readonly readOnly?: readonly string[]
   /** Called for each hook that throws. */
   readonly hookFailed?: (failure: HookFailure) => void
+  /** Called once for a glob that is scanned, since no index serves these fields of a conditional right. */
+  readonly scannedByRight?: (glob: string, fields: readonly string[]) => void
   /** Waits for other nodes to acknowledge a write that asks for a commit level. Default: only this node counts. */
   readonly committer?: Committer
 }

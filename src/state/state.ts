@@ -56,6 +56,9 @@ export interface Reversion extends Condition {
   readonly viewer?: Viewer | undefined
 }
 
+/** The part of a glob that a device keeps. */
+export type Kept = Pick<Range, 'where' | 'anyOf'>
+
 export type PatchOptions = WriteOptions & {
   /** The format of the patch. Default `merge`. */
   readonly form?: PatchForm
@@ -287,15 +290,19 @@ export class State extends Queries {
    * Subscribes a device that keeps a path or glob. It gets each change, and finds the rest by {@link State.compare}.
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED
    */
-  keep(pattern: string, subscriber: Subscriber): Subscription {
+  keep(pattern: string, subscriber: Subscriber, kept: Kept = {}): Subscription {
     assertPattern(pattern)
     this.#rules.assertOpen(pattern, 'read')
-    return this.#live.keep(pattern, subscriber)
+    return this.#live.keep(pattern, queryOf(kept), subscriber)
   }
 
   /** Describes branches of a kept pattern's hash tree. Undefined while nobody keeps it, or while it loads. */
-  compare(pattern: string, questions: readonly Question[]): Promise<BranchAnswer[] | undefined> {
-    return this.#live.compare(pattern, questions)
+  compare(
+    pattern: string,
+    questions: readonly Question[],
+    kept: Kept = {},
+  ): Promise<BranchAnswer[] | undefined> {
+    return this.#live.compare(pattern, queryOf(kept), questions)
   }
 
   /** Reads a page of the current and earlier versions of a path, newest first. */

@@ -9,8 +9,13 @@ import type { RangeDelete } from './range-delete.ts'
 /**
  * Computes a write from the current entry: JSON text to store, null to delete, undefined to change nothing.
  * @param isDamaged true if the path has a record that is corrupt and unreadable
+ * @param isDeferred true if the path has a future-dated version, which `held` does not show yet
  */
-export type Decide = (held: Entry | undefined, isDamaged?: boolean) => string | null | undefined
+export type Decide = (
+  held: Entry | undefined,
+  isDamaged?: boolean,
+  isDeferred?: boolean,
+) => string | null | undefined
 
 /** The caller that makes a write: a name, and a check of the caller's write permissions. */
 export interface Writer {
@@ -120,6 +125,8 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare' | 'caller' | 'e
   readonly decide: Decide
   /** Computes the data to record in the path's history if this write loses a conflict. Default: record nothing. */
   readonly lost?: Decide
+  /** Judges the stored entry unless the write is a repeat, also if it loses or waits. Returns undefined to refuse it. */
+  readonly authorize?: Decide | undefined
   /** Judges the entry that results from merging this write. Returns undefined to leave the stored one. */
   readonly admit?: Decide | undefined
   /** The amounts, if the write is an addition. Without an entry to add to, it waits in a tombstone. */

@@ -76,7 +76,16 @@ async function list({ tokenFile }: FileFlags): Promise<void> {
 }
 
 function rightsText({ roles = [], rights = [] }: TokenRecord): string {
-  const own = rights.map(({ verbs, paths = ['**'] }) => `${verbs.join()} ${paths.join(' ')}`)
+  const own = rights.map(({ verbs, paths = ['**'], where, fields }) =>
+    [
+      verbs.join(),
+      ...paths,
+      where && `where ${JSON.stringify(where)}`,
+      fields && `fields ${fields.join()}`,
+    ]
+      .filter(Boolean)
+      .join(' '),
+  )
   return [...roles.map((role) => `role ${role}`), ...own].join('; ')
 }
 

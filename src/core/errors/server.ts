@@ -29,8 +29,11 @@ export const serverErrors = {
   },
   FORBIDDEN: {
     status: 403,
-    message: (name: string, verb: string, pattern: string) =>
-      `'${excerpt(name)}' lacks the right to '${verb}' on '${excerpt(pattern)}'; use a token that has it`,
+    message: (name: string, verb: string, pattern: string, isConditional?: boolean) =>
+      `'${excerpt(name)}' lacks the right to '${verb}' on '${excerpt(pattern)}'; ` +
+      (isConditional
+        ? "the entry must meet the 'where' of a right before and after the write, and a right with 'fields' allows only patches of those"
+        : 'use a token that has it'),
   },
   SIGN_IN_REFUSED: {
     status: 401,

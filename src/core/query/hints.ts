@@ -63,7 +63,7 @@ export class Hints {
   /** Returns at most one hint for each member. */
   texts(): string[] {
     // Hints would tell of entries that the caller may not read.
-    if (this.#query.options.within) return []
+    if (this.#query.options.within ?? this.#query.options.anyOf) return []
     return [...this.#seen].flatMap(([member, seen]) => {
       const hint = this.#hintOn(member, seen)
       return hint === undefined ? [] : `'${excerpt(member)}' ${hint}`

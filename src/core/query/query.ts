@@ -24,6 +24,8 @@ export type QueryOptions = Omit<ListOptions, 'after'> & {
   readonly after?: Position | undefined
   /** Only entries that match one of these paths and globs. A node sets it for `readable`. Default all. */
   readonly within?: readonly string[] | undefined
+  /** Only entries that one of these accepts as they are stored. A node sets it for conditional rights. Default all. */
+  readonly anyOf?: readonly Query[] | undefined
 }
 
 /** Throws the error for an invalid option. It is a parameter because nodes and clients have different error classes. */
@@ -58,7 +60,7 @@ export class Query {
   readonly clauses: Conjunction
   /** The branches of `$or`; undefined without it. */
   readonly branches: readonly Conjunction[] | undefined
-  /** All conditions, those of branches too. */
+  /** All conditions, also those of branches and of `anyOf`. */
   readonly allClauses: readonly Clause[]
   readonly isDescending: boolean
   readonly limit: number
@@ -68,12 +70,12 @@ export class Query {
 
   constructor(options: QueryOptions, refuse: Refuse) {
     assertOptions(options, refuse)
-    const { where = {}, orderBy, order, limit = Infinity } = options
+    const { where = {}, orderBy, order, limit = Infinity, anyOf = [] } = options
     this.options = options
     const { clauses, branches } = conditionsOf(where, refuse)
     this.clauses = clauses
     this.branches = branches
-    this.allClauses = clauses.concat(...(branches ?? []))
+    this.allClauses = clauses.concat(...(branches ?? []), ...anyOf.map((one) => one.allClauses))
     this.isDescending = order === undefined ? orderBy === undefined : order === 'desc'
     this.limit = limit
     this.#collation = collationIn(options, refuse)
@@ -83,13 +85,18 @@ export class Query {
   /** The ways to look up the matches. Each is a list of conjunctions, of which every match meets at least one. */
   get plans(): (readonly Conjunction[])[] {
     const { clauses, branches } = this
-    return [[clauses], ...(branches ? [branches.map((branch) => [...clauses, ...branch])] : [])]
+    const scopes = this.options.anyOf?.flatMap(({ plans }) => plans.at(-1)!)
+    return [[[]], branches, scopes]
+      .filter((plan) => plan !== undefined)
+      .map((plan) => plan.map((branch) => [...clauses, ...branch]))
   }
 
   /** The conditions as texts, which are the same for queries that differ only in the order of their conditions. */
   get signature(): string[] {
     const { clauses, branches } = this
-    return [...textsOf(clauses), ...(branches ? [JSON.stringify(branches.map(textsOf))] : [])]
+    const scopes = this.options.anyOf?.map(({ options, signature }) => [options.within, signature])
+    const more = branches || scopes ? [JSON.stringify([branches?.map(textsOf), scopes])] : []
+    return [...textsOf(clauses), ...more]
   }
 
   readonly compare: PositionOrder = (a, b) => {
@@ -119,7 +126,13 @@ export class Query {
     return from <= created && created <= to
   }
 
-  /** True if the entry meets the conditions and sorts after the cursor. The limit is not considered. */
+  /** True if the caller may read the entry. It must be the stored one, since read filters may change its fields. */
+  permits(entry: Position, fields: Fields): boolean {
+    const { anyOf } = this.options
+    return this.isWithin(entry.path) && (anyOf?.some((one) => one.accepts(entry, fields)) ?? true)
+  }
+
+  /** True if the entry meets the conditions and sorts after the cursor. Neither the limit nor `anyOf` is considered. */
   accepts(entry: Position, fields: Fields): boolean {
     const { after } = this.options
     if (!this.isInPeriod(entry) || !this.isWithin(entry.path)) return false

@@ -77,7 +77,10 @@ export class Attachments {
   /** True if the file is here, and the bearer may attach it to these paths without sending its bytes. */
   async mayAttach(bearer: Bearer, paths: readonly string[], file: string): Promise<boolean> {
     if ((await this.#context.volume.size(file)) === undefined) return false
-    const needsRight = paths.length === 0 || (await this.#unattached(paths, file)).length > 0
+    const needsRight =
+      bearer.isRestricted === true ||
+      paths.length === 0 ||
+      (await this.#unattached(paths, file)).length > 0
     return !needsRight || (await this.#possession(bearer, file)) !== undefined
   }
 
@@ -208,12 +211,15 @@ export class Attachments {
   }
 
   /** Finds the fact by which the bearer has a file: its own upload, or an attachment that it may read. */
-  async #possession({ owner, reads }: Bearer, file: string): Promise<Fact | undefined> {
+  async #possession({ owner, reads, scopes }: Bearer, file: string): Promise<Fact | undefined> {
     const { ledger, isShown } = this.#context
     const upload = await ledger.get({ kind: 'upload', file, owner })
     if (upload) return upload
     for (const fact of await ledger.list('attachment', file)) {
-      if (reads.some((glob) => matches(glob, fact.path!)) && (await isShown(fact))) return fact
+      const isWithin = (globs: readonly string[]) => globs.some((glob) => matches(glob, fact.path!))
+      if (isWithin(reads) && (await isShown(fact))) return fact
+      if (scopes?.some(({ within }) => isWithin(within!)) && (await isShown(fact, scopes)))
+        return fact
     }
     return undefined
   }
@@ -225,7 +231,7 @@ export class Attachments {
     return ledger.save(facts, [...dropped, { kind: 'wanted', ...at }])
   }
 
-  #claimsOf({ owner, reads }: Bearer, path: string, files: readonly string[]): Fact[] {
+  #claimsOf({ owner, reads, scopes }: Bearer, path: string, files: readonly string[]): Fact[] {
     const { ledger, failed } = this.#context
     const room = Math.max(0, MAX_CLAIMS - ledger.claimsOf(owner))
     if (files.length > room)
@@ -234,6 +240,6 @@ export class Attachments {
           `${MAX_CLAIMS} references of one writer lack their files; put those of '${path}' with that path`,
         ),
       )
-    return files.slice(0, room).map((file) => ({ kind: 'claim', file, path, owner, reads }))
+    return files.slice(0, room).map((file) => ({ kind: 'claim', file, path, owner, reads, scopes }))
   }
 }

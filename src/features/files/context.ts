@@ -9,6 +9,10 @@ export interface Bearer {
   readonly owner: string
   /** The paths and globs that it may read. */
   readonly reads: readonly string[]
+  /** The conditions under which it may read further entries. They are not passed on to other nodes. */
+  readonly scopes?: Fact['scopes']
+  /** True if it must not learn which files the entries have that it may write. */
+  readonly isRestricted?: boolean
   readonly isLeader?: boolean
 }
 
@@ -24,7 +28,7 @@ export interface FileContext {
   /** True if the entry at this path goes on to a leader. */
   readonly goesUp: (path: string) => boolean
   /** False if filters keep readers of the path from seeing the reference. */
-  readonly isShown: (attachment: Fact) => Promise<boolean>
+  readonly isShown: (attachment: Fact, scopes?: Fact['scopes']) => Promise<boolean>
   /** Lists the files that read filters show of a version. Undefined if none applies. */
   readonly shownIn: (entry: Entry) => Promise<string[] | undefined>
   /** Called when the node's report on its files may have changed. */

@@ -1,5 +1,6 @@
 import { pack, readText, unpack } from '../../core/codec.ts'
 import { type Env, randomId } from '../../core/env.ts'
+import type { QueryOptions } from '../../core/query/query.ts'
 import { serial } from '../../core/serial.ts'
 import type { Note, Store } from '../../store/store.ts'
 
@@ -20,6 +21,8 @@ export interface Fact {
   readonly path?: string
   readonly owner?: string
   readonly reads?: readonly string[]
+  /** For `claim`: the paths and conditions of the conditional rights by which `owner` may read. */
+  readonly scopes?: readonly Pick<QueryOptions, 'within' | 'where'>[] | undefined
   /** The size of the whole file. For `partial`, the bytes that had arrived at the last collection. */
   readonly size?: number
   /** For `attachment`: true if a read filter showed the reference until it left the entry. */

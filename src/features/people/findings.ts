@@ -11,6 +11,7 @@ export function diagnosePeople(node: string, status: PeopleStatus, nowMs: number
   return [
     list && ownList(node, list, nowMs),
     ...stale.map((follower) => staleList(follower, nowMs)),
+    ...followers.filter(({ lacksRights }) => lacksRights).map(oldRelease),
     locked.length > 0 && lockedOut(node, locked),
     fileDiffers && otherFile(node),
   ].filter((finding) => typeof finding === 'object')
@@ -37,6 +38,15 @@ function staleList({ node, asOfMs }: FollowerList, nowMs: number): Finding {
     says: `lacks a change of its people${age}.`,
     advice:
       'Who was removed still gets in there, and who was added does not, until it links again. If that matters, tell the shop.',
+  }
+}
+
+function oldRelease({ node }: FollowerList): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: "gets no right with 'where' or 'fields', since it runs release 0.3.0.",
+    advice:
+      'Its people, and those of the nodes below it, have only their other rights. Upgrade it.',
   }
 }
 

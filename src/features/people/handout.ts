@@ -3,10 +3,10 @@ import { serial } from '../../core/serial.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { SyncContext } from '../../sync/link/context.ts'
 import type { Link } from '../../sync/link/link.ts'
-import type { FeatureMessage, PeopleOffer } from '../../sync/protocol/messages.ts'
+import { type FeatureMessage, type PeopleOffer, supports } from '../../sync/protocol/messages.ts'
 import type { SyncExtension } from '../../sync/sync.ts'
 import { notedBelow, noteOf } from './notes.ts'
-import type { Parts } from './places.ts'
+import type { Parts, Recipient } from './places.ts'
 
 const NOTES = 'people/follower/'
 
@@ -39,13 +39,14 @@ export interface FollowerList {
   readonly asOfMs: number | undefined
   /** True if its people or their rights have changed since. */
   readonly outdated: boolean
+  /** Set if it gets its people without their conditional rights, since its release does not know those. */
+  readonly lacksRights?: true
   /** The reason why it gets or takes no list. */
   readonly fault: string | undefined
 }
 
 /** What is saved of a follower. */
-interface Follower {
-  place: string | undefined
+interface Follower extends Recipient {
   digest: string
   asOfMs: number | undefined
   fault: string | undefined
@@ -84,13 +85,14 @@ export class Handout implements SyncExtension {
         const asker = link && this.#askers.get(link)
         if (asker?.wants) this.#touch(follower, 0)
         const { place, digest, asOfMs, fault } = follower
-        const outdated = parts !== undefined && digest !== parts.digestOf(place)
+        const outdated = parts !== undefined && digest !== parts.digestOf(follower)
         return {
           node,
           linked: link !== undefined,
           place,
           asOfMs,
           outdated,
+          ...(parts?.omitsRights(follower) && { lacksRights: true }),
           fault: fault ?? asker?.fault,
         }
       })
@@ -112,7 +114,7 @@ export class Handout implements SyncExtension {
     const digest = message.digest.slice(0, DIGEST_CHARACTERS)
     const fault = message.fault?.slice(0, MAX_FAULT_CHARACTERS)
     // The place comes from the token or the secret of the link. Nothing that the follower says can change it.
-    const follower = { place: link.place, digest, asOfMs: followers.get(nodeId)?.asOfMs, fault }
+    const follower = { ...recipientOf(link), digest, asOfMs: followers.get(nodeId)?.asOfMs, fault }
     followers.set(nodeId, follower)
     if (!this.#askers.has(link)) this.#askers.set(link, { wants: message.wants, digest })
     this.#offer(link)
@@ -149,7 +151,7 @@ export class Handout implements SyncExtension {
     const asker = this.#askers.get(link)
     if (!asker?.wants) return
     const asOfMs = this.#host.asOfMs()
-    const offered = `${this.#host.parts()?.digestOf(link.place)} ${asOfMs}`
+    const offered = `${this.#host.parts()?.digestOf(recipientOf(link))} ${asOfMs}`
     if (offered === asker.offered) return
     const part = this.#partFor(link, asker)
     const ageMs = asOfMs === undefined ? undefined : Math.max(0, this.#nowMs() - asOfMs)
@@ -159,19 +161,20 @@ export class Handout implements SyncExtension {
     asker.fault = part.fault
   }
 
-  #partFor({ place }: Link, asker: Asker): Omit<PeopleOffer, 'kind' | 'ageMs'> {
+  #partFor(link: Link, asker: Asker): Omit<PeopleOffer, 'kind' | 'ageMs'> {
     const parts = this.#host.parts()
     if (parts === undefined) return { digest: '', list: undefined, fault: NO_LIST }
-    const digest = parts.digestOf(place)
-    const list = digest === asker.digest ? undefined : parts.textOf(place)
+    const recipient = recipientOf(link)
+    const digest = parts.digestOf(recipient)
+    const list = digest === asker.digest ? undefined : parts.textOf(recipient)
     if (list !== undefined && list.length > MAX_PART_CHARACTERS)
       return { digest, list: undefined, fault: TOO_LARGE }
-    return { digest, list, fault: place === undefined ? NO_PLACE : undefined }
+    return { digest, list, fault: link.place === undefined ? NO_PLACE : undefined }
   }
 
   /** Dates the list of a linked follower, if it is the one that this node hands out. */
   #touch(follower: Follower, silentMs: number): void {
-    if (follower.digest !== this.#host.parts()?.digestOf(follower.place)) return
+    if (follower.digest !== this.#host.parts()?.digestOf(follower)) return
     follower.asOfMs = this.#host.asOfMs() ?? this.#nowMs() - Math.round(silentMs)
   }
 
@@ -188,4 +191,8 @@ export class Handout implements SyncExtension {
   #nowMs(): number {
     return Number(this.#context.env.now() / NS_PER_MS)
   }
+}
+
+function recipientOf({ place, peer }: Link): Recipient {
+  return { place, lacksConditions: !supports(peer!, 'conditions') }
 }

@@ -5,11 +5,19 @@ import { EVERYTHING, intersect, matches } from '../../core/path.ts'
 interface Placed {
   readonly at?: readonly string[] | undefined
   readonly roles?: readonly string[] | undefined
+  readonly rights?: readonly object[] | undefined
+}
+
+/** The node that gets a part. */
+export interface Recipient {
+  readonly place: string | undefined
+  /** True for a release that would refuse a whole list with a conditional right, and go on with its old one. */
+  readonly lacksConditions?: boolean | undefined
 }
 
 /** The people and tokens that a node can hand to its followers, in the form of a token file. */
 export interface PeopleList {
-  readonly roles?: Readonly<Record<string, unknown>>
+  readonly roles?: Readonly<Record<string, readonly object[]>>
   readonly people?: readonly Placed[]
   readonly tokens?: readonly Placed[]
 }
@@ -27,7 +35,7 @@ export function reaches(pattern: string, place: string): boolean {
 export class Parts {
   readonly #list: PeopleList
   readonly #hash: Env['hash']
-  readonly #digests = new Map<string | undefined, string>()
+  readonly #digests = new Map<string, string>()
 
   constructor(list: PeopleList, hash: Env['hash']) {
     this.#list = list
@@ -35,7 +43,9 @@ export class Parts {
   }
 
   /** The part as JSON. It holds nothing of other places, so it does not change with them. No place gets nobody. */
-  textOf(place: string | undefined): string {
+  textOf({ place, lacksConditions }: Recipient): string {
+    const usable = (rights: readonly object[] | undefined) =>
+      rights?.filter((right) => !(lacksConditions && ('where' in right || 'fields' in right)))
     const known = new Map<string, boolean>()
     const isReached = (pattern: string): boolean => {
       if (!known.has(pattern)) known.set(pattern, place !== undefined && reaches(pattern, place))
@@ -44,15 +54,27 @@ export class Parts {
     const within = (records: readonly Placed[] = []): Placed[] =>
       records
         .filter(({ at }) => at?.some(isReached))
-        .map((record) => ({ ...record, at: record.at!.filter(isReached) }))
+        .map((record) => ({
+          ...record,
+          at: record.at!.filter(isReached),
+          rights: usable(record.rights),
+        }))
     const [people, tokens] = [within(this.#list.people), within(this.#list.tokens)]
     const used = new Set([...people, ...tokens].flatMap(({ roles = [] }) => roles))
-    const roles = Object.fromEntries([...used].map((name) => [name, this.#list.roles![name]]))
+    const roles = Object.fromEntries(
+      [...used].map((name) => [name, usable(this.#list.roles![name])]),
+    )
     return JSON.stringify({ place, roles, people, tokens })
   }
 
-  digestOf(place: string | undefined): string {
-    if (!this.#digests.has(place)) this.#digests.set(place, this.#hash(this.textOf(place)))
-    return this.#digests.get(place)!
+  digestOf(recipient: Recipient): string {
+    const key = JSON.stringify([recipient.place, recipient.lacksConditions === true])
+    if (!this.#digests.has(key)) this.#digests.set(key, this.#hash(this.textOf(recipient)))
+    return this.#digests.get(key)!
+  }
+
+  /** True if the recipient's part lacks rights that a newer release would get. */
+  omitsRights(recipient: Recipient): boolean {
+    return this.digestOf(recipient) !== this.digestOf({ place: recipient.place })
   }
 }

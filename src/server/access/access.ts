@@ -1,7 +1,8 @@
 import type { IncomingMessage } from 'node:http'
 import type { FastifyContextConfig, FastifyInstance, FastifyRequest } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
-import { EVERYTHING } from '../../core/path.ts'
+import { covers, EVERYTHING, isGlob } from '../../core/path.ts'
+import type { ConditionalRight } from '../../core/query/right.ts'
 import type { Store } from '../../store/store.ts'
 
 /**
@@ -34,10 +35,12 @@ export interface Principal {
   readonly place?: string | undefined
   /** True once the token or person is gone, or its rights have changed. Default: never. */
   readonly isWithdrawn?: (() => boolean) | undefined
-  /** True if the verb is allowed on every path that the pattern can match. */
+  /** True if the verb is allowed on every path that the pattern can match. Conditional rights don't count. */
   may(verb: Verb, pattern: string): boolean
   /** Lists the paths and globs on which `verb` is allowed. Present only on principals that come from a token. */
   paths?(verb: Verb): readonly string[]
+  /** Lists the rights with `where` or `fields` that overlap the pattern. Neither `may` nor `paths` counts them. */
+  conditions?(verb: Verb, pattern: string): readonly ConditionalRight[]
 }
 
 /** The identity of every caller on a node without authentication. It has all rights. */
@@ -113,6 +116,22 @@ export function assertMay(principal: Principal, verb: Verb, pattern: string): vo
   if (principal.may(verb, pattern)) return
   if (principal.anonymous) throw skerryError('UNAUTHENTICATED', 'it brings none')
   throw skerryError('FORBIDDEN', principal.name, verb, pattern)
+}
+
+/**
+ * True if only a conditional right covers the pattern. Use it only on a way to the data that enforces the conditions:
+ * a read with `anyOf`, or a write with the principal as its `by`.
+ */
+export function mayConditionally(principal: Principal, verb: Verb, pattern: string): boolean {
+  const rights = principal.conditions?.(verb, pattern)
+  if (!rights?.length || principal.may(verb, pattern)) return false
+  if (verb === 'delete' && isGlob(pattern)) return false
+  return rights.some(({ paths }) => paths.some((path) => covers(path, pattern)))
+}
+
+/** Like {@link assertMay}, but also takes a conditional right; see {@link mayConditionally}. */
+export function assertMayTry(principal: Principal, verb: Verb, pattern: string): void {
+  if (!mayConditionally(principal, verb, pattern)) assertMay(principal, verb, pattern)
 }
 
 /** Sets `request.principal`. A route with `config: { open: true }` needs no token, and its principal has no rights. */

@@ -1,8 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Commitment } from '../../core/commitment.ts'
 import { EVERYTHING } from '../../core/path.ts'
-import { targetPath } from '../http/address.ts'
-import { assertMay, EVERYONE, type Principal, type Verb } from './access.ts'
+import { assertMay, EVERYONE, mayConditionally, type Principal, type Verb } from './access.ts'
 
 /** A required right: the verb, and the path or glob that it must cover. */
 export type Demand = readonly [verb: Verb, pattern: string]
@@ -27,9 +26,9 @@ export const MONITORS: readonly Demand[] = [['monitor', EVERYTHING]]
 /** A placeholder path used in access rights. A token with `admin` on this path may connect for replication. */
 export const LINK_RIGHT = 'link'
 
-/** Builds an access rule: the caller needs the permissions `verbs` on the path or glob in the request's URL. */
-export function onTarget(...verbs: readonly Verb[]): Access {
-  return ({ raw }) => verbs.map((verb) => [verb, targetPath(raw.url!)])
+/** Demands a right of a route that enforces conditions itself: nothing, if the caller's right is conditional. */
+export function unlessConditional({ principal }: FastifyRequest, ...demand: Demand): Demand[] {
+  return mayConditionally(principal, ...demand) ? [] : [demand]
 }
 
 /** Sets the default access for the routes of a scope. */

@@ -4,6 +4,7 @@ import { EVERYTHING } from '../../core/path.ts'
 import type { Principal } from './access.ts'
 import { type ErrorCode, SkerryError, skerryError } from '../../core/errors.ts'
 import { BatchError, ofItem } from '../../state/writes/batch.ts'
+import { readableErrors } from '../../state/writes/guard.ts'
 import type { WriteRequest } from '../../state/writes/writing.ts'
 
 /** The text shown in place of a path that the caller may not read. */
@@ -51,6 +52,7 @@ export function redactedError(
   thrown: unknown,
 ): unknown {
   if (!(thrown instanceof SkerryError) || principal.may('read', path)) return thrown
+  if (readableErrors.has(thrown)) return thrown
   if (thrown.code === 'SKERRY_PRECONDITION_FAILED') {
     return skerryError('PRECONDITION_FAILED', path, '…')
   }

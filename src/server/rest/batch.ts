@@ -9,7 +9,7 @@ import { invalidRange } from '../../core/query/words.ts'
 import { MAX_BATCH_WRITES, ofItem } from '../../state/writes/batch.ts'
 import type { State } from '../../state/state.ts'
 import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
-import { assertMay, type Principal } from '../access/access.ts'
+import { assertMay, assertMayTry, type Principal } from '../access/access.ts'
 import { writerIn } from '../access/policy.ts'
 import { redactedBatchError } from '../access/redaction.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
@@ -68,13 +68,13 @@ export function assertMayTest(
 ): void {
   if (form !== 'json-patch' || principal.may('read', path)) return
   // A Unicode escape could hide the word.
-  if (/"test"|\\u/i.test(data)) assertMay(principal, 'read', path)
+  if (/"test"|\\u/i.test(data)) assertMayTry(principal, 'read', path)
 }
 
 function assertRight(principal: Principal, write: WriteRequest, item: number): void {
   const { op, path } = write
   try {
-    assertMay(principal, op === 'delete' ? 'delete' : 'write', path)
+    assertMayTry(principal, op === 'delete' ? 'delete' : 'write', path)
     if (write.op === 'patch') assertMayTest(principal, write)
     // The number of deleted entries tells what they held.
     if ('where' in write) assertMay(principal, 'read', path)

@@ -9,11 +9,11 @@ import { turnEnd } from '../../runtime/event-loop.ts'
 import type { State } from '../../state/state.ts'
 import type { Performed } from '../../state/writes/commitment.ts'
 import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
-import { assertMay, EVERYONE } from '../access/access.ts'
+import { assertMay, EVERYONE, type Verb } from '../access/access.ts'
 import { readQueue } from '../access/capacity.ts'
 import { clientOf } from '../access/client.ts'
-import { type Demand, onTarget, writerIn } from '../access/policy.ts'
-import { allowedRange } from '../access/readable.ts'
+import { type Demand, unlessConditional, writerIn } from '../access/policy.ts'
+import { allowedRange, allowedScopes } from '../access/readable.ts'
 import { redactedError } from '../access/redaction.ts'
 import { targetPath, targetQuery } from '../http/address.ts'
 import { Answers } from './answers.ts'
@@ -58,8 +58,8 @@ export function restRoutes(state: State, { status, beforeRead }: RestParts) {
         isGlob(path) ? list(from.state, path, request, reply) : read(from, path, request, reply),
       )
     })
-    const writing = { config: { access: onTarget('write') } }
-    const deleting = { config: { access: onTarget('delete') } }
+    const writing = { config: { access: onEntry('write') } }
+    const deleting = { config: { access: onEntry('delete') } }
     app.post('/*', writing, (request, reply) => write(state, request, reply))
     app.patch('/*', writing, (request, reply) => patch(state, request, reply))
     app.delete('/*', deleting, (request, reply) => remove(state, request, reply))
@@ -68,9 +68,17 @@ export function restRoutes(state: State, { status, beforeRead }: RestParts) {
 }
 
 /** Demands the right to read the target, except of a list that is narrowed to the caller's rights. */
-function toRead({ raw }: FastifyRequest): Demand[] {
-  const path = targetPath(raw.url!)
-  return isGlob(path) && isReadable(targetQuery(raw.url!)) ? [] : [['read', path]]
+function toRead(request: FastifyRequest): Demand[] {
+  const { url } = request.raw
+  const path = targetPath(url!)
+  return isGlob(path) && isReadable(targetQuery(url!))
+    ? []
+    : unlessConditional(request, 'read', path)
+}
+
+/** Demands a right on the target. The commit checks the conditions of a conditional one. */
+function onEntry(verb: Verb): (request: FastifyRequest) => Demand[] {
+  return (request) => unlessConditional(request, verb, targetPath(request.raw.url!))
 }
 
 async function list(
@@ -81,7 +89,7 @@ async function list(
 ): Promise<FastifyReply> {
   if (isReserved(glob)) throw skerryError('PATH_RESERVED', glob)
   const query = targetQuery(request.raw.url!)
-  const range = allowedRange(request.principal, glob, rangeOf(glob, query))
+  const range = allowedRange(request.principal, glob, rangeOf(glob, query))!
   const counted = countOf(query)
   const { capacity } = reply.server
   const release = await capacity.lists.take(clientOf(request.principal, request.ip), 1)
@@ -122,9 +130,10 @@ function read(
   reply: FastifyReply,
 ): FastifyReply | Promise<FastifyReply> {
   const { capacity } = reply.server
+  const anyOf = allowedScopes(request.principal, path)
   const found = capacity.entry(
     readQueue(clientOf(request.principal, request.ip), answers.state, path),
-    () => (reply.raw.destroyed ? undefined : answers.state.read(path)),
+    () => (reply.raw.destroyed ? undefined : answers.state.read(path, anyOf)),
     (characters) => capacity.hold(reply, characters),
   )
   if (found instanceof Promise) return found.then((entry) => show(answers, entry, request, reply))

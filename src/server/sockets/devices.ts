@@ -1,19 +1,52 @@
 import { type Entry, entryJson, stampOf } from '../../core/entry.ts'
-import { skerryError } from '../../core/errors.ts'
+import { SkerryError, skerryError } from '../../core/errors.ts'
 import { DEPTH, MAX_QUESTIONS, type Question } from '../../core/hash-tree.ts'
-import { matches } from '../../core/path.ts'
+import { EVERYTHING, isGlob, matches } from '../../core/path.ts'
+import { optionsIn } from '../../core/query/parse.ts'
+import { NEWER_NODE, patternOf } from '../../core/query/target.ts'
+import { invalidRange } from '../../core/query/words.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
-import type { State } from '../../state/state.ts'
-import { readDelivery } from '../../state/writes/client-write.ts'
+import type { Kept, State } from '../../state/state.ts'
+import { type ClientWrite, readDelivery } from '../../state/writes/client-write.ts'
+import { requestOf } from '../../state/writes/delivery.ts'
+import { WriteGuard } from '../../state/writes/guard.ts'
+import { othersIn } from '../../state/writes/narrowing.ts'
 import { previewed } from '../../state/writes/preview.ts'
 import type { Store } from '../../store/store.ts'
-import type { Principal } from '../access/access.ts'
+import { grantedTo, mayConditionally, type Principal } from '../access/access.ts'
+import { allowedScopes } from '../access/readable.ts'
 
 // The requests by which a device keeps its copy of the data right.
 
 const MAX_OWN_WRITES = 100
 
 const BRANCH = new RegExp(`^[0-7]{0,${DEPTH}}$`)
+
+/** The rights for the greeting. They include conditional ones, since a client asks only for what it may read. */
+export function greetedRights(principal: Principal) {
+  const rights = { ...grantedTo(principal) }
+  const pathsOf = (verb: 'read' | 'write' | 'delete') =>
+    [...new Set(principal.conditions?.(verb, EVERYTHING).flatMap(({ paths }) => paths))].filter(
+      (path) => !principal.may(verb, path),
+    )
+  for (const verb of ['read', 'write', 'delete'] as const)
+    rights[verb] = [...rights[verb], ...pathsOf(verb)]
+  const conditional = pathsOf('read')
+  return { rights, ...(conditional.length > 0 && { conditional }) }
+}
+
+/**
+ * Reads the target of a `keep` or `compare`, and checks the right to read it.
+ * @throws SKERRY_RANGE_INVALID, SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
+ */
+export function keptIn(target: string, principal: Principal): Kept {
+  const pattern = patternOf(target)
+  const anyOf = allowedScopes(principal, pattern)
+  const options = optionsIn(target, invalidRange) ?? {}
+  if (othersIn(options, isGlob(pattern) ? ['where', NEWER_NODE] : []).length > 0)
+    invalidRange('options', target, "keep takes only 'where', for a glob")
+  return { where: options.where, anyOf }
+}
 
 /**
  * Parses the data of a request `compare`, which is valid JSON or empty.
@@ -50,16 +83,28 @@ async function ownJson(
   const { path } = shown
   const { env, rules } = state.parts
   // Made-up writes would tell how a count has changed. One who may write can learn that by real ones too.
-  if (own === '' || !principal.may('write', path) || !rules.isOpen(path, 'write')) return ''
-  const writes = readDelivery(own).flat()
+  const mayWrite = principal.may('write', path) || mayConditionally(principal, 'write', path)
+  if (own === '' || !mayWrite || !rules.isOpen(path, 'write')) return ''
+  const writes = readDelivery(own, principal).flat()
   if (writes.length > MAX_OWN_WRITES || writes.some(({ data }) => data === '')) {
     throw skerryError('LIVE_MESSAGE_INVALID', `get takes up to ${MAX_OWN_WRITES} writes with data`)
   }
   const stored = rules.reader(path) ? await store.read(path) : shown
   if (stored === undefined || writes.length === 0) return ''
+  if (!writes.every((write) => isAllowed({ ...write, path }, stored))) return ''
   const { lacks, data } = (await previewed(stored, shown.data!, writes, new TimeSlice(env))) ?? {}
   if (lacks === undefined) return ''
   return `"lacks":[${lacks.join()}],${data === null ? '' : `"withOwn":${data},`}`
+}
+
+function isAllowed(write: ClientWrite, stored: Entry): boolean {
+  try {
+    WriteGuard.of(requestOf(write))?.assertStored(stored)
+    return true
+  } catch (error) {
+    if (error instanceof SkerryError) return false
+    throw error
+  }
 }
 
 /**
@@ -74,14 +119,14 @@ export async function checkedJson(
   entry: Entry | undefined,
   own: string,
 ): Promise<string> {
-  const { state, store } = asker
+  const { state, store, principal } = asker
   const filter = state.parts.rules.reader(path)
   if (entry !== undefined) {
     const listed = filter?.isListed(entry) ? '"listFiltered":true,' : ''
     return `{${listed}${await ownJson(asker, entry, own)}${entryJson(entry).slice(1)}`
   }
-  // Stamps would reveal the entries that a read filter hides.
-  if (filter !== undefined) return 'null'
+  // Stamps would reveal the entries that a read filter or a conditional right hides.
+  if (filter !== undefined || !principal.may('read', path)) return 'null'
   const newest = await store.newest(path)
   let purged = 0n
   for (const { key, stamp } of store.horizons())

@@ -14,11 +14,12 @@ import { detached } from '../../core/text.ts'
 import type { State } from '../../state/state.ts'
 import type { EndReason, Subscriber, Subscription } from '../../state/live/subscription.ts'
 import type { Store } from '../../store/store.ts'
-import { grantedTo, type Principal } from '../access/access.ts'
+import { type Principal } from '../access/access.ts'
 import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
 import { clientOf, endConnection } from '../access/client.ts'
 import { redactedCommitment } from '../access/policy.ts'
 import { allowedRange } from '../access/readable.ts'
+import { greetedRights, keptIn } from './devices.ts'
 import type { LeaderStanding } from '../../core/fleet/report.ts'
 import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat, whileReceiving } from './heartbeat.ts'
@@ -189,7 +190,8 @@ class LiveSocket {
       pieces: true,
       renames: true,
       alone: this.#context.isAlone(),
-      rights: grantedTo(this.#peer.principal),
+      conditions: true,
+      ...greetedRights(this.#peer.principal),
       leader: this.#context.leader(),
     }
     this.#sentLeader = JSON.stringify(hello.leader)
@@ -285,17 +287,22 @@ class LiveSocket {
   /** Starts a subscription, replacing any with the same id. */
   #watch({ id, op, path: target, version }: LiveRequest): string {
     const path = detached(patternOf(target))
-    const range = allowedRange(this.#peer.principal, path, optionsIn(target, invalidRange))
+    const { principal } = this.#peer
+    const range =
+      op === 'keep'
+        ? keptIn(target, principal)
+        : allowedRange(principal, path, optionsIn(target, invalidRange))
     // Skip a watch that is parsed after its socket has closed, since nothing would end it.
     if (this.#isClosed) return 'null'
     this.#unwatch(id)
     if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS) {
       throw skerryError('SUBSCRIPTIONS_FULL', MAX_SUBSCRIPTIONS)
     }
-    if (op === 'keep' && range) invalidRange('options', target, 'keep takes none')
     const [{ state }, subscriber] = [this.#context, this.#subscriber(id, path)]
     const subscription =
-      op === 'keep' ? state.keep(path, subscriber) : state.watch(path, subscriber, version, range)
+      op === 'keep'
+        ? state.keep(path, subscriber, range)
+        : state.watch(path, subscriber, version, range)
     this.#subscriptions.set(id, subscription)
     return 'null'
   }

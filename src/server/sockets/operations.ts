@@ -20,14 +20,14 @@ import type { State } from '../../state/state.ts'
 import { reached } from '../../state/writes/writer.ts'
 import type { WriteResult } from '../../state/writes/writing.ts'
 import type { Store } from '../../store/store.ts'
-import { assertMay, type Principal, type Verb } from '../access/access.ts'
+import { assertMayTry, type Principal, type Verb } from '../access/access.ts'
 import { type Capacity, readQueue } from '../access/capacity.ts'
 import { writerIn } from '../access/policy.ts'
-import { allowedRange } from '../access/readable.ts'
+import { allowedRange, allowedScopes } from '../access/readable.ts'
 import { redactedBatchError, redactedError } from '../access/redaction.ts'
 import { allowedBatch } from '../rest/batch.ts'
 import { charactersOf, listJson, listPieces } from '../rest/lists.ts'
-import { checkedJson, questionsIn } from './devices.ts'
+import { checkedJson, keptIn, questionsIn } from './devices.ts'
 
 export const OPERATIONS = [
   ...(['ping', 'watch', 'unwatch', 'get', 'list', 'set', 'push', 'patch', 'delete'] as const),
@@ -160,12 +160,10 @@ export function perform(request: LiveRequest, performer: Performer): Promise<str
   if (op === 'deliver') return deliver(request, performer)
   if (op === 'batch') return batch(request, performer)
   if (op === 'list') return list(path, performer)
-  assertMay(performer.principal, verbOf(op), path)
+  if (op === 'get') return get(request, performer)
+  if (op === 'compare') return compare(request, performer)
+  assertMayTry(performer.principal, verbOf(op), path)
   switch (op) {
-    case 'get':
-      return get(request, performer)
-    case 'compare':
-      return compare(request, performer)
     case 'set':
     case 'push':
     case 'patch':
@@ -178,15 +176,20 @@ export function perform(request: LiveRequest, performer: Performer): Promise<str
 }
 
 async function get({ path, version, data }: LiveRequest, performer: Performer): Promise<string> {
-  const { state, capacity, connection, room } = performer
+  const { state, principal, capacity, connection, room } = performer
+  const anyOf = allowedScopes(principal, path)
   const queue = readQueue(connection.caller, state, path)
-  const entry = await capacity.entry(queue, () => state.read(path), room)
+  const entry = await capacity.entry(queue, () => state.read(path, anyOf), room)
   if (version !== undefined) return checkedJson(performer, path, entry, data)
   return entry === undefined ? 'null' : entryJson(entry)
 }
 
-async function compare({ path, data }: LiveRequest, { state, room }: Performer): Promise<string> {
-  const json = JSON.stringify((await state.compare(path, questionsIn(data))) ?? null)
+async function compare({ path, data }: LiveRequest, performer: Performer): Promise<string> {
+  const { state, principal, room } = performer
+  const kept = keptIn(path, principal)
+  const json = JSON.stringify(
+    (await state.compare(patternOf(path), questionsIn(data), kept)) ?? null,
+  )
   await room(json.length)
   return json
 }
@@ -215,12 +218,13 @@ async function write(
 /** Lists the entries of `target` as one JSON message. Yields to other tasks, and keeps to the memory budget. */
 async function list(target: string, performer: Performer): Promise<string> {
   const path = patternOf(target)
-  const options = allowedRange(performer.principal, path, optionsIn(target, invalidRange))
+  const options = optionsIn(target, invalidRange)
+  const range = allowedRange(performer.principal, path, options)
   const { state, capacity, connection, room } = performer
   const release = await capacity.lists.take(connection.caller, 1)
   try {
-    if (options?.count) return exactJson(await state.count(path, options))
-    const { entries, source, hints } = await state.pageInPieces(path, options ?? {})
+    if (options?.count) return exactJson(await state.count(path, { ...options, ...range }))
+    const { entries, source, hints } = await state.pageInPieces(path, range ?? {})
     const hinted = hints.length === 0 ? '' : `,"hints":${JSON.stringify(hints)}`
     const answer = (json: string) =>
       options === undefined ? json : `{"source":"${source}"${hinted},"entries":${json}}`
@@ -246,7 +250,6 @@ function commitOf({ commit }: LiveRequest, { connection }: Performer): CommitOpt
 }
 
 function verbOf(op: string): Verb {
-  if (op === 'get' || op === 'compare') return 'read'
   return op === 'delete' ? 'delete' : 'write'
 }
 
@@ -293,7 +296,7 @@ async function batch(request: LiveRequest, performer: Performer): Promise<string
 
 function refusalOf(principal: Principal, writes: readonly ClientWrite[]): SkerryError | undefined {
   try {
-    for (const { kind, path } of writes) assertMay(principal, verbOf(kind), path)
+    for (const { kind, path } of writes) assertMayTry(principal, verbOf(kind), path)
     return undefined
   } catch (error) {
     if (error instanceof SkerryError) return error

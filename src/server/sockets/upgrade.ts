@@ -149,7 +149,11 @@ export class Upgrades {
       this.#accept(this.#clients, upgrade, (socket) => this.#targets.subscribeToClock(socket))
     } else {
       const query = targetQuery(upgrade.request.url!)
-      const range = allowedRange(principal, pattern, isGlob(pattern) ? rangeOf(pattern, query) : {})
+      const range = allowedRange(
+        principal,
+        pattern,
+        isGlob(pattern) ? rangeOf(pattern, query) : {},
+      )!
       assertPattern(pattern)
       if (isReserved(pattern) && pattern !== STATUS_PATH)
         throw skerryError('PATH_RESERVED', pattern)

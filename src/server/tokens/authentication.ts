@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { EVERYTHING } from '../../core/path.ts'
 import {
   type Asked,
   type Open,
@@ -10,6 +11,7 @@ import {
   type Principal,
   VERBS,
 } from '../access/access.ts'
+import { isSameRight } from './conditional.ts'
 import { isKeyFile } from './table.ts'
 import { Jwt } from './jwt.ts'
 import type { ResolvedOptions } from '../options/resolve.ts'
@@ -101,7 +103,12 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const next = await this.principalOf({ headers: { authorization: `Bearer ${token}` } })
     // The socket's subscriptions were checked against the old rights, so the new token must keep them all.
     const hasAll = VERBS.every((verb) => {
-      return principal.paths?.(verb).every((path) => next.may(verb, path)) === true
+      const others = next.conditions?.(verb, EVERYTHING) ?? []
+      const lost = (principal.conditions?.(verb, EVERYTHING) ?? [])
+        .filter((right) => !others.some((other) => isSameRight(right, other)))
+        .flatMap(({ paths }) => paths)
+      const needed = principal.paths?.(verb).concat(lost)
+      return needed?.every((path) => next.may(verb, path)) === true
     })
     const isSame = (['name', 'nodes', 'place'] as const).every(
       (member) => String(next[member]) === String(principal[member]),
@@ -146,6 +153,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const may: Principal['may'] = (...asked) => holder.may(...asked) || anonymous.may(...asked)
     const paths: Principal['paths'] = (verb) =>
       [holder, anonymous].flatMap((one) => one.paths!(verb))
+    const conditions: Principal['conditions'] = (...asked) =>
+      [holder, anonymous].flatMap((one) => one.conditions!(...asked))
     const isWithdrawn = () => [holder, anonymous].some((one) => one.isWithdrawn?.())
     return {
       name,
@@ -156,6 +165,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
       place,
       may,
       paths,
+      conditions,
       isWithdrawn,
     }
   }

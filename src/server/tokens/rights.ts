@@ -1,6 +1,9 @@
 import { skerryError } from '../../core/errors.ts'
-import { assertKey, covers, EVERYTHING, pathFault } from '../../core/path.ts'
+import { assertKey, covers, EVERYTHING, intersect, pathFault } from '../../core/path.ts'
+import type { Where } from '../../core/query/options.ts'
+import type { ConditionalRight } from '../../core/query/right.ts'
 import { type Principal, type Verb, VERBS } from '../access/access.ts'
+import { conditionalRight, isConditional } from './conditional.ts'
 
 /** A grant of permissions (`verbs`) on paths and globs. */
 export interface Right {
@@ -11,6 +14,10 @@ export interface Right {
    * listed in the token. Default `['**']`.
    */
   readonly paths?: readonly string[]
+  /** Limits the right to the entries whose stored data meets these conditions. `{sub}` is the holder's user id. */
+  readonly where?: Where
+  /** Limits writes to patches and additions of these fields, such as `status` or `reports.{sub}`. */
+  readonly fields?: readonly string[]
 }
 
 /** The most rights that one principal can have, and the most paths that one right can name. */
@@ -27,6 +34,14 @@ export const rightsSchema = {
     properties: {
       verbs: { type: 'array', items: { enum: VERBS }, uniqueItems: true },
       paths: { type: 'array', items: { type: 'string' }, maxItems: MAX_RIGHTS },
+      where: {
+        description: 'only the entries that meet these conditions, such as { "owner": "{sub}" }',
+        type: 'object',
+      },
+      fields: {
+        description: 'writes may only patch these fields, such as status or reports.{sub}',
+        ...{ type: 'array', items: { type: 'string' }, minItems: 1, maxItems: MAX_RIGHTS },
+      },
     },
   },
 }
@@ -58,10 +73,12 @@ export class Holder implements Principal {
   readonly place: string | undefined
   readonly isWithdrawn: (() => boolean) | undefined
   readonly #paths: Readonly<Record<Verb, readonly string[]>>
+  readonly #conditional: { verbs: readonly Verb[]; right: ConditionalRight }[] = []
 
   /**
    * Creates a principal. `rights` must already be validated against {@link rightsSchema}.
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if a right has an invalid path or glob
+   * @throws Error if it has a mistake in `where` or `fields`
    */
   constructor(
     name: string,
@@ -80,8 +97,14 @@ export class Holder implements Principal {
       ...{ monitor: [], admin: [] },
     }
     const places = { '{sub}': subject === undefined ? [] : [subject], '{node}': nodes ?? [] }
-    for (const { verbs, paths: templates = [EVERYTHING] } of rights) {
+    for (const given of rights) {
+      const { verbs, paths: templates = [EVERYTHING] } = given
       const named = templates.flatMap((template) => filledIn(template, places))
+      if (isConditional(given)) {
+        const right = conditionalRight(given, named, subject)
+        if (right !== undefined) this.#conditional.push({ verbs, right })
+        continue
+      }
       for (const verb of verbs) paths[verb].push(...named)
       if (verbs.includes('admin')) paths.monitor.push(...named)
     }
@@ -95,6 +118,12 @@ export class Holder implements Principal {
 
   paths(verb: Verb): readonly string[] {
     return this.#paths[verb]
+  }
+
+  conditions(verb: Verb, pattern: string): readonly ConditionalRight[] {
+    return this.#conditional.flatMap(({ verbs, right }) =>
+      verbs.includes(verb) && right.paths.some((path) => intersect(path, pattern)) ? right : [],
+    )
   }
 }
 

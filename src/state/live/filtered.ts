@@ -33,7 +33,7 @@ export class ViewFilter {
     const seen = new Map<string, Entry | undefined>()
     for (const [path, after] of changes) {
       if (!reader.comparesEntries) yield void seen.set(path, after && reader.show(after))
-      else if (after === undefined || reader.isForeign(path)) this.#stored.delete(path)
+      else if (after === undefined || reader.isForeign(after)) this.#stored.delete(path)
       else this.#stored.set(path, after)
     }
     if (!reader.comparesEntries) return seen

@@ -2,6 +2,8 @@ import type { Job } from '../../core/backlog.ts'
 import type { Entry } from '../../core/entry.ts'
 import { type BranchAnswer, DEPTH, HashTree, packed, type Question } from '../../core/hash-tree.ts'
 import { matches } from '../../core/path.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
+import type { Query } from '../../core/query/query.ts'
 import { detached } from '../../core/text.ts'
 import type { Changes, Contents } from './contents.ts'
 
@@ -31,10 +33,15 @@ export class KeptContents implements Contents {
   /** The entries themselves, if they can't be read again one by one. */
   readonly #entries: Map<string, Entry> | undefined
   readonly #tree = new HashTree()
+  readonly #query: Query | undefined
   #pathCharacters = 0
 
-  /** @param holdsEntries true under a `readList` filter, whose result for an entry depends on all others */
-  constructor(holdsEntries = false) {
+  /**
+   * @param query selects the entries to keep. Default: all.
+   * @param holdsEntries true under a `readList` filter, whose result for an entry depends on all others
+   */
+  constructor(query?: Query, holdsEntries = false) {
+    this.#query = query
     this.#entries = holdsEntries ? new Map() : undefined
   }
 
@@ -52,7 +59,8 @@ export class KeptContents implements Contents {
     return undefined
   }
 
-  set(path: string, entry: Entry | undefined): boolean {
+  set(path: string, offered: Entry | undefined): boolean {
+    const entry = this.#selected(offered)
     const before = this.#count
     if (!this.#tree.set(detached(path), entry)) return false
     this.#pathCharacters += (this.#count - before) * path.length
@@ -64,7 +72,7 @@ export class KeptContents implements Contents {
   apply(changes: Changes): string[] {
     return [...changes]
       .filter(([path, entry]) => this.set(path, entry))
-      .map(([path, entry]) => JSON.stringify(entry ? packed(entry) : path))
+      .map(([path, entry]) => JSON.stringify(this.#selected(entry) ? packed(entry!) : path))
   }
 
   delete(glob: string): boolean {
@@ -96,9 +104,14 @@ export class KeptContents implements Contents {
     return async (read) => {
       const paths = answers.flatMap((answer) => (typeof answer === 'string' ? [] : answer))
       const entries = this.#entries ?? new Map((await read(paths)).map((one) => [one.path, one]))
-      const entriesAt = (some: string[]) => some.flatMap((path) => entries.get(path) ?? [])
+      const entriesAt = (some: string[]) =>
+        some.flatMap((path) => this.#selected(entries.get(path)) ?? [])
       return answers.map((each) => (typeof each === 'string' ? each : entriesAt(each).map(packed)))
     }
+  }
+
+  #selected(entry: Entry | undefined): Entry | undefined {
+    return entry && this.#query?.accepts(entry, fieldsOf(entry)) !== false ? entry : undefined
   }
 
   get #count(): number {

@@ -4,13 +4,14 @@ import type { CancelTimer, Env } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import type { BranchAnswer, Question } from '../../core/hash-tree.ts'
 import { intersect, isGlob, matches } from '../../core/path.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
 import type { Query } from '../../core/query/query.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { FairSemaphore } from '../../core/fair-semaphore.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { Change, Commit, CommitListener, EntryStore } from '../../store/entry-store.ts'
 import type { StateOptions } from '../options.ts'
-import { listName } from '../reads/range.ts'
+import { listName, queryOf } from '../reads/range.ts'
 import { caughtUp, type Search } from '../reads/search.ts'
 import { Selection } from '../reads/selection.ts'
 import { lengthOf, Timeline } from '../reads/timeline.ts'
@@ -124,19 +125,22 @@ export class Live {
   }
 
   /** Subscribes a device to the entries of a pattern; see {@link KeptContents}. */
-  keep(pattern: string, subscriber: Subscriber): Subscription {
-    const subject = { pattern, name: keptName(pattern), query: undefined, isKept: true }
+  keep(pattern: string, query: Query, subscriber: Subscriber): Subscription {
+    const isWhole = listName(pattern, query) === pattern
+    const name = keptName(pattern, query)
+    const subject = { pattern, name, query: isWhole ? undefined : query, isKept: true }
     return this.#join(subject, subscriber)
   }
 
   /** Answers a device's questions as of all commits so far. Undefined unless the pattern is kept and loaded. */
   async compare(
     pattern: string,
+    query: Query,
     questions: readonly Question[],
   ): Promise<BranchAnswer[] | undefined> {
     await this.#store.catchUp?.()
     await caughtUp(this.#store, this.#env)
-    const view = this.#byQuery.get(keptName(pattern))
+    const view = this.#byQuery.get(keptName(pattern, query))
     let plan: Plan | undefined
     const makePlan = (): void => {
       const contents = view && this.#isOpen(view) && view.contents
@@ -144,7 +148,7 @@ export class Live {
     }
     await this.#backlog.run(jobOf(makePlan))
     try {
-      return await plan?.((paths) => this.#readShown(pattern, paths))
+      return await plan?.((paths) => this.#readShown(view!, paths))
     } catch (error) {
       // The tree may name a record that can no longer be read, so the next subscriber builds a new one.
       this.#end(view!, 'failed')
@@ -153,7 +157,7 @@ export class Live {
   }
 
   /** Reads the entries that a kept pattern shows at these paths. */
-  async #readShown(pattern: string, paths: readonly string[]): Promise<Entry[]> {
+  async #readShown({ pattern, query }: View, paths: readonly string[]): Promise<Entry[]> {
     const entries: Entry[] = []
     const slice = new TimeSlice(this.#env)
     for (let at = 0; at < paths.length; at += READ_AT_ONCE) {
@@ -161,7 +165,7 @@ export class Live {
       const reads = paths.slice(at, at + READ_AT_ONCE).map((path) => this.#store.read(path))
       for (const entry of await Promise.all(reads)) if (entry) entries.push(entry)
     }
-    return this.#rules.reader(pattern)?.all(entries) ?? entries
+    return this.#rules.reader(pattern, query)?.all(entries) ?? entries
   }
 
   #join(watched: Subject, subscriber: Subscriber, version?: string): Subscription {
@@ -261,11 +265,12 @@ export class Live {
       const isIndexed = !!query && this.#search.indexesFor(pattern)?.serves(pattern, query) === true
       const load = () => {
         if (view.isKept && !comparesEntries) return this.#loadHashes(view)
-        return query && !comparesEntries ? this.#loadWindow(view, query) : this.#loadWhole(view)
+        const isWindow = query && !comparesEntries && isGlob(pattern)
+        return isWindow ? this.#loadWindow(view, query) : this.#loadWhole(view)
       }
       const scan = () => this.#scan(`${view.caller}\n${isIndexed}`, load)
-      if (query) await this.#inQueue(`${pattern}\n${isIndexed}`, scan)
-      else await (isGlob(pattern) ? scan() : load())
+      if (!isGlob(pattern)) await load()
+      else await (query ? this.#inQueue(`${pattern}\n${isIndexed}`, scan) : scan())
       this.#charge(view)
       if (this.#isOpen(view)) this.keptFailures.delete(view.name)
     } catch (error) {
@@ -328,7 +333,7 @@ export class Live {
       const entries: Entry[] = []
       let characters = 0
       const seq = await this.#store.visit(view.pattern, (entry) => {
-        if (view.query?.isWithin(entry.path) === false) return
+        if (view.query?.permits(entry, fieldsOf(entry)) === false) return
         this.#chargeLoad(view, (characters += lengthOf(entry)))
         entries.push(entry)
       })
@@ -346,12 +351,20 @@ export class Live {
   /** Builds the hash tree of a kept pattern, and holds no entry meanwhile. Restarts like {@link Live.#loadWhole}. */
   async #loadHashes(view: View): Promise<void> {
     for (let isFilled = false; !isFilled && this.#isOpen(view);) {
-      const [kept, filter] = [new KeptContents(), this.#filterOf(view)]
+      const { pattern, query } = view
+      const filter = this.#filterOf(view)
+      let kept = new KeptContents(query)
       const add = (entry: Entry): void => {
         kept.set(entry.path, filter ? filter.reader.show(entry) : entry)
         this.#chargeLoad(view, kept.heldCharacters)
       }
-      const seq = await this.#store.visit(view.pattern, add, new TimeSlice(this.#env))
+      let seq = 0
+      if (query && isGlob(pattern) && (await this.#search.byIndex(pattern, query, add))) {
+        await caughtUp(this.#store, this.#env)
+      } else {
+        kept = new KeptContents(query)
+        seq = await this.#store.visit(pattern, add, new TimeSlice(this.#env))
+      }
       isFilled = await this.#backlog.run(view.fill(seq, kept, filter))
     }
   }
@@ -520,8 +533,10 @@ function note(touched: Touched, view: View, path: string, after: Entry | undefin
 }
 
 /** Throws SKERRY_RANGE_INVALID if a query can't be watched: its pattern is not a glob, or its limit is too high. */
-export function assertWatchable(pattern: string, { options: { limit = 0 } }: Query): void {
-  if (!isGlob(pattern)) invalidRange('glob', pattern, 'a path takes no options')
+export function assertWatchable(pattern: string, { options }: Query): void {
+  const { limit = 0 } = options
+  const isPlain = () => listName(pattern, queryOf({ ...options, anyOf: undefined })) === pattern
+  if (!isGlob(pattern) && !isPlain()) invalidRange('glob', pattern, 'a path takes no options')
   if (limit > MAX_LIMIT) invalidRange('limit', limit, `a watch takes at most ${MAX_LIMIT}`)
 }
 
@@ -532,7 +547,7 @@ async function contentsOf(
   slice: TimeSlice,
 ): Promise<Contents> {
   if (isKept) {
-    const kept = new KeptContents(true)
+    const kept = new KeptContents(query, true)
     await slice.each(entries, (entry) => kept.set(entry.path, entry))
     return kept
   }
@@ -542,8 +557,8 @@ async function contentsOf(
   return new Window(query, await Timeline.inTurns(matching, slice, query.compare))
 }
 
-function keptName(pattern: string): string {
-  return `${pattern}\nkept`
+function keptName(pattern: string, query: Query): string {
+  return `${listName(pattern, query)}\nkept`
 }
 
 function tooLarge({ pattern }: Pick<View, 'pattern'>): never {

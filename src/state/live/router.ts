@@ -75,7 +75,9 @@ export class Router {
           : new Set(keys.flatMap((key) => [...(views.get(key) ?? [])]))
       for (const view of found ?? []) {
         const route = this.#routes.get(view)
-        if (route && route.query?.accepts(entry, fields) !== false) visitor(view)
+        const { query } = route ?? {}
+        const isMatch = !query || (query.accepts(entry, fields) && query.permits(entry, fields))
+        if (route && isMatch) visitor(view)
         yield
       }
       yield

@@ -69,16 +69,21 @@ export class Queries {
     return this.read(path)
   }
 
-  /** Reads an entry like {@link Queries.get}. Returns a promise only if it must wait for the store or a filter. */
-  read(path: string): Entry | undefined | Promise<Entry | undefined> {
+  /**
+   * Reads an entry like {@link Queries.get}. Returns a promise only if it must wait for the store or a filter.
+   * @param anyOf the conditions of the caller's rights. An entry that meets none counts as missing.
+   */
+  read(path: string, anyOf?: Range['anyOf']): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
     if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; list it instead')
     this.#rules.assertOpen(path, 'read')
     const store = this.#store
+    const query = anyOf && queryOf({ anyOf })
     const waits =
       this.#rules.delaysReads || store.catchUp !== undefined || store.disk?.reopening !== undefined
-    if (waits || store.readNow === undefined || store.lengthOf?.(path)) return this.#readAsync(path)
-    return this.#filtered(path, store.readNow(path))
+    if (waits || store.readNow === undefined || store.lengthOf?.(path))
+      return this.#readAsync(path, query)
+    return this.#filtered(path, store.readNow(path), query)
   }
 
   /** Loads a query's results by path, in batches. Skips entries that were deleted or no longer match the query. */
@@ -88,7 +93,7 @@ export class Queries {
     places: Iterable<Position>,
     listed: Map<string, Entry>,
   ) {
-    const reader = this.#rules.reader(glob)
+    const reader = this.#rules.reader(glob, query)
     let piece: Entry[] = []
     let characters = 0
     const slice = new TimeSlice(this.#search.env)
@@ -133,11 +138,14 @@ export class Queries {
   }
 
   /** Counts a glob's entries, except those hidden by read filters. Can also group them, and sum a JSON field. */
-  async count(glob: string, options: CountOptions & Pick<Range, 'within'> = {}): Promise<Count> {
-    const { where, from, to, within, groupBy, sum } = options
+  async count(
+    glob: string,
+    options: CountOptions & Pick<Range, 'within' | 'anyOf'> = {},
+  ): Promise<Count> {
+    const { where, from, to, within, anyOf, groupBy, sum } = options
     let tally = new Tally(options, invalidRange)
     const restart = () => (tally = new Tally(options, invalidRange))
-    const query = await this.#checkedQuery(glob, { where, from, to, within })
+    const query = await this.#checkedQuery(glob, { where, from, to, within, anyOf })
     const members = [groupBy, sum].filter((member) => member !== undefined)
     const hints = new Hints(query, options)
     const source = await this.#search.each(glob, query, { members, hints, restart }, (fields) =>
@@ -181,21 +189,21 @@ export class Queries {
     if (orderBy === undefined || typeof after?.key !== 'bigint') return query
     if (!query.isWithin(after.path)) return query
     if (!matches(glob, after.path) || pathFault(after.path) !== undefined) return query
-    const entry = await this.#filtered(after.path, await this.#store.read(after.path))
+    const entry = await this.#filtered(after.path, await this.#store.read(after.path), query)
     const key = entry && fieldsOf(entry)(orderBy)
     if (typeof key !== 'bigint' || keyOf(Number(key)) !== after.key) return query
     return queryOf({ ...query.options, after: { ...after, key } })
   }
 
-  async #readAsync(path: string): Promise<Entry | undefined> {
+  async #readAsync(path: string, query?: Query): Promise<Entry | undefined> {
     if (this.#rules.delaysReads) await this.#rules.beforeRead(path)
     if (this.#store.catchUp) await this.#store.catchUp()
-    return this.#filtered(path, await this.#store.read(path))
+    return this.#filtered(path, await this.#store.read(path), query)
   }
 
-  #filtered(path: string, entry: Entry | undefined): ReturnType<Queries['read']> {
+  #filtered(path: string, entry: Entry | undefined, query?: Query): ReturnType<Queries['read']> {
     if (entry === undefined) return undefined
-    const reader = this.#rules.reader(path)
+    const reader = this.#rules.reader(path, query)
     if (reader === undefined) return entry
     const store = this.#store
     return reader.single(entry, store.readNow ? () => store.readNow!(path) : always(entry))

@@ -23,6 +23,9 @@ const MAX_ONE_BY_ONE = 10_000
 /** The longest wait to be notified of writes that other servers made to a shared store. */
 const CATCH_UP_MS = 1000
 
+/** The most globs of which the operator is told that rights make them slow to read. */
+const MAX_WARNINGS = 100
+
 /** Runs queries through the read filters: by a secondary index, by the index of creation times, or by a scan. */
 export class Search {
   readonly #store: EntryStore
@@ -30,8 +33,12 @@ export class Search {
   readonly #rules: Rules
   readonly #indexes: SecondaryIndexes | undefined
   readonly #maxListed: number
+  readonly #warn: StateOptions['scannedByRight']
+  readonly #warned = new Set<string>()
 
-  constructor({ store, env, indexes, maxWatchedCharacters }: StateOptions, rules: Rules) {
+  constructor(options: StateOptions, rules: Rules) {
+    const { store, env, indexes, maxWatchedCharacters } = options
+    this.#warn = options.scannedByRight
     this.#store = store
     this.env = env
     this.#rules = rules
@@ -48,8 +55,7 @@ export class Search {
       if (query.accepts(entry, fields)) selection.add(query.placeOf(entry, fields), entry)
       hints?.see(fields)
     }
-    if (await this.indexesFor(glob)?.select(glob, query, selection, add))
-      return this.#indexed(glob, hints)
+    if (await this.byIndex(glob, query, add, selection)) return this.#indexed(glob, hints)
     selection.clear()
     const isInOrder =
       (query.options.orderBy ?? CREATED) === CREATED && query.limit <= MAX_ONE_BY_ONE
@@ -83,13 +89,31 @@ export class Search {
       if (query.accepts(place, fields)) visitor(fields)
       hints?.see(fields)
     }
-    if (await this.indexesFor(glob)?.each(glob, query, members, take))
+    const takeStored: typeof take = (place, fields) => {
+      if (query.permits(place, fields)) take(place, fields)
+    }
+    if (await this.indexesFor(glob)?.each(glob, query, members, takeStored))
       return this.#indexed(glob, hints)
     restart?.()
     const [period, visit] = [periodOf(query), (entry: Entry) => take(entry, fieldsOf(entry))]
     if (period && (await this.#byCreation(glob, query, period, visit))) return sourceOf(query)
     await this.scan(glob, visit, query)
     return 'scan'
+  }
+
+  /** Visits the entries that may match a query. Resolves to false if no index serves it, or the index gave up. */
+  async byIndex(
+    glob: string,
+    query: Query,
+    visitor: (entry: Entry) => void,
+    selection: Pick<Selection, 'last'> = { last: undefined },
+  ): Promise<boolean> {
+    const indexes = this.indexesFor(glob)
+    if (query.options.anyOf && !indexes?.serves(glob, query)) this.#unindexed(glob, query)
+    const visit = (entry: Entry): void => {
+      if (query.permits(entry, fieldsOf(entry))) visitor(entry)
+    }
+    return (await indexes?.select(glob, query, selection, visit)) === true
   }
 
   /** Visits each entry of a path or glob. The user's read filters may first hide or change an entry. */
@@ -102,6 +126,7 @@ export class Search {
     let room = this.#maxListed
     const show = (entry: Entry) => {
       if (!reader.isListed(entry)) return reader.visit(entry, visitor)
+      if (reader.isForeign(entry)) return
       if ((room -= sizeOf(entry)) < 0) throw skerryError('LIST_TOO_HEAVY', this.#maxListed)
       return void listed.push(entry)
     }
@@ -112,6 +137,13 @@ export class Search {
   /** Returns the secondary indexes; undefined if the glob has a read filter, which may alter indexed values. */
   indexesFor(glob: string): SecondaryIndexes | undefined {
     return this.#rules.reader(glob) === undefined ? this.#indexes : undefined
+  }
+
+  #unindexed(glob: string, { options: { anyOf = [] } }: Query): void {
+    const fields = [...new Set(anyOf.flatMap(({ members }) => members))]
+    if (fields.length === 0 || this.#warned.has(glob) || this.#warned.size === MAX_WARNINGS) return
+    this.#warned.add(glob)
+    this.#warn?.(glob, fields)
   }
 
   #indexed(glob: string, hints: Hints | undefined): Source {

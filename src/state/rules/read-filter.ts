@@ -1,5 +1,6 @@
 import type { Job } from '../../core/backlog.ts'
 import { type Entry, type Hash, sizeOf } from '../../core/entry.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
 import type { Query } from '../../core/query/query.ts'
 import { detached } from '../../core/text.ts'
 import { printLike } from './exact.ts'
@@ -11,7 +12,7 @@ import type { Rule, RuleMatcher } from './rule.ts'
 /** The hash of the stored data of each filtered entry from a pivot peer. Its version id is made of that hash. */
 export const storedHashes = new WeakMap<object, string>()
 
-/** Applies the user's read filters, which hide entries or change their data, to the reads of one path or glob. */
+/** Applies the caller's conditional rights and the user's read filters to the reads of one path or glob. */
 export class ReadFilter {
   readonly #pattern: string
   readonly #read: RuleMatcher
@@ -42,14 +43,13 @@ export class ReadFilter {
     this.comparesEntries = reads.comparesEntries
   }
 
-  /** True if the caller may not read the path. No filter sees its entry, since a failure or a choice would tell of it. */
-  isForeign(path: string): boolean {
-    return this.#query?.isWithin(path) === false
+  /** True if the caller may not read this stored entry. No filter sees it, since a failure or a choice would tell of it. */
+  isForeign(entry: Entry): boolean {
+    return this.#query?.permits(entry, fieldsOf(entry)) === false
   }
 
   /** True if a `readList` filter decides on this entry. */
   isListed({ path }: Entry): boolean {
-    if (this.isForeign(path)) return false
     return this.comparesEntries && this.#readList.of(path)?.filter.readList !== undefined
   }
 
@@ -86,7 +86,7 @@ export class ReadFilter {
    * @throws SKERRY_FILTER_REFUSED
    */
   show(entry: Entry): Entry | undefined {
-    if (this.isForeign(entry.path)) return undefined
+    if (this.isForeign(entry)) return undefined
     const rule = this.#read.of(entry.path)
     const { read } = rule?.filter ?? {}
     if (read === undefined) return entry

@@ -166,16 +166,17 @@ export class Rules {
     )
   }
 
-  /** Returns the user's read filters for a path or glob; undefined if none overlaps it. */
+  /** Returns the user's read filters for a path or glob; undefined if none overlaps it, and the query has no `anyOf`. */
   reader(pattern: string, query?: Query): ReadFilter | undefined {
     const [read, readList] = [this.#of('read'), this.#of('readList')]
-    if (read.all.length + readList.all.length === 0) return undefined
+    const isScoped = query?.options.anyOf !== undefined
+    if (!isScoped && read.all.length + readList.all.length === 0) return undefined
     const touches = (rules: RuleMatcher, kind: 'read' | 'readList'): boolean =>
       rules.all.some(
         (rule) => rule.filter[kind] !== undefined && intersect(rule.pattern, pattern) !== undefined,
       )
     const comparesEntries = touches(readList, 'readList')
-    if (!comparesEntries && !touches(read, 'read')) return undefined
+    if (!isScoped && !comparesEntries && !touches(read, 'read')) return undefined
     return new ReadFilter(
       pattern,
       { read, readList, comparesEntries, query },

@@ -4,7 +4,7 @@ import { isGlob } from '../../core/path.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import { outcomeOfAll } from '../../store/feed/losses.ts'
-import type { Decide, Delivered, Delivery, Write } from '../../store/store.ts'
+import type { Decide, Delivered, Delivery as StoreDelivery, Write } from '../../store/store.ts'
 import type { Uniqueness } from '../indexes.ts'
 import { BatchError, DELETE, itemWrite, ofItem } from './batch.ts'
 import {
@@ -21,6 +21,8 @@ import type { Planner, WriteRequest } from './writing.ts'
 const MAX_BATCH_CHARACTERS = 1024 * 1024
 
 const MAX_STAMP = 2n ** 63n - 1n
+
+type Delivery = StoreDelivery & { readonly isDelete: boolean }
 
 interface DeliveryParts {
   readonly store: EntryStore
@@ -193,7 +195,7 @@ async function submit(
   try {
     const outcomes = await store.deliver(origin, deliveries)
     for (const [at, { path, outcome }] of outcomes.entries())
-      if ((outcome === 'written' || outcome === 'partly') && deliveries[at]!.decide !== DELETE)
+      if ((outcome === 'written' || outcome === 'partly') && !deliveries[at]!.isDelete)
         written.push(path)
     return outcomes
   } catch (error) {
@@ -211,7 +213,7 @@ function deliveriesOf(
   guard: (decide: Decide) => Decide,
 ): Delivery[] {
   const { stamp, setBack, place } = write
-  const { admit, amounts, isFiltered } = planner.delivering(requestOf(write))
+  const { authorize, admit, amounts, isFiltered } = planner.delivering(requestOf(write))
   return planned.map(({ path, by, caller, edit, expansion, decide }) => ({
     path: path as string,
     by,
@@ -219,11 +221,13 @@ function deliveriesOf(
     edit,
     expansion,
     stamp,
+    isDelete: write.kind === 'delete',
     setBack,
     place,
     amounts,
     isFiltered,
     decide: guard(decide),
+    authorize: authorize && guard(authorize),
     admit: admit && guard(admit),
     lost: guarded(decide, () => undefined),
   }))
@@ -264,9 +268,9 @@ async function prepare(
 /** Wraps a write's `decide` callback: if it throws, the error goes to `refused` and nothing is written. */
 function guarded(decide: Decide, refused: (error: SkerryError) => void): Decide {
   if (decide === DELETE) return decide
-  return (seen) => {
+  return (...seen) => {
     try {
-      return decide(seen)
+      return decide(...seen)
     } catch (error) {
       refused(refusalOf(error))
       return undefined

@@ -27,6 +27,7 @@ import type { Search } from '../reads/search.ts'
 import type { Rules } from '../rules/rules.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
 import { amountsIn, applyAddition, isSame } from '../../core/members/members.ts'
+import { WriteGuard } from './guard.ts'
 import { assertReadsShown } from './hidden.ts'
 import { PatchEdit } from './members.ts'
 
@@ -150,7 +151,7 @@ export class Planner {
         : request.op === 'set'
           ? this.#set(request, caller)
           : this.#push(request, caller)
-    return { writes: [write], result: writtenEntry }
+    return { writes: [guarded(request, write)], result: writtenEntry }
   }
 
   /**
@@ -166,15 +167,24 @@ export class Planner {
   }
 
   /** Returns what the store needs for a planned write of an offline client, which it merges with later changes. */
-  delivering(request: WriteRequest): Pick<Delivery, 'admit' | 'amounts' | 'isFiltered'> {
+  delivering(
+    request: WriteRequest,
+  ): Pick<Delivery, 'authorize' | 'admit' | 'amounts' | 'isFiltered'> {
     const { uniqueness, rules } = this.#options
+    const guard = isGlob(request.path) ? undefined : WriteGuard.of(request)
+    const authorize: Decide = (...stored) => {
+      guard!.assertStored(...stored)
+      return null
+    }
     const admit: Decide = (merged) => {
-      uniqueness!.claim(request.path, merged!.data!)
+      guard?.assertResult(request.path, merged!.data!)
+      uniqueness?.claim(request.path, merged!.data!)
       return merged!.data
     }
     const adds = request.op === 'patch' && request.form === 'add'
     return {
-      admit: uniqueness && request.op !== 'delete' ? admit : undefined,
+      authorize: guard && authorize,
+      admit: (uniqueness ?? guard) && request.op !== 'delete' ? admit : undefined,
       amounts: adds ? amountsIn(request.data) : undefined,
       isFiltered: adds && rules.judgesWrites(request.path),
     }
@@ -269,7 +279,7 @@ export class Planner {
       return null
     }
     const decide = isUnconditional(request) ? DELETE : checked
-    return { writes: [{ path, decide, by, caller }], result: countDeleted }
+    return { writes: [guarded(request, { path, decide, by, caller })], result: countDeleted }
   }
 
   /**
@@ -408,6 +418,10 @@ export class Planner {
 
 export function isGlobDelete({ op, path }: WriteRequest): boolean {
   return op === 'delete' && isGlob(path)
+}
+
+function guarded(request: WriteRequest, write: Write): Write {
+  return WriteGuard.of(request)?.guarded(write) ?? write
 }
 
 function assertNamesHonoured(request: WriteRequest): void {

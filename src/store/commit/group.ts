@@ -156,7 +156,7 @@ export class Group extends Staging {
     const held = this.held(at)
     const seen = visible(held)
     const isDamaged = held === undefined && this.#context.isDamaged?.(at) === true
-    const data = decide(seen, isDamaged)
+    const data = decide(seen, isDamaged, held?.visibleEntry !== undefined)
     const isThere = seen !== undefined || isDamaged
     if (data === undefined || (data === null && !isThere)) return left(held)
     const now = minted?.stamp ?? clock.next()
@@ -257,6 +257,11 @@ export class Group extends Staging {
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
     const held = this.held(path)
     const [outcome, entry] = deliveredEntry(held, delivery, hand, this.#context)
+    if (outcome !== 'known' && delivery.authorize) {
+      const isDamaged = held === undefined && this.#context.isDamaged?.(path) === true
+      const isDeferred = held?.visibleEntry !== undefined
+      if (delivery.authorize(visible(held), isDamaged, isDeferred) === undefined) return 'left'
+    }
     if (entry?.data && delivery.admit && delivery.admit(entry) === undefined) return 'left'
     const { archive } = this.#context
     const loser =

@@ -22,6 +22,7 @@ export const OLDEST_PROTOCOL = 1
  * - `inquiries`: nodes answer at once how they are, and what only they have
  * - `people`: a leader hands a follower that asks the people of its place
  * - `recover`: a leader can ask a follower for the pulled versions that are ahead of its own
+ * - `conditions`: a list of people may have rights with `where` and `fields`
  */
 export const FEATURES = [
   'withheld',
@@ -36,6 +37,7 @@ export const FEATURES = [
   'people',
   'mirror',
   'recover',
+  'conditions',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */

@@ -2,7 +2,19 @@ import { expect, onTestFinished, test } from 'vitest'
 import { releasedBuild } from '../../released/builds.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
-import { followerOf, linkToken, officeWith, person, tokenFileWith } from './fleet.ts'
+import {
+  admitted,
+  bearer,
+  followerOf,
+  linkToken,
+  officeWith,
+  person,
+  ROLES,
+  shopOf,
+  signedIn,
+  tokenFileWith,
+  tokenOf,
+} from './fleet.ts'
 
 const { createServer } = await releasedBuild('d35538e8')
 
@@ -33,4 +45,43 @@ test('a shop that takes people stays in step with an office of the last release,
   await shop.state.set('sales/1', 1)
   await expect.poll(() => office.state.list('sales/*')).toHaveLength(1)
   expect(shop.status().people!.list!.fault).toContain('upgrade it')
+})
+
+test('a shop of 0.3.0 gets no conditional right, and still hears of removed people', async () => {
+  const [ada, eve] = [await person('ada', '**'), await person('eve', '**')]
+  const own = [{ verbs: ['read'], paths: ['sales/*'], where: { by: '{sub}' } }] as const
+  const links = [linkToken('old', 'north/old'), linkToken('new', 'north/new')]
+  const { office, change } = await officeWith({ people: [ada, eve], tokens: links })
+  await office.state.set('sales/1', { by: 'ada' })
+  await office.state.set('sales/2', { by: 'eve' })
+  const { options } = await followerOf(office, 'old')
+  const old = await (
+    await releasedBuild('26987e77')
+  ).createServer({ port: 0, memory: true, ...options })
+  onTestFinished(() => old.close())
+  await old.listen()
+  const { shop } = await shopOf(office, 'new')
+  await expect.poll(() => admitted(old as never, ['ada', 'eve'])).toEqual(['ada', 'eve'])
+  expect(office.status().people!.followers.filter(({ lacksRights }) => lacksRights)).toEqual([])
+
+  const till = { name: 'till', token: tokenOf('till'), at: ['**'], rights: own }
+  await change({ roles: { ...ROLES, cashier: own }, people: [ada], tokens: [...links, till] })
+  const read = async (node: { url: string }) => {
+    const headers = bearer(await signedIn(node, 'ada'))
+    const answer = await fetch(`${node.url}/sales/*?count`, { headers })
+    return answer.ok ? ((await answer.json()) as { count: number }).count : answer.status
+  }
+  await expect.poll(async () => [await read(old), await read(shop)]).toEqual([403, 1])
+  expect(await admitted(old as never, ['ada', 'eve'])).toEqual(['ada'])
+  await expect
+    .poll(() =>
+      office
+        .status()
+        .people!.followers.map(({ node, outdated, lacksRights }) => [node, outdated, lacksRights])
+        .sort(),
+    )
+    .toEqual([
+      ['new', false, undefined],
+      ['old', false, true],
+    ])
 })

@@ -18,6 +18,16 @@ async function office(env: ManualEnv) {
     { name: 'ada', token: tokenOf('new'), rights },
     { name: 'eve', token: tokenOf('eve'), rights },
     { name: 'ada', token: tokenOf('less'), rights: [{ verbs: ['read'] }] },
+    ...Object.entries({
+      own: { where: { owner: '{sub}' }, fields: ['done'] },
+      same: { where: { owner: { eq: 'ada' } }, fields: ['done'] },
+      where: { where: { owner: '{sub}', open: true }, fields: ['done'] },
+      fields: { where: { owner: '{sub}' }, fields: ['note'] },
+    }).map(([name, limits]) => ({
+      name: 'ada',
+      token: tokenOf(name),
+      rights: [{ verbs: ['read', 'write'], ...limits }],
+    })),
   ]
   await writeFile(`${dir}/tokens.json`, JSON.stringify({ tokens }))
   const server = await runningNode({ tokenFile: `${dir}/tokens.json`, tokenGraceMs: 3000 }, env)
@@ -53,6 +63,28 @@ test.each(['', 'users/*', '_skerry/live'])(
     renewed.terminate()
   },
 )
+
+test.each([
+  ['own', 'same', 'answer'],
+  ['own', 'new', 'answer'],
+  ['own', 'where', 'close'],
+  ['own', 'fields', 'close'],
+  ['less', 'own', 'close'],
+])('a renewal keeps each conditional right: %s to %s', async (first, next, event) => {
+  const { server } = await office(new ManualEnv())
+  const headers = { authorization: `Bearer ${tokenOf(first)}` }
+  const socket = new WebSocket(`${server.url.replace('http', 'ws')}/_skerry/live`, { headers })
+  await once(socket, 'message')
+  socket.send(`bearer ${tokenOf(next)}`)
+  // The answer to a request comes after the verdict on the token.
+  socket.send('{"id":1,"op":"list","path":"tasks/*"}')
+  const events = [
+    once(socket, 'message').then(() => 'answer'),
+    once(socket, 'close').then(() => 'close'),
+  ]
+  expect(await Promise.race(events)).toBe(event)
+  socket.terminate()
+})
 
 test('a link outlives the token that opened it once its node has a new one', async () => {
   const [env, shopEnv] = [new ManualEnv(1), new ManualEnv(2)]

@@ -2,7 +2,10 @@ import type { Entry } from '../../../core/entry.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { type FileReference, filesIn, referencesIn } from '../../../core/file.ts'
 import { assertWritable, EVERYTHING, isGlob } from '../../../core/path.ts'
-import { assertMay, EVERYONE, type Principal } from '../../../server/access/access.ts'
+import { Query } from '../../../core/query/query.ts'
+import { invalidRange } from '../../../core/query/words.ts'
+import { assertMay, assertMayTry, EVERYONE, type Principal } from '../../../server/access/access.ts'
+import { allowedScopes } from '../../../server/access/readable.ts'
 import type { State } from '../../../state/state.ts'
 import type { Writer } from '../../../store/store.ts'
 import type { Bearer } from '../context.ts'
@@ -11,20 +14,29 @@ import type { Fact } from '../ledger.ts'
 /** Describes a writer. The node's own process counts as a caller of a node without tokens. */
 export function bearerOf(writer: Writer = EVERYONE): Bearer {
   const owner = `${writer.authenticated ? 'user' : 'guest'} ${writer.name}`
-  return { owner, reads: pathsOf(writer as Principal, 'read') }
+  const principal = writer as Principal
+  const scopes = principal.conditions?.('read', EVERYTHING).map(({ scope }) => scope.options)
+  return { owner, reads: pathsOf(principal, 'read'), scopes: scopes?.length ? scopes : undefined }
 }
 
 function pathsOf(principal: Principal, verb: 'read' | 'write'): readonly string[] {
   return principal.paths?.(verb) ?? (principal.may(verb, EVERYTHING) ? [EVERYTHING] : [])
 }
 
-/** Checks that the caller may write all of `paths`, and some path at all. */
+/**
+ * Checks that the caller may write all of `paths`, and some path at all. Conditions are not tested: a file may follow
+ * its write after the entry has changed hands, and is served only where an entry refers to it.
+ */
 export function assertMayUpload(
   state: State,
   principal: Principal,
   paths: readonly string[],
 ): void {
-  if (pathsOf(principal, 'write').length === 0) assertMay(principal, 'write', EVERYTHING)
+  const rights = [
+    ...pathsOf(principal, 'write'),
+    ...(principal.conditions?.('write', EVERYTHING) ?? []),
+  ]
+  if (rights.length === 0) assertMay(principal, 'write', EVERYTHING)
   const isOpen =
     state.isOpen(EVERYTHING, 'write') ||
     state.filters().some(({ verbs }) => verbs.includes('write'))
@@ -32,12 +44,15 @@ export function assertMayUpload(
   for (const path of paths) {
     assertWritable(path)
     if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; name one entry')
-    assertMay(principal, 'write', path)
+    assertMayTry(principal, 'write', path)
     state.assertOpen(path, 'write')
   }
 }
 
-/** Finds a reference in an entry or its history, as the read filters show them. Without `file`, the entry's first. */
+/**
+ * Finds a reference in an entry or its history, as the read filters show them. Without `file`, the entry's first. A
+ * conditional right gives no history.
+ */
 export async function referenceAt(
   state: State,
   path: string,
@@ -49,7 +64,9 @@ export async function referenceAt(
     filesIn(data).some(isAsked)
       ? referencesIn(JSON.parse(data!)).find(({ $file }) => isAsked($file))
       : undefined
-  let found = within((await state.get(path))?.data)
+  const anyOf = viewer && allowedScopes(viewer, path)
+  let found = within((await state.read(path, anyOf))?.data)
+  if (anyOf) return found
   let before: number | undefined = Number.MAX_SAFE_INTEGER
   while (found === undefined && file !== undefined && before !== undefined) {
     const { versions, next } = await state.history(path, { before }, viewer)
@@ -59,11 +76,17 @@ export async function referenceAt(
   return found
 }
 
-/** False if `static` or a read filter keeps the reference from readers of the path. */
-export async function isShown(state: State, { path = '', file, wasShown }: Fact): Promise<boolean> {
+/** False if `static` or a read filter keeps the reference from readers of the path, or from one with these `scopes`. */
+export async function isShown(
+  state: State,
+  { path = '', file, wasShown }: Fact,
+  scopes?: Fact['scopes'],
+): Promise<boolean> {
   if (!state.isOpen(path, 'read')) return false
   const { rules, store } = state.parts
   try {
+    const anyOf = scopes?.map((options) => new Query(options, invalidRange))
+    if (anyOf) return filesIn((await state.read(path, anyOf))?.data).includes(file)
     await rules.beforeRead(path)
     if (rules.reader(path) === undefined || (await referenceAt(state, path, file))) return true
     // A reference that is back in the entry is hidden now.

@@ -102,7 +102,7 @@ async function openFiles(node: NodeContext, parts: () => NodeParts): Promise<Fil
     ...{ store, env, volume, ledger, maxFileBytes: options.maxFileBytes },
     hashOf: (name) => hashOf(volume, name),
     goesUp: (path) => sent.some((key) => matches(key.path, path)),
-    isShown: (attachment) => isShown(parts().node.state.text, attachment),
+    isShown: (...asked) => isShown(parts().node.state.text, ...asked),
     shownIn: (entry) => shownIn(parts().node.state.text, entry),
     changed: () => parts().links.reportChanged(),
     failed(error) {

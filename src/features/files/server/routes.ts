@@ -8,7 +8,7 @@ import {
   OFFSET_HEADER,
   UNKNOWN_TYPE,
 } from '../../../core/file.ts'
-import type { Demand } from '../../../server/access/policy.ts'
+import { unlessConditional } from '../../../server/access/policy.ts'
 import { targetPath, targetQuery } from '../../../server/http/address.ts'
 import type { Operation } from '../../../server/operation.ts'
 import type { State } from '../../../state/state.ts'
@@ -56,7 +56,7 @@ export function fileRoutes(app: FastifyInstance, state: State, files: () => File
       }
     },
   )
-  const access = (request: FastifyRequest): Demand[] => [['read', pathOf(request)]]
+  const access = (request: FastifyRequest) => unlessConditional(request, 'read', pathOf(request))
   app.get(`${FILES_ROUTE}/*`, { config: { access } }, async (request, reply) => {
     const [path, query, { volume }] = [
       pathOf(request),
@@ -91,7 +91,9 @@ async function upload(
   { parts: { uploads } }: Files,
 ) {
   const { headers, principal } = request
-  const [bearer, paths, file] = [bearerOf(principal), query.getAll('path'), query.get('file')]
+  const [paths, file] = [query.getAll('path'), query.get('file')]
+  const isRestricted = paths.some((path) => !principal.may('write', path))
+  const bearer = { ...bearerOf(principal), isRestricted }
   const pieces = inPieces(bodyOf(request))
   if (file === null) {
     await uploads.assertRoom(Number(headers['content-length'] ?? 0))

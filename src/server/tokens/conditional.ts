@@ -1,0 +1,116 @@
+import { excerpt } from '../../core/errors/excerpt.ts'
+import { PATH } from '../../core/query/key.ts'
+import { isMember, isOwnTime, namesOf } from '../../core/query/member.ts'
+import type { Where } from '../../core/query/options.ts'
+import { Query } from '../../core/query/query.ts'
+import type { ConditionalRight } from '../../core/query/right.ts'
+import { isObject } from '../../core/value.ts'
+import type { Verb } from '../access/access.ts'
+
+const SUBJECT = '{sub}'
+
+/** Matches a placeholder, also a misspelt one. */
+const PLACEHOLDER = /\{\s*[\w.]+\s*\}/
+
+/** A right that has `where` or `fields`, as it is written. */
+interface Template {
+  readonly verbs: readonly Verb[]
+  readonly where?: Where
+  readonly fields?: readonly string[]
+}
+
+export function isConditional({ where, fields }: Omit<Template, 'verbs'>): boolean {
+  return where !== undefined || fields !== undefined
+}
+
+/**
+ * Checks the `where` and `fields` of a right, and puts the subject in place of `{sub}`. Returns undefined if the right
+ * needs a subject, and there is none.
+ * @throws Error that describes the mistake
+ */
+export function conditionalRight(
+  { verbs, where, fields }: Template,
+  paths: readonly string[],
+  subject: string | undefined,
+): ConditionalRight | undefined {
+  const verb = verbs.find((each) => each === 'admin' || each === 'monitor')
+  if (verb !== undefined) throw new Error(`'${verb}' takes no 'where' or 'fields'`)
+  if (fields !== undefined && !verbs.includes('write'))
+    throw new Error("'fields' limits writes and hides nothing, so it needs the verb 'write'")
+  const filler = new Filler(subject)
+  const scope = new Query({ within: paths, where: filler.where(where ?? {}) }, refuse)
+  if (where !== undefined && scope.allClauses.length === 0)
+    throw new Error("'where' has no condition; leave it out to grant all entries")
+  const time = scope.members.find(isOwnTime)
+  if (time !== undefined) throw new Error(`'where' can't test ${time}, which writers can choose`)
+  const names = fields?.map((field) => {
+    if (!isMember(field) || field === PATH || isOwnTime(field) || namesOf(field).includes('*'))
+      refuse('fields', field, 'name a field of the data, such as status or reports.{sub}')
+    return namesOf(filler.field(field))
+  })
+  return filler.lacksSubject ? undefined : { paths, scope, fields: names }
+}
+
+/** True if two rights allow the same. */
+export function isSameRight(a: ConditionalRight, b: ConditionalRight): boolean {
+  const textOf = ({ paths, scope, fields }: ConditionalRight) =>
+    JSON.stringify([paths, scope.signature, fields])
+  return textOf(a) === textOf(b)
+}
+
+/** Replaces `{sub}` where it is a whole operand, or a whole segment of a field. */
+class Filler {
+  lacksSubject = false
+  readonly #subject: string | undefined
+
+  constructor(subject: string | undefined) {
+    this.#subject = subject
+  }
+
+  where(where: Where): Where {
+    return this.#value(where) as Where
+  }
+
+  field(field: string): string {
+    const names = namesOf(field)
+    const filled = names.map((name) => this.#text(name))
+    // Quote the names, so that a subject such as `a.b` stays one segment.
+    return names.includes(SUBJECT) ? filled.map((name) => JSON.stringify(name)).join('.') : field
+  }
+
+  #value(value: unknown): unknown {
+    if (typeof value === 'string') return this.#text(value)
+    if (Array.isArray(value)) return value.map((each) => this.#value(each))
+    if (Number.isInteger(value) && !Number.isSafeInteger(value))
+      refuse('where', value, 'a number beyond 2^53 is rounded here; store such ids as texts')
+    if (!isObject(value)) return value
+    const entries = Object.entries(value).map(([name, each]) => [
+      this.field(name),
+      this.#value(each),
+    ])
+    const filled = Object.fromEntries(entries) as object
+    if (Object.keys(filled).length < entries.length)
+      refuse('where', this.#subject, 'with this name, two conditions are on one field')
+    return filled
+  }
+
+  #text(text: string): string {
+    if (text !== SUBJECT) {
+      // Refuse a misspelt placeholder instead of taking it literally.
+      if (PLACEHOLDER.test(text))
+        refuse(
+          'where or fields',
+          text,
+          `the only placeholder is ${SUBJECT}, as a whole value or name`,
+        )
+      return text
+    }
+    this.lacksSubject ||= !this.#subject
+    return this.#subject ?? text
+  }
+}
+
+function refuse(name: string, value: unknown, why: string): never {
+  const given = isObject(value) ? 'this object or list' : `'${excerpt(String(value))}'`
+  throw new Error(`${name} can't be ${given}: ${why}`)
+}

@@ -1,0 +1,158 @@
+import type { Entry } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { type Edit, isObject, valuesOf } from '../../core/members/members.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
+import type { ConditionalRight, DataVerb } from '../../core/query/right.ts'
+import type { Decide, Write, Writer } from '../../store/store.ts'
+import { PatchEdit } from './members.ts'
+import { readPointersIn } from './operations.ts'
+
+/** A writer whose rights may have conditions. */
+interface Caller extends Pick<Writer, 'name'> {
+  readonly anonymous?: boolean
+  may(verb: DataVerb, pattern: string): boolean
+  conditions?(verb: DataVerb, pattern: string): readonly ConditionalRight[]
+}
+
+/** The parts of a write request that rights depend on. */
+interface Asked {
+  readonly op: 'set' | 'push' | 'patch' | 'delete'
+  readonly path: string
+  readonly data?: string
+  readonly form?: string
+  readonly ifMatch?: unknown
+  readonly by?: Caller | undefined
+}
+
+/** The errors of writes to entries that a conditional right lets their writer read. They need no redaction. */
+export const readableErrors = new WeakSet<object>()
+
+/**
+ * Enforces conditional rights on one write, inside its commit. One right must hold on the stored entry and on the
+ * result. A missing entry is refused like one that no right covers.
+ */
+export class WriteGuard {
+  readonly #asked: Asked
+  readonly #by: Caller
+  /** The rights of which the write needs one; undefined if the writer has the verb without a condition. */
+  readonly #rights: readonly ConditionalRight[] | undefined
+  /** Those of them that hold on the entry that was last checked. */
+  #holding: readonly ConditionalRight[] = []
+
+  /** Returns undefined if no conditional right bears on the write. Its route has then checked all that is needed. */
+  static of(asked: Asked): WriteGuard | undefined {
+    const { op, path, by } = asked
+    if (by?.conditions === undefined) return undefined
+    const conditionsOn = (verb: DataVerb) => {
+      const rights = by.conditions!(verb, path)
+      return rights.length > 0 && !by.may(verb, path) ? rights : undefined
+    }
+    const rights = conditionsOn(op === 'delete' ? op : 'write')
+    const isNeeded = rights ?? (op !== 'delete' && conditionsOn('read'))
+    return isNeeded ? new WriteGuard(asked, rights) : undefined
+  }
+
+  constructor(asked: Asked, rights: readonly ConditionalRight[] | undefined) {
+    this.#asked = asked
+    this.#by = asked.by!
+    this.#rights = rights
+  }
+
+  /** Makes a planned write check the rights, before any condition, patch or filter sees the entry. */
+  guarded(write: Write): Write {
+    const { path: given } = write
+    let at = this.#asked.path
+    const decide: Decide = (held, ...state) => {
+      this.assertStored(held, ...state)
+      try {
+        const data = write.decide(held, ...state)
+        if (typeof data === 'string')
+          this.assertResult(typeof given === 'string' ? given : at, data)
+        return data
+      } catch (error) {
+        if (error instanceof Error && this.#mayRead(held)) readableErrors.add(error)
+        throw error
+      }
+    }
+    const path: Write['path'] =
+      typeof given === 'string' ? given : (...made) => (at = given(...made))
+    return { ...write, path, decide }
+  }
+
+  /**
+   * Checks the entry that the write meets. No condition holds on a damaged one, nor while a future-dated version waits,
+   * which the write would replace unseen.
+   * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
+   */
+  assertStored(held: Entry | undefined, isDamaged = false, isDeferred = false): void {
+    const { op, data, form, ifMatch } = this.#asked
+    const isWhole = op === 'set' || op === 'push'
+    if (this.#rights !== undefined) {
+      const creates = isWhole && ifMatch === undefined
+      this.#holding = this.#rights.filter(
+        ({ scope, fields }) =>
+          (held ? scope.accepts(held, fieldsOf(held)) : creates) && !(isWhole && fields),
+      )
+      if (op === 'patch' && this.#holding.some(({ fields }) => fields)) {
+        const named = namedBy({ data: data!, ...(form && { form }) }, held!)
+        this.#holding = this.#holding.filter(
+          ({ fields }) => !fields || isWithin(named, fields, held!),
+        )
+      }
+      if (this.#holding.length === 0 || isDamaged || isDeferred) this.#refuse()
+    }
+    if (form === 'json-patch' && !this.#mayRead(held) && readPointersIn(data!).length > 0)
+      this.#refuse('read')
+  }
+
+  /**
+   * Checks the data that the write leaves, after {@link WriteGuard.assertStored}.
+   * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
+   */
+  assertResult(path: string, data: string): void {
+    if (this.#rights === undefined) return
+    const result = { path, data, created: 0n }
+    if (!this.#holding.some(({ scope }) => scope.accepts(result, fieldsOf(result)))) this.#refuse()
+  }
+
+  #mayRead(held: Entry | undefined): boolean {
+    const { path } = this.#asked
+    if (this.#by.may('read', path)) return true
+    const rights = this.#by.conditions!('read', path)
+    return held !== undefined && rights.some(({ scope }) => scope.accepts(held, fieldsOf(held)))
+  }
+
+  #refuse(verb = this.#asked.op === 'delete' ? 'delete' : 'write'): never {
+    const { anonymous, name = '' } = this.#by
+    if (anonymous) throw skerryError('UNAUTHENTICATED', 'it brings none')
+    throw skerryError('FORBIDDEN', name, verb, this.#asked.path, true)
+  }
+}
+
+/** A field, as the names that lead to it. No names stand for the whole entry. */
+type Field = readonly string[]
+
+/** Lists the fields that a patch replaces when nodes merge it. Beyond the limits of merging, those are outer ones. */
+function namedBy(patch: { data: string; form?: string }, held: Entry): Field[] {
+  const leavesOf = (edit: Edit | bigint | undefined, outer: Field): Field[] =>
+    typeof edit === 'object' && (edit.size > 0 || outer.length === 0)
+      ? [...edit].flatMap(([name, inner]) => leavesOf(inner, [...outer, name]))
+      : [outer]
+  const read = patch.form === 'json-patch' ? readPointersIn(patch.data) : []
+  const moved = read.filter(({ op }) => op === 'move').map(({ names }) => names)
+  return [...leavesOf(new PatchEdit(patch, false).of(held), []), ...moved]
+}
+
+/** True if each named field lies within an allowed one, and writing that replaces no value on the way to it. */
+function isWithin(named: readonly Field[], allowed: readonly Field[], { data }: Entry): boolean {
+  const used = new Set(
+    named.map((names) => allowed.find((field) => field.every((name, at) => names[at] === name))),
+  )
+  return isObject(data) && [...used].every((field) => field && hasObjectsAbove(field, data))
+}
+
+function hasObjectsAbove([name, ...rest]: Field, object: string): boolean {
+  if (rest.length === 0) return true
+  const value = valuesOf(object).get(name!) ?? 'null'
+  return value === 'null' || (isObject(value) && hasObjectsAbove(rest, value))
+}
