@@ -1,5 +1,7 @@
 import { SkerryError, skerryError } from '../core/errors.ts'
 import type { IncomingHttpHeaders } from 'node:http'
+import { isGatewayFailure } from '../core/gateway.ts'
+import { proxyRemark } from '../runtime/proxy.ts'
 
 export interface ReadAnswer {
   readonly status: number
@@ -10,9 +12,6 @@ export interface ReadAnswer {
 }
 
 const MAX_QUOTED = 80
-
-/** Statuses by which a proxy reports that it can't reach the node. */
-const GATEWAY_STATUSES = new Set([502, 503, 504])
 
 /** Reads the code and message of a node's error response; undefined for any other text. */
 export function codeIn(text: string): { code: string; message: string } | undefined {
@@ -30,9 +29,10 @@ export function codeIn(text: string): { code: string; message: string } | undefi
 /** Makes the error for a response from something other than a node, such as a proxy or a sign-in page. */
 export function foreignError(url: string, answer: ReadAnswer): SkerryError {
   const { status, headers, from } = answer
-  if (GATEWAY_STATUSES.has(status)) {
+  const remark = proxyRemark(new URL(url))
+  if (isGatewayFailure(status)) {
     const why = `a proxy answered ${status}, as if nothing ran behind it${pageIn(answer)}`
-    return skerryError('NODE_UNREACHABLE', url, why)
+    return skerryError('NODE_UNREACHABLE', url, why + remark)
   }
   if (status === 413) {
     const why = 'the proxy before the node takes no request of this length; raise its limit'
@@ -45,7 +45,7 @@ export function foreignError(url: string, answer: ReadAnswer): SkerryError {
   const where = from === undefined ? 'it' : `it redirects to ${from.slice(0, MAX_QUOTED)}, which`
   const said = pageIn(answer) || `: ${oneLine(answer.text).slice(0, MAX_QUOTED) || 'nothing'}`
   const advice = isPage(answer) ? '; maybe this network wants you to sign in first' : ''
-  return skerryError('NODE_FOREIGN', url, `${where} answered ${status}${said}${advice}`)
+  return skerryError('NODE_FOREIGN', url, `${where} answered ${status}${said}${remark}${advice}`)
 }
 
 function isPage({ headers, text }: ReadAnswer): boolean {

@@ -19,8 +19,16 @@ const stop = group('Limits', {
   },
 })
 
+const network = group('Other nodes', {
+  useEnvProxy: {
+    kind: toggle,
+    text: 'Reach other nodes through the proxy that `HTTPS_PROXY` or `HTTP_PROXY` names. `NODE_USE_ENV_PROXY=1` does the same, also for programs. See [Through a web proxy](../operate/proxies.md#through-a-web-proxy).',
+    default: false,
+  },
+})
+
 /** Options of `skerry serve` that `createServer` does not take. */
-export const commandOptions = { ...output, ...stop }
+export const commandOptions = { ...output, ...stop, ...network }
 
 export const serveOptions = { ...nodeOptions, ...commandOptions }
 

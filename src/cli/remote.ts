@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { addressAt } from '../core/address.ts'
 import { SkerryError, skerryError } from '../core/errors.ts'
 import { NODE_HEADER } from '../core/headers.ts'
+import { proxyRemark, useEnvProxy } from '../runtime/proxy.ts'
 import { Answer } from './answer.ts'
 import { codeIn, foreignError, type ReadAnswer } from './foreign.ts'
 import { request } from './request.ts'
@@ -48,6 +49,8 @@ export function addRemoteFlags(command: Command): Command {
   const url = new Option('--url <url>', 'the node to ask').env('SKERRY_URL')
   const token = new Option('--token <token>', 'who asks, where the node wants to know')
   command.addOption(url.default('http://127.0.0.1:8800')).addOption(token.env('SKERRY_TOKEN'))
+  command.option('--use-env-proxy', 'go through the proxy that HTTPS_PROXY or HTTP_PROXY names')
+  command.on('option:use-env-proxy', useEnvProxy)
   return addTlsFlags(command.addOption(timeoutFlag()))
 }
 
@@ -152,7 +155,12 @@ export class Remote {
       ...(!unhurried && { silenceMs: (this.#timeoutMs + sendingMs) * (1 + behind) + waitMs }),
       tls: this.tls,
     }).catch((error: Error) => {
-      throw skerryError('NODE_UNREACHABLE', this.url, reasonOf(error))
+      if (error instanceof SkerryError) throw error
+      throw skerryError(
+        'NODE_UNREACHABLE',
+        this.url,
+        reasonOf(error) + proxyRemark(new URL(this.url)),
+      )
     })
     return { answer: new Answer(this.url, message), from }
   }

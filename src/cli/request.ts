@@ -43,6 +43,7 @@ function sent(url: URL, { headers, tls, ...rest }: Request): Promise<IncomingMes
   return send({
     ...rest,
     url,
+    mayProxy: true,
     headers: { 'accept-encoding': 'gzip', ...type, ...headers },
     tls: { ...tls, ca: tls?.ca && [...tls.ca] },
   })

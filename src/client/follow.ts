@@ -10,6 +10,7 @@ import {
   isWithoutFeed,
   retryDelayMs,
 } from '../core/follow.ts'
+import { isGatewayFailure } from '../core/gateway.ts'
 import { elementsIn, membersIn } from '../core/json.ts'
 import { readEntry, serializable } from '../core/value.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
@@ -50,14 +51,18 @@ export function follow(source: FeedSource, pattern: string, options: FollowOptio
         await endpoint!.renewToken()
         if (endpoint!.token !== token) continue
       }
-      if (answer && !isPassingStatus(answer.status) && !isRightsChange(answer.status, answer.text))
-        throw errorOf(answer)
+      if (answer && !isPassing(answer)) throw errorOf(answer)
       if (source.isClosed() || signal?.aborted) break
       await pause(source, retryDelayMs(failures++), signal)
     }
     return undefined
   }
   return followPages(ask, options)
+}
+
+function isPassing({ status, text }: { status: number; text: string }): boolean {
+  const isOfProxy = isGatewayFailure(status) && !text.includes('"SKERRY_')
+  return isOfProxy || isPassingStatus(status) || isRightsChange(status, text)
 }
 
 /** Sends one request. Resolves to undefined if the network fails, or the connection or the loop ends. */

@@ -8,6 +8,7 @@ import type { SecureContextOptions } from 'node:tls'
 import { createGunzip } from 'node:zlib'
 import { skerryError } from '../core/errors.ts'
 import { NODE_HEADER } from '../core/headers.ts'
+import { proxyAgent } from './proxy.ts'
 
 /** An allowlist for the network addresses of outgoing requests. */
 export interface Reach {
@@ -25,6 +26,8 @@ export interface HttpCall {
   readonly agents?: Agents | false | undefined
   readonly tls?: SecureContextOptions | undefined
   readonly reach?: Reach | undefined
+  /** True to use the proxy of the environment, if that is turned on. With `reach`, no proxy is used: it would resolve the name. */
+  readonly mayProxy?: boolean
   /** Ends the request, and the reading of its answer. */
   readonly signal?: AbortSignal | undefined
   /** The time without a byte in either direction after which the request fails. Default: no limit. */
@@ -65,7 +68,17 @@ export interface Reply {
 
 /** Sends one request. Resolves once the headers of its answer are there; the caller must read or destroy that. */
 export function send(call: HttpCall): Promise<http.IncomingMessage> {
-  const { url, method, body, agents, reach, signal, silenceMs, connectMs } = call
+  const { url, agents, mayProxy, reach } = call
+  const proxy = mayProxy && !reach ? proxyAgent(url) : undefined
+  if (proxy) return proxy.then((agent) => sendBy(agent, { ...call, connectMs: undefined }))
+  return sendBy(agents && (url.protocol === 'https:' ? agents.https : agents.http), call)
+}
+
+function sendBy(
+  agent: http.Agent | false | undefined,
+  call: HttpCall,
+): Promise<http.IncomingMessage> {
+  const { url, method, body, reach, signal, silenceMs, connectMs } = call
   const isSecure = url.protocol === 'https:'
   return new Promise((resolve, reject) => {
     reach?.assertAllowed(url.hostname)
@@ -76,7 +89,7 @@ export function send(call: HttpCall): Promise<http.IncomingMessage> {
         ...(body !== undefined && { 'content-length': Buffer.byteLength(body) }),
         ...call.headers,
       },
-      agent: agents && (isSecure ? agents.https : agents.http),
+      agent,
       ...(reach && { lookup: reach.lookup }),
       ...(signal && { signal }),
       ...(silenceMs && { timeout: silenceMs }),

@@ -227,6 +227,8 @@ test.each<[command: string, answer: Answer, code: number, stderr: string]>([
     1,
     "a proxy answered 502, as if nothing ran behind it with the page 'Bad'",
   ],
+  ['get a', [500, 'oops'], 1, 'SKERRY_NODE_UNREACHABLE'],
+  ['get a', [524, '<html>'], 1, 'SKERRY_NODE_UNREACHABLE'],
   ['get a', [413, ''], 1, 'SKERRY_BODY_TOO_LARGE: the proxy'],
   ['get a', [403, '<!doctype html>'], 1, 'with a web page; maybe this network'],
   ['get a', [403, '{"code":"OTHER"}'], 1, 'SKERRY_NODE_FOREIGN'],

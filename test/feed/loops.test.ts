@@ -1,5 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import type { FeedChange, FollowOptions, Server } from '../../src/index.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
@@ -141,6 +141,21 @@ test('client.follow and skerry follow say that an older node has no feed', async
   const code = 'SKERRY_FEED_UNSUPPORTED'
   await expect(connected(old.url).follow('a/*').next()).rejects.toMatchObject({ code })
   expect((await run(['follow', 'a/*', '--url', old.url])).stderr).toContain(code)
+})
+
+test("client.follow asks again after a proxy's error, but not after the node's own", async () => {
+  const node = await runningNode()
+  await node.state.set('a/1', 1)
+  const client = connected(node.url)
+  const fetching = vi.spyOn(globalThis, 'fetch')
+  onTestFinished(() => fetching.mockRestore())
+  for (const status of [500, 522]) {
+    fetching.mockResolvedValueOnce(new Response('<html>Try again</html>', { status }))
+    expect(brief(await all(client.follow('a/*', { once: true })))).toEqual(['a/1=1'])
+  }
+  const failure = { code: 'SKERRY_INTERNAL', message: 'it broke' }
+  fetching.mockResolvedValueOnce(Response.json(failure, { status: 500 }))
+  await expect(client.follow('a/*').next()).rejects.toMatchObject(failure)
 })
 
 test('skerry follow prints a line for each change, and goes on from its cursor file', async () => {

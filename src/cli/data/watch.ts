@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import type { ClientError, ClientOptions, Entry, ListOptions } from '../../client.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { isBlocked, upgradeFault } from '../../core/upgrade.ts'
+import { proxyAgent } from '../../runtime/proxy.ts'
 import { Query } from '../../core/query/query.ts'
 import { invalidRange, whereOf } from '../../core/query/words.ts'
 import { addListFlags, type ListFlags, periodOf, printHints } from './find.ts'
@@ -34,7 +35,7 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
   const { connect } = await import('../../client.ts')
   let blocked: (why: string) => void = () => undefined
   const client = connect(url, {
-    WebSocket: await socketsOver(tls, (why) => blocked(why)),
+    WebSocket: await socketsOver(url, tls, (why) => blocked(why)),
     ...(token !== undefined && { token }),
   })
   const stopped = stopRequest()
@@ -86,18 +87,20 @@ function optionsOf(path: string, flags: ListFlags): ListOptions {
 }
 
 /**
- * Makes a WebSocket class with the given TLS settings.
+ * Makes a WebSocket class with the given TLS settings, and the proxy for `url`.
  * @param blocked called with the reason if a proxy blocks the upgrade
  */
 async function socketsOver(
+  url: string,
   tls: ClientTls = {},
   blocked: (why: string) => void,
 ): Promise<NonNullable<ClientOptions['WebSocket']>> {
   const { WebSocket } = await import('ws')
   const { cert, key, ca } = tls
+  const agent = await proxyAgent(new URL(url.replace(/^http/, 'ws')))
   return class extends WebSocket {
     constructor(address: string, protocols?: string[]) {
-      super(address, protocols, { cert, key, ca: ca && [...ca] })
+      super(address, protocols, { cert, key, ca: ca && [...ca], agent })
       this.once('unexpected-response', (_request, response: IncomingMessage) => {
         void upgradeFault(response).then((why) => {
           if (isBlocked(why)) blocked(why)

@@ -2,6 +2,7 @@ import { type Logger, destination, pino } from 'pino'
 import { createStandalone } from '../../assembly/create.ts'
 import { plugins } from '../../assembly/plugins.ts'
 import type { Server, ServerOptions } from '../../index.ts'
+import { useEnvProxy } from '../../runtime/proxy.ts'
 import { MEDIA } from '../../server/disk-log.ts'
 import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
@@ -17,6 +18,7 @@ const NEW_NODE = 'no data was there, so a new node begins; if there should be, i
 
 export async function serve(settings: Settings): Promise<void> {
   const logger = stderrLogger(settings)
+  if (settings.useEnvProxy) useEnvProxy()
   const inPod = process.env['KUBERNETES_SERVICE_HOST'] !== undefined
   const { drainMs = inPod ? POD_DRAIN_MS : 0 } = settings
   const stop = stopRequest().then((reason) => {

@@ -4,6 +4,7 @@ import { type ClientOptions, WebSocket } from 'ws'
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { upgradeFault } from '../../core/upgrade.ts'
+import { proxyAgent, proxyRemark } from '../../runtime/proxy.ts'
 import type { Channel, Transport } from '../../sync/protocol/transport.ts'
 import { LINK_PATH, linkUrl } from '../http/address.ts'
 import { MAX_FRAME_BYTES } from '../../sync/protocol/carrier.ts'
@@ -29,9 +30,10 @@ export function socketTransport(headersFor: PeerHeaders, env: Env, tls?: PeerTls
     async dial(address: string): Promise<Channel> {
       const url = linkUrl(address)
       if (url === undefined) throw skerryError('PEER_UNREACHABLE', address, 'it is not an address')
+      const agent = await proxyAgent(new URL(url))
       const headers = headersOf(headersFor, url)
       const { authorization = '' } = headers
-      return open(url, address, { ...tls?.(), headers }, (socket) => {
+      return open(url, address, { ...tls?.(), headers, agent }, (socket) => {
         if (!/^bearer /i.test(authorization)) return
         renewTokens(socket, env, authorization, () => headersOf(headersFor, url)['authorization'])
       })
@@ -63,8 +65,10 @@ function open(
       // Use a zero mask: masking protects proxies from browser scripts, and only costs time between nodes.
       generateMask: (mask) => mask.fill(0),
     })
-    const failed = (error: Error, toCheck?: string): void =>
-      reject(skerryErrorFrom(error, 'PEER_UNREACHABLE', address, error.message, toCheck))
+    const failed = (error: Error, toCheck?: string): void => {
+      const why = error.message + proxyRemark(new URL(url))
+      reject(skerryErrorFrom(error, 'PEER_UNREACHABLE', address, why, toCheck))
+    }
     socket.once('error', failed)
     socket.once('unexpected-response', (_request, response: IncomingMessage) => {
       void upgradeFault(response).then((why) => {

@@ -1,13 +1,17 @@
 import {
   createLocalJWKSet,
   createRemoteJWKSet,
+  customFetch,
   errors,
+  type FetchImplementation,
   type JSONWebKeySet,
   type JWTVerifyGetKey,
 } from 'jose'
 import { unescape } from 'node:querystring'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
+import { exchange } from '../../runtime/http.ts'
+import { proxyAgent, proxyRemark } from '../../runtime/proxy.ts'
 import type { Logger } from '../log.ts'
 import { serial } from '../../core/serial.ts'
 import { readNote } from '../../store/reading.ts'
@@ -15,6 +19,8 @@ import type { Store } from '../../store/store.ts'
 
 /** The timeout for fetching the JWT signing keys. */
 const TIMEOUT_MS = 5000
+
+const MAX_BYTES = 1024 * 1024
 
 /** Interval between fetches of the JWT signing keys. A revoked key stays accepted for about this long. */
 const REFRESH_MS = 60_000
@@ -54,7 +60,8 @@ export class RemoteKeys {
     this.#changed = changed
     const { address, headers } = withoutCredentials(url)
     this.#url = address.href
-    this.#provider = createRemoteJWKSet(address, { timeoutDuration: TIMEOUT_MS, headers })
+    const options = { timeoutDuration: TIMEOUT_MS, headers, [customFetch]: fetchKeys }
+    this.#provider = createRemoteJWKSet(address, options)
   }
 
   /** Finds a token's key. A key counts as unknown only after a fetch that began after this call. */
@@ -113,7 +120,7 @@ export class RemoteKeys {
       if (this.fault === undefined && !this.#closed) {
         this.#logger.warn({ err: error }, 'the keys of tokens can not be fetched: kept as before')
       }
-      this.fault = `jwt.jwks: ${messageOf(error)}`
+      this.fault = `jwt.jwks: ${messageOf(error)}${proxyRemark(new URL(this.#url))}`
       return
     }
     if (this.fault !== undefined) this.#logger.info({}, 'the keys of tokens can be fetched again')
@@ -140,6 +147,15 @@ export class RemoteKeys {
       this.#logger.warn({ err: error }, 'the keys of tokens were not saved for the next start')
     }
   }
+}
+
+/** Fetches the keys with Skerry's HTTP client if a proxy is in use, since the `fetch` of Node 20 knows none. */
+const fetchKeys: FetchImplementation = async (address, request) => {
+  const url = new URL(address)
+  if ((await proxyAgent(url)) === undefined) return fetch(address, request)
+  const call = { url, method: 'GET', headers: Object.fromEntries(request.headers), mayProxy: true }
+  const { status, body } = await exchange({ ...call, timeoutMs: TIMEOUT_MS, maxBytes: MAX_BYTES })
+  return new Response(body || null, { status })
 }
 
 /** Moves a URL's credentials into a Basic auth header. `fetch` rejects URLs with credentials, and prints them. */

@@ -1,4 +1,6 @@
 import { Agents, bodyOf, send, textWithin } from '../../../runtime/http.ts'
+import { proxyRemark } from '../../../runtime/proxy.ts'
+import { messageOf } from '../../../core/errors.ts'
 import type { HttpAnswer, HttpClient, HttpRequest } from '../protocol/http.ts'
 import { reachOf } from '../../../server/access/addresses.ts'
 import type { PeerHeaders } from '../../../server/trust/credentials.ts'
@@ -18,6 +20,8 @@ const MAX_CONNECTIONS = 10
 export interface PeerClientOptions {
   /** Addresses that may be called, as CIDR blocks; empty: all. */
   readonly networks?: readonly string[]
+  /** True to use the proxy of the environment, if that is turned on. Default false. */
+  readonly mayProxy?: boolean
   readonly headersFor?: PeerHeaders | undefined
   /** TLS settings for https. Default: no client certificate, and Node's authorities. */
   readonly tls?: PeerTls | undefined
@@ -28,6 +32,7 @@ export interface PeerClientOptions {
 /** Makes the HTTP client for peers: no redirects, no cookies, and responses of limited size. */
 export function peerClient({
   networks = [],
+  mayProxy = false,
   headersFor,
   tls,
   env = machineEnv,
@@ -35,7 +40,7 @@ export function peerClient({
   const reach = reachOf(networks)
   const agents = new Agents({ maxSockets: MAX_CONNECTIONS, timeout: KEEP_ALIVE_MS })
   const closing = new AbortController()
-  const processes = new ProcessNames({ headersFor, tls })
+  const processes = new ProcessNames({ headersFor, tls, mayProxy })
   return {
     async request(asked: HttpRequest): Promise<HttpAnswer> {
       const { url, method, body, timeoutMs, maxBytes } = asked
@@ -44,7 +49,7 @@ export function peerClient({
       const signal = AbortSignal.any([closing.signal, deadline.signal])
       try {
         const answer = await send({
-          ...{ url: target, method, body, agents, reach, signal },
+          ...{ url: target, method, body, agents, reach, mayProxy, signal },
           tls: tls?.(),
           connectMs: CONNECT_LIMIT_MS,
           headers: {
@@ -58,8 +63,9 @@ export function peerClient({
         return { status: answer.statusCode ?? 0, body: text }
       } catch (error) {
         // Node's own error says only that the request was aborted, and not why.
-        signal.throwIfAborted()
-        throw error
+        const cause: unknown = signal.aborted ? signal.reason : error
+        const remark = mayProxy ? proxyRemark(target) : ''
+        throw remark === '' ? cause : new Error(messageOf(cause) + remark, { cause })
       } finally {
         deadline.cancel()
       }

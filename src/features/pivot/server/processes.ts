@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { SecureContextOptions } from 'node:tls'
 import { WebSocket } from 'ws'
+import { proxyAgent } from '../../../runtime/proxy.ts'
 import { FLEETING } from '../protocol/http.ts'
 import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 
@@ -24,6 +25,8 @@ const VERSION = /^\{"snapshot":true,"version":"([0-9a-f]{1,16})"/
 const MAX_MESSAGE_BYTES = 64 * 1024
 
 export interface SocketCredentials {
+  /** True to use the proxy of the environment, if that is turned on. */
+  readonly mayProxy?: boolean
   readonly headersFor?: PeerHeaders | undefined
   readonly tls?: (() => SecureContextOptions) | undefined
 }
@@ -100,12 +103,15 @@ export class ProcessNames {
   }
 
   /** Opens a WebSocket to a Go server and awaits its first message. Undefined on a timeout or refusal. */
-  #open(base: string, path: string): Promise<Contact | undefined> {
-    if (this.#closed) return Promise.resolve(undefined)
-    const { headersFor, tls } = this.#credentials
+  async #open(base: string, path: string): Promise<Contact | undefined> {
+    const { headersFor, tls, mayProxy } = this.#credentials
     const url = base + path
-    const socket = new WebSocket(url.replace(/^http/, 'ws'), {
+    const address = new URL(url.replace(/^http/, 'ws'))
+    const agent = mayProxy ? await proxyAgent(address) : undefined
+    if (this.#closed) return undefined
+    const socket = new WebSocket(address, {
       ...tls?.(),
+      agent,
       headers: { ...headersFor?.({ url, method: 'GET', path }) },
       handshakeTimeout: ANSWER_LIMIT_MS,
       maxPayload: MAX_MESSAGE_BYTES,

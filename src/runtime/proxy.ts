@@ -1,0 +1,67 @@
+// The web proxy of a company, as `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` name it. Like Node itself, Skerry uses it only
+// on request, and then for the whole process.
+import type { Agent } from 'node:http'
+import { getProxyForUrl } from 'proxy-from-env'
+import { skerryError } from '../core/errors.ts'
+
+const FLAG = '--use-env-proxy'
+
+/** The time in which a proxy must open a tunnel. Idle connections to it are closed after the same time. */
+const TUNNEL_TIMEOUT_MS = 10_000
+
+const LOOPBACK = /^(localhost|.+\.localhost|127(\.\d+){3}|\[::1\])$/
+
+/** The connection pools, by kind and address of the proxy. */
+const agents = new Map<string, Promise<Agent>>()
+
+export function useEnvProxy(): void {
+  process.env['NODE_USE_ENV_PROXY'] = '1'
+}
+
+/**
+ * Returns the agent for an HTTP or WebSocket address; undefined if the connection is direct.
+ * Rejects with SKERRY_OPTION_INVALID if the proxy's address is not an HTTP one.
+ */
+export function proxyAgent(url: URL): Promise<Agent> | undefined {
+  const proxy = isEnabled() ? proxyFor(url) : undefined
+  if (proxy === undefined) return undefined
+  // Many proxies open tunnels only to port 443, so plain HTTP asks for none.
+  const isTunnel = url.protocol !== 'http:'
+  const name = `${isTunnel} ${proxy}`
+  return agents.get(name) ?? agents.set(name, createAgent(proxy, isTunnel)).get(name)
+}
+
+/** Returns a remark for the message of a failed connection, with a blank before it. Empty if no proxy is set for it. */
+export function proxyRemark(url: URL): string {
+  const proxy = proxyFor(url)
+  if (proxy === undefined) return ''
+  // The address may hold a password.
+  if (isEnabled()) return ` (through the proxy ${URL.parse(proxy)?.host ?? 'of the environment'})`
+  return ` (the environment names a proxy, which is used only with ${FLAG} or NODE_USE_ENV_PROXY=1)`
+}
+
+function isEnabled(): boolean {
+  const { NODE_USE_ENV_PROXY, NODE_OPTIONS = '' } = process.env
+  const nodeFlags = [...process.execArgv, ...NODE_OPTIONS.split(' ')]
+  return NODE_USE_ENV_PROXY === '1' || nodeFlags.includes(FLAG)
+}
+
+function proxyFor({ protocol, host, hostname }: URL): string | undefined {
+  // For a proxy, loopback would mean its own machine.
+  if (LOOPBACK.test(hostname)) return undefined
+  const proxy = getProxyForUrl(`${protocol.replace('ws', 'http')}//${host}`)
+  if (proxy === '') return undefined
+  // The library completes `proxy:8080` with the scheme of the target, where curl takes HTTP.
+  return Object.values(process.env).includes(proxy) ? proxy : proxy.replace(/^https:/, 'http:')
+}
+
+async function createAgent(proxy: string, isTunnel: boolean): Promise<Agent> {
+  if (!/^https?:$/.test(URL.parse(proxy)?.protocol ?? '')) {
+    const why = 'a proxy must have an http:// or https:// address'
+    throw skerryError('OPTION_INVALID', 'HTTPS_PROXY, HTTP_PROXY or ALL_PROXY', '…', why)
+  }
+  const options = { keepAlive: true, timeout: TUNNEL_TIMEOUT_MS }
+  return isTunnel
+    ? new (await import('https-proxy-agent')).HttpsProxyAgent(proxy, options)
+    : new (await import('http-proxy-agent')).HttpProxyAgent(proxy, options)
+}

@@ -1,0 +1,144 @@
+import { once } from 'node:events'
+import { writeFile } from 'node:fs/promises'
+import { createServer, type IncomingMessage, request, type Server } from 'node:http'
+import { createServer as createSecureServer } from 'node:https'
+import { type AddressInfo, connect } from 'node:net'
+import { exportJWK, generateKeyPair, SignJWT } from 'jose'
+import { generate } from 'selfsigned'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { proxyAgent, proxyRemark } from '../../src/runtime/proxy.ts'
+import { run } from '../cli/in-process.ts'
+import { directory } from './directory.ts'
+import { runningNode } from './running.ts'
+
+// Only the proxy knows the names under `.example`; it takes them all for loopback.
+
+afterEach(() => void vi.unstubAllEnvs())
+
+/** Replaces the proxy settings of the machine. */
+function setEnvironment(values: Record<string, string>): void {
+  for (const name of Object.keys(process.env))
+    if (/_proxy$/i.test(name)) vi.stubEnv(name, undefined)
+  for (const [name, value] of Object.entries({ NODE_USE_ENV_PROXY: '', ...values }))
+    vi.stubEnv(name, value)
+}
+
+async function listening(server: Server): Promise<number> {
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close().closeAllConnections())
+  return (server.address() as AddressInfo).port
+}
+
+/** A forward proxy that wants a password, and notes what it is asked for. */
+async function webProxy() {
+  const asked: string[] = []
+  const admits = ({ method, url, headers }: IncomingMessage) => {
+    asked.push(`${method} ${url}`)
+    return headers['proxy-authorization'] === `Basic ${btoa('shop:p@ss')}`
+  }
+  const proxy = createServer((near, answer) => {
+    if (!admits(near)) return void answer.writeHead(407).end()
+    const { port, pathname, search } = new URL(near.url!)
+    const { method, headers } = near
+    const far = { host: '127.0.0.1', port, path: pathname + search, method, headers, agent: false }
+    near.pipe(request(far, (got) => got.pipe(answer.writeHead(got.statusCode!, got.headers))))
+  })
+  proxy.on('connect', (tunnel, near) => {
+    if (!admits(tunnel)) return void near.end('HTTP/1.1 407 Who\r\ncontent-length: 0\r\n\r\n')
+    const far = connect(Number(tunnel.url!.split(':')[1]), '127.0.0.1')
+    near.write('HTTP/1.1 200 OK\r\n\r\n')
+    near.on('error', () => far.destroy()).pipe(far)
+    far.on('error', () => near.destroy()).pipe(near)
+    onTestFinished(() => void near.destroy())
+  })
+  const host = `127.0.0.1:${await listening(proxy)}`
+  return { asked, host, url: `http://shop:p%40ss@${host}` }
+}
+
+async function office(isSecure: boolean) {
+  const altNames = [{ type: 2 as const, value: 'office.example' }]
+  const made = await generate([{ name: 'commonName', value: 'office' }], {
+    keyType: 'ec',
+    extensions: [
+      { name: 'basicConstraints', cA: true },
+      { name: 'subjectAltName', altNames },
+    ],
+  })
+  const folder = await directory()
+  const tls = { cert: `${folder}/cert.pem`, key: `${folder}/key.pem`, ca: `${folder}/cert.pem` }
+  await Promise.all([writeFile(tls.cert, made.cert), writeFile(tls.key, made.private)])
+  const node = await runningNode({ allowedHosts: ['office.example'], ...(isSecure && { tls }) })
+  await node.state.set('prices/tea', 450)
+  return { node, tls, url: node.url.replace('127.0.0.1', 'office.example') }
+}
+
+test.each([
+  ['HTTPS_PROXY', true, { path: 'prices/*' }],
+  ['HTTP_PROXY', false, { path: 'prices/*' }],
+  ['HTTPS_PROXY', true, { path: 'prices/*', direction: 'pull' as const }],
+])('a shop links through %s (TLS: %s, key %o)', async (variable, isSecure, key) => {
+  const [proxy, { url, tls }] = [await webProxy(), await office(isSecure)]
+  setEnvironment({ [variable]: proxy.url, NODE_USE_ENV_PROXY: '1' })
+  const shop = await runningNode({ leader: url, keys: [key], tls })
+  await expect.poll(async () => (await shop.state.get('prices/tea'))?.data).toBe(450)
+  expect(proxy.asked).toContain(`CONNECT ${new URL(url).host}`)
+})
+
+test.each([true, false])('commands take --use-env-proxy (TLS: %s)', async (isSecure) => {
+  const [proxy, { node, url, tls }] = [await webProxy(), await office(isSecure)]
+  // Without a scheme, the proxy speaks HTTP whatever the target does.
+  setEnvironment({ [isSecure ? 'https_proxy' : 'http_proxy']: proxy.url.replace('http://', '') })
+  const flags = ['--url', url, '--tls-ca', tls.ca, '--use-env-proxy']
+  expect(await run(['set', 'prices/tea', '500', ...flags])).toMatchObject({ code: 0 })
+  expect((await node.state.get('prices/tea'))?.data).toBe(500)
+  expect(proxy.asked).toEqual([
+    isSecure ? `CONNECT ${new URL(url).host}` : `POST ${url}/prices/tea`,
+  ])
+})
+
+test('a refusal by the proxy names it, but not its password', async () => {
+  const proxy = await webProxy()
+  setEnvironment({ HTTPS_PROXY: proxy.url.replace('p%40ss', 'secret') })
+  const { code, stderr } = await run(['get', 'a', '--url', 'https://a.example', '--use-env-proxy'])
+  expect([code, stderr.includes('secret')]).toEqual([1, false])
+  expect(stderr).toContain(`answered 407: nothing (through the proxy ${proxy.host})`)
+})
+
+test('the keys of tokens are fetched through the proxy', async () => {
+  const { publicKey, privateKey } = await generateKeyPair('ES256')
+  const keys = JSON.stringify({ keys: [await exportJWK(publicKey)] })
+  const { cert, private: key } = await generate(undefined, { keyType: 'ec' })
+  const port = await listening(createSecureServer({ cert, key }, (_, answer) => answer.end(keys)))
+  // A running Node 20 can't be given another authority.
+  const warnings = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warnings.mockRestore())
+  vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0')
+  const proxy = await webProxy()
+  setEnvironment({ HTTPS_PROXY: proxy.url, NODE_USE_ENV_PROXY: '1' })
+  const jwt = { jwks: `https://idp.example:${port}/keys`, issuer: 'idp', audience: 'shop' }
+  const node = await runningNode({ jwt })
+  const token = await new SignJWT({ skerry: [{ verbs: ['read'], paths: ['a/*'] }] })
+    .setProtectedHeader({ alg: 'ES256' })
+    .setIssuer('idp')
+    .setAudience('shop')
+    .setSubject('ada')
+    .setExpirationTime('1h')
+    .sign(privateKey)
+  const answer = await fetch(`${node.url}/a/*`, { headers: { authorization: `Bearer ${token}` } })
+  expect([answer.status, proxy.asked[0]]).toEqual([200, `CONNECT idp.example:${port}`])
+})
+
+test('a proxy is used only on request, and never for loopback or NO_PROXY', async () => {
+  const far = new URL('wss://office.example')
+  setEnvironment({ HTTPS_PROXY: 'http://127.0.0.1:1', NO_PROXY: '.near.example' })
+  expect(proxyAgent(far)).toBeUndefined()
+  expect(proxyRemark(far)).toContain('--use-env-proxy')
+  vi.stubEnv('NODE_USE_ENV_PROXY', '1')
+  expect(await proxyAgent(far)).toBeDefined()
+  for (const host of ['localhost', '127.0.0.2', '[::1]', 'shop.near.example']) {
+    const url = new URL(`https://${host}:8800`)
+    expect([proxyAgent(url), proxyRemark(url)]).toEqual([undefined, ''])
+  }
+  vi.stubEnv('HTTPS_PROXY', 'socks5://127.0.0.1:1')
+  await expect(proxyAgent(far)).rejects.toMatchObject({ code: 'SKERRY_OPTION_INVALID' })
+})
