@@ -1,10 +1,16 @@
 #!/usr/bin/env node
 import { fileURLToPath } from 'node:url'
+import { failureOf } from './failure.ts'
+import { fileFailure } from './file.ts'
+import { writeCompletely } from './file-output.ts'
 import { runCommand } from './program.ts'
 
-// The reader of the output may end first, as `head` does.
+writeCompletely(process.stdout)
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  if (error.code !== 'EPIPE') throw error
+  // The reader of the output may end first, as `head` does.
+  if (error.code === 'EPIPE') return
+  process.stderr.write(`${failureOf(fileFailure('the output', error), 'skerry').line}\n`)
+  process.exit(1)
 })
 
 await runCommand(process.argv.slice(2), fileURLToPath(import.meta.url))
