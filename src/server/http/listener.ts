@@ -3,6 +3,7 @@ import { createServer, type RequestListener, type Server, type ServerOptions } f
 import { createServer as createSecureServer } from 'node:https'
 import type { TlsOptions } from 'node:tls'
 import { oneAtATime } from './pipelined.ts'
+import { NodeRequest } from './request.ts'
 
 export interface ListenerOptions {
   readonly http: ServerOptions
@@ -18,9 +19,10 @@ export interface ListenerOptions {
 export function listenerFactory({ http, tls, failed, around }: ListenerOptions) {
   return (handle: RequestListener, { keepAliveTimeout }: FastifyServerOptions): Server => {
     const listener = around(oneAtATime(handle))
+    const options: ServerOptions = { ...http, IncomingMessage: NodeRequest }
     const server = tls
-      ? createSecureServer({ ...tls, ...http }, listener)
-      : createServer(http, listener)
+      ? createSecureServer({ ...tls, ...options }, listener)
+      : createServer(options, listener)
     // Errors before `listening` reject `listen()` instead.
     server.once('listening', () => server.on('error', failed))
     server.keepAliveTimeout = keepAliveTimeout!

@@ -282,7 +282,7 @@ const BAD: readonly [name: string, head: string, status: number, code: string][]
   ['an origin that is none', 'POST /a HTTP/1.1\r\norigin: \\', 403, 'ORIGIN_REFUSED'],
   [
     'a broken upgrade',
-    'GET /a HTTP/1.1\r\nconnection: upgrade\r\nupgrade: h2c',
+    'GET /a HTTP/1.1\r\nconnection: upgrade\r\nupgrade: websocket',
     400,
     'UPGRADE_INVALID',
   ],
