@@ -16,6 +16,8 @@ export interface Operation {
   readonly responseHeaders?: Readonly<Record<string, string>>
   /** Content types of the request body. */
   readonly body?: readonly string[]
+  /** In place of `body`: OpenAPI's media type object for each content type, if their bodies differ. */
+  readonly bodies?: Readonly<Record<string, Schema>>
 }
 
 export const JSON_BODY = ['application/json']

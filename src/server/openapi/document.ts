@@ -111,6 +111,7 @@ function describe(path: string, operation: Operation): Schema {
     query = [],
     headers = [],
     body,
+    bodies,
     responseHeaders,
   } = operation
   const named = Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => name!)
@@ -125,12 +126,14 @@ function describe(path: string, operation: Operation): Schema {
     const answer = status in answers ? [answers[status] ?? null].flat() : []
     responses[status] = response(errorStatuses.has(status) ? [...answer, ref('Error')] : answer)
   }
-  if (responseHeaders !== undefined)
-    responses[200] = { ...responses[200], headers: headersOf(responseHeaders) }
+  for (const status of Object.keys(answers).filter((each) => each.startsWith('2')))
+    if (responseHeaders)
+      responses[status] = { ...responses[status], headers: headersOf(responseHeaders) }
+  const content = bodies ?? (body && contentOf(body, ref('Any')))
   return {
     summary,
     ...(parameters.length > 0 && { parameters }),
-    ...(body && { requestBody: { content: contentOf(body, ref('Any')) } }),
+    ...(content && { requestBody: { content } }),
     responses,
   }
 }

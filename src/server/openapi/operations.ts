@@ -44,12 +44,14 @@ const state: Record<string, Operation> = {
     errors: [404, 408, 409, 412, 413, 415, 422],
     query: COMMIT,
     headers: HEADERS,
-    body: [
-      ...JSON_BODY,
-      'application/json-patch+json',
-      'application/merge-patch+json',
-      'application/add+json',
-    ],
+    // Generated clients choose the content type by the class of the body, so each has a schema of its own.
+    bodies: {
+      'application/json': { schema: ref('Patch') },
+      'application/merge-patch+json': { schema: ref('MergePatch') },
+      'application/add+json': { schema: ref('Addition') },
+      // With an array among these schemas, every call of the generated Python client fails.
+      'application/json-patch+json': { example: [{ op: 'replace', path: '/left', value: 3 }] },
+    },
   },
   'DELETE /*': {
     summary: 'Deletes an entry, or those that a glob and `where` match.',

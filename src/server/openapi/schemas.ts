@@ -24,6 +24,9 @@ export const schemas = {
     description: 'Times are nanoseconds since the Unix epoch: whole 64-bit integers.',
     additionalProperties: false,
   },
+  Patch: { type: 'object', description: 'Fields to merge into the data; `null` is a value.' },
+  MergePatch: { type: 'object', description: 'A patch of RFC 7396; `null` removes a field.' },
+  Addition: { type: 'object', description: 'Amounts to add to numbers, such as `{"left":-1}`.' },
   Count: {
     ...having({ count: whole, source: text }),
     description: 'Has `sum` and `groups` too, if they were asked for; see docs/queries.md.',
@@ -144,7 +147,7 @@ export const schemas = {
   PivotVersion: having({ protocol: text, skerry: having({ node: text, link: flag }) }),
   PivotDeleted: having({ deleted: { type: 'integer' } }),
   PivotHidden: having({ hidden: { type: 'boolean' } }),
-  PivotNews: having({ entries: { type: 'array' }, deleted: { type: 'array' } }),
+  PivotNews: having({ entries: listOf({}), deleted: listOf({}) }),
   PivotActivity: having({ lastEntry: { type: 'integer' } }),
   Any: { description: 'Any JSON value.' },
 }

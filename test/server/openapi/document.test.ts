@@ -1,3 +1,4 @@
+import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer } from '../../../src/index.ts'
 import { runningNode } from '../running.ts'
@@ -77,6 +78,16 @@ test('a route is described with its parameters, body, answers and errors; others
     { bearer: { type: 'http', scheme: 'bearer' } },
   ])
   expect(Object.keys(node)).not.toContain('routes')
+})
+
+test('the document of a node with all features is valid OpenAPI 3.1', async () => {
+  const { url } = await runningNode({ cluster: {}, events: {} })
+  const document = (await (await fetch(`${url}/openapi.json`)).json()) as Record<string, unknown>
+  const validator = new Validator()
+  expect([await validator.validate(document), validator.version]).toEqual([{ valid: true }, '3.1'])
+  expect(validator.resolveRefs()).toHaveProperty([
+    ...['paths', '/{path}', 'delete', 'responses', '204', 'headers', 'Skerry-Deleted'],
+  ])
 })
 
 test('a parameter that is given twice is no fault of the node, on any route', async () => {
