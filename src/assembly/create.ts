@@ -1,5 +1,6 @@
 import { skerryError } from '../core/errors.ts'
 import type { Env } from '../core/env.ts'
+import { assertRunsOnNode } from '../runtime/node.ts'
 import { HistoryRetention } from '../state/rules/history-retention.ts'
 import { loadValidators } from '../state/rules/schema.ts'
 import { openEngine } from '../store/sqlite.ts'
@@ -47,6 +48,7 @@ export function createStandalone(options: ServerConfig): Promise<Server> {
 }
 
 async function create(options: ServerConfig, time: Env, isEmbedded: boolean): Promise<Server> {
+  assertRunsOnNode()
   const resolved = resolveOptions(options)
   const env = guarded(time, faultsTo(resolved.logger))
   await warmUp()

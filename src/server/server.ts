@@ -4,6 +4,7 @@ import {
   type FastifyRequest,
   type FastifyServerFactory,
 } from 'fastify'
+import type { Server as HttpServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Registry } from 'prom-client'
 import { type Env, NS_PER_MS } from '../core/env.ts'
@@ -38,6 +39,7 @@ import { LinkLog } from './links/log.ts'
 import type { SteadyClock } from './machine/steady.ts'
 import { addNodeHeader } from './http/ending.ts'
 import { httpTimeouts, listenerFactory } from './http/listener.ts'
+import { mount } from './mount.ts'
 import { Links } from './links/links.ts'
 import { LinkPacer } from './links/pacer.ts'
 import { isAlone, standingOf } from './links/standing.ts'
@@ -65,6 +67,8 @@ const CLOSE_MS = 2000
 const STOP_MS = 9000
 /** Time limit for a whole server shutdown. */
 const STOP_WITH_STORE_MS = 10_000
+
+const WITH_BODY = new Set(['POST', 'PUT', 'PATCH'])
 
 /** Keeps Fastify from loading its schema compilers, a tenth of a start. No built-in route has a schema. */
 const WITHOUT_SCHEMAS = {
@@ -273,6 +277,20 @@ export class Server {
     for (const feature of this.#features) await this.#start(feature)
   }
 
+  /**
+   * Also serves this node below a path of your own HTTP server, with its WebSockets. Call it after {@link listen}. Your
+   * middleware does not see these requests, so only the node's tokens guard them.
+   * @throws SKERRY_OPTION_INVALID
+   * @example node.mount(express().listen(3000), '/api/skerry')
+   */
+  mount(server: HttpServer, prefix: string): void {
+    const { authenticates, insecure, tls } = this.#options
+    const refused = (why: string) => skerryError('OPTION_INVALID', 'mount', prefix, why)
+    if (this.#phase === 'starting') throw refused('call it after listen()')
+    if (tls?.requestClientCertificate) throw refused('it would bypass the client certificates')
+    mount(server, prefix, { server: this.app.server, isGuarded: authenticates || insecure })
+  }
+
   async #start(feature: Feature): Promise<void> {
     const start = () => (this.#closed ? undefined : feature.start?.(this))
     // The hook of an application's feature may not expect a second call.
@@ -472,6 +490,9 @@ export class Server {
       if (this.#phase === 'stopping' && url !== '/healthz' && url !== '/readyz') {
         throw skerryError('NOT_READY')
       }
+      // The route would wait for ever for a body that another framework has read.
+      if (request.raw.readableEnded && WITH_BODY.has(request.method))
+        throw skerryError('BODY_CONSUMED')
       done()
     })
     this.#accessControl.guard(app)

@@ -5,7 +5,9 @@ import { FILE, FLEET_GUIDES, follow, GUIDES } from './guide.ts'
 
 const TIMEOUT = { timeout: 120_000 }
 const FEED_GUIDE = 'docs/guides/feed.md'
-const guides = GUIDES.filter((path) => ![...FLEET_GUIDES, FEED_GUIDE].includes(path))
+/** `tools.long.test.ts` follows these. */
+const WITH_TOOLS = ['docs/guides/express.md', 'docs/guides/python.md']
+const guides = GUIDES.filter((path) => ![...FLEET_GUIDES, ...WITH_TOOLS, FEED_GUIDE].includes(path))
 const whyNoPython = whyMissing('python3')
 
 test('there are guides', () => expect(guides.length).toBeGreaterThan(4))

@@ -8,10 +8,10 @@ import { importGraph, loadedWith } from './sources.ts'
 // that calls `skerry get` in a loop. These tests hold what is loaded, which is the same on every machine.
 
 /** Modules that every command may load. */
-const LIGHT = ['commander']
+const LIGHT = ['commander', 'proxy-from-env']
 
 /** Modules that a command may load besides, if its flags or the terminal call for it. */
-const ON_DEMAND = ['cli-progress']
+const ON_DEMAND = ['cli-progress', 'http-proxy-agent', 'https-proxy-agent']
 
 /** Packages and folders that are loaded with a file, by the file that names them. */
 function reached(start: string, importsOf: (path: string) => ReturnType<typeof loadedWith>) {

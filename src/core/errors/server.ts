@@ -10,6 +10,16 @@ export const serverErrors = {
     status: 400,
     message: (why: string) => `the request can't be understood: ${why}`,
   },
+  BODY_CONSUMED: {
+    status: 500,
+    message: () =>
+      'a middleware such as express.json() has read the body before the node got the request; use node.mount(server, prefix)',
+  },
+  RUNTIME_UNSUPPORTED: {
+    status: 500,
+    message: (name: string) =>
+      `a node and its data files need Node.js 20.19 or newer, not ${name}; start this with 'node'. The client works in ${name}`,
+  },
   REQUEST_TIMEOUT: {
     status: 408,
     message: () => 'the request took too long to arrive; send it again',

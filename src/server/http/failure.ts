@@ -14,7 +14,7 @@ const CHALLENGE = 'Bearer realm="skerry"'
 const RETRY_AFTER_SECONDS = 60
 
 /** The body of every error response. */
-function failureJson(failure: SkerryError): string {
+export function failureJson(failure: SkerryError): string {
   const { code, message } = failure
   return JSON.stringify({
     code,

@@ -6,7 +6,8 @@ import { IncomingMessage } from 'node:http'
  * `test/server/upgrade-offers.test.ts` shows whether they still do.
  */
 export class NodeRequest extends IncomingMessage {
-  declare private isUpgradeOffered: boolean | null
+  /** Not a private field, since the constructor of the base class sets it. */
+  declare isUpgradeOffered: boolean | null
 
   get upgrade(): boolean {
     if (this.isUpgradeOffered !== true) return false

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
+import { assertRunsOnNode } from '../../runtime/node.ts'
 import { FOUNDATION, SETTINGS, TABLES } from './schema.ts'
 
 /** A value of a SQLite column. Integers are read as bigints. */
@@ -36,6 +37,7 @@ const load = createRequire(import.meta.url || __filename)
 
 /** Names the SQLite driver for `require`: `node:sqlite` on Node 22.16 or later, otherwise an npm package. */
 export function driverName(): string {
+  assertRunsOnNode()
   const warn = process.emitWarning.bind(process)
   try {
     // Node 22 warns that the module is experimental.

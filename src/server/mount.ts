@@ -1,0 +1,62 @@
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { Duplex } from 'node:stream'
+import { type SkerryError, skerryError } from '../core/errors.ts'
+import { isLoopback } from './access/host.ts'
+import { answerRaw, failureJson } from './http/failure.ts'
+
+const PREFIX = /^(\/[\w~-][\w.~-]*)+$/
+
+/** The node's own HTTP server, and whether it may be offered to other machines. */
+export interface Mounted {
+  readonly server: Server
+  readonly isGuarded: boolean
+}
+
+/**
+ * Passes the requests and WebSockets below `prefix` from an application's server to a node. They are taken before the
+ * application's listeners, so no middleware can consume a body, and none seems to guard what a WebSocket would bypass.
+ * @throws SKERRY_OPTION_INVALID
+ */
+export function mount(host: Server, prefix: string, node: Mounted): void {
+  if (!PREFIX.test(prefix))
+    throw skerryError('OPTION_INVALID', 'prefix', prefix, 'it must be a path such as /api/skerry')
+  if (typeof host.closeAllConnections !== 'function') {
+    const why =
+      "it must be an HTTP server, such as the result of Express's listen(), or Fastify's 'server'"
+    throw skerryError('OPTION_INVALID', 'server', '…', why)
+  }
+  const emit = host.emit.bind(host)
+  host.emit = (event: string, ...given: unknown[]): boolean => {
+    const [request, answer] = given as [IncomingMessage, ServerResponse | Duplex]
+    const isCall = event === 'request' || event === 'upgrade'
+    const target = isCall ? below(prefix, request.url!) : undefined
+    if (target === undefined) return emit(event, ...given)
+    request.url = target
+    const { localAddress = '127.0.0.1' } = request.socket
+    if (node.isGuarded || isLoopback(localAddress)) return node.server.emit(event, ...given)
+    refuse(answer, skerryError('HOST_INSECURE', localAddress))
+    return true
+  }
+  // Node announces upgrades only to a server that listens for them.
+  host.on('upgrade', (_request, stream) => {
+    if (host.listenerCount('upgrade') > 1) return
+    refuse(stream, skerryError('UPGRADE_INVALID', `WebSockets are served below ${prefix}`))
+  })
+}
+
+function refuse(answer: ServerResponse | Duplex, failure: SkerryError): void {
+  if (!('writeHead' in answer))
+    return answerRaw(
+      answer.on('error', () => answer.destroy()),
+      failure,
+    )
+  answer.writeHead(failure.status, { 'content-type': 'application/json' }).end(failureJson(failure))
+}
+
+/** Returns the rest of a request target after `prefix`; undefined if it lies elsewhere. */
+function below(prefix: string, target: string): string | undefined {
+  if (!target.startsWith(prefix)) return undefined
+  const rest = target.slice(prefix.length)
+  if (rest.startsWith('/')) return rest
+  return rest === '' || rest.startsWith('?') ? `/${rest}` : undefined
+}

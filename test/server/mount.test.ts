@@ -1,0 +1,90 @@
+import { once } from 'node:events'
+import { createServer as createHttpServer, type Server as HttpServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { fastify } from 'fastify'
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
+import { createServer } from '../../src/index.ts'
+import { connected } from '../client/connected.ts'
+import { tokenFileOf } from '../rules/caller.ts'
+import { failure, runningNode } from './running.ts'
+
+async function listening(server: HttpServer): Promise<string> {
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close().closeAllConnections())
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+const refusalOf = async (url: string) => String((await once(new WebSocket(url), 'error'))[0])
+
+test('a node in Fastify serves REST, clients and links below its prefix, and leaves the rest', async () => {
+  const [node, app] = [await runningNode(), fastify()]
+  app.all('/*', async ({ url }) => `the app has ${url}`)
+  node.mount(app.server, '/api/db')
+  const url = await app.listen({ host: '127.0.0.1', port: 0 })
+  onTestFinished(async () => {
+    await node.close()
+    app.server.closeAllConnections()
+    await app.close()
+  })
+  const watch = connected(`${url}/api/db`).watch('notes/1')
+  const headers = { 'content-type': 'application/json' }
+  await fetch(`${url}/api/db/notes/1`, { method: 'POST', headers, body: '{"n":1}' })
+  await expect.poll(() => watch.value?.data).toEqual({ n: 1 })
+  const shop = await runningNode({ leader: `${url}/api/db` })
+  await expect.poll(async () => (await shop.state.get('notes/1'))?.data).toEqual({ n: 1 })
+  for (const path of ['/', '/api', '/api/dbx', '/notes/1'])
+    expect(await (await fetch(url + path)).text()).toBe(`the app has ${path}`)
+  expect(await refusalOf(`${url}/other`)).toContain('400')
+})
+
+test("an application's own WebSockets stay its own", async () => {
+  const [node, server] = [await runningNode(), createHttpServer()]
+  node.mount(server, '/db')
+  new WebSocketServer({ server }).on('connection', (socket) => socket.send('mine'))
+  const url = await listening(server)
+  const firstMessage = async (path: string) => {
+    const socket = new WebSocket(url + path)
+    onTestFinished(() => socket.terminate())
+    return String((await once(socket, 'message'))[0])
+  }
+  expect(await firstMessage('/chat')).toBe('mine')
+  expect(await firstMessage('/db/notes/*')).toContain('"snapshot":true')
+})
+
+test('beyond loopback, a mounted node needs tokens or insecure', async () => {
+  const tokenFile = await tokenFileOf({})
+  const answers: unknown[] = []
+  for (const options of [{}, { insecure: true }, { tokenFile }]) {
+    const [node, server] = [await runningNode(options), createHttpServer()]
+    server.on('connection', (socket) =>
+      Object.defineProperty(socket, 'localAddress', { value: '192.0.2.1' }),
+    )
+    node.mount(server, '/db')
+    const url = `${await listening(server)}/db/notes/1`
+    answers.push((await failure(await fetch(url))).code)
+    if (answers.length === 1) expect(await refusalOf(url)).toContain('400')
+  }
+  expect(answers).toEqual(['SKERRY_HOST_INSECURE', 'SKERRY_NOT_FOUND', 'SKERRY_UNAUTHENTICATED'])
+})
+
+test('a wrong call of mount is refused with its cause', async () => {
+  const [node, early] = [await runningNode(), await createServer({ memory: true })]
+  onTestFinished(() => early.close())
+  for (const prefix of ['', '/', 'db', '/db/', '/a/../b'])
+    expect(() => node.mount(createHttpServer(), prefix)).toThrow('a path such as')
+  expect(() => node.mount(fastify() as never, '/db')).toThrow('must be an HTTP server')
+  expect(() => early.mount(createHttpServer(), '/db')).toThrow('after listen()')
+})
+
+test('a write whose body a middleware has read fails with the cause', async () => {
+  const node = await runningNode()
+  const parsing = createHttpServer((request, response) => {
+    void text(request).then(() => node.app.routing(request, response))
+  })
+  const url = `${await listening(parsing)}/notes/1`
+  const refused = await fetch(url, { method: 'POST', body: '1' })
+  expect(await failure(refused)).toEqual({ status: 500, code: 'SKERRY_BODY_CONSUMED' })
+  expect((await fetch(url)).status).toBe(404)
+})
