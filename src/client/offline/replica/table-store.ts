@@ -1,24 +1,20 @@
-import { hashOfPath, type Packed, packed } from '../../../core/hash-tree.ts'
-import { EVERYTHING } from '../../../core/path.ts'
+import { EVERYTHING, matches } from '../../../core/path.ts'
 import { serial } from '../../../core/serial.ts'
 import type { Broadcast, Platform } from '../../platform.ts'
 import type { PendingWrite } from '../../writes.ts'
+import { isFull } from '../error.ts'
+import { Blocks, layoutFor, type Line, lineOf, linesIn, trustedRows, versionOf } from './blocks.ts'
 import { convert } from './conversion.ts'
-import { type Coverage, HEAD_KEY, type Tables } from '../storage/schema.ts'
+import { type Coverage, HEAD_KEY, LAYOUT_KEY, type Tables } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { areCovered, type EntryTable } from './table.ts'
-import { rankOf, unpacked, type Version } from './version.ts'
+import { rankOf, type Version } from './version.ts'
 import { SavedEntries } from './saved-entries.ts'
 
 /** The pause after a save, in which further changes gather. */
 const PAUSE_MS = 250
 
 const coverageKey = (target: string): string => `\nlist ${target}`
-
-/** Names one of 1,024 rows. IndexedDB takes far longer for many small rows than for a few large ones. */
-const blockKey = (path: string): string => `\nblock ${hashOfPath(path) >>> 20}`
-
-type Line = [...Packed, node: string, atMs: number, isUnlisted?: 0 | 1, own?: Version['own']]
 
 /** What a tab has saved, as it tells the other tabs. */
 interface Saved {
@@ -58,6 +54,8 @@ export class TableStore {
   #generation: string | undefined
   #broadcast: Broadcast | undefined
   #cancelPause: (() => void) | undefined
+  /** True until the first save, which arranges the blocks for this tab's `keep`. Later ones follow what they find. */
+  #choosesLayout = true
   #isAdopting = false
   #isDue = false
   #isClosed = false
@@ -82,10 +80,10 @@ export class TableStore {
       this.#adopt(lines, generation === this.#generation ? coverages : [])
       this.#host.changed()
     })
-    const rows = await this.#saved.rows()
+    const rows = trustedRows(await this.#saved.rows())
     const head = rows.find((row) => 'generation' in row)
     for (const row of rows) {
-      if ('lines' in row) this.#adopt(JSON.parse(row.lines) as Line[], [])
+      if ('lines' in row) this.#adopt(linesIn(row), [])
       else if ('coverage' in row && head) this.#adopt([], [row.coverage])
     }
     this.#generation = head?.generation
@@ -110,7 +108,14 @@ export class TableStore {
   /** Resolves once all changes so far are durable. */
   save(): Promise<void> {
     this.#isDue = false
-    return this.#inOrder(() => this.#storage.withEviction(() => this.#save()))
+    const attempt = () =>
+      this.#save().catch((error: unknown) => {
+        if (!this.#choosesLayout || !this.#host.keep?.length || !isFull(error)) throw error
+        // A better layout is worth no eviction.
+        this.#choosesLayout = false
+        return this.#save()
+      })
+    return this.#inOrder(() => this.#storage.withEviction(attempt))
   }
 
   async #save(): Promise<void> {
@@ -123,6 +128,7 @@ export class TableStore {
       const saved = await this.#saved.save(acknowledged, (tables) => this.#write(tables))
       if (saved === undefined) return
       this.#generation = saved.generation
+      this.#choosesLayout = false
       this.#converted = []
       this.#broadcast?.postMessage(saved)
     } catch (error) {
@@ -199,7 +205,7 @@ export class TableStore {
       const held = table.get(path)
       // Only the tab that has delivered a write knows of it.
       if (held && version.own && rankOf(version) <= rankOf(held)) held.own = version.own
-      if (held ? rankOf(version) > rankOf(held) : areCovered([path], table.rights))
+      if (held ? rankOf(version) > rankOf(held) : table.rights.some((glob) => matches(glob, path)))
         table.set(path, version)
     }
     for (const coverage of coverages)
@@ -209,22 +215,17 @@ export class TableStore {
 
   async #write(tables: Tables): Promise<Saved | undefined> {
     const table = this.#table
-    const head = await tables.head.get(HEAD_KEY)
+    const { head, kept, blocks, hasDropped } = await this.#arrange(tables)
     if (this.extent === 'nothing') {
       ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
       return undefined
     }
-    if (head?.generation !== this.#generation) this.#noteAll()
+    if (hasDropped || head?.generation !== this.#generation) this.#noteAll()
     // Take versions and coverages at one moment, so that no list is saved as complete before its entries.
-    const blocks = new Map<string, Unsaved[]>()
-    let forgets = false
-    for (const [path, replaced] of this.#paths) {
-      if (!this.#hasRoomFor([path])) continue
-      const [key, version] = [blockKey(path), table.get(path)]
-      forgets ||= version === undefined
-      const block = blocks.get(key) ?? blocks.set(key, []).get(key)!
-      block.push({ path, version, replaced })
-    }
+    const changes = [...this.#paths]
+      .filter(([path]) => this.#hasRoomFor([path]))
+      .map(([path, replaced]) => ({ path, replaced, version: table.get(path) }))
+    const forgets = hasDropped || changes.some(({ version }) => version === undefined)
     const targets = [...(forgets ? table.coverages.keys() : this.#targets)]
     const coverages = targets
       .flatMap((target) => table.coverages.get(target) ?? [])
@@ -236,44 +237,37 @@ export class TableStore {
     for (const key of [...this.#converted, ...targets.map(coverageKey)]) tables.copies.delete(key)
     for (const coverage of coverages)
       tables.coverages.put({ pattern: coverageKey(coverage.target), coverage })
-    const lines = await Promise.all([...blocks].map((block) => writeBlock(tables, ...block)))
+    await blocks.read(changes.map(({ path }) => path))
+    const lines: Line[] = []
+    for (const { path, replaced, version } of changes) {
+      const stored = blocks.rankAt(path)
+      // Another tab may have saved a newer version.
+      if (version && stored > replaced && stored > rankOf(version)) continue
+      const line = version && lineOf(version)
+      blocks.set(path, line)
+      if (line) lines.push(line)
+    }
+    blocks.write()
     const generation = head && !forgets ? head.generation : this.#host.platform.randomHex(16)
-    tables.head.put({ pattern: HEAD_KEY, generation, rights: table.rights })
-    return { generation, lines: lines.flat(), coverages }
+    tables.head.put({ pattern: HEAD_KEY, generation, rights: table.rights, followsLayout: true })
+    if (kept) tables.layout.put({ pattern: LAYOUT_KEY, kept, savedIn: generation })
+    return { generation, lines, coverages }
   }
-}
 
-interface Unsaved {
-  readonly path: string
-  readonly version: Version | undefined
-  readonly replaced: bigint
-}
-
-/** Changes one row, except where another tab has saved a newer version. Returns the written lines. */
-async function writeBlock({ blocks }: Tables, key: string, changes: Unsaved[]): Promise<Line[]> {
-  const lines = (await blocks.get(key))?.lines ?? '[]'
-  const block = new Map((JSON.parse(lines) as Line[]).map((line) => [line[0], line]))
-  const written: Line[] = []
-  for (const { path, version, replaced } of changes) {
-    const stored = block.has(path) ? rankOf(versionOf(block.get(path)!)) : -1n
-    if (version === undefined) block.delete(path)
-    else if (stored <= replaced || stored <= rankOf(version)) written.push(lineOf(version))
+  /** Chooses the layout of a save. Regroups the blocks if that is new, or if a tab of 0.3.0 has saved since. */
+  async #arrange(tables: Tables) {
+    const [head, layout] = await Promise.all([
+      tables.head.get(HEAD_KEY),
+      tables.layout.get(LAYOUT_KEY),
+    ])
+    const { keep = [] } = this.#host
+    const kept = this.#choosesLayout || !head ? layoutFor(keep, layout?.kept) : layout?.kept
+    const blocks = new Blocks(tables, kept)
+    if (kept === undefined || (kept === layout?.kept && head?.followsLayout))
+      return { head, kept, blocks, hasDropped: false }
+    const stored = await tables.copies.all()
+    const trusted = trustedRows(stored)
+    blocks.regroup(stored, trusted)
+    return { head, kept, blocks, hasDropped: trusted.length < stored.length }
   }
-  for (const line of written) block.set(line[0], line)
-  if (block.size === 0) blocks.delete(key)
-  else blocks.put({ pattern: key, lines: JSON.stringify([...block.values()]) })
-  return written
-}
-
-function lineOf(version: Version): Line {
-  const line: Line = [...packed(version), version.node, version.atMs]
-  if (version.isUnlisted || version.own) line[6] = version.isUnlisted ? 1 : 0
-  if (version.own) line[7] = version.own
-  return line
-}
-
-function versionOf(line: Line): Version {
-  const version = unpacked(line, line[4], line[5])
-  if (line[7]) version.own = line[7]
-  return line[6] ? Object.assign(version, { isUnlisted: true }) : version
 }

@@ -103,6 +103,18 @@ interface HeadRow {
   /** Changes whenever versions are forgotten. A tab that finds another generation saves all that it has. */
   readonly generation: string
   readonly rights: readonly string[]
+  /** Tabs of 0.3.0 know of no layout, and drop this field with each save. */
+  readonly followsLayout?: true
+}
+
+export const LAYOUT_KEY = '\nlayout'
+
+/** Tells which entries are in the main blocks. Without this row, all are. */
+interface LayoutRow {
+  readonly pattern: typeof LAYOUT_KEY
+  readonly kept: readonly string[]
+  /** The generation at the last save that followed this layout. */
+  readonly savedIn: string
 }
 
 /** The saved entries whose paths have similar hashes. */
@@ -136,7 +148,7 @@ export interface CachedAnswerRow {
   readonly keptAtMs: number
 }
 
-export type CopyRow = HeadRow | BlockRow | CoverageRow | CachedAnswerRow
+export type CopyRow = HeadRow | LayoutRow | BlockRow | CoverageRow | CachedAnswerRow
 
 type KeyOf<Row> = Row extends { key: infer Key extends string | number } ? Key : string
 
@@ -186,9 +198,10 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     outbox: new Rows<OutboxRow>(outbox),
     refused: new Rows<RefusedRow>(refused),
     head: new Rows<HeadRow>(copies, 'generation'),
+    layout: new Rows<LayoutRow>(copies, 'kept'),
     blocks: new Rows<BlockRow>(copies, 'lines'),
     coverages: new Rows<CoverageRow>(copies, 'coverage'),
-    /** The three above, and cached answers. */
+    /** The four above, and cached answers. */
     copies: new Rows<CopyRow>(copies),
     clear: (name: TableName): void => tables[name].clear(),
   }

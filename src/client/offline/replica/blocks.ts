@@ -1,0 +1,137 @@
+import { hashOfPath, type Packed, packed } from '../../../core/hash-tree.ts'
+import { matches } from '../../../core/path.ts'
+import type { CopyRow, Tables } from '../storage/schema.ts'
+import { areCovered } from './table.ts'
+import { rankOf, unpacked, type Version } from './version.ts'
+
+// How saved entries are spread over rows. "The saved entries" in `../README.md` has the rules and their reasons.
+
+/** Begins the keys of the only blocks that tabs of 0.3.0 write. */
+const MAIN = '\nblock '
+/** Begins the keys of the blocks for entries that are not kept. */
+const OTHER = '\nother '
+
+const MAX_EARLIER_GLOBS = 16
+
+export type Line = [...Packed, node: string, atMs: number, isUnlisted?: 0 | 1, own?: Version['own']]
+
+/** The blocks that one transaction reads and changes. */
+export class Blocks {
+  readonly #rows: Tables['blocks']
+  readonly #kept: readonly string[] | undefined
+  /** The lines by their path, in each block that was read. */
+  readonly #read = new Map<string, Map<string, Line>>()
+  readonly #changed = new Set<string>()
+
+  /** @param kept the globs whose entries are in the main blocks; undefined if all are */
+  constructor({ blocks }: Tables, kept: readonly string[] | undefined) {
+    this.#rows = blocks
+    this.#kept = kept
+  }
+
+  /**
+   * Moves each line into the block where it belongs. Call it first.
+   * @param trusted the result of {@link trustedRows} for `stored`; the lines of other blocks are removed
+   */
+  regroup(stored: readonly CopyRow[], trusted: readonly CopyRow[]): void {
+    const stay = new Set(trusted)
+    for (const row of stored) {
+      if (!('lines' in row)) continue
+      this.#block(row.pattern)
+      if (!stay.has(row)) this.#changed.add(row.pattern)
+    }
+    for (const row of trusted) {
+      for (const line of linesIn(row)) {
+        const key = this.#keyOf(line[0])
+        this.#block(key).set(line[0], line)
+        if (key !== row.pattern) this.#changed.add(key).add(row.pattern)
+      }
+    }
+  }
+
+  /** Reads the blocks of these paths, which the methods below need. */
+  async read(paths: readonly string[]): Promise<void> {
+    const keys = [...new Set(paths.map((path) => this.#keyOf(path)))]
+    const missing = keys.filter((key) => !this.#read.has(key))
+    const rows = await Promise.all(missing.map((key) => this.#rows.get(key)))
+    for (const [at, key] of missing.entries()) {
+      const block = this.#block(key)
+      for (const line of linesIn(rows[at])) block.set(line[0], line)
+    }
+  }
+
+  /** Returns the rank of the saved version of a path. */
+  rankAt(path: string): bigint {
+    return rankIn(this.#read.get(this.#keyOf(path))!.get(path))
+  }
+
+  set(path: string, line: Line | undefined): void {
+    const key = this.#keyOf(path)
+    if (line === undefined) this.#read.get(key)!.delete(path)
+    else this.#read.get(key)!.set(path, line)
+    this.#changed.add(key)
+  }
+
+  write(): void {
+    for (const key of this.#changed) {
+      const lines = [...this.#block(key).values()]
+      if (lines.length === 0) this.#rows.delete(key)
+      else this.#rows.put({ pattern: key, lines: JSON.stringify(lines) })
+    }
+  }
+
+  /** Names one of 1,024 rows of either kind. IndexedDB takes far longer for many small rows than for a few large ones. */
+  #keyOf(path: string): string {
+    const isMain = this.#kept?.some((glob) => matches(glob, path)) ?? true
+    return `${isMain ? MAIN : OTHER}${hashOfPath(path) >>> 20}`
+  }
+
+  #block(key: string): Map<string, Line> {
+    return this.#read.get(key) ?? this.#read.set(key, new Map()).get(key)!
+  }
+}
+
+/** Adds a tab's `keep` to the globs of the main blocks. Earlier ones stay, or pages with different ones would take turns. */
+export function layoutFor(keep: readonly string[], before: readonly string[] | undefined) {
+  if (areCovered(keep, before ?? [])) return before
+  return [...new Set([...keep, ...(before ?? []).slice(0, MAX_EARLIER_GLOBS)])]
+}
+
+/**
+ * Leaves out the rows that a tab of 0.3.0 may have outdated. It changes only the main blocks, so what it has forgotten
+ * or set back is still in the others. Of two lines with one path in the result, the later one counts.
+ */
+export function trustedRows(rows: readonly CopyRow[]): readonly CopyRow[] {
+  const head = rows.find((row) => 'generation' in row)
+  const layout = rows.find((row) => 'kept' in row)
+  if (layout === undefined || head?.followsLayout) return rows
+  const others = rows.filter(({ pattern }) => pattern.startsWith(OTHER))
+  const rest = rows.filter(({ pattern }) => !pattern.startsWith(OTHER))
+  const earlier = new Map(others.flatMap(linesIn).map((line) => [line[0], line]))
+  const isSetBack = (line: Line) =>
+    earlier.has(line[0]) && rankIn(line) < rankIn(earlier.get(line[0]))
+  if (head?.generation === layout.savedIn && !rest.some((row) => linesIn(row).some(isSetBack)))
+    return [...others, ...rest]
+  return rest.filter((row) => !('coverage' in row) || areCovered(row.coverage.globs, layout.kept))
+}
+
+export function linesIn(row: CopyRow | undefined): Line[] {
+  return row && 'lines' in row ? (JSON.parse(row.lines) as Line[]) : []
+}
+
+export function lineOf(version: Version): Line {
+  const line: Line = [...packed(version), version.node, version.atMs]
+  if (version.isUnlisted || version.own) line[6] = version.isUnlisted ? 1 : 0
+  if (version.own) line[7] = version.own
+  return line
+}
+
+export function versionOf(line: Line): Version {
+  const version = unpacked(line, line[4], line[5])
+  if (line[7]) version.own = line[7]
+  return line[6] ? Object.assign(version, { isUnlisted: true }) : version
+}
+
+function rankIn(line: Line | undefined): bigint {
+  return rankOf(line && versionOf(line))
+}

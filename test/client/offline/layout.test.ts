@@ -1,0 +1,151 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import * as current from '../../../src/client.ts'
+import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import { releasedClient } from '../../released/builds.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
+import { tokenOf } from '../../features/files/scene.ts'
+import { runningNode } from '../../server/running.ts'
+import { Quota } from './quota.ts'
+import { dataOf, NOWHERE } from './tablet.ts'
+
+const released = await releasedClient('26987e77')
+const NOTES = { 1: 'one', 2: 'two', 3: 'three' }
+const ARTICLES = { tea: 'green', lamp: 'tall', rope: 'long' }
+
+async function shop(options = {}) {
+  const node = await runningNode(options)
+  for (const [id, data] of Object.entries(NOTES)) await node.state.set(`notes/${id}`, data)
+  for (const [id, data] of Object.entries(ARTICLES)) await node.state.set(`articles/${id}`, data)
+  return node
+}
+
+/** A browser whose tabs, of either release, share one storage. */
+function browser(options: current.ClientOptions = {}) {
+  const engines = new Map<string, MemoryEngine>()
+  const storage = async (name: string) =>
+    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+  const all = { WebSocket, offline: crypto.randomUUID(), storage, keep: ['articles/*'], ...options }
+  const open = (build: typeof current, url = NOWHERE, more = {}) => {
+    const tab = build.connect(url, { ...all, ...more })
+    onTestFinished(async () => void (await tab.close()))
+    return tab
+  }
+  /** Opens a tab, catches up, reads these globs, and closes it. */
+  const visit = async (build: typeof current, { url }: { url: string }, ...globs: string[]) => {
+    const tab = open(build, url)
+    await tab.sync.caughtUp()
+    for (const glob of globs) await tab.list(glob)
+    await tab.close()
+  }
+  /** Reloads offline, and returns the data of each glob if its list is complete. */
+  const offline = async (build: typeof current, ...globs: string[]) => {
+    const tab = open(build)
+    const lists = await Promise.all(globs.map((glob) => tab.list(glob).catch(() => undefined)))
+    await tab.close()
+    return lists.map((list) => list && (list.complete ? dataOf(list) : 'partial'))
+  }
+  /** Lists the blocks that hold a text, by the first word of their keys. */
+  const blocksWith = async (text: string) => {
+    const rows = await Promise.all(
+      [...engines.values()].map((each) => each.read(['copies'], ({ copies }) => copies.all())),
+    )
+    const found = (rows.flat() as { pattern: string; lines?: string }[]).filter(({ lines }) =>
+      lines?.includes(text),
+    )
+    return [...new Set(found.map(({ pattern }) => pattern.trim().split(' ')[0]))]
+  }
+  return { open, visit, offline, blocksWith }
+}
+
+test('what 0.3.0 has saved opens offline, is regrouped by the next save, and stays whole for both releases', async () => {
+  const [node, { visit, offline, blocksWith }] = [await shop(), browser()]
+  await visit(released, node, 'notes/*')
+  expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
+  await visit(current, node)
+  expect([await blocksWith('articles/'), await blocksWith('notes/')]).toEqual([
+    ['block'],
+    ['other'],
+  ])
+  for (const build of [current, released])
+    expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
+})
+
+test('an open tab of 0.3.0 sells and erases beside a new one that has regrouped the blocks', async () => {
+  const [node, { open, offline, blocksWith }] = [await shop(), browser()]
+  const old = open(released, node.url)
+  await old.sync.caughtUp()
+  await Promise.all([old.list('notes/*'), old.list('sales/*')])
+  const tab = open(current, node.url)
+  const sales: Record<string, number> = {}
+  for (const [n, seller] of [tab, old, tab, old].entries()) {
+    await seller.set(`sales/${n % 3}`, (sales[n % 3] = n))
+    for (const each of [tab, old]) await each.sync.caughtUp()
+    for (const build of [released, current]) {
+      const lists = await offline(build, 'articles/*', 'notes/*', 'sales/*')
+      expect(lists).toEqual([ARTICLES, NOTES, sales])
+    }
+  }
+  await old.erase()
+  await expect(tab.set('sales/4', 4)).rejects.toThrow(/erased|closed/)
+  expect(await blocksWith('')).toEqual([])
+})
+
+test('what a tab of 0.3.0 has forgotten for lack of a right does not come back', async () => {
+  const reading = async (...paths: string[]) =>
+    shop({ tokenFile: await tokenFileOf({ ada: [{ verbs: ['read'], paths }] }) })
+  const [before, after] = [await reading('**'), await reading('articles/*')]
+  const { open, visit, offline, blocksWith } = browser({ token: tokenOf('ada') })
+  await visit(current, before, 'notes/*')
+  await visit(released, after)
+  await expect(open(current).get('notes/1')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+  expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, undefined])
+  await visit(current, after)
+  expect(await blocksWith('notes/')).toEqual([])
+  for (const build of [current, released])
+    expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, undefined])
+})
+
+test('a version that a tab of 0.3.0 has set back, as after a restore, does not come back', async () => {
+  const restored = await shop()
+  const [node, { open, visit, offline }] = [await shop(), browser()]
+  await node.state.set('notes/1', 'lost')
+  await visit(current, node, 'notes/*')
+  const old = open(released, restored.url)
+  await old.sync.caughtUp()
+  expect(await old.get('notes/1')).toMatchObject({ data: 'one' })
+  await old.close()
+  for (let reloads = 0; reloads < 2; reloads++) {
+    expect(await open(current).get('notes/1')).toMatchObject({ data: 'one' })
+    expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, 'partial'])
+    await visit(current, restored)
+  }
+})
+
+test('a device without room for the new layout evicts nothing for it', async () => {
+  const [node, quota] = [await shop(), new Quota(Infinity)]
+  const { open, visit, offline } = browser({ storage: quota.storage })
+  await visit(released, node, 'notes/*')
+  let refusals = 0
+  quota.onRefusal = () => refusals++
+  quota.bytes = quota.used + 40
+  const tab = open(current, node.url)
+  await tab.sync.caughtUp()
+  expect([refusals, tab.sync.state.noRoomFor]).toEqual([1, []])
+  await tab.close()
+  for (const build of [current, released])
+    expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
+})
+
+test('entries move when they become kept, and stay where they are for a page that keeps less', async () => {
+  const [node, { open, visit, offline, blocksWith }] = [await shop(), browser()]
+  await visit(current, node, 'notes/*')
+  for (const keep of [['notes/*'], ['articles/*'], []]) {
+    const tab = open(current, node.url, { keep })
+    await tab.set('sales/1', `${keep[0]?.[0]}`)
+    await tab.sync.caughtUp()
+    const places = await Promise.all(['articles/', 'notes/', 'sales/'].map(blocksWith))
+    expect(places).toEqual([['block'], ['block'], ['other']])
+    expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
+  }
+})
