@@ -1,25 +1,27 @@
 /**
- * Measures a node where speed counts. The short set of all questions, in about eight minutes: ours beside another program
+ * Measures a till and a node where speed counts. The short set of all questions, in about 15 minutes: ours beside another program
  * or the bare limit, measured in turn in the same run. It is what `npm run bench` runs without a name.
  *
  * It prints the table, and writes the same to bench.json. `--write` puts it into docs/performance.md and README.md too,
- * `--entries 10000,100000` asks the questions with a size on other sizes, and `--only TEXT` asks only those whose name
- * has the text. Programs to compare with are found on the PATH.
+ * `--entries 10000,100000` asks the questions with a size on other sizes, and `--only TEXT,TEXT` asks only those whose
+ * name has one of the texts. Programs to compare with are found on the PATH.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { COUCHDB } from './lib/couchdb.ts'
 import { writeDataSet } from './lib/data-set.ts'
 import { startNode } from './lib/node.ts'
-import { isInstalled } from './lib/program.ts'
+import { isInstalled, pathOf } from './lib/program.ts'
 import { catchUp } from './table/catch-up.ts'
 import { backingUp, exporting, importing } from './table/copies.ts'
+import { besideCouchDb } from './table/couchdb.ts'
 import { csvImport } from './table/csv.ts'
 import { firstSync } from './table/first-sync.ts'
 import { globDelete } from './table/glob-delete.ts'
 import { idle } from './table/idle.ts'
-import { machine, rowJson, tableOf, writeTable } from './table/print.ts'
+import { machine, rowJson, sectionsOf, writeSection } from './table/print.ts'
 import { reads } from './table/reads.ts'
 import { gets, posts } from './table/requests.ts'
 import type { DataSet, Row } from './table/row.ts'
@@ -29,11 +31,14 @@ import { memoryAtStart } from './table/start.ts'
 import { storeWrites } from './table/store-writes.ts'
 import { subscription } from './table/subscription.ts'
 import { thinLinks } from './table/thin-links.ts'
+import { CHROMIUM, till } from './table/till.ts'
 
 const PROGRAMS = ['redis-server', 'etcd', 'nats-server', 'pocketbase']
 
 /** Questions whose answer does not depend on how much the node holds. */
 const QUESTIONS = {
+  till,
+  besideCouchDb,
   socketWrites,
   storeWrites,
   posts,
@@ -70,7 +75,12 @@ const { values: flags } = parseArgs({
 process.setMaxListeners(50)
 
 const start = performance.now()
-const missing = PROGRAMS.filter((program) => !isInstalled(program))
+const missingOfTable = PROGRAMS.filter((program) => !isInstalled(program))
+const missingOfComparisons = [
+  ...(pathOf(COUCHDB) ? [] : ['couchdb, which PouchDB and RxDB need too']),
+  ...(CHROMIUM ? [] : ['chromium']),
+]
+const missing = [...missingOfTable, ...missingOfComparisons]
 const rows: Row[] = []
 const failures: string[] = []
 for (const [name, question] of Object.entries(QUESTIONS)) {
@@ -80,17 +90,27 @@ if (Object.keys(SIZED).some(isAsked)) {
   for (const entries of flags.entries.split(',')) await askSized(Number(entries))
 }
 const seconds = Math.round((performance.now() - start) / 1000)
-const leftOut = missing.length > 0 ? ` Left out, as not found: ${missing.join(', ')}.` : ''
-const text = `${tableOf(rows)}\n\n${machine()}; ${seconds} s in all.${leftOut}`
-console.log(text)
+const sections = sectionsOf(rows)
+for (const { table } of sections) console.log(`${table}\n`)
+console.log(`${footnoteOf(missing)} It took ${seconds} s.`)
 const found = { machine: machine(), seconds, missing, rows: rows.map(rowJson) }
 writeFileSync(new URL('../bench.json', import.meta.url), `${JSON.stringify(found, null, 2)}\n`)
-if (failures.length === 0 && flags.write) await writeTable(rows, text)
+if (failures.length === 0 && flags.write) {
+  for (const section of sections) {
+    const leftOut = section.name === 'table' ? missingOfTable : missingOfComparisons
+    await writeSection(section, footnoteOf(leftOut))
+  }
+}
 for (const failure of failures) console.error(`failed: ${failure}`)
 process.exit(failures.length === 0 ? 0 : 1)
 
 function isAsked(name: string): boolean {
-  return name.toLowerCase().includes(flags.only.toLowerCase())
+  const texts = flags.only.toLowerCase().split(',')
+  return texts.some((text) => name.toLowerCase().includes(text))
+}
+
+function footnoteOf(leftOut: readonly string[]): string {
+  return `${machine()}.${leftOut.length > 0 ? ` Left out, as not found: ${leftOut.join(', ')}.` : ''}`
 }
 
 async function answer(name: string, answers: AsyncIterable<Row>): Promise<void> {

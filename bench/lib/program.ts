@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { connect, createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 
 /** The time that a program may take until it takes connections. */
 const START_MS = 20_000
@@ -20,6 +20,12 @@ export function isInstalled(program: string): boolean {
   const [, major = 0, minor = 0] = /(\d+)\.(\d+)/.exec(stdout) ?? []
   const [least, further] = OLDEST[program] ?? [0, 0]
   return Number(major) > least || (Number(major) === least && Number(minor) >= further)
+}
+
+/** Finds a program on the PATH without running it. */
+export function pathOf(program: string): string | undefined {
+  const folders = (process.env['PATH'] ?? '').split(delimiter)
+  return folders.map((folder) => join(folder, program)).find((file) => existsSync(file))
 }
 
 export async function freePort(): Promise<number> {
@@ -46,9 +52,11 @@ export class Program {
     program: string,
     port: number,
     flags: (dir: string) => readonly string[],
+    environment?: (dir: string) => Record<string, string>,
   ): Promise<Program> {
     const dir = mkdtempSync(join(tmpdir(), 'skerry-bench-'))
-    const child = spawn(program, flags(dir), { stdio: 'ignore' })
+    const env = { ...process.env, ...environment?.(dir) }
+    const child = spawn(program, flags(dir), { stdio: 'ignore', env })
     const kill = (): unknown => child.kill('SIGKILL')
     process.on('exit', kill)
     child.once('exit', () => process.off('exit', kill))

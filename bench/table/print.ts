@@ -6,10 +6,38 @@ import { isReached, judged, type Row } from './row.ts'
 
 const HEAD = ['question', 'entries', 'ours', 'beside', 'ratio']
 
-/** The rows as a table of Markdown, for people and for the manual. */
-export function tableOf(rows: readonly Row[]): string {
-  const table = [HEAD, ...rows.map(cellsOf)]
-  const widths = HEAD.map((_, at) => Math.max(...table.map((cells) => cells[at]!.length)))
+/** The rows of one section. */
+export interface Section {
+  readonly name: string
+  readonly rows: readonly Row[]
+  /** A table of Markdown, for people and for the manual. */
+  readonly table: string
+}
+
+export function sectionsOf(all: readonly Row[]): Section[] {
+  return [...new Set(all.map(({ section }) => section))].map((name) => {
+    const rows = all.filter(({ section }) => section === name)
+    const table = name === undefined ? [HEAD, ...rows.map(cellsOf)] : comparisonOf(rows)
+    return { name: name ?? 'table', rows, table: markdownOf(table) }
+  })
+}
+
+/** Lays out rows that all have the same peers, with a column for each. */
+function comparisonOf(rows: readonly Row[]): string[][] {
+  const names = rows[0]!.peers!.map(({ name }) => name)
+  const lines = rows.map((row) => [
+    `${row.question}, ${row.unit}`,
+    ...[row.ours, ...row.peers!.map(({ value }) => value)].map(figure),
+    ...(names.length > 0 ? [judged(row).toFixed(2)] : []),
+  ])
+  return [
+    ['', 'Skerry', ...names, ...names.slice(0, 1).map((name) => `ratio to ${name}`)],
+    ...lines,
+  ]
+}
+
+function markdownOf(table: readonly (readonly string[])[]): string {
+  const widths = table[0]!.map((_, at) => Math.max(...table.map((cells) => cells[at]!.length)))
   const lines = table.map((cells) => cells.map((cell, at) => cell.padEnd(widths[at]!)).join(' | '))
   const rule = widths.map((width) => '-'.repeat(width)).join(' | ')
   return [lines[0]!, rule, ...lines.slice(1)].map((line) => `| ${line} |`).join('\n')
@@ -44,12 +72,16 @@ export function figure(value: number): string {
   return value >= 100 ? Math.round(value).toLocaleString('en') : value.toPrecision(3)
 }
 
-/** Puts the table into the manual, and its headlines into the README. */
-export async function writeTable(rows: readonly Row[], text: string): Promise<void> {
+/** Puts a section into the manual. The README gets the comparisons too, and the headlines of the rest. */
+export async function writeSection(
+  { name, rows, table }: Section,
+  footnote: string,
+): Promise<void> {
   const headlines = new Map(
     rows.flatMap(({ question, headline }) => (headline ? [[question, `- ${headline}`]] : [])),
   )
-  await place('docs/performance.md', 'table', text)
+  await place('docs/performance.md', name, `${table}\n\n${footnote}`)
+  if (name !== 'table') await place('README.md', name, table)
   if (headlines.size > 0) await place('README.md', 'figures', [...headlines.values()].join('\n'))
 }
 

@@ -1,0 +1,91 @@
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { build } from 'esbuild'
+import { chromium } from 'playwright-core'
+import { COUCHDB } from '../lib/couchdb.ts'
+import { pathOf } from '../lib/program.ts'
+import { type Backend, couchDbBackend, skerryBackend } from '../till/backends.ts'
+import { catalogueOf } from '../till/catalogue.ts'
+import { playDay, type Times, WAITING } from '../till/day.ts'
+import { openLine } from '../till/line.ts'
+import type { Row } from './row.ts'
+
+export const CHROMIUM = pathOf('chromium-headless-shell') ?? pathOf('chromium')
+
+const ARTICLES = 50_000
+const BATCH = 1000
+
+/** Only this benchmark needs these, so it installs them itself, apart from the project's dependencies. */
+const PEER_PACKAGES = [
+  ...['pouchdb@9.0.0', 'pouchdb-find@9.0.0', 'pouchdb-adapter-indexeddb@9.0.0', 'events@3.3.0'],
+  ...['rxdb@17.6.0', 'rxjs@7.8.2'],
+]
+const PEER_FOLDER = fromRoot('node_modules/.cache/bench-peers')
+
+/** The rows, each with the aim for our time divided by PouchDB's. */
+const QUESTIONS: readonly [name: keyof Times, question: string, aim?: number][] = [
+  ['firstSync', `first sync of ${ARTICLES.toLocaleString('en')} articles`, 0.2],
+  ['reload', 'reload, until the first barcode is found', 1],
+  ['barcode', 'a barcode', 0.5],
+  ['firstSort', 'first page by name, once after a reload'],
+  ['firstPage', 'first page by name, from then on', 1],
+  ['keystroke', 'a keystroke of a prefix search', 0.5],
+  ['sale', `a sale with ${WAITING.toLocaleString('en')} waiting`, 1.7],
+  ['delivery', 'delivering those', 1],
+  ['reconnect', 'reconnect after ten changes', 1],
+]
+
+/** Measures what a till feels in Chromium: the offline client, beside PouchDB and RxDB with CouchDB. */
+export async function* till(): AsyncGenerator<Row> {
+  if (CHROMIUM === undefined) return
+  const ours = await measure('skerry', skerryBackend)
+  const peers = new Map<string, Times>()
+  if (pathOf(COUCHDB)) {
+    const flags = ['--prefix', PEER_FOLDER, '--ignore-scripts', '--no-audit', '--loglevel=error']
+    execFileSync('npm', ['install', '--prefer-offline', ...flags, ...PEER_PACKAGES])
+    for (const name of ['PouchDB', 'RxDB'])
+      peers.set(name, await measure(name.toLowerCase(), couchDbBackend))
+  }
+  for (const [key, question, aim] of QUESTIONS) {
+    yield {
+      ...{ section: 'till', question, ours: ours[key], unit: 'ms' },
+      peers: [...peers].map(([name, times]) => ({ name, value: times[key] })),
+      ...(aim !== undefined && peers.size > 0 && { goal: { bound: '≤', value: aim } }),
+    }
+  }
+}
+
+async function measure(side: string, startBackend: () => Promise<Backend>): Promise<Times> {
+  const { outputFiles } = await build({
+    entryPoints: [fromRoot(`bench/till/pages/${side}.js`)],
+    alias: { 'skerry/client': fromRoot('dist/src/client.js') },
+    nodePaths: [join(PEER_FOLDER, 'node_modules')],
+    ...{ bundle: true, minify: true, write: false, globalName: 'side', logLevel: 'error' },
+  })
+  const [articles, backend] = [catalogueOf(ARTICLES), await startBackend()]
+  const line = await openLine(backend.port, outputFiles[0]!.text)
+  // With a profile, IndexedDB is on the disk.
+  const profile = mkdtempSync(join(tmpdir(), 'skerry-bench-'))
+  const browser = await chromium.launchPersistentContext(profile, {
+    executablePath: CHROMIUM!,
+    args: ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
+  })
+  try {
+    for (let at = 0; at < ARTICLES; at += BATCH) await backend.write(articles.slice(at, at + BATCH))
+    const page = await browser.newPage()
+    await page.goto(line.url)
+    return await playDay({ page, line, backend, articles })
+  } finally {
+    await browser.close()
+    line.close()
+    await backend.stop()
+    rmSync(profile, { recursive: true })
+  }
+}
+
+function fromRoot(path: string): string {
+  return fileURLToPath(new URL(`../../${path}`, import.meta.url))
+}

@@ -1,0 +1,46 @@
+import { ask, startCouchDb } from '../lib/couchdb.ts'
+import { startNode } from '../lib/node.ts'
+import type { Article } from './catalogue.ts'
+
+/** The server that a till syncs with. */
+export interface Backend {
+  readonly port: number
+  /** Writes up to 1,000 articles. */
+  write(articles: readonly Article[]): Promise<unknown>
+  countSales(): Promise<number>
+  stop(): Promise<void>
+}
+
+export async function skerryBackend(): Promise<Backend> {
+  // A node compresses for each client on another machine.
+  const node = await startNode('--compress', 'always')
+  const server = { port: Number(new URL(node.url).port) }
+  return {
+    ...server,
+    write(articles) {
+      const writes = articles.map((data) => ({ op: 'set', path: `articles/${data.id}`, data }))
+      return ask(server, 'POST', '_skerry/batch', writes)
+    },
+    countSales: async () => (await ask<{ count: number }>(server, 'GET', 'sales/*?count')).count,
+    stop: () => node.stop(),
+  }
+}
+
+export async function couchDbBackend(): Promise<Backend> {
+  const server = await startCouchDb('articles', 'sales')
+  const revisions = new Map<string, string>()
+  return {
+    ...server,
+    async write(articles) {
+      const docs = articles.map(({ id, ...rest }) => ({
+        _id: id,
+        _rev: revisions.get(id),
+        ...rest,
+      }))
+      type Results = { id: string; rev: string }[]
+      const results = await ask<Results>(server, 'POST', 'articles/_bulk_docs', { docs })
+      for (const { id, rev } of results) revisions.set(id, rev)
+    },
+    countSales: async () => (await ask<{ doc_count: number }>(server, 'GET', 'sales')).doc_count,
+  }
+}

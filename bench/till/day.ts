@@ -1,0 +1,114 @@
+import { deepStrictEqual } from 'node:assert'
+import type { Page } from 'playwright-core'
+import { median } from '../lib/figures.ts'
+import { elapsed } from '../lib/load.ts'
+import type { Backend } from './backends.ts'
+import type { Article } from './catalogue.ts'
+import type { openLine } from './line.ts'
+
+export const WAITING = 5000
+const ROUNDS = 3
+const PAGE = 50
+const SUGGESTIONS = 20
+const KEYSTROKES = ['S', 'Se', 'Sen', 'Seno', 'Senod', 'T', 'To', 'Tor', 'Tori', 'Toril']
+
+/** The time for the browser to notice a cut, and to end what the last step has left to do. */
+const SETTLE_MS = 500
+
+export interface Scene {
+  readonly page: Page
+  readonly line: Awaited<ReturnType<typeof openLine>>
+  readonly backend: Backend
+  readonly articles: readonly Article[]
+}
+
+export type Times = Awaited<ReturnType<typeof playDay>>
+
+/** Plays a till's day in a page that has one of `pages/` as the global `side`. Checks each answer. Times are in ms. */
+export async function playDay(scene: Scene) {
+  const { page, line, backend, articles } = scene
+  const names = articles.map(({ name }) => name).sort()
+  const spread = (count: number, offset: number) =>
+    Array.from({ length: count }, (_, n) => articles[(n * articles.length) / count + offset]!)
+  const online = async (code: string, input?: unknown) => {
+    line.restore()
+    const { ms } = await timed(page, code, [input])
+    line.cut()
+    await elapsed(SETTLE_MS)
+    return ms
+  }
+  const checked = async (code: string, inputs: readonly unknown[], right: readonly unknown[]) => {
+    const { ms, results } = await timed(page, code, inputs)
+    deepStrictEqual(results, right)
+    return ms
+  }
+  const OPEN = '(window.till ??= await side.open(location.origin))'
+  const scan = (some: readonly Article[]) =>
+    checked(
+      `return (await ${OPEN}.find(input)).name`,
+      some.map(({ barcode }) => barcode),
+      some.map(({ name }) => name),
+    )
+  const firstPages = (count: number) =>
+    checked(
+      'return (await till.page(input)).map(({ name }) => name)',
+      Array(count).fill(PAGE),
+      Array(count).fill(names.slice(0, PAGE)),
+    )
+  let sold = 0
+  const sales = (count: number) =>
+    Array.from({ length: count }, () => ({
+      ...{ id: `s${1_000_000 + sold++}`, at: new Date().toISOString(), till: 3, cents: 1234 },
+      lines: spread(4, sold % 1000).map(({ id, cents }) => ({ id, cents, amount: 1 })),
+    }))
+
+  const firstSync = await online(`await ${OPEN}.load()`)
+  await timed(page, 'await till.index?.()')
+  const [reloads, firstSorts, reconnects] = [[] as number[], [] as number[], [] as number[]]
+  for (let round = 0; round < ROUNDS; round++) {
+    await page.reload()
+    const loadMs = await page.evaluate<number>('performance.now()')
+    reloads.push(loadMs + (await scan(spread(1, 77 + round))))
+    firstSorts.push(await firstPages(1))
+    await elapsed(SETTLE_MS)
+  }
+  const barcode = await scan(spread(50, 1))
+  const firstPage = await firstPages(10)
+  const keystroke = await checked(
+    `return (await till.prefix(input, ${SUGGESTIONS})).map(({ name }) => name)`,
+    KEYSTROKES,
+    KEYSTROKES.map((text) => names.filter((name) => name.startsWith(text)).slice(0, SUGGESTIONS)),
+  )
+  for (let round = 0; round < ROUNDS; round++) {
+    const changed = spread(10, 3 + round).map((article) => ({ ...article, cents: 1 }))
+    await backend.write(changed)
+    const code = `await till.pull()
+      for (const { barcode } of input)
+        if ((await till.find(barcode)).cents !== 1) throw new Error('an old price')`
+    reconnects.push(await online(code, changed))
+  }
+  await timed(page, 'await till.sellAll(input)', [sales(WAITING)])
+  const sale = (await timed(page, 'await till.sell(input)', sales(30))).ms
+  const delivery = await online('await till.deliver()')
+  deepStrictEqual(await backend.countSales(), sold)
+  return {
+    ...{ firstSync, barcode, firstPage, keystroke, sale, delivery },
+    ...{ reload: median(reloads), firstSort: median(firstSorts), reconnect: median(reconnects) },
+  }
+}
+
+/** Runs the body of a function in the page, once for each `input`. Returns its results, and its mean time. */
+function timed(page: Page, code: string, inputs: readonly unknown[] = [null]) {
+  return page.evaluate<{ ms: number; results: unknown[] }>(`(async () => {
+    const [inputs, results] = [${JSON.stringify(inputs)}, []]
+    const run = async (input) => { ${code} }
+    let ms = 0
+    for (const input of inputs) {
+      await new Promise((resolve) => setTimeout(resolve))
+      const began = performance.now()
+      results.push(await run(input))
+      ms += performance.now() - began
+    }
+    return { ms: ms / inputs.length, results }
+  })()`)
+}
