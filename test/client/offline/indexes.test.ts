@@ -21,9 +21,14 @@ const value = fc.oneof(
   { arbitrary: scalar, weight: 9 },
   fc.constantFrom<unknown>([], [1, 'a'], {}, `${LONG}B`, `${LONG}creme`),
 )
-const line = fc.record({ z: value }, { requiredKeys: [] })
+const line = fc.record({ z: value, y: scalar }, { requiredKeys: [] })
 const data = fc.record(
-  { x: value, y: value, in: fc.oneof(line, fc.array(line, { maxLength: 3 })) },
+  {
+    before: fc.constantFrom<unknown>('x', '"x":1', ['y'], { x: 1 }),
+    x: value,
+    y: value,
+    in: fc.oneof(line, fc.array(line, { maxLength: 3 })),
+  },
   { requiredKeys: [] },
 )
 const member = fc.constantFrom('x', 'x', 'y', 'in.z', '$created', '$path')

@@ -1,5 +1,6 @@
+import { valueEnd, valueStart } from '../../../core/json.ts'
 import { matches } from '../../../core/path.ts'
-import { fieldsOf } from '../../../core/query/fields.ts'
+import { fieldsOf, keyOfMember } from '../../../core/query/fields.ts'
 import {
   COMPOSITE,
   compareKeys,
@@ -47,6 +48,8 @@ export interface Start {
 export class FieldIndex {
   readonly #glob: string
   readonly #member: string
+  /** The field's name as JSON, if {@link plainJson} can find it. */
+  readonly #label: string | undefined
   readonly #isCollated: boolean
   readonly #compareKeys: (a: Key, b: Key) => number
   /** The changes since the last read: by path, the version that the items have and the current one. */
@@ -58,6 +61,7 @@ export class FieldIndex {
   constructor(glob: string, member: string, versions: readonly Version[], collate?: string) {
     this.#glob = glob
     this.#member = member
+    this.#label = /^\w+$/.test(member) ? `"${member}"` : undefined
     const texts = collate === undefined ? undefined : collation(collate)
     this.#isCollated = texts !== undefined
     this.#compareKeys = texts
@@ -191,6 +195,11 @@ export class FieldIndex {
   /** Appends the items of a version to `items`, and returns these. */
   #itemsOf(version: Version | undefined, items: Item[] = []): Item[] {
     if (!version?.data) return items
+    const json = this.#label && plainJson(version.data, this.#label)
+    if (json) {
+      items.push({ key: keyOfMember(json), version, isInArray: false, folded: undefined })
+      return items
+    }
     const [fields, member] = [fieldsOf(version), this.#member]
     items.push({ key: fields(member), version, isInArray: false, folded: undefined })
     const values = this.#isCollated ? undefined : fields.inArrays!(member)
@@ -199,6 +208,19 @@ export class FieldIndex {
       if (key !== COMPOSITE) items.push({ key, version, isInArray: true, folded: undefined })
     return items
   }
+}
+
+/**
+ * Cuts out a top-level field by a text search, which is several times as fast as stepping over the fields before it.
+ * Undefined if the text leaves any doubt: by an escape, an earlier object, or a second place with the name.
+ */
+function plainJson(data: string, label: string): string | undefined {
+  const at = data.indexOf(label)
+  const end = at + label.length
+  if (at === -1 || data[end] !== ':' || data.lastIndexOf('{', at) !== 0) return undefined
+  if (data.includes('\\') || data.includes(label, end)) return undefined
+  const from = valueStart(data, end)
+  return data.slice(from, valueEnd(data, from))
 }
 
 /** Makes a test of all conditions. It passes where a key alone can't tell. */

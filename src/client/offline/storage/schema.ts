@@ -182,11 +182,20 @@ export class Rows<Row extends object> {
   }
 }
 
+/** Reads the client record once in a transaction, although both the check for an erase and the work need it. */
+class ClientRows extends Rows<ClientRow> {
+  #read: Promise<ClientRow | undefined> | undefined
+
+  override get(key: typeof CLIENT_KEY): Promise<ClientRow | undefined> {
+    return (this.#read ??= super.get(key))
+  }
+}
+
 /** Gives the tables of a transaction their types. Only kinds in the tables that it has named can be used. */
 export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
   const { record, outbox, refused, copies } = tables
   return {
-    client: new Rows<ClientRow>(record, 'mark'),
+    client: new ClientRows(record, 'mark'),
     storageMap: new Rows<StorageMapRow>(record, 'places'),
     overruled: new Rows<OverruledRow>(record, 'partly'),
     receipts: new Rows<ReceiptRow>(record, 'members'),
