@@ -77,7 +77,7 @@ process.setMaxListeners(50)
 const start = performance.now()
 const missingOfTable = PROGRAMS.filter((program) => !isInstalled(program))
 const missingOfComparisons = [
-  ...(pathOf(COUCHDB) ? [] : ['couchdb, which PouchDB and RxDB need too']),
+  ...(pathOf(COUCHDB) ? [] : ['couchdb (and so PouchDB and RxDB)']),
   ...(CHROMIUM ? [] : ['chromium']),
 ]
 const missing = [...missingOfTable, ...missingOfComparisons]

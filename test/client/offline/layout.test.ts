@@ -45,17 +45,17 @@ function browser(options: current.ClientOptions = {}) {
     await tab.close()
     return lists.map((list) => list && (list.complete ? dataOf(list) : 'partial'))
   }
+  const rows = async () => {
+    const read = (engine: MemoryEngine) => engine.read(['copies'], ({ copies }) => copies.all())
+    const all = await Promise.all([...engines.values()].map(read))
+    return all.flat() as { pattern: string; lines?: string }[]
+  }
   /** Lists the blocks that hold a text, by the first word of their keys. */
   const blocksWith = async (text: string) => {
-    const rows = await Promise.all(
-      [...engines.values()].map((each) => each.read(['copies'], ({ copies }) => copies.all())),
-    )
-    const found = (rows.flat() as { pattern: string; lines?: string }[]).filter(({ lines }) =>
-      lines?.includes(text),
-    )
+    const found = (await rows()).filter(({ lines }) => lines?.includes(text))
     return [...new Set(found.map(({ pattern }) => pattern.trim().split(' ')[0]))]
   }
-  return { open, visit, offline, blocksWith }
+  return { open, visit, offline, rows, blocksWith }
 }
 
 test('what 0.3.0 has saved opens offline, is regrouped by the next save, and stays whole for both releases', async () => {
@@ -140,12 +140,26 @@ test('a device without room for the new layout evicts nothing for it', async () 
 test('entries move when they become kept, and stay where they are for a page that keeps less', async () => {
   const [node, { open, visit, offline, blocksWith }] = [await shop(), browser()]
   await visit(current, node, 'notes/*')
-  for (const keep of [['notes/*'], ['articles/*'], []]) {
+  for (const [turn, keep] of [['notes/*'], ['articles/*'], []].entries()) {
     const tab = open(current, node.url, { keep })
-    await tab.set('sales/1', `${keep[0]?.[0]}`)
+    await tab.set('sales/1', turn)
     await tab.sync.caughtUp()
     const places = await Promise.all(['articles/', 'notes/', 'sales/'].map(blocksWith))
     expect(places).toEqual([['block'], ['block'], ['other']])
     expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
   }
+})
+
+test('a delivery of many sales rewrites few rows, and none with a kept entry', async () => {
+  const [node, { open, rows }] = [await shop(), browser()]
+  const tab = open(current, node.url)
+  await tab.sync.caughtUp()
+  const before = await rows()
+  await tab.batch(Array.from({ length: 200 }, (_, data) => ({ op: 'push', path: 'sales/*', data })))
+  await tab.sync.caughtUp()
+  const written = (await rows()).filter((row) => row.lines && !before.includes(row))
+  expect(written.flatMap(({ lines }) => lines!.match(/"(sales|articles)\//g))).toEqual(
+    Array(200).fill('"sales/'),
+  )
+  expect(written.length).toBeLessThanOrEqual(32)
 })

@@ -2,12 +2,13 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Answers } from '../../../src/client/offline/replica/answers.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Eviction } from '../../../src/client/offline/replica/eviction.ts'
+import { KeptTrees } from '../../../src/client/offline/replica/kept-trees.ts'
 import { Overlay } from '../../../src/client/offline/replica/overlay.ts'
 import { Selector } from '../../../src/client/offline/replica/selector.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { TableStore } from '../../../src/client/offline/replica/table-store.ts'
 import { EntryTable } from '../../../src/client/offline/replica/table.ts'
-import { entryOf } from '../../../src/client/offline/replica/version.ts'
+import { deletion, entryOf } from '../../../src/client/offline/replica/version.ts'
 import { system } from '../../../src/client/system.ts'
 import type { ShownWrite } from '../../../src/client/offline/parts.ts'
 
@@ -100,6 +101,20 @@ test('eviction spares what is in use, was lately, or is unsent, and ends the cla
   eviction.run(new Set(['kept/*']), (path) => path === 'unsent/1')
   expect(pathsIn(table).join(' ')).toBe('kept/1 lately/1 read/16 read/17 read/18 read/19 unsent/1')
   expect([hasAll(table, 'kept/*'), hasAll(table, 'listed/*')]).toEqual([true, false])
+})
+
+test('the hash tree of a kept glob follows the table from one comparison to the next', () => {
+  const table = new EntryTable(system.nowMs)
+  const [trees, selector] = [new KeptTrees(table), new Selector('a/*', table)]
+  for (const path of ['a/changed', 'a/deleted', 'a/forgotten', 'a/same']) put(table, path)
+  const tree = trees.of(selector)
+  const before = tree.sums('')
+  for (const path of ['a/changed', 'a/new', 'b/other']) put(table, path, 6)
+  table.set('a/deleted', deletion('a/deleted', 7n, 'n', 0))
+  table.set('a/forgotten', undefined)
+  expect(tree.sums('')).toEqual(before)
+  expect(trees.of(selector).paths('').sort()).toEqual(['a/changed', 'a/new', 'a/same'])
+  expect(tree.sums('')).toEqual(new KeptTrees(table).of(selector).sums(''))
 })
 
 describe('tabs on one storage', () => {
