@@ -62,7 +62,8 @@ async function describeOptions() {
 async function bundle() {
   const { build } = await import('esbuild')
   await (await import('./programs.js')).default()
-  await Promise.all([bundlePackage(build), bundlePage(build), compileModules(build)])
+  const { default: buildClient } = await import('./client-package.js')
+  await Promise.all([bundlePackage(build), bundlePage(build), compileModules(build), buildClient()])
 }
 
 /**

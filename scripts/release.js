@@ -1,4 +1,4 @@
-// Makes a release in release/: the package, its notes from the changelog, and checksums. `npm run release`
+// Makes a release in release/: the packages, their notes from the changelog, and checksums. `npm run release`
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -12,13 +12,10 @@ if (notes === undefined) fail(`CHANGELOG.md has no changes of ${version}`)
 rmSync(FOLDER, { recursive: true, force: true })
 mkdirSync(FOLDER)
 // It builds before.
-const packing = spawnSync('npm', ['pack', '--silent', '--pack-destination', FOLDER], {
-  stdio: ['ignore', 'ignore', 'inherit'],
-  shell: process.platform === 'win32',
-})
-if (packing.status !== 0) fail('the package was not made')
+pack('.')
+pack('./dist/client')
 writeFileSync(join(FOLDER, 'NOTES.md'), notes)
-const names = [`skerry-${version}.tgz`, 'NOTES.md']
+const names = [`skerry-${version}.tgz`, `skerry-client-${version}.tgz`, 'NOTES.md']
 const sums = names.map((name) => `${sha256(join(FOLDER, name))}  ${name}\n`)
 writeFileSync(join(FOLDER, 'SHA256SUMS'), sums.join(''))
 console.log([...names, 'SHA256SUMS'].map((name) => join(FOLDER, name)).join('\n'))
@@ -29,6 +26,13 @@ function notesOf(name) {
   const notes = sections.find((section) => section.startsWith(`## [${name}]`))
   // Pages of the manual lie elsewhere, seen from the notes.
   return notes?.replace(/\[([^\]]+)\]\((?!https?:)[^)]*\)/g, '$1')
+}
+
+function pack(source) {
+  const args = ['pack', '--silent', '--pack-destination', FOLDER, source]
+  const stdio = ['ignore', 'ignore', 'inherit']
+  const { status } = spawnSync('npm', args, { stdio, shell: process.platform === 'win32' })
+  if (status !== 0) fail(`the package of ${source} was not made`)
 }
 
 function sha256(file) {

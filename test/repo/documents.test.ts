@@ -47,8 +47,16 @@ test('every door is an export of the package, and every export a door', () => {
     const name = door.slice('src/'.length, -'.ts'.length)
     const built = `./dist/src/${name}`
     const files = { types: `${built}.d.ts`, default: `${built}.js` }
-    expected.set(name === 'index' ? '.' : `./${name}`, files)
+    const cjs = { types: `./dist/client/cjs/${name}.d.ts`, default: `./dist/client/cjs/${name}.js` }
+    // Metro and Jest need CommonJS. Node's `require` takes `module-sync`, and so the same classes as its `import`.
+    const others = { 'react-native': cjs, 'module-sync': files, require: cjs }
+    const isOfClient = ['client', 'react', 'vue'].includes(name)
+    expected.set(name === 'index' ? '.' : `./${name}`, { ...(isOfClient && others), ...files })
   }
   expect(exports).toEqual(Object.fromEntries(expected))
+  // TypeScript ignores `exports` under "module": "commonjs".
+  const names = [...expected.keys()].flatMap((path) => /^\.\/(\w+)$/.exec(path)?.[1] ?? [])
+  const mapped = Object.fromEntries(names.map((name) => [name, [`./dist/src/${name}.d.ts`]]))
+  expect(JSON.parse(read('package.json'))).toMatchObject({ typesVersions: { '*': mapped } })
   expect(bin).toEqual({ skerry: './dist/src/cli/main.js' })
 })
