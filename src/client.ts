@@ -1,4 +1,4 @@
-/** The entry point of `skerry/client`, for browsers, workers and Node. */
+/** The entry point of `skerry/client`, for browsers, workers, phones and Node. */
 export { Client } from './client/client.ts'
 export { connect } from './client/connect.ts'
 export type { Entry } from './client/entry.ts'

@@ -51,7 +51,7 @@ export const RUN_ELSEWHERE = [
   ['docs/access.md', '--config website.json', 'test/repo/shops.test.ts'],
 ] as const
 
-/** Shell blocks that no test runs as printed, and why. Their `skerry` commands are parsed all the same. */
+/** Blocks that no test runs as printed, and why. Their `skerry` commands are parsed all the same. */
 export const NOT_RUN = [
   ['README.md', 'npm run demo', 'installs packages; test/cli/demo.long.test.ts runs the demo'],
   ['docs/performance.md', 'npm run bench', 'measures for minutes'],
@@ -66,6 +66,9 @@ export const NOT_RUN = [
     'skerry person',
     'asks for a password; test/starters/till.long.test.ts adds one',
   ],
+  ['docs/guides/vite.md', '', 'needs Vite; docs/reference/platforms.md says how it was tried'],
+  ['docs/guides/nextjs.md', '', 'needs Next.js; the same'],
+  ['docs/guides/expo.md', '', 'needs Expo and a phone; the same'],
   ['docs/operate/deploy.md', 'systemctl', 'needs root and systemd'],
   ['docs/operate/deploy.md', 'docker compose', 'needs a Docker engine'],
   ['docs/operate/deploy.md', 'kubectl', 'needs Kubernetes'],
