@@ -34,7 +34,9 @@ test.each([false, true])(
     expect(await Promise.all(putting)).toEqual([file, file, file])
     await client.set('a', file)
     expect(bytes.equals(await client.files.bytes('a', file))).toBe(true)
-    expect((await client.files.put(new Uint8Array())).type).toBe('application/octet-stream')
+    expect((await client.files.put(new Uint8Array(), { type: null as never })).type).toBe(
+      'application/octet-stream',
+    )
     await expect(client.files.put('text' as never)).rejects.toThrow('a file must be a Blob')
   },
 )

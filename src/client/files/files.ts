@@ -41,7 +41,7 @@ export function clientFiles(host: FilesHost, isOffline: boolean): ClientFiles {
   return {
     async put(source, options) {
       const copy = snapshotOf(source)
-      return (await loaded()).put(copy, options?.type)
+      return (await loaded()).put(copy, options?.type ?? undefined)
     },
     bytes: async (path, file) => (await loaded()).bytes(path, file),
     get: async (path, file) => (await loaded()).get(path, file),
