@@ -27,7 +27,7 @@ import {
 } from './reads/history-reader.ts'
 import { type FilterDescription, Rules, type StateVerb } from './rules/rules.ts'
 import type { Subscriber, Subscription } from './live/subscription.ts'
-import { countsSetBack, undoing } from './writes/revert.ts'
+import { countsSetBack, undoing } from './writes/undo.ts'
 import { type Condition, Versions } from './writes/version.ts'
 import { reached, Writer } from './writes/writer.ts'
 import {
