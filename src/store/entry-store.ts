@@ -66,7 +66,8 @@ export interface Write {
    */
   readonly requestDigest?: string | undefined
   /** Sums up the results of that request. The store keeps the summary with the key, and gives it to a repeat. */
-  readonly outcomeOf?: ((written: ReadonlyMap<Write, Written>) => number[]) | undefined
+  readonly outcomeOf?:
+    ((writes: readonly Write[], written: readonly Written[]) => number[]) | undefined
   /** Makes such a repeat fail, and with it the other writes of its request. */
   readonly refusesRetry?: boolean | undefined
   /**

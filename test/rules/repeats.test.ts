@@ -36,7 +36,7 @@ const WAYS: Record<string, Way> = {
 }
 
 async function shop() {
-  const node = await runningNode({ history: { '**': 10 } })
+  const node = await runningNode({ history: { '**': 10 }, unique: { 'x/*': ['code'] } })
   const { version: first } = await node.state.set('x/1', { n: 0, list: [] })
   const { version } = await node.state.patch('x/1', { n: 1 })
   const send = ([method, target, body, type = 'json']: Way, key = 'k') =>
@@ -100,6 +100,17 @@ test('a repeated delete keeps its 404, and spares an entry that was made since',
   const again = await send(['DELETE', 'x/2'])
   expect([again.status, again.headers.get('idempotent-replayed')]).toEqual([404, 'true'])
   expect(await node.state.get('x/2')).toBeDefined()
+})
+
+test('a repeated delete of a large glob tells how many entries the first one took', async () => {
+  const { node, send } = await shop()
+  const writes = Array.from({ length: 6000 }, (_, n) => ({ path: `y/${n}`, decide: () => '1' }))
+  await node.store.write(writes)
+  const deletes = ['x/2', 'y/*', 'x/1'].map((path) => ({ op: 'delete', path }))
+  for (let tries = 0; tries < 2; tries++) {
+    const results = (await (await send(['POST', '_skerry/batch', deletes])).json()) as object[]
+    expect(results).toMatchObject([0, 6000, 1].map((deleted) => ({ deleted })))
+  }
 })
 
 test.each([

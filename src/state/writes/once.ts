@@ -1,5 +1,6 @@
 import type { Hash } from '../../core/entry.ts'
 import { exactJson } from '../../core/query/target.ts'
+import { isRange } from '../../store/entry-store.ts'
 import type { Write, Written } from '../../store/store.ts'
 import type { CommitOptions, Performed } from './commitment.ts'
 import { isGlobDelete, type Plan, type WriteRequest, type WriteResult } from './writing.ts'
@@ -53,10 +54,10 @@ export function plannedOnce<T extends WriteResult | WriteResult[]>(
   const requestDigest = hash(all.map((request) => digestOf(request, hash)).join())
   // Nothing tells which entries the first delete took, so their commit level can't be checked again.
   const refusesRetry = commit !== undefined && all.some(isGlobDelete)
-  const outcomeOf: Write['outcomeOf'] = (written) =>
-    deletesIn(plan.result(plan.writes.map((write) => written.get(write) ?? IN_RANGE))).map(
-      ({ deleted }) => deleted,
-    )
+  const outcomeOf: Write['outcomeOf'] = (writes, written) => {
+    const own = alignedWith(plan, writes.slice(scopes.length), written.slice(scopes.length))
+    return deletesIn(plan.result(own)).map(({ deleted }) => deleted)
+  }
   const openings = scopes.map((scope, at): Write => ({
     ...{ path: scope, by, caller: from?.caller, decide: () => undefined },
     ...{ idempotencyKey: `request\n${key}`, requestDigest, refusesRetry },
@@ -91,6 +92,17 @@ function digestOf(request: WriteRequest, hash: Hash): string {
     ([name, value]) => !/^(by|data)$/.test(name) && value !== undefined,
   )
   return hash(exactJson(Object.fromEntries(given)) + ('data' in request ? request.data : ''))
+}
+
+/** Lists a result for each write of a plan, though the store may have replaced the deletes of a glob by a range delete. */
+function alignedWith(
+  plan: Plan<unknown>,
+  writes: readonly Write[],
+  written: readonly Written[],
+): readonly Written[] {
+  if (!writes.some(isRange)) return written
+  const others = written.filter((_, at) => writes[at]!.expansion === undefined).reverse()
+  return plan.writes.map(({ expansion }) => (expansion ? IN_RANGE : others.pop()!))
 }
 
 function deletesIn(result: WriteResult | WriteResult[]): { deleted: number }[] {

@@ -128,10 +128,7 @@ export class Group extends Staging {
       else written.push(write.idempotencyKey ? await this.#writeOnce(write) : this.write(write))
     }
     const [first] = writes
-    if (first?.outcomeOf) {
-      const results = new Map(writes.map((write, at) => [write, written[at]!]))
-      this.#keys.noteOutcome(first, first.outcomeOf(results))
-    }
+    if (first?.outcomeOf) this.#keys.noteOutcome(first, first.outcomeOf(writes, written))
     return written
   }
 
