@@ -43,6 +43,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
       names: ['backup', 'restore'],
       load: async () => (await import('./admin/backup.ts')).addBackup,
     },
+    { names: ['revert'], load: async () => (await import('./data/revert.ts')).addRevert },
     { names: ['recover'], load: async () => (await import('./admin/recover.ts')).addRecover },
     { names: ['check'], load: async () => (await import('./admin/check.ts')).addCheck },
   ],

@@ -13,6 +13,17 @@ export function millisecondsAt(flag: string, text: string, others: string): numb
   throw skerryError('OPTION_INVALID', flag, text, why)
 }
 
+const UNIT_MS: Readonly<Record<string, number>> = {
+  ...{ m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 },
+}
+
+/** Parses an age such as `24h` or `7d`, or a date or time, into Unix milliseconds. */
+export function pastTimeAt(flag: string, text: string): number {
+  const [, count, unit] = /^(\d{1,6})([mhdw])$/.exec(text) ?? []
+  if (unit !== undefined) return Math.max(0, Date.now() - Number(count) * UNIT_MS[unit]!)
+  return millisecondsAt(flag, text, '24h or 7d')
+}
+
 /** Parses the start of a time range, given as a date or in nanoseconds, into nanoseconds. */
 export function beginningAt(flag: string, text: string | undefined): string | undefined {
   if (text === undefined || NANOSECONDS.test(text)) return text

@@ -44,6 +44,15 @@ export function countsOf(entry: Entry | undefined): string[] {
   return entry?.members === undefined || entry.data === null ? [] : countedKeys(versionIn(entry))
 }
 
+/** Lists the keys of the numbers in the value of a field, or of a whole entry. Any of them may be a counter at some node. */
+export function numbersIn(value: string | undefined, key?: string, depth = 0): string[] {
+  if (!isObject(value)) return key !== undefined && /^[-\d]/.test(value ?? '') ? [key] : []
+  if (depth === MAX_MEMBER_DEPTH) return []
+  return [...valuesOf(value)].flatMap(([name, text]) =>
+    numbersIn(text, keyOf(name, key), depth + 1),
+  )
+}
+
 /** Writes an operation of a JSON Patch on the member with this key. */
 export function operationOn(op: string, key: string | undefined, value?: string): string {
   const names = key === undefined ? [] : namesOf(key)

@@ -41,4 +41,6 @@ export interface Uniqueness extends Pick<EntryStore, 'write' | 'deliver'> {
    * @throws SKERRY_VALUE_TAKEN, SKERRY_INDEX_UNAVAILABLE
    */
   claim(path: string, data: string): void
+  /** Lists the values of the unique fields in `data`, as JSON. */
+  valuesIn(path: string, data: string): [pattern: string, field: string, value: string][]
 }

@@ -25,11 +25,13 @@ import {
   type PathVersions,
   type Viewer,
 } from './reads/history-reader.ts'
+import type { Uniqueness } from './indexes.ts'
+import { Reverter } from './reverter.ts'
 import { type FilterDescription, Rules, type StateVerb } from './rules/rules.ts'
 import type { Subscriber, Subscription } from './live/subscription.ts'
 import { countsSetBack, undoing } from './writes/undo.ts'
 import { type Condition, Versions } from './writes/version.ts'
-import { reached, Writer } from './writes/writer.ts'
+import { reached, type Tried, Writer } from './writes/writer.ts'
 import {
   type Matching,
   type PatchForm,
@@ -45,6 +47,8 @@ export interface StateParts extends Pick<StateOptions, 'store' | 'env'> {
   readonly versions: Versions
   readonly search: Search
   readonly history: HistoryReader
+  readonly reverter: Reverter
+  readonly uniqueness: Uniqueness | undefined
 }
 
 /** A restore of an earlier version, or the undoing of the change that made it. */
@@ -101,9 +105,11 @@ export class State extends Queries {
     const uniqueness = options.indexes?.uniqueness
     const parts = { store, env, uniqueness, rules, versions: new Versions(env.hash) }
     const planner = new Planner({ ...parts, search, maxDataCharacters, merge: options.merge })
-    this.parts = { ...parts, search, history: new HistoryReader(options, rules, parts.versions) }
+    const history = new HistoryReader(options, rules, parts.versions)
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, planner, committer })
+    const reverter = new Reverter({ ...parts, history, planner, writer: this.#writer })
+    this.parts = { ...parts, search, history, reverter }
     this.#live = new Live(options, rules, search)
     this.feed = new ChangeFeed(store, env, rules)
     this.#evictors = rules.terms().map((term) => new Evictor(term, { store, env, report }))
@@ -305,6 +311,11 @@ export class State extends Queries {
     return this.#live.compare(pattern, queryOf(kept), questions)
   }
 
+  /** Checks a batch without deletes as its write would, and writes nothing. For Skerry's built-in features. */
+  tryAll(requests: readonly WriteRequest[], from?: CommitOptions['from']): Promise<Tried[]> {
+    return this.#writer.tryAll(requests, from)
+  }
+
   /** Reads a page of the current and earlier versions of a path, newest first. */
   history(path: string, options: HistoryOptions = {}, viewer?: Viewer): Promise<PathVersions> {
     return this.parts.history.read(path, options, viewer)
@@ -330,20 +341,20 @@ export class State extends Queries {
   async revert(
     reversion: Reversion,
     options: CommitOptions = {},
-  ): Promise<Performed<WriteResult> & { readonly counts: string[] }> {
+  ): Promise<Performed<WriteResult> & { readonly counts: string[]; readonly numbers?: string[] }> {
     const { how, path, version, by, viewer, ...condition } = reversion
-    let counts: string[] = []
+    let named: { counts: string[]; numbers?: string[] } = { counts: [] }
     const find = async () => {
-      const found = await this.planRevert({ how, path, version, viewer })
-      counts = found.counts
-      return found.writes.map((write, at) => ({ ...write, ...(at === 0 && condition), by }))
+      const { writes, ...names } = await this.planRevert({ how, path, version, viewer })
+      named = names
+      return writes.map((write, at) => ({ ...write, ...(at === 0 && condition), by }))
     }
     const done = await this.#writer.performFound(
       { op: 'set', path, data: `${how} ${version}`, by },
       find,
       options,
     )
-    return { ...done, counts: done.isRepeat ? [] : counts }
+    return { ...done, ...(done.isRepeat ? { counts: [] } : named) }
   }
 
   /** Finds the writes of a restore or an undo, and the counts that they would set back. Writes nothing. */
@@ -352,18 +363,14 @@ export class State extends Queries {
     path,
     version,
     viewer,
-  }: Reversion): Promise<{ writes: WriteRequest[]; counts: string[] }> {
-    const { history } = this.parts
-    if (how === 'undo')
-      return {
-        writes: await undoing(
-          path,
-          version,
-          history.stored(path, version, viewer),
-          this.parts.store.nodeId,
-        ),
-        counts: [],
-      }
+  }: Reversion): Promise<{ writes: WriteRequest[]; counts: string[]; numbers?: string[] }> {
+    const { history, store, rules } = this.parts
+    if (how === 'undo') {
+      const past = history.stored(path, version, viewer)
+      const { writes, numbers } = await undoing(path, version, past, store.nodeId)
+      // The names may be of fields that a read filter hides.
+      return { writes, counts: [], numbers: rules.reader(path) ? [] : numbers }
+    }
     const data = await history.dataOf(path, version, viewer)
     return { writes: [{ op: 'set', path, data }], counts: await this.countsSetBack(path, data) }
   }

@@ -1,7 +1,7 @@
 import { MAX_AUTHOR_LENGTH } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
 import type { TimeSlice } from '../core/time-slice.ts'
-import type { Edit } from '../core/members/members.ts'
+import type { Edit, Restoration } from '../core/members/members.ts'
 import type { CreationIndex } from './creation-index.ts'
 import type { DiskHealth } from './disk-health.ts'
 import type { RangeDelete } from './range-delete.ts'
@@ -10,11 +10,13 @@ import type { RangeDelete } from './range-delete.ts'
  * Computes a write from the current entry: JSON text to store, null to delete, undefined to change nothing.
  * @param isDamaged true if the path has a record that is corrupt and unreadable
  * @param isDeferred true if the path has a future-dated version, which `held` does not show yet
+ * @param restored for a write with a `restoration`, the entry that would result
  */
 export type Decide = (
   held: Entry | undefined,
   isDamaged?: boolean,
   isDeferred?: boolean,
+  restored?: Entry,
 ) => string | null | undefined
 
 /** The caller that makes a write: a name, and a check of the caller's write permissions. */
@@ -78,6 +80,8 @@ export interface Write {
   readonly inferred?: true
   /** True if the write only gives existing data a newer timestamp, to beat a peer's version. It adds no history. */
   readonly restated?: true
+  /** Makes this write a revert, which replaces earlier writes in their place. Only a store with a history gets one. */
+  readonly restoration?: Restoration | undefined
   /** True if the data is a peer's, so this node does not vouch for the files that it refers to. */
   readonly relayed?: true
   /** Set if this write deletes one of the entries that matched a glob. All deletes of that glob must be adjacent. */

@@ -111,6 +111,11 @@ export class Requests {
     'GET /_skerry/status': () => ['GET', '_skerry/status'],
     'GET /_skerry/audit': () => ['GET', `_skerry/audit?node=${this.peer}`],
     'POST /_skerry/recover': () => ['POST', '_skerry/recover', `{"from":"${this.peer}"}`],
+    'POST /_skerry/revert': () => [
+      'POST',
+      '_skerry/revert?dryRun',
+      '{"key":"**","since":"2001-01-01T00:00Z"}',
+    ],
     'POST /_skerry/sign-in': () => this.signIns(),
     'GET /_skerry/changes': () => ['GET', '_skerry/changes?key=box/*'],
     'GET /_skerry/feed/{path}': () => ['GET', `_skerry/feed/${this.#pick([...GLOBS, '**'])}`],
@@ -118,6 +123,7 @@ export class Requests {
     'GET /_skerry/backup': () => ['GET', '_skerry/backup'],
     'POST /_skerry/import': () => ['POST', '_skerry/import', this.#lines()],
     'POST /_skerry/compare': () => ['POST', '_skerry/compare', this.#wideBatch()],
+    'POST /_skerry/validate': () => ['POST', '_skerry/validate', this.#wideBatch()],
     'POST /_skerry/withheld': () => {
       return [
         'POST',

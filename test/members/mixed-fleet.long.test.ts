@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { Random } from '../../src/sim/random.ts'
 import type { Conflict } from '../../src/index.ts'
 import { Cutter } from '../browser/cutter.ts'
-import { FIRST_RELEASES } from '../released/builds.ts'
+import { FIRST_RELEASES, RELEASES } from '../released/builds.ts'
 import { runningNode } from '../server/running.ts'
 import { after, cutOff, inStep, LAMP, merge, released, SALE } from './fleet.ts'
 import { PATH } from './shop.ts'
@@ -124,4 +124,26 @@ test('a write of a Go node erases earlier sales that are on their way, but no la
   await Promise.all([north, south].map(({ state }) => state.add(PATH, SALE)))
   await inStep([office, north, south], { left: 48 })
   expect(await go.read(PATH)).toBe('{"left":48}')
+})
+
+test.each(RELEASES)('a shop of release %s takes a revert and a stocktake', async (name) => {
+  const office = await runningNode({ merge, history: { '**': 5 } })
+  const shop = await released(name, { leader: office.url })
+  const { state, store } = office
+  await state.set(PATH, LAMP)
+  await state.set('stock/rug', LAMP)
+  await state.add(PATH, SALE)
+  await state.patch(PATH, { left: 7 })
+  await inStep([shop], { ...LAMP, left: 7 })
+  const since = store.nextStamp!()
+  await state.set(PATH, { price: 0 })
+  await state.delete('stock/rug')
+  await state.set('stock/typo', {})
+  const mistake = { since, until: store.nextStamp!() }
+  const paths = async () => (await shop.state.list('stock/*')).map(({ path }) => path).sort()
+  await expect.poll(paths).toEqual([PATH, 'stock/typo'])
+  await state.add(PATH, SALE)
+  await state.text.parts.reverter.page({ pattern: 'stock/*', mistake, isDryRun: false })
+  await inStep([office, shop], { ...LAMP, left: 6 })
+  await expect.poll(paths).toEqual([PATH, 'stock/rug'])
 })

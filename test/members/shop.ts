@@ -1,6 +1,7 @@
 import { entryTuple, pack, readEntry, unpack } from '../../src/core/codec.ts'
 import type { Entry } from '../../src/core/entry.ts'
 import type { StateOptions } from '../../src/state/options.ts'
+import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 import { State } from '../../src/state/state.ts'
 import type { ClientWrite } from '../../src/state/writes/client-write.ts'
 import { LocalStore } from '../../src/store/local.ts'
@@ -11,7 +12,8 @@ export const PATH = 'stock/lamp'
 
 /** A node without links that merges `stock/*`; tests carry its versions by hand. */
 export async function shop(nodeId: string, env: VirtualEnv, options: Partial<StateOptions> = {}) {
-  const store = await LocalStore.open(new MemoryEngine(), env, { nodeId })
+  const history = new HistoryRetention(options.history ?? {}, {})
+  const store = await LocalStore.open(new MemoryEngine(), env, { nodeId, history })
   const state = new State({ store, env, merge: ['stock/*'], ...options })
   return {
     store,

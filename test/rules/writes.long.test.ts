@@ -13,6 +13,7 @@ import { DATA, OTHERS, PATH, request, WAYS, type Writing } from './writing.ts'
 const RIGHTS = {
   ada: [{ verbs: ['read', 'write', 'delete'], paths: ['stock/*'] }],
   operator: [{ verbs: ['read', 'write', 'admin'] }],
+  admin: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
   writer: [{ verbs: ['read', 'write'] }, { verbs: ['delete'], paths: ['other/*'] }],
   deleter: [{ verbs: ['read', 'delete'] }, { verbs: ['write'], paths: ['other/*'] }],
 }
@@ -120,6 +121,36 @@ describe('each way to write', () => {
       await write(await prepare(name === 'trial' ? 'operator' : 'ada'))
       if (name.endsWith('push')) expect.soft(seen, name).toBeUndefined()
       else expect.soft(seen, name).toMatchObject({ path: PATH, data: { count: 0 } })
+    }
+  })
+
+  test('is checked as well by a revert and by a validation', async () => {
+    const filter = { write: refuse, delete: refuse }
+    const schema = { properties: { count: { minimum: 3 } } }
+    for (const [options, said] of [
+      [{ filters: { 'stock/*': filter } }, /not this one/],
+      [{ filters: { 'stock/*': { schema } } }, /schema/],
+      [{ static: true, filters: { 'stock/*': { read: (_path, entry) => entry } } }, /filter/],
+    ] as [ServerOptions, RegExp][]) {
+      const { node, caller } = await (await shop(options))('admin')
+      const { seq } = node.store
+      const stamp = node.store.readNow!(PATH)!.updated
+      const since = new Date(Number(stamp / 1_000_000n))
+        .toISOString()
+        .replace('Z', `${String(stamp).slice(-6)}Z`)
+      expect
+        .soft(await caller.ask('POST', '/_skerry/revert', JSON.stringify({ key: PATH, since })))
+        .toMatch(said)
+      expect
+        .soft(
+          await caller.ask(
+            'POST',
+            '/_skerry/validate',
+            `[{"op":"set","path":"${PATH}","data":${DATA}}]`,
+          ),
+        )
+        .toMatch(said)
+      expect.soft(node.store.seq).toBe(seq)
     }
   })
 

@@ -1,6 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
-import { millisecondsAt } from '../moment.ts'
+import { pastTimeAt } from '../moment.ts'
 import type { Remote } from '../remote.ts'
 
 export interface ChangesFlags {
@@ -9,10 +9,6 @@ export interface ChangesFlags {
   readonly since?: string
   readonly limit?: string
   readonly json?: true
-}
-
-const UNIT_MS: Readonly<Record<string, number>> = {
-  ...{ m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 },
 }
 
 /**
@@ -25,7 +21,8 @@ export async function printChanges(
   { origin, by, since, limit, json }: ChangesFlags,
   row: (version: string) => string[],
 ): Promise<void> {
-  const from = since === undefined ? undefined : String(BigInt(timeOf(since)) * 1_000_000n)
+  const from =
+    since === undefined ? undefined : String(BigInt(pastTimeAt('--since', since)) * 1_000_000n)
   const most = limitOf(limit)
   let count = 0
   for await (const answer of remote.pages('/_skerry/changes', { key, origin, by, since: from })) {
@@ -51,11 +48,4 @@ function limitOf(text: string | undefined): number {
   if (text === undefined) return Infinity
   if (/^[1-9]\d*$/.test(text)) return Number(text)
   throw skerryError('OPTION_INVALID', '--limit', text, 'use a whole number from 1')
-}
-
-/** Parses `24h`, `7d` or a local date such as `2026-01-31` into Unix milliseconds. */
-function timeOf(text: string): number {
-  const [, count, unit] = /^(\d{1,6})([mhdw])$/.exec(text) ?? []
-  if (unit !== undefined) return Math.max(0, Date.now() - Number(count) * UNIT_MS[unit]!)
-  return millisecondsAt('--since', text, '24h or 7d')
 }

@@ -28,6 +28,9 @@ const SHOWN_CHARACTERS = 60
 const ADVICE =
   'A restore drops the additions since that version; --undo takes back one change and keeps them.'
 
+const UNDO_ADVICE =
+  'A counter that is set loses the additions that have not reached this node yet; use skerry revert to keep them.'
+
 /** Pairs of a flag and the flags that it can't be combined with. */
 const CONFLICTS = [
   ['undo', ['clear', 'restore', 'before', 'limit', 'origin', 'by', 'since']],
@@ -93,6 +96,8 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
     const answer = await remote.text('POST', target, asked)
     if (countsIn(answer) && !countsIn(preview))
       process.stderr.write(`This has set back ${countsIn(answer)}. ${ADVICE}\n`)
+    const { numbers } = JSON.parse(answer) as { numbers?: string[] }
+    if (numbers) process.stderr.write(`This has set ${namesOf(numbers)}. ${UNDO_ADVICE}\n`)
     return print(json === true ? answer : path)
   }
   if (clear === true) {
@@ -122,8 +127,13 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
 /** Names the counts that a restore sets back; empty if there are none. */
 function countsIn(answer: string): string {
   const { counts = [] } = JSON.parse(answer) as { counts?: string[] }
-  const names = naming(counts.map((name) => JSON.stringify(name)))
-  return counts.length === 0 ? '' : `the ${counts.length === 1 ? 'count' : 'counts'} ${names}`
+  return counts.length === 0
+    ? ''
+    : `the ${counts.length === 1 ? 'count' : 'counts'} ${namesOf(counts)}`
+}
+
+function namesOf(fields: readonly string[]): string {
+  return naming(fields.map((name) => JSON.stringify(name)))
 }
 
 /** A node of an earlier release refuses a dry run. */

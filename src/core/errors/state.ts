@@ -102,8 +102,11 @@ export const stateErrors = {
   },
   UNDO_IMPOSSIBLE: {
     status: 409,
-    message: (path: string, why: string) =>
-      `this change of '${excerpt(path)}' can't be taken back: ${why}; nothing was written`,
+    message: (path: string, why: string, mayRevert: boolean) =>
+      `this change of '${excerpt(path)}' can't be taken back: ${why}; nothing was written` +
+      (mayRevert
+        ? '. An operator can take it back with skerry revert, which keeps later work'
+        : ''),
   },
   HISTORY_UNAVAILABLE: {
     status: 501,

@@ -5,10 +5,20 @@ export { joinEntries, membersFault } from './entries.ts'
 export { lossOf, ownLossOf } from './loss.ts'
 
 // Write single members.
-export { checkedAmounts, type Excess, Room } from './limits.ts'
+export { checkedAmounts, type Excess, MAX_CHANGED_MEMBERS, Room } from './limits.ts'
 export { amountsIn, applyAddition, type Edit, MAX_MEMBER_DEPTH } from './rule/addition.ts'
 export { Preview } from './preview.ts'
 export { EntryWriter, type Outcome, restampedMembers } from './writing.ts'
+
+// Take back a mistake.
+export {
+  type Caveat,
+  type Mistake,
+  type PastVersion,
+  type PathHistory,
+  planRevert,
+} from './mistake.ts'
+export type { Restoration } from './restoration.ts'
 
 // Keep counts exact: recount after a late stocktake, and find retries.
 export { additionWithId, type KeyedAddition, keyedRowsIn, withoutRetries } from './duplicates.ts'
@@ -31,7 +41,14 @@ export {
   memberChangesIn,
   newEditIn,
 } from './reading.ts'
-export { countedKeys, lastAssignment, type Stamped } from './rule/writes.ts'
+export {
+  countedKeys,
+  counterKeys,
+  isRevert,
+  isWrite,
+  lastAssignment,
+  type Stamped,
+} from './rule/writes.ts'
 
 // Read JSON member by member.
 export { amountOf, amountText } from './rule/amount.ts'

@@ -2,11 +2,12 @@ import { crc32OfAscii } from '../crc32.ts'
 import { type Entry, type Hash, stampOf } from '../entry.ts'
 import { NS_PER_MS } from '../env.ts'
 import type { HybridClock } from '../hlc.ts'
-import { applyPaged, paged, plain, type Version } from './encoding/paged.ts'
+import { applyPaged, paged, plain, type Version, withNullsCounted } from './encoding/paged.ts'
 import { idRangesIn, ledgerIn, rowWith, talliesIn } from './encoding/pages.ts'
 import { joinEntries, mergedEntry, versionIn } from './entries.ts'
 import { MAX_CHANGED_MEMBERS } from './limits.ts'
 import { inexactAfter } from './loss.ts'
+import { type Restoration, restored, wholeVersion } from './restoration.ts'
 import type { Edit } from './rule/addition.ts'
 import {
   type Changes,
@@ -21,7 +22,14 @@ import { FIRST_ROW_SLOT, NO_LEDGER, union } from './rule/ledger.ts'
 import { restampedVersion } from './rule/restamp.ts'
 import { isObject, MemberTree } from './rule/tree.ts'
 import { type Editor, withoutAdditions } from './rule/version.ts'
-import { inDoubt, isWrite, lastAssignment, latestWithin, type Stamped } from './rule/writes.ts'
+import {
+  inDoubt,
+  isWrite,
+  lastAssignment,
+  latestWithin,
+  revertOrigin,
+  type Stamped,
+} from './rule/writes.ts'
 
 // Makes the entries of writes that change single members, and of the writes of offline clients.
 
@@ -70,6 +78,15 @@ export interface ClientWrite extends Stamped {
   wholeEntry(data: string | null): Entry
 }
 
+/** A revert that is made on this node. */
+export interface Revert extends Pick<LocalWrite, 'next' | 'by'> {
+  readonly restoration: Restoration
+  /** True if the entry is a tombstone that peers may have purged. */
+  readonly isPurged: boolean
+  /** Applies the filters to the resulting entry. Undefined leaves the stored one. */
+  readonly decide: (restored: Entry) => string | null | undefined
+}
+
 /** The outcome of a client's write, and the entry to store, if there is one. */
 export type Outcome = readonly ['written' | 'partly' | 'overruled' | 'known' | 'left', Entry?]
 
@@ -99,6 +116,31 @@ export class EntryWriter {
   /** Gives the entry a later stamp, and leaves those of its members alone. */
   restate(stamp: bigint): Entry {
     return this.#successor(versionIn(this.#entry), stamp)
+  }
+
+  /**
+   * Replaces the writes of a mistake. Returns undefined if other writes have replaced them meanwhile, or if the
+   * revert's `decide` declines.
+   */
+  restore({ restoration, next, by, isPurged, decide }: Revert): Entry | undefined {
+    const { nodeId } = this.#node
+    const held = withNullsCounted(versionIn(this.#entry))
+    let version = restored(held, restoration, { by, via: nodeId })
+    if (version === held) return undefined
+    const stamp = next > this.#ceiling ? next : this.#ceiling + 1n
+    const now = { stamp, author: { origin: revertOrigin(nodeId), by, via: nodeId } }
+    const { created, instead } = version.whole
+    // A peer that has purged the tombstone would take an old stamp for a deleted entry that comes back.
+    if (isPurged) version = wholeVersion(now, created, instead ?? version.object)
+    const entry = this.#successor(version, next)
+    const data = decide(entry)
+    if (data === undefined) return undefined
+    if (data === entry.data) return entry
+    if (!isObject(data) || instead !== undefined)
+      return this.#successor(wholeVersion(now, created, data), next)
+    // What a write filter has changed is an edit on top.
+    const editor = this.#editor({ ...now, stamp: stamp + 1n }, 0n, next)
+    return this.#successor(this.#apply(version, changesOf(version, data, new Map()), editor), next)
   }
 
   /** Merges the write of an offline client. An entry that never existed is a tombstone with the stamp 0. */

@@ -101,6 +101,15 @@ export class UniqueMembers implements Uniqueness {
     this.#setClaims(call, path, claims)
   }
 
+  valuesIn(path: string, data: string): [string, string, string][] {
+    const fields = fieldsOf({ path, data })
+    return this.#concerned([{ path }]).flatMap(({ definition: { pattern, unique } }) =>
+      unique
+        .filter((member) => member !== PATH && !isOwnTime(member) && isClaimable(fields(member)))
+        .map((member): [string, string, string] => [pattern, member, keyJson(fields(member))]),
+    )
+  }
+
   #concerned(writes: readonly Pick<Write, 'path'>[]): Index[] {
     return this.#unique.filter(({ definition: { pattern } }) =>
       writes.some(({ path }) => matches(pattern, typeof path === 'string' ? path : path(0n))),

@@ -6,9 +6,20 @@ export type Names = readonly string[]
 /** How a record differs from the entry at its path, as `POST /_skerry/compare` tells it. */
 export interface Comparison {
   /** The members that the record adds or gives another value. `was` is the type of the present one. */
-  readonly changed: readonly { readonly names: Names; readonly was?: JsonKind | undefined }[]
+  readonly changed: readonly {
+    readonly names: Names
+    readonly was?: JsonKind | undefined
+    /** The beginning of the present value, as JSON. A node of 0.3.0 does not tell it. */
+    readonly before?: string | undefined
+  }[]
   /** The members that the entry has and the record lacks. */
   readonly removed: readonly Names[]
-  /** The members of the entry that were added to since they were last set. */
+  /** The members of the entry that are counters. */
   readonly counts: readonly Names[]
 }
+
+/** The unique values that a write takes and gives up, as `POST /_skerry/validate` tells them. */
+export type Validation = Record<
+  'takes' | 'frees',
+  readonly (readonly [pattern: string, field: string, value: string])[]
+>

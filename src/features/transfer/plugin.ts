@@ -26,6 +26,13 @@ export const operations: Record<string, Operation> = {
     errors: [408, 413, 415],
     body: JSON_BODY,
   },
+  'POST /_skerry/validate': {
+    summary:
+      'Takes a batch without deletes, refuses it as its write would, and writes nothing. Tells for each write the unique values that it `takes` and `frees`.',
+    answers: { 200: listOf({}) },
+    errors: [404, 408, 409, 412, 413, 415, 422],
+    body: JSON_BODY,
+  },
 }
 
 export type { SqlValue }
@@ -52,6 +59,7 @@ export const transfer: Plugin = {
   async open({ store, options, env }) {
     const { transferRoutes } = await import('./server/routes.ts')
     const { compareRoute } = await import('./server/compare.ts')
+    const { validateRoute } = await import('./server/validate.ts')
     const { Imports } = await import('./parts.ts')
     const { runReport } = await import('../../store/sqlite/report.ts')
     const readOnly = pulledKeys(options.allKeys)
@@ -75,6 +83,7 @@ export const transfer: Plugin = {
       routes(app, { state }) {
         transferRoutes(app, store, readOnly, imports)
         compareRoute(app, state.text)
+        validateRoute(app, state.text)
       },
       stop: () => imports.close(),
     }

@@ -11,7 +11,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/history/*': {
     summary:
-      'Takes `{"undo":"<version>"}` and takes back that change, or `{"restore":"<version>"}` and writes that data again. Answers `{"index"}`, with the `counts` that it sets back.',
+      'Takes `{"undo":"<version>"}` and takes back that change, or `{"restore":"<version>"}` and writes that data again. Answers `{"index"}`, with the `counts` that a restore sets back, or the `numbers` that an undo sets.',
     answers: { 200: ref('Reverted'), 202: ref('Short') },
     errors: [404, 408, 409, 412, 413, 415, 422, 501],
     query: ['commit', 'timeoutMs', 'dryRun'],
@@ -22,6 +22,14 @@ export const operations: Record<string, Operation> = {
     summary: 'Deletes the earlier versions of a path or glob. Answers `{"cleared":1}`.',
     answers: { 200: ref('Cleared') },
     errors: [501],
+  },
+  'POST /_skerry/revert': {
+    summary:
+      'Takes `{"key","since","until","by"}` with times in RFC 3339, and takes back the writes and deletes of that period. Answers `{"paths":[…],"until","next"}`. Send `next` as `after` for the next page.',
+    answers: { 200: ref('RevertPage') },
+    errors: [413, 415, 501],
+    query: ['dryRun'],
+    body: JSON_BODY,
   },
   'GET /_skerry/changes': {
     summary:
@@ -37,6 +45,7 @@ export const history: Plugin = {
   async open() {
     const { historyRoutes } = await import('./versions.ts')
     const { changesRoute } = await import('./changes.ts')
+    const { revertRoute } = await import('./revert.ts')
     return {
       name: 'history',
       diagnose: nothingToReport,
@@ -44,6 +53,7 @@ export const history: Plugin = {
       routes(app, { store, state }) {
         historyRoutes(app, state.text)
         changesRoute(app, store, state.text)
+        revertRoute(app, store, state.text)
       },
     }
   },

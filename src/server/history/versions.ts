@@ -73,11 +73,15 @@ async function revert(state: State, request: FastifyRequest, reply: FastifyReply
     ...reversionIn(bodyText(request.body as Buffer | undefined)),
     ...{ path, by: writerIn(request), viewer: request.principal },
   }
-  const answer = (counts: readonly string[], short?: object) => {
+  const answer = (
+    { counts, numbers = [] }: { counts: string[]; numbers?: string[] },
+    short?: object,
+  ) => {
     void reply.header('content-type', JSON_TYPE)
     return JSON.stringify({
       index: lastSegment(path),
       ...(counts.length > 0 && { counts }),
+      ...(numbers.length > 0 && { numbers }),
       ...short,
     })
   }
@@ -85,14 +89,14 @@ async function revert(state: State, request: FastifyRequest, reply: FastifyReply
   const { capacity, initialConfig } = reply.server
   // The size of the version is not known before it is found.
   const release = await capacity.reserve(reply, initialConfig.bodyLimit!)
-  if (isDry) return answer((await state.planRevert(asked).finally(release)).counts)
+  if (isDry) return answer(await state.planRevert(asked).finally(release))
   const done = await state.revert(asked, commit).finally(release)
   const { entry } = done.result as { entry: Parameters<State['versionOf']>[0] }
   void reply.header('etag', etagOf(state.versionOf(entry)))
-  return answer(done.counts, await commitShortfall(reply, done))
+  return answer(done, await commitShortfall(reply, done))
 }
 
-function isDryRun(query: URLSearchParams): boolean {
+export function isDryRun(query: URLSearchParams): boolean {
   const text = single(query, 'dryRun') ?? 'false'
   if (['', 'true', 'false'].includes(text)) return text !== 'false'
   throw skerryError('REQUEST_INVALID', "'dryRun' takes true or false")

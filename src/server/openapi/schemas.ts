@@ -33,9 +33,20 @@ export const schemas = {
   },
   Index: { ...having({ index: text }), additionalProperties: false },
   Reverted: {
-    ...having({ index: text, counts: listOf(text) }),
+    ...having({ index: text, counts: listOf(text), numbers: listOf(text) }),
     required: ['index'],
   },
+  RevertPage: having({
+    paths: listOf(
+      having({
+        path: text,
+        outcome: { enum: ['restored', 'undeleted', 'deleted', 'left', 'refused'] },
+        ...{ fields: listOf(text), numbers: listOf(text), uncertain: listOf(text) },
+        caveats: listOf(text),
+      }),
+    ),
+    until: text,
+  }),
   Short: {
     ...having({ index: text, committed: listOf(text), missing: listOf(text) }),
     description:

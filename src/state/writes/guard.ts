@@ -84,7 +84,7 @@ export class WriteGuard {
    * which the write would replace unseen.
    * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
    */
-  assertStored(held: Entry | undefined, isDamaged = false, isDeferred = false): void {
+  assertStored(...[held, isDamaged = false, isDeferred = false]: Parameters<Decide>): void {
     const { op, data, form, ifMatch } = this.#asked
     const isWhole = op === 'set' || op === 'push'
     if (this.#rights !== undefined) {

@@ -18,7 +18,7 @@ import { MAX_DEPTH } from '../../core/json-scan.ts'
 // Everything else in it is a leaf: the JSON text as it was written.
 
 /** Maximum number of operations in one JSON Patch. */
-const MAX_OPERATIONS = 1000
+export const MAX_OPERATIONS = 1000
 
 /** The most segments of a JSON Pointer, and the most characters of all pointers of a patch. */
 const [MAX_POINTER_DEPTH, MAX_POINTER_CHARACTERS] = [64, 1_000_000]

@@ -1,4 +1,10 @@
-import { countsOf, type Difference, differencesOf, operationOn } from '../../core/differences.ts'
+import {
+  countsOf,
+  type Difference,
+  differencesOf,
+  numbersIn,
+  operationOn,
+} from '../../core/differences.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
@@ -7,11 +13,15 @@ import {
   amountText,
   dotted,
   isSame,
+  isWrite,
   lastAssignment,
+  MAX_CHANGED_MEMBERS,
   MemberTree,
   versionIn,
 } from '../../core/members/members.ts'
 import type { PathVersion } from '../reads/history-reader.ts'
+import { MAX_OPERATIONS } from './operations.ts'
+import type { Condition } from './version.ts'
 import type { WriteRequest } from './writing.ts'
 
 /** Names the counts of an entry to which a write of `data` would give another value, as far as `shown` has them. */
@@ -28,6 +38,19 @@ export function countsSetBack(
     .map(dotted)
 }
 
+export interface Undo {
+  readonly writes: WriteRequest[]
+  /** The numbers that it sets. A counter among them loses the additions that have not arrived yet. */
+  readonly numbers: string[]
+}
+
+/** A field that gets its earlier value. A text is undefined where the field is missing. */
+interface Reset {
+  readonly key: string
+  readonly now: string | undefined
+  readonly before: string | undefined
+}
+
 /**
  * Makes the writes that take back the change of one version, and leave all that happened since.
  * @param history the versions of the path as stored, newest first
@@ -39,9 +62,9 @@ export async function undoing(
   version: string,
   history: AsyncIterable<PathVersion>,
   nodeId: string,
-): Promise<WriteRequest[]> {
-  const refuse = (why: string): never => {
-    throw skerryError('UNDO_IMPOSSIBLE', path, why)
+): Promise<Undo> {
+  const refuse = (why: string, mayRevert = false): never => {
+    throw skerryError('UNDO_IMPOSSIBLE', path, why, mayRevert)
   }
   const { current, change, base } = await versionsAround(version, history)
   if (change === undefined) throw skerryError('VERSION_UNKNOWN', path, version)
@@ -50,29 +73,37 @@ export async function undoing(
     refuse('it made the entry, so delete that instead')
   if (!base?.data) return refuse('the version before it is not kept')
   const now = current?.entry.data ?? undefined
-  const whole = { op: 'set', path, data: base.data, skipsUnchanged: true } as const
-  if (change.entry.data === null) {
-    if (now === undefined) return [{ ...whole, ifNoneMatch: '*' }]
-    return now === base.data
-      ? [{ ...whole, ifMatch: current!.version }]
+  const condition = now === undefined ? { ifNoneMatch: '*' } : { ifMatch: current!.version }
+  const setWhole = (data: string): Undo => ({
+    writes: [{ op: 'set', path, data, skipsUnchanged: true, ...condition }],
+    numbers: data === now ? [] : numbersIn(data).map(dotted),
+  })
+  if (change.entry.data === null)
+    return (now ?? base.data) === base.data
+      ? setWhole(base.data)
       : refuse('it was written again since')
-  }
   if (now === undefined) return refuse('it was deleted since')
   const differences = differencesOf(base.data, change.entry.data)
   if (differences.length === 1 && differences[0]!.key === undefined) {
     const isUnchanged = isSame(now, change.entry.data, now) || isSame(now, base.data, now)
-    return isUnchanged ? [{ ...whole, ifMatch: current!.version }] : refuse('it has changed since')
+    return isUnchanged ? setWhole(base.data) : refuse('it has changed since')
   }
-  const { operations, amounts } = takenBack(
+  const { resets, amounts } = takenBack(
     differences,
     [base, change.entry, current!.entry],
     nodeId,
     refuse,
   )
   const patch = { op: 'patch', path } as const
-  const writes: WriteRequest[] = []
-  if (operations.length > 0)
-    writes.push({ ...patch, form: 'json-patch', data: `[${operations.join()}]` })
+  const changed = new Set([
+    ...versionIn(current!.entry).members.keys(),
+    ...resets.map(({ key }) => key),
+  ])
+  const isTooMany = resets.length > MAX_OPERATIONS || changed.size > MAX_CHANGED_MEMBERS
+  const { writes, numbers } =
+    resets.length > 0 && isTooMany
+      ? setWhole(withResets(now, resets))
+      : patchOf(path, resets, condition)
   // Nothing in the entry shows that the amounts were added already, so the key keeps anybody's second undo from adding them again.
   if (amounts !== '{}')
     writes.push({
@@ -83,7 +114,33 @@ export async function undoing(
       isKeyShared: true,
     })
   // A change that is undone already gets an empty patch, so that it is answered as any write.
-  return writes.length > 0 ? writes : [{ ...patch, form: 'json-patch', data: '[]' }]
+  if (writes.length === 0) writes.push({ ...patch, form: 'json-patch', data: '[]' })
+  return { writes, numbers }
+}
+
+function patchOf(path: string, resets: readonly Reset[], unchanged: Condition): Undo {
+  const changes = resets.map(({ key, before }) =>
+    operationOn(before === undefined ? 'remove' : 'add', key, before),
+  )
+  // Tests keep a write that comes in between from being overwritten. Unlike a condition, they let a sale pass.
+  const tests = resets.flatMap(({ key, now }) =>
+    now === undefined ? [] : operationOn('test', key, now),
+  )
+  const hasRoom = tests.length + changes.length <= MAX_OPERATIONS
+  const data = `[${[...(hasRoom ? tests : []), ...changes].join()}]`
+  return {
+    writes:
+      resets.length === 0
+        ? []
+        : [{ op: 'patch', path, form: 'json-patch', data, ...(!hasRoom && unchanged) }],
+    numbers: resets.flatMap(({ key, before }) => numbersIn(before, key)).map(dotted),
+  }
+}
+
+function withResets(data: string, resets: readonly Reset[]): string {
+  const tree = new MemberTree(data)
+  for (const { key, before } of resets) tree.set(key, before)
+  return tree.text
 }
 
 /** Finds the current version, the one that is sought, and the one before that which its writer has seen. */
@@ -103,47 +160,45 @@ function takenBack(
   differences: readonly Difference[],
   [base, change, current]: readonly [Entry, Entry, Entry],
   nodeId: string,
-  refuse: (why: string) => never,
-): { operations: string[]; amounts: string } {
+  refuse: (why: string, mayRevert?: boolean) => never,
+): { resets: Reset[]; amounts: string } {
   const [ofBase, ofChange, ofCurrent] = [base, change, current].map((entry) => {
     const version = versionIn(entry)
     return {
-      setAt: (key: string) => lastAssignment(version, key).stamp,
+      setBy: (key: string) => lastAssignment(version, key),
       counts: new Set(countsOf(entry)),
     }
   })
-  const set = differences.filter(({ key }) => ofChange!.setAt(key!) !== ofBase!.setAt(key!))
+  const set = differences.filter(({ key }) => !isWrite(ofChange!.setBy(key!), ofBase!.setBy(key!)))
   if (set.length === 0 && differences.length > 0)
     refuse('it only added to counts, so add the opposite instead')
   const { whole } = versionIn(change)
   const isFromPeer = (whole.author.via ?? whole.author.origin) !== nodeId
   const [values, amounts] = [new MemberTree(current.data), new MemberTree('{}')]
-  const [operations, changed]: [string[], string[]] = [[], []]
+  const [resets, changed]: [Reset[], string[]] = [[], []]
   for (const { key: given, before, after } of set) {
     const key = given!
     const now = values.get(key)
     if (ofChange!.counts.has(key))
-      refuse(`it both set and added to '${dotted(key)}', so set that anew`)
+      refuse(`it both set and added to '${dotted(key)}', so set that anew`, true)
     const [from, to] = [after, before].map((text) => text && amountOf(text))
     const isCount = ofBase!.counts.has(key) || ofCurrent!.counts.has(key)
     // A peer sends only its latest version, so the count may differ by additions that never were in this history.
-    if (isCount && isFromPeer && ofChange!.setAt(key) === whole.stamp)
+    if (isCount && isFromPeer && isWrite(ofChange!.setBy(key), whole))
       refuse(
         `another node wrote it whole, and may have added to '${dotted(key)}' just before, so undo it there or patch what is wrong`,
+        true,
       )
     if (
       isCount &&
-      ofCurrent!.setAt(key) === ofChange!.setAt(key) &&
+      isWrite(ofCurrent!.setBy(key), ofChange!.setBy(key)) &&
       typeof from === 'bigint' &&
       typeof to === 'bigint'
     )
       amounts.set(key, amountText(to - from))
-    else if (isSame(now, after, current.data!)) {
-      // The test keeps a write that comes in between from being overwritten.
-      if (now !== undefined) operations.push(operationOn('test', key, now))
-      operations.push(operationOn(before === undefined ? 'remove' : 'add', key, before))
-    } else if (!isSame(now, before, current.data!)) changed.push(dotted(key))
+    else if (isSame(now, after, current.data!)) resets.push({ key, now, before })
+    else if (!isSame(now, before, current.data!)) changed.push(dotted(key))
   }
-  if (changed.length > 0) refuse(`${naming(changed)} changed again since, so undo that first`)
-  return { operations, amounts: amounts.text }
+  if (changed.length > 0) refuse(`${naming(changed)} changed again since, so undo that first`, true)
+  return { resets, amounts: amounts.text }
 }

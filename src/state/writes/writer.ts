@@ -1,4 +1,5 @@
 import type { Committer, Connection } from '../../core/commitment.ts'
+import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { FairSemaphore } from '../../core/fair-semaphore.ts'
@@ -34,6 +35,12 @@ export interface WriterParts {
   readonly planner: Planner
   readonly rules: Rules
   readonly committer: Committer
+}
+
+/** The entry that a write has met, and the data that it would store. */
+export interface Tried {
+  readonly before: Entry | undefined
+  readonly data: string | null | undefined
 }
 
 /** Takes single writes, batches and deliveries to the store, in the order in which each connection made them. */
@@ -106,6 +113,32 @@ export class Writer {
     const line = this.lineOf(from)
     if (!requests.some(isGlobDelete)) return line.run((pass) => this.#write(plan, options, pass))
     return line.runAlone(() => this.#withListing(from, () => this.#write(plan, options)))
+  }
+
+  /** Runs a batch without deletes as far as its commit, and rolls it back. Returns what each write would store. */
+  async tryAll(requests: readonly WriteRequest[], from?: Connection): Promise<Tried[]> {
+    const tried: Tried[] = []
+    const rollback = new Error('only a try')
+    const plan = await this.#planAll(requests, from?.caller)
+    const writes = plan.writes.map((write, at): Write => {
+      const decide: Write['decide'] = (before, ...more) => {
+        const data = write.decide(before, ...more)
+        tried[at] = { before, data }
+        if (at === plan.writes.length - 1) throw rollback
+        return data
+      }
+      return { ...write, decide }
+    })
+    await this.performPlanned(writes, from).catch((error: unknown) => {
+      if (error !== rollback) throw error
+    })
+    return tried
+  }
+
+  /** Performs writes that need no planning atomically, in the order of their connection. */
+  async performPlanned(writes: readonly Write[], from: Connection | undefined): Promise<void> {
+    const plan = { writes, result: () => [] }
+    await this.lineOf(from).run((pass) => this.#write(() => plan, { from }, pass))
   }
 
   /** Applies the writes of an offline client, and resolves to the outcome of each. */

@@ -166,6 +166,17 @@ export class Planner {
     return this.#options.store.deleteAll?.(path, (at) => this.#options.rules.delete(at, by), by)
   }
 
+  /**
+   * Validates the data that the commit has worked out for a write, as for a revert. Returns the data to store.
+   * @throws the errors of a set or a delete
+   */
+  admit({ path, data }: Pick<Entry, 'path' | 'data'>, by?: Writer, held?: Entry): string | null {
+    this.#options.rules.assertOpen(path, data === null ? 'delete' : 'write')
+    if (data !== null) return this.#admitted(path, data, by, held)
+    this.#options.rules.delete(path, by)
+    return null
+  }
+
   /** Returns what the store needs for a planned write of an offline client, which it merges with later changes. */
   delivering(
     request: WriteRequest,

@@ -33,6 +33,31 @@ export function editedEntry(
   return writerOf(held, context).edit({ data, edit, next, by, id: keyId(write, context) })
 }
 
+/**
+ * Applies a revert; undefined if it changes nothing.
+ * @param horizon the stamp up to which tombstones of the path may have been purged
+ */
+export function restoredEntry(
+  held: StoredVersion | undefined,
+  { path, decide, by, restoration }: Write,
+  horizon: bigint,
+  context: GroupContext,
+): Entry | undefined {
+  const over = restoration!.whole?.over
+  const purged = over && tombstone(path as string, over.stamp, over.author.origin)
+  const record =
+    held ?? (purged && { entry: purged, seq: 0, from: '', replaced: { known: horizon } })
+  if (record === undefined || record.visibleEntry !== undefined) return undefined
+  const { entry } = record
+  return writerOf(record, context).restore({
+    restoration: restoration!,
+    next: context.clock.next(),
+    by: authorName(by),
+    isPurged: entry.data === null && (held === undefined || wholeStamp(entry) <= horizon),
+    decide: (restored) => decide(visible(held), false, false, restored),
+  })
+}
+
 /** Returns the id that an idempotency key gives to a row; 0 for a write without one. */
 export function keyId(
   { idempotencyKey: key, isKeyShared, by, path }: Write,

@@ -4,7 +4,7 @@ import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
 import { joinEntries, lossOf, restampedMembers } from '../../core/members/members.ts'
 import { conflictsOf } from '../archive/conflict.ts'
-import { deliveredEntry, editedEntry, reassertedEntry } from './edits.ts'
+import { deliveredEntry, editedEntry, reassertedEntry, restoredEntry } from './edits.ts'
 import { foldOps, recountedEntry } from './folds.ts'
 import type { GroupContext } from './group-context.ts'
 import { IdempotencyKeys } from './idempotency.ts'
@@ -145,6 +145,7 @@ export class Group extends Staging {
   write(write: Write): Written {
     this.by = write.by
     if (write.inferred) return this.#deleteByRule(write)
+    if (write.restoration) return this.#restore(write)
     const { path, decide } = write
     const { clock } = this.#context
     const minted =
@@ -167,6 +168,18 @@ export class Group extends Staging {
     if (write.restated && data === held?.entry.data) this.#recordRestamped(entry, held)
     else this.#put(entry, '', held)
     if (!write.restated && !write.relayed) this.#annotate(entry, seen)
+    return { entry, changed: true, seq: this.seq }
+  }
+
+  #restore(write: Write): Written {
+    const path = write.path as string
+    const held = this.held(path)
+    if (held === undefined && this.#context.isDamaged?.(path))
+      throw skerryError('ENTRY_DAMAGED', path)
+    const entry = restoredEntry(held, write, this.#horizon(path), this.#context)
+    if (entry === undefined) return left(held)
+    this.#put(entry, '', held)
+    this.#annotate(entry, visible(held))
     return { entry, changed: true, seq: this.seq }
   }
 

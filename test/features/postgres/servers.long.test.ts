@@ -593,3 +593,16 @@ describe('the view skerry.entries', () => {
     await expect.poll(() => sql(postgres.url, left)).toEqual([])
   })
 })
+
+test('one server reverts what the other has written by mistake', async () => {
+  const { a, b } = await pair({ history: { 'stock/*': 5 } })
+  for (const path of ['stock/lamp', 'stock/rug']) await a.state.set(path, { price: 10, left: 9 })
+  const { updated: since } = await a.state.set('stock/lamp', { price: 1 })
+  await a.state.delete('stock/rug')
+  const { updated: until } = await a.state.add('stock/lamp', { left: -1 })
+  const mistake = { since, until }
+  await b.state.text.parts.reverter.page({ pattern: 'stock/*', mistake, isDryRun: false })
+  await expect
+    .poll(() => dataOf(a, 'stock/*'))
+    .toEqual({ 'stock/lamp': { price: 10, left: 8 }, 'stock/rug': { price: 10, left: 9 } })
+})

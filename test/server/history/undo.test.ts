@@ -38,10 +38,27 @@ test.each([
       expect(await run(command('--undo', version))).toMatchObject({
         code: 0,
         stdout: `${PATH}\n`,
-        stderr: '',
+        stderr:
+          times === 0 && 'price' in change
+            ? (expect.stringMatching(/"price".*skerry revert/) as string)
+            : '',
       })
       expect(await data()).toEqual({ ...FIRST, name: 'Lamp', left: 90 })
     }
+  },
+)
+
+test.each([600, 3000])(
+  'an undo takes back %i changed fields, and keeps a later sale',
+  async (length) => {
+    const { state, sell, data } = await shop()
+    const prices = (cents: number) =>
+      Object.fromEntries(Array.from({ length }, (_, n) => [`a${n}`, cents]))
+    await state.set(PATH, { left: 9, prices: prices(1) })
+    const { version } = await state.set(PATH, { left: 9, prices: prices(2) })
+    await sell(1)
+    await state.undo(PATH, version)
+    expect(await data()).toEqual({ left: 8, prices: prices(1) })
   },
 )
 
@@ -70,7 +87,7 @@ test('an undo that would destroy something else is refused, with the reason', as
   await state.patch(PATH, { price: 19 })
   const { version: sale } = await sell(1)
   const before = await data()
-  await expect(state.undo(PATH, typo)).rejects.toThrow('price changed again')
+  await expect(state.undo(PATH, typo)).rejects.toThrow(/price changed again.*skerry revert/)
   await expect(state.undo(PATH, sale)).rejects.toThrow('only added to counts')
   await expect(state.undo(PATH, first)).rejects.toThrow('it made the entry')
   await expect(state.undo(PATH, '0'.repeat(24))).rejects.toMatchObject({

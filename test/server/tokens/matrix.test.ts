@@ -60,6 +60,11 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'GET /_skerry/backup': ['operator'],
   'POST /_skerry/import': ['operator', { body: line }],
   'POST /_skerry/compare': [DELETERS, { body: '[{"op":"set","path":"users/a","data":1}]' }],
+  'POST /_skerry/validate': [WRITERS, { body: '[{"op":"set","path":"users/a","data":1}]' }],
+  'POST /_skerry/revert': [
+    'operator',
+    { body: '{"key":"users/*","since":"2001-01-01T00:00Z","until":"2001-01-02T00:00Z"}' },
+  ],
   'POST /_skerry/forget': [OPERATORS],
   'GET /_skerry/audit': [OPERATORS],
   'POST /_skerry/recover': [OPERATORS],

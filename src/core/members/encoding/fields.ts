@@ -16,11 +16,12 @@ import { MAX_MEMBER_DEPTH } from '../rule/addition.ts'
 import { amountOf, amountText, ONE } from '../rule/amount.ts'
 import { lastStamp, type Signature, type Step, type Tally } from '../rule/tally.ts'
 import { namesOf } from '../rule/tree.ts'
+import type { Assignment, Stamped } from '../rule/writes.ts'
 
 // Encodes the parts that the formats of `Entry.members` share:
 //
 //   author       origin, or [start of the origin, its last 32 hex digits as bytes, [by, via]?]
-//   write        [age, author, stamp that it knew?]
+//   write        [age, author, stamp that it knew?, true for a stocktake?]
 //   tally        [author, slot, serial minus last stamp, age, amount, age, amount…]
 //
 // An age counts back from a stamp. An author is written once, and then named by its number.
@@ -47,9 +48,11 @@ export class FieldWriter {
     return this.#numbers.get(key)!
   }
 
-  write(write: { stamp: bigint; author: Signature; knew?: bigint } | undefined): Packable {
+  write(write: (Stamped & Partial<Assignment>) | undefined): Packable {
     if (write === undefined) return null
-    return [this.age(write.stamp), this.author(write.author), ...(write.knew ? [write.knew] : [])]
+    const { knew = 0n, isStocktake } = write
+    const more = isStocktake ? [knew || 0, true] : knew ? [knew] : []
+    return [this.age(write.stamp), this.author(write.author), ...more]
   }
 
   tally(tally: Tally): Packable {
@@ -103,8 +106,13 @@ export class FieldReader {
 
   write(value: unknown) {
     if (value === null || value === undefined) return undefined
-    const [age, author, knew = 0] = readTuple(value, 'write')
-    return { stamp: this.stamp(age), author: this.author(author), knew: readStamp(knew, 'stamp') }
+    const [age, author, knew = 0, isStocktake] = readTuple(value, 'write')
+    const write = {
+      stamp: this.stamp(age),
+      author: this.author(author),
+      knew: readStamp(knew, 'stamp'),
+    }
+    return isStocktake === true ? ({ isStocktake, ...write } as const) : write
   }
 
   tally(member: string, value: unknown, isSummed = false): Tally {

@@ -3,7 +3,7 @@ import { type Entry, stampOf } from '../../entry.ts'
 import { FieldReader, FieldWriter, invalid, readJson, readKey } from './fields.ts'
 import { concatenated, NO_PAGES, type Pages } from './pages.ts'
 import { isObject } from '../rule/tree.ts'
-import type { Member } from '../rule/writes.ts'
+import { isRevert, type Member } from '../rule/writes.ts'
 import type { Version } from './paged.ts'
 
 // `Entry.members` holds what merging needs besides the data that readers see:
@@ -24,8 +24,9 @@ export function isFormat4({ members }: Entry): boolean {
 /** Encodes all of a version but its data and its pages. Times are relative to `stamp`. */
 export function packHead({ whole, members, object }: Version, stamp: bigint): Uint8Array {
   const writer = new FieldWriter(stamp)
-  // A tombstone bears the name of its deleter, also after a join with later changes.
-  writer.author(whole.instead === null ? whole.author : { origin: whole.author.origin })
+  // A delete or a revert keeps the name of its author, also after a join with later changes.
+  const isSigned = whole.instead === null || isRevert(whole)
+  writer.author(isSigned ? whole.author : { origin: whole.author.origin })
   const tuples = Array.from(members, ([key, { assignment, added, doubted }]) => [
     key,
     writer.write(assignment),

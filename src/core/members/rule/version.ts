@@ -18,6 +18,7 @@ import { MemberTree } from './tree.ts'
 import {
   countedKeys,
   inDoubt,
+  isCounter,
   isUnchanged,
   isWrite,
   joinWrites,
@@ -90,8 +91,11 @@ function assignmentsOf(held: Writes, changes: Changes, { stamp, author }: Stampe
     assignment?.author.origin === author.origin ? assignment.knew : (assignment?.stamp ?? 0n),
   )
   const members = new Map<string, Member>()
-  for (const key of changes.set)
-    members.set(key, { assignment: { stamp, author, knew: seen.get(key) ?? 0n } })
+  for (const key of changes.set) {
+    const assignment = { stamp, author, knew: seen.get(key) ?? 0n }
+    const isStocktake = isCounter(held.members.get(key))
+    members.set(key, { assignment: isStocktake ? { isStocktake, ...assignment } : assignment })
+  }
   return { whole: held.whole, members, ledger: NO_LEDGER, object: changes.object }
 }
 

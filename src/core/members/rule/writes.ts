@@ -20,6 +20,8 @@ export interface Whole extends Stamped {
 export interface Assignment extends Stamped {
   /** The stamp of the last assignment by another writer that this one had seen, or 0. It tells conflicts. */
   readonly knew: bigint
+  /** True if it has set a counter. That stays one, though it has no additions now. */
+  readonly isStocktake?: true
 }
 
 export interface Member {
@@ -88,6 +90,15 @@ export function countedKeys({ members }: Writes): string[] {
   return [...members.keys()].filter((key) => members.get(key)!.added)
 }
 
+/** Lists the members that have had additions since the whole write, also those that a stocktake has set since. */
+export function counterKeys({ members }: Writes): string[] {
+  return [...members.keys()].filter((key) => isCounter(members.get(key)))
+}
+
+export function isCounter(member: Member | undefined): boolean {
+  return member?.added !== undefined || member?.assignment?.isStocktake === true
+}
+
 export function lastChange({ assignment, added }: Member): Stamped {
   return (added ?? assignment)!
 }
@@ -107,6 +118,34 @@ export function latestWithin(
     for (const each of wayTo(key)) if (stamp > (latest.get(each) ?? 0n)) latest.set(each, stamp)
   }
   return latest
+}
+
+/** Ends the origin of a revert. It begins with the lowest character of ids, so that hardly any id sorts in between. */
+const REVERT = '--revert'
+
+/** The room that a node id has for the origin of the reverted write. */
+const MAX_STEM = 64 - REVERT.length
+
+/** Returns an origin for a revert, which sorts just after the given one. */
+export function revertOrigin(origin: string): string {
+  if (origin.length <= MAX_STEM) return origin + REVERT
+  return origin.slice(0, MAX_STEM).replace(/[^z]z*$/, 'z') + REVERT
+}
+
+/** Returns the stamp and origin that come just after a write. */
+export function revertOf(write: Stamped | Whole): Stamped {
+  // A delete wins a tie. So follow it by 1 ns, with the lowest origin, which loses to any other write of that time.
+  if ('instead' in write && write.instead === null)
+    return { stamp: write.stamp + 1n, author: { origin: REVERT } }
+  return { stamp: write.stamp, author: { origin: revertOrigin(write.author.origin) } }
+}
+
+export function isRevertOf(revert: Stamped, write: Stamped): boolean {
+  return isWrite(revert, revertOf(write))
+}
+
+export function isRevert({ author }: Stamped): boolean {
+  return author.origin.endsWith(REVERT)
 }
 
 export function newestOf<T extends Stamped>(writes: readonly (T | undefined)[]): T | undefined {

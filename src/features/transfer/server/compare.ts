@@ -1,8 +1,15 @@
 import type { FastifyInstance } from 'fastify'
-import { countsOf, differencesOf } from '../../../core/differences.ts'
+import { differencesOf } from '../../../core/differences.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { jsonKind } from '../../../core/json.ts'
-import { isObject, MemberTree, namesOf, valuesOf } from '../../../core/members/members.ts'
+import {
+  counterKeys,
+  isObject,
+  MemberTree,
+  namesOf,
+  valuesOf,
+  versionIn,
+} from '../../../core/members/members.ts'
 import { scanData } from '../../../core/json-scan.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import { assertMay } from '../../../server/access/access.ts'
@@ -13,6 +20,9 @@ import type { Comparison } from '../comparison.ts'
 
 /** The length from which an answer takes no further record. The caller asks again for the rest. */
 const FULL_CHARACTERS = 1024 * 1024
+
+const SHOWN_CHARACTERS = 100
+const RECENT_VERSIONS = 5
 
 /** Adds `POST /_skerry/compare`, which tells what each `set` of a batch would do to its entry, and writes nothing. */
 export function compareRoute(app: FastifyInstance, state: State): void {
@@ -47,20 +57,32 @@ async function compared(state: State, path: string, data: string): Promise<Compa
     names: key === undefined ? [] : namesOf(key),
     ...texts,
   }))
-  const isFiltered = state.parts.rules.reader(path) !== undefined
-  const shown = isFiltered ? new MemberTree(entry.data) : undefined
+  const shown = new MemberTree(entry.data)
   return {
     changed: differences.flatMap(({ names, before, after }) =>
       after === undefined
         ? []
-        : { names, was: before === undefined ? undefined : jsonKind(before) },
+        : {
+            names,
+            was: before === undefined ? undefined : jsonKind(before),
+            before: before?.slice(0, SHOWN_CHARACTERS),
+          },
     ),
     removed: differences.flatMap(({ names, before, after }) => {
       if (after === undefined) return [names]
       return isObject(after) ? [] : Array.from(valuesOf(before).keys(), (name) => [...names, name])
     }),
-    counts: countsOf(isFiltered ? await state.parts.store.read(path) : entry)
-      .filter((key) => shown === undefined || shown.get(key) !== undefined)
-      .map(namesOf),
+    counts: (await countersAt(state, path)).filter((key) => shown.has(key)).map(namesOf),
   }
+}
+
+/** Lists the counters of an entry. A whole write or a revert leaves no trace of them, but the history may. */
+async function countersAt({ parts: { store } }: State, path: string): Promise<string[]> {
+  const page = await store.history?.(path, { limit: RECENT_VERSIONS })
+  const entries = page
+    ? [page.current, ...page.versions.map(({ entry }) => entry)]
+    : [await store.read(path)]
+  return [
+    ...new Set(entries.flatMap((entry) => (entry?.members ? counterKeys(versionIn(entry)) : []))),
+  ]
 }

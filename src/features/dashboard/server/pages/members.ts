@@ -1,6 +1,6 @@
 import type { Entry } from '../../../../core/entry.ts'
 import {
-  countedKeys,
+  counterKeys,
   dotted,
   doubtfulCounts,
   MemberTree,
@@ -37,7 +37,7 @@ export async function membersPage(
 export function countsIn(entry: Entry, inspector: Inspector): Count[] {
   if (entry.members === undefined || entry.data === null) return []
   if (inspector.isFiltered(entry.path)) return []
-  const keys = countedKeys(versionIn(entry))
+  const keys = counterKeys(versionIn(entry))
   if (keys.length === 0) return []
   const [values, doubtful] = [new MemberTree(entry.data), new Set(doubtfulCounts(entry))]
   return keys.map((key) => ({

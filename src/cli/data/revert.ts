@@ -1,0 +1,160 @@
+import type { Command } from 'commander'
+import { skerryError } from '../../core/errors.ts'
+import { naming } from '../../core/errors/excerpt.ts'
+import { assertKey } from '../../core/path.ts'
+import type { RevertedPath, RevertPage } from '../../core/revert-report.ts'
+import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
+import { endAt, pastTimeAt } from '../moment.ts'
+import { count, print } from '../output.ts'
+import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
+
+interface RevertFlags extends RemoteFlags {
+  readonly since: string
+  readonly until?: string
+  readonly by?: string
+  readonly dryRun?: true
+  readonly yes?: true
+  readonly json?: true
+}
+
+interface Period {
+  readonly key: string
+  readonly since: string
+  readonly until: string | undefined
+  readonly by: string | undefined
+}
+
+interface Report {
+  readonly paths: readonly RevertedPath[]
+  readonly until: string
+}
+
+const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
+  'no-earlier-version': 'the history lacks the version before the change; take it from a backup',
+  'author-unknown': 'the history does not say who wrote it whole; try without --by',
+  'created-elsewhere':
+    'another node or a device created it, which counts as real; if not, use --by or revert it there',
+  'created-and-edited': 'it was created in this period and edited since; delete it if it is wrong',
+  'created-and-deleted': 'it was created and deleted in this period; for it, give a later --since',
+  'written-again': 'a later write has replaced the change, and stays; check that it is right',
+  'made-elsewhere':
+    'another node made the change, and its edits just before may be missing here; its own history is exact',
+  'offline-edit-lost': 'an earlier edit of a device lost to the change; see skerry history',
+  'stamped-now': 'the delete is too old to revert in its place, so edits from elsewhere are lost',
+}
+
+export function addRevert(program: Command): void {
+  addRemoteFlags(program.command('revert'))
+    .description('take back the writes and deletes of a period, and keep all later work')
+    .argument('<glob>', 'such as prices/*, or one path; the node must keep its history', plainPath)
+    .requiredOption('--since <time>', 'when the mistake began, as 2h or 2026-01-31T10:00')
+    .option('--until <time>', 'when it ended; by default now')
+    .option('--by <name>', 'only what the holder of this token wrote')
+    .option('--dry-run', 'list the changes, and write nothing')
+    .option(...YES_FLAG)
+    .option('--json', 'print the report as JSON')
+    .addHelpText(
+      'after',
+      '\nAdditions to counters are never reverted. Exits with 1 if a change could not be taken back.',
+    )
+    .action(revert)
+}
+
+async function revert(key: string, flags: RevertFlags): Promise<void> {
+  const { dryRun, json, by } = flags
+  assertKey(key)
+  const remote = new Remote(flags, {
+    missing: (url) =>
+      skerryError('REQUEST_INVALID', `the node at ${url} can't revert yet; upgrade it first`),
+  })
+  const since = new Date(pastTimeAt('--since', flags.since)).toISOString()
+  let period: Period = { key, since, until: flags.until && untilOf(flags.until), by }
+  if (!dryRun && canAsk(flags)) {
+    const preview = await run(remote, period, true)
+    period = { ...period, until: preview.until }
+    if (preview.paths.some(isWritten)) {
+      process.stderr.write(`${linesOf(preview, true).join('\n')}\n`)
+      await confirm('Revert these changes?')
+    }
+  }
+  const report = await run(remote, period, dryRun === true)
+  for (const line of json ? [JSON.stringify(report)] : linesOf(report, dryRun === true))
+    await print(line)
+  if (report.paths.some(hasFailed)) process.exitCode = 1
+}
+
+/** A time includes its whole millisecond, since `skerry history` prints no finer one. A date includes its whole day. */
+function untilOf(text: string): string {
+  const isDate = /^\d{4}-\d\d-\d\d$/.test(text)
+  const last = isDate ? BigInt(endAt('--until', text)!) / 1_000_000n : pastTimeAt('--until', text)
+  return new Date(Number(last)).toISOString().replace('Z', '999999Z')
+}
+
+async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<Report> {
+  const paths: RevertedPath[] = []
+  let page: { until?: string | undefined; next?: string } = { until: period.until }
+  do {
+    const body = JSON.stringify({ ...period, until: page.until, after: page.next })
+    const target = `/_skerry/revert${isDryRun ? '?dryRun=true' : ''}`
+    const text = await remote.text('POST', target, { body, unhurried: true }).catch((error) => {
+      // The counters of those paths need their warnings, and a second run would not list them again.
+      if (!isDryRun && paths.length > 0)
+        process.stderr.write(
+          `${linesOf({ paths }, false).join('\n')}\nRun it again for the rest.\n`,
+        )
+      throw error
+    })
+    const answer = JSON.parse(text) as RevertPage & Report
+    paths.push(...answer.paths)
+    page = answer
+  } while (page.next !== undefined)
+  return { paths, until: page.until! }
+}
+
+function isWritten({ outcome }: RevertedPath): boolean {
+  return outcome !== 'left' && outcome !== 'refused'
+}
+
+function hasFailed({ outcome, caveats }: RevertedPath): boolean {
+  const isUnknown = caveats.includes('no-earlier-version') || caveats.includes('author-unknown')
+  return outcome === 'refused' || isUnknown
+}
+
+function linesOf({ paths }: Pick<Report, 'paths'>, isDryRun: boolean): string[] {
+  if (paths.length === 0) return ['No change of that period is left to revert.']
+  const groups = (['restored', 'undeleted', 'deleted', 'left', 'refused'] as const)
+    .map((outcome) => paths.filter((each) => each.outcome === outcome))
+    .filter((group) => group.length > 0)
+  const totals = groups.map((group) => `${group.length} ${group[0]!.outcome}`).join(', ')
+  return [
+    ...groups.flatMap((group) => [...group.flatMap(pathLines), '']),
+    isDryRun ? `Nothing was written yet. The revert would give: ${totals}.` : `${totals}.`,
+    ...warningsOf(paths),
+  ].map((line) => line.replace(/[^\P{Cc}\t]/gu, ' '))
+}
+
+function pathLines({ path, outcome, fields, uncertain, caveats, error }: RevertedPath): string[] {
+  const notes = [
+    ...(error === undefined ? [] : [error]),
+    ...caveats.map((caveat) => CAVEATS[caveat]),
+    ...uncertain.map(
+      (name) => `additions to the counter ${name} crossed the change; check its value`,
+    ),
+  ]
+  const line = [outcome, path, ...(fields.length > 0 ? [naming(fields)] : [])].join('\t')
+  return [line, ...notes.map((note) => `\t${note}`)]
+}
+
+function warningsOf(paths: readonly RevertedPath[]): string[] {
+  const numbers = [...new Set(paths.flatMap((each) => each.numbers))]
+  const deleted = paths.filter(({ outcome }) => outcome === 'deleted').length
+  const isRestored = paths.some(({ outcome }) => outcome === 'restored' || outcome === 'undeleted')
+  return [
+    isRestored &&
+      'Edits that a disconnected node or device made before the mistake may stay overwritten.',
+    numbers.length > 0 &&
+      `So may its additions from before the mistake. Check the counters among these numbers: ${naming(numbers)}.`,
+    deleted > 0 &&
+      `Edits of the ${count(deleted, 'deleted entry', 'deleted entries')} that have not reached this node yet are lost.`,
+  ].filter((line) => line !== false)
+}

@@ -1,0 +1,22 @@
+import type { Caveat } from './members/members.ts'
+
+/** What a revert has done to one path. */
+export interface RevertedPath {
+  readonly path: string
+  readonly outcome: 'restored' | 'undeleted' | 'deleted' | 'left' | 'refused'
+  /** The fields whose values have changed. */
+  readonly fields: readonly string[]
+  /** The numbers that were written back. A counter among them lacks the additions that the mistake has overtaken. */
+  readonly numbers: readonly string[]
+  /** The counters that are known to have had such additions. */
+  readonly uncertain: readonly string[]
+  /** `stamped-now`: the delete is so old that peers may have purged it, so the entry is written as a new change. */
+  readonly caveats: readonly (Caveat | 'stamped-now')[]
+  /** Why the write was refused. */
+  readonly error?: string
+}
+
+export interface RevertPage {
+  readonly paths: readonly RevertedPath[]
+  readonly next?: string
+}

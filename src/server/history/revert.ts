@@ -1,0 +1,56 @@
+import type { FastifyInstance } from 'fastify'
+import { skerryError } from '../../core/errors.ts'
+import { assertKey } from '../../core/path.ts'
+import { momentOf } from '../../core/query/texts.ts'
+import type { State } from '../../state/state.ts'
+import type { Store } from '../../store/store.ts'
+import { assertMay } from '../access/access.ts'
+import { connectionOf } from '../access/client.ts'
+import { OPERATORS, writerIn } from '../access/policy.ts'
+import { targetQuery } from '../http/address.ts'
+import { bodyMembers } from '../operator/body.ts'
+import { isDryRun, sendPage } from './versions.ts'
+
+/** Adds `POST /_skerry/revert`, which `skerry revert` calls for each page of paths. */
+export function revertRoute(app: FastifyInstance, store: Store, state: State): void {
+  app.post('/_skerry/revert', { config: { access: OPERATORS } }, async (request, reply) => {
+    const names = ['key', 'since', 'until', 'by', 'after']
+    const fields = bodyMembers(request.body as Buffer | undefined, names)
+    const [pattern, since, until, by, after] = names.map((name) => textIn(fields, name))
+    if (pattern === undefined || since === undefined)
+      throw skerryError('REQUEST_INVALID', "'key' and 'since' are required")
+    assertKey(pattern)
+    const isDry = isDryRun(targetQuery(request.raw.url!))
+    for (const verb of isDry ? (['read'] as const) : (['read', 'write', 'delete'] as const))
+      assertMay(request.principal, verb, pattern)
+    const end = until === undefined ? (store.nextStamp?.() ?? store.time()) : timeOf('until', until)
+    const mistake = { since: timeOf('since', since), until: end, by }
+    if (mistake.since > end)
+      throw skerryError('REQUEST_INVALID', 'the period ends before it begins')
+    const asked = { pattern, mistake, after, isDryRun: isDry, reverter: writerIn(request) }
+    return app.capacity.scan(reply, async () => {
+      const page = await state.parts.reverter.page({ ...asked, from: connectionOf(request) })
+      const text = JSON.stringify({ ...page, until: textOf(end) })
+      await app.capacity.hold(reply, text.length)
+      return sendPage(reply, [text])
+    })
+  })
+}
+
+function textIn(fields: Record<string, unknown>, name: string): string | undefined {
+  const value = fields[name]
+  if (value === undefined || typeof value === 'string') return value
+  throw skerryError('REQUEST_INVALID', `'${name}' must be a text`)
+}
+
+function timeOf(name: string, text: string): bigint {
+  const time = momentOf(text)
+  if (time !== undefined) return time
+  throw skerryError('REQUEST_INVALID', `'${name}' must be a time such as 2026-01-31T09:00Z`)
+}
+
+/** Writes a stamp in RFC 3339, with all its digits. */
+function textOf(stamp: bigint): string {
+  const nanoseconds = String(stamp % 1_000_000n).padStart(6, '0')
+  return new Date(Number(stamp / 1_000_000n)).toISOString().replace('Z', `${nanoseconds}Z`)
+}

@@ -1,0 +1,223 @@
+import { isDeepStrictEqual } from 'node:util'
+import { expect, test } from 'vitest'
+import { entryTuple, pack, readEntry, unpack } from '../../src/core/codec.ts'
+import { membersFault } from '../../src/core/members/members.ts'
+import type { RevertedPath } from '../../src/core/revert-report.ts'
+import type { WriteRequest } from '../../src/state/writes/writing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
+import { shop, type Shop } from '../members/shop.ts'
+
+// Three nodes write, and now and then hand each other their versions. Somebody makes mistakes among these writes, and the
+// office reverts them. The result must be that of a plain map which gets all other writes in the order of their times.
+
+const FIRST_SEED = Number(process.env['MODEL_SEED'] ?? 1)
+const RUNS = Number(process.env['MODEL_RUNS'] ?? 100)
+
+const PATHS = ['stock/a', 'stock/b', 'stock/new']
+
+type Data = { [name: string]: Data | number | string | null }
+
+interface Made {
+  readonly path: string
+  readonly op: 'set' | 'patch' | 'add' | 'delete'
+  readonly data: Data
+  readonly isMistake: boolean
+  /** The step at which each node got it. */
+  readonly arrivals: Map<Shop, number>
+}
+
+function merged(data: Data, patch: Data, isAddition: boolean): Data {
+  const result = { ...data }
+  for (const [name, value] of Object.entries(patch)) {
+    if (value === null) delete result[name]
+    else if (typeof value === 'object')
+      result[name] = merged((result[name] ?? {}) as Data, value, isAddition)
+    else result[name] = isAddition ? Number(result[name] ?? 0) + Number(value) : value
+  }
+  return result
+}
+
+function withoutMistakes(writes: readonly Made[]): Data | undefined {
+  let entry: Data | undefined
+  for (const { op, data } of writes.filter(({ isMistake }) => !isMistake)) {
+    if (op === 'set' || op === 'delete') entry = op === 'set' ? data : undefined
+    else entry &&= merged(entry, data, op === 'add')
+  }
+  return entry
+}
+
+function leavesOf(data: Data | undefined, outer = ''): [string, unknown][] {
+  return Object.entries(data ?? {}).flatMap(([name, value]) =>
+    value !== null && typeof value === 'object'
+      ? [[outer + name, 'object'], ...leavesOf(value, `${outer}${name}.`)]
+      : [[outer + name, value]],
+  )
+}
+
+class Fleet {
+  readonly env: VirtualEnv
+  readonly writes: Made[] = []
+  nodes: Shop[] = []
+  #step = 0
+
+  constructor(seed: number) {
+    this.env = new VirtualEnv(seed)
+  }
+
+  random(): number {
+    return this.env.random()
+  }
+
+  pick<T>(list: readonly T[]): T {
+    return list[Math.floor(this.random() * list.length)]!
+  }
+
+  async write(node: Shop, path: string, op: Made['op'], isMistake = false): Promise<void> {
+    const n = ++this.#step
+    const data = this.pick<Data>(
+      {
+        set: [{ name: `${n}`, left: 1000 * n, sizes: { m: 1000 * n } }, { name: `${n}` }],
+        patch: [
+          ...[{ name: `${n}` }, { name: null, note: `${n}` }, { left: 1000 * n }],
+          ...[{ sizes: { m: 1000 * n } }, { sizes: null }, { box: { cm: n } }, { left: null }],
+        ] as Data[],
+        add: [{ left: -n }, { left: -n }, { sizes: { m: -n } }],
+        delete: [{}],
+      }[op],
+    )
+    if (op !== 'set' && node.store.readNow(path) === undefined) return
+    const by = { name: isMistake ? 'temp' : 'ada', authenticated: true, may: () => true }
+    const how = op === 'add' || op === 'patch' ? { op: 'patch', form: FORMS[op] } : { op }
+    const text = op === 'delete' ? undefined : JSON.stringify(data)
+    await node.state.perform({ ...how, path, by, data: text } as WriteRequest)
+    this.writes.push({ path, op, data, isMistake, arrivals: new Map([[node, n]]) })
+  }
+
+  async send(from: Shop, to: Shop): Promise<void> {
+    const step = ++this.#step
+    for (const path of PATHS) {
+      const entry = await from.store.newest(path)
+      if (entry === undefined) continue
+      expect(membersFault(entry)).toBeUndefined()
+      await to.store.merge([readEntry(unpack(pack(entryTuple(entry))))], { peer: 'peer' })
+    }
+    for (const { arrivals } of this.writes)
+      if (arrivals.has(from) && !arrivals.has(to)) arrivals.set(to, step)
+  }
+
+  async sync(): Promise<void> {
+    const [office, ...shops] = this.nodes
+    for (const node of shops) await this.send(node, office!)
+    for (const node of shops) await this.send(office!, node)
+  }
+
+  /** Plays some steps. `chance` is that of a sync of all nodes after each. */
+  async play(ops: readonly Made['op'][], chance: number, wrong?: readonly Shop[]): Promise<void> {
+    for (let steps = Math.floor(this.random() * 8) + 1; steps > 0; steps--) {
+      this.env.advance(1000)
+      const [node, path] = [this.pick(this.nodes), this.pick(PATHS)]
+      if (wrong && this.random() < 0.5) {
+        const at = this.pick(wrong)
+        await this.write(at, path, this.pick(['set', 'patch', 'patch', 'delete'] as const), true)
+        // This sale is stamped 1 ns after the mistake.
+        if (this.random() < 0.3) await this.write(at, path, 'add')
+      } else await this.write(node, path, this.pick(ops))
+      if (this.random() < chance) await this.sync()
+      else if (this.random() < 0.3) await this.send(this.pick(this.nodes), this.pick(this.nodes))
+    }
+  }
+}
+
+const FORMS = { add: 'add', patch: 'merge-patch' }
+const ALL = ['add', 'add', 'add', 'add', 'patch', 'patch', 'patch', 'set', 'delete'] as const
+
+/** Lists the right writes that a later mistake has overtaken on their way to the office. */
+function overtaken(writes: readonly Made[], office: Shop): Made[] {
+  const arrival = ({ arrivals }: Made) => arrivals.get(office) ?? Infinity
+  return writes.filter(
+    (write, at) =>
+      !write.isMistake &&
+      writes.slice(at).some((later) => later.isMistake && arrival(later) <= arrival(write)),
+  )
+}
+
+/** True if the report names the path as one that is not, or not exactly, restored. */
+function isNamed({ outcome, caveats }: RevertedPath): boolean {
+  const harmless = ['written-again', 'made-elsewhere', 'created-and-deleted']
+  return outcome === 'refused' || caveats.some((caveat) => !harmless.includes(caveat))
+}
+
+async function run(seed: number, tally: { exact: number; excused: number }): Promise<void> {
+  const fleet = new Fleet(seed)
+  const { env } = fleet
+  const versions = fleet.pick([50, 50, 50, 2])
+  for (const id of ['office', 'north', 'south'])
+    fleet.nodes.push(await shop(id, env, { history: { '**': versions } }))
+  const office = fleet.nodes[0]!
+  for (const path of PATHS.slice(0, 2)) await fleet.write(office, path, 'set')
+  const created = PATHS.map((path) => office.store.readNow(path)?.created)
+  await fleet.sync()
+  const [chance, by] = [fleet.pick([1, 0.5, 0.1]), fleet.pick(['temp', undefined])]
+  await fleet.play(ALL, chance)
+  env.advance(1000)
+  const since = office.store.time()
+  await fleet.play(by ? ALL : ['add'], chance, fleet.pick([[office], fleet.nodes]))
+  const until = office.store.time() + 1000n
+  await fleet.play(ALL, chance)
+  for (const { isMistake, arrivals } of fleet.writes)
+    if (isMistake && !arrivals.has(office)) await fleet.send([...arrivals.keys()][0]!, office)
+
+  env.advance(1000)
+  const revert = async (isDryRun = false) => {
+    const request = { pattern: 'stock/*', mistake: { since, until, by }, isDryRun }
+    return (await office.state.parts.reverter.page(request)).paths
+  }
+  const before = office.store.seq
+  const preview = await revert(true)
+  expect(office.store.seq).toBe(before)
+  const report = await revert()
+  expect(report).toEqual(preview)
+  const after = office.store.seq
+  await revert()
+  expect(office.store.seq, 'a second run').toBe(after)
+  await fleet.play(ALL, chance)
+  await fleet.sync()
+  await fleet.sync()
+
+  for (const [at, path] of PATHS.entries()) {
+    const writes = fleet.writes.filter((write) => write.path === path)
+    const [entry, ...copies] = fleet.nodes.map(({ store }) => store.readNow(path))
+    for (const copy of copies) expect(copy?.data).toBe(entry?.data)
+    const [actual, expected] = [entry && (JSON.parse(entry.data!) as Data), withoutMistakes(writes)]
+    const said = report.find((each) => each.path === path)
+    const story = JSON.stringify({ seed, path, actual, expected, said, writes }, null, 1)
+    if (isDeepStrictEqual(actual, expected)) {
+      if (said && said.outcome !== 'left') tally.exact++
+      const isKept = writes.slice(1).every(({ op, isMistake }) => isMistake || op in FORMS)
+      if (isKept && at < 2 && !(said && isNamed(said)))
+        expect(entry!.created, story).toBe(created[at])
+      continue
+    }
+    tally.excused++
+    expect(said, story).toBeDefined()
+    const late = overtaken(writes, office)
+    if (isNamed(said!) || late.some(({ op }) => !(op in FORMS))) continue
+    expect(actual === undefined, story).toBe(expected === undefined)
+    const [has, wants] = [new Map(leavesOf(actual)), new Map(leavesOf(expected))]
+    const lateFields = late.flatMap(({ data }) =>
+      leavesOf(data).filter(([, value]) => value !== 'object'),
+    )
+    const named = [...said!.uncertain, ...lateFields.map(([name]) => name)]
+    for (const field of new Set([...has.keys(), ...wants.keys()])) {
+      const isRelated = (name: string) => name.startsWith(field) || field.startsWith(name)
+      if (has.get(field) !== wants.get(field)) expect(named.some(isRelated), story).toBe(true)
+    }
+  }
+}
+
+test('a revert leaves what would be there without the mistake, or names the difference', async () => {
+  const tally = { exact: 0, excused: 0 }
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) await run(seed, tally)
+  // A revert that only made excuses would pass the rest.
+  if (RUNS >= 100) expect(tally.exact).toBeGreaterThan(3 * tally.excused)
+}, 600_000)

@@ -1,0 +1,193 @@
+import { expect, test } from 'vitest'
+import { stampOf } from '../../../src/core/entry.ts'
+import type { Server, ServerOptions } from '../../../src/index.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
+import { runAnswering } from '../../cli/answering.ts'
+import { run } from '../../cli/in-process.ts'
+import { meet, PATH, shop, type Shop, Till } from '../../members/shop.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
+import { runningNode } from '../running.ts'
+
+const LAMP = { price: 10, left: 100 }
+const history = { 'stock/*': 20 }
+
+/** Returns a time that is after all writes so far, and before all further ones. */
+async function moment({ store }: Server): Promise<string> {
+  const time = store.time() / 1_000_000n + 1n
+  await expect.poll(() => store.time() / 1_000_000n > time, { interval: 1 }).toBe(true)
+  return new Date(Number(time)).toISOString()
+}
+
+async function office(options: ServerOptions = {}) {
+  const node = await runningNode({ history, ...options })
+  for (const name of ['lamp', 'rug']) await node.state.set(`stock/${name}`, LAMP)
+  const since = await moment(node)
+  const command = (...flags: string[]) => [
+    'revert',
+    '**',
+    '--since',
+    since,
+    '--url',
+    node.url,
+    ...flags,
+  ]
+  const held = async () =>
+    Object.fromEntries((await node.state.list('stock/*')).map(({ index, data }) => [index, data]))
+  return { node, state: node.state, command, held }
+}
+
+test('the command shows what it will do, asks, keeps later work, and does nothing twice', async () => {
+  const { node, state, command, held } = await office()
+  const { created } = (await state.get('stock/rug'))!
+  await state.set(PATH, { price: 1 })
+  await state.delete('stock/rug')
+  await state.set('stock/typo', {})
+  const args = command('--until', await moment(node))
+  await state.add(PATH, { left: -2 })
+  await state.patch(PATH, { name: 'Lamp' })
+  const { seq } = node.store
+  const [dry, refused] = [await run([...args, '--dry-run']), await runAnswering('n', args)]
+  for (const said of [dry.stdout, refused.stderr]) {
+    expect(said).toContain(
+      `restored\t${PATH}\tprice, left\n\nundeleted\tstock/rug\n\ndeleted\tstock/typo\n`,
+    )
+    expect(said).toMatch(/counters among these numbers: price, left.*1 deleted entry/s)
+  }
+  expect([dry.code, refused.code, node.store.seq]).toEqual([0, 1, seq])
+  expect((await runAnswering('y', args)).code).toBe(0)
+  expect(await held()).toEqual({ lamp: { price: 10, left: 98, name: 'Lamp' }, rug: LAMP })
+  expect((await state.get('stock/rug'))!.created).toBe(created)
+  expect((await run(args)).stdout).toBe('No change of that period is left to revert.\n')
+})
+
+test('paths that it can not restore are named, the others are restored, and the status is 1', async () => {
+  const { node, state, command, held } = await office({ unique: { 'stock/*': ['name'] } })
+  await state.set('notes/1', 'right')
+  await state.set('stock/pot', { name: 'Pot' })
+  const since = await moment(node)
+  await state.set('notes/1', 'wrong')
+  await state.delete('stock/*')
+  const until = await moment(node)
+  await state.set('stock/pan', { name: 'Pot' })
+  const { code, stdout } = await run(command('--since', since, '--until', until))
+  expect(stdout).toMatch(/left\tnotes\/1\n\tthe history lacks.*refused\tstock\/pot\n\t.*name/s)
+  expect([code, await held()]).toEqual([1, { lamp: LAMP, rug: LAMP, pan: { name: 'Pot' } }])
+})
+
+test('it needs the rights to write and delete, and the history says who reverted and when', async () => {
+  const tokenFile = await tokenFileOf({
+    boss: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
+    auditor: [{ verbs: ['read', 'admin'] }],
+  })
+  const { node, state, command } = await office({ tokenFile })
+  await state.set(PATH, {})
+  await state.add(PATH, { left: -1 })
+  const as = (name: string, ...flags: string[]) =>
+    run(command('--token', `${name}-0123456789abcdef`, ...flags))
+  expect((await as('auditor')).stderr).toContain('SKERRY_FORBIDDEN')
+  expect((await as('auditor', '--dry-run')).stdout).toContain(PATH)
+  const before = node.store.time()
+  await as('boss')
+  const { entry } = (await state.text.history(PATH)).versions[0]!
+  expect([entry, stampOf(entry) >= before]).toEqual([expect.objectContaining({ by: 'boss' }), true])
+})
+
+test('read filters hide paths and fields from the report, and write filters have their say', async () => {
+  const read = (path: string, entry: { data: unknown }) =>
+    path === PATH ? { ...entry, data: { price: (entry.data as typeof LAMP).price } } : undefined
+  let revision = 0
+  const write = (_path: string, data: unknown) => ({ ...(data as object), revision: ++revision })
+  const { node, state, command } = await office({
+    filters: { 'stock/*': { read, write } },
+  })
+  for (const path of [PATH, 'stock/rug']) await state.set(path, { price: 1, left: 1 })
+  const { stdout } = await run(command('--json'))
+  expect(JSON.parse(stdout)).toMatchObject({
+    paths: [{ path: PATH, fields: ['price'], numbers: ['price'] }],
+  })
+  expect(JSON.parse(node.store.readNow!(PATH)!.data!)).toEqual({ ...LAMP, revision: 5 })
+  expect((await run(command())).stdout).toContain('No change')
+})
+
+/** An office and a shop that both hold the lamp. `revert` takes back what was written since. */
+async function pair(officeId = 'office') {
+  const env = new VirtualEnv()
+  const [a, b] = [await shop(officeId, env, { history }), await shop('north', env, { history })]
+  await b.take(await a.set(JSON.stringify(LAMP)))
+  const next = () => (env.advance(1000), a.store.time())
+  const revert = async (since: bigint, until = since + 1000n) =>
+    (
+      await a.state.parts.reverter.page({
+        pattern: 'stock/*',
+        mistake: { since, until },
+        isDryRun: false,
+      })
+    ).paths
+  const both = async (other: Shop = b) => JSON.parse((await meet(a, other))!) as unknown
+  next()
+  return { a, b, next, revert, both }
+}
+
+test.each(['office', 'o'.repeat(64)])(
+  'at %s, a sale that is stamped 1 ns after the mistake stays',
+  async (id) => {
+    const { a, b, next, revert, both } = await pair(id)
+    const since = next()
+    const wrong = await a.set('{"price":1,"left":0}')
+    await b.take(wrong)
+    expect(stampOf(await b.add('{"left":-1}'))).toBe(stampOf(wrong) + 1n)
+    await revert(since)
+    expect(await both()).toEqual({ price: 10, left: 99 })
+  },
+)
+
+test('sales between two mistakes count, and so do earlier ones that have arrived late', async () => {
+  const { a, b, next, revert, both } = await pair()
+  await b.add('{"left":-2}')
+  const since = next()
+  await a.set('{"price":1}')
+  next()
+  await a.add('{"left":-4}')
+  const until = next()
+  await a.patch('{"left":7}')
+  await both()
+  expect(await revert(since, until + 1000n)).toMatchObject([{ outcome: 'restored', caveats: [] }])
+  expect(await both()).toEqual({ price: 10, left: 94 })
+})
+
+test('a second mistake can be reverted after the first', async () => {
+  const { a, next, revert, both } = await pair()
+  const first = next()
+  await a.set('{"price":1,"left":1}')
+  const second = next()
+  await a.patch('{"price":2}')
+  for (const since of [first, second]) await revert(since)
+  expect(await both()).toEqual(LAMP)
+})
+
+test('the late write of a device is reverted, and an edit that lost to a mistake is named', async () => {
+  const { a, next, revert, both } = await pair()
+  const [edited, since] = [next(), next()]
+  next()
+  await a.add('{"left":-1}')
+  await new Till().deliver(a, [{ kind: 'set', data: '{"price":1,"left":5}', stamp: since }])
+  const edit = { kind: 'patch', path: PATH, data: '{"price":11}', stamp: edited } as const
+  await a.state.deliver('d'.repeat(32), [edit])
+  expect(await revert(since)).toMatchObject([
+    { caveats: ['made-elsewhere', 'offline-edit-lost'], uncertain: ['left'] },
+  ])
+  expect(await both()).toEqual({ price: 10, left: 99 })
+})
+
+test('a delete whose tombstone is purged is reverted as a new write, and named', async () => {
+  const { a, next, revert } = await pair()
+  const { created } = await a.entry()
+  const since = next()
+  await a.state.delete(PATH)
+  next()
+  await a.store.collect({ waitFor: [], expired: 0n, keys: ['**'], linked: true })
+  expect(await a.entry()).toBeUndefined()
+  expect(await revert(since)).toMatchObject([{ outcome: 'undeleted', caveats: ['stamped-now'] }])
+  expect(await a.entry()).toMatchObject({ created, data: JSON.stringify(LAMP) })
+  expect(await revert(since, next())).toEqual([])
+})
