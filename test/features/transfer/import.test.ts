@@ -138,20 +138,25 @@ test('a dry run prints the entries and writes nothing', async () => {
   const said = await imported('a.csv', 'id,n\n1,2\n', '--into', 'dry/*', '--dry-run')
   expect(said).toBe(
     'columns: id (text), n (text)\nthese look like numbers, but stay text without --number: n\n' +
-      'dry/1\t{"id":"1","n":"2"}\nthe import adds 1 entry, changes 0 and leaves 0\n1 record can be imported; nothing was written\n',
+      'dry/1\t{"id":"1","n":"2"}\nfield  added  changed  removed  example\n' +
+      'id     1      0        0        dry/1: "1"\nn      1      0        0        dry/1: "2"\n' +
+      'the import adds 1 entry, changes 0 and leaves 0\n1 record can be imported; nothing was written\n',
   )
   expect(await held('dry/*')).toEqual({})
 })
 
 test('an import that the node stops says what is written and what is not', async () => {
   const rows = Array.from({ length: 1500 }, (_, n) => `${n},${n === 1200 ? 'bad' : 'good'}`)
+  let sightings = 0
   const strict = await createServer({
     memory: true,
     port: 0,
     filters: {
       'rows/*': {
         write: (_path, data: unknown) => {
-          if (JSON.stringify(data).includes('bad')) throw new Error('no bad rows')
+          // The row passes the check before the import, and is refused when it is written.
+          if (JSON.stringify(data).includes('bad') && ++sightings > 1)
+            throw new Error('no bad rows')
           return data
         },
       },

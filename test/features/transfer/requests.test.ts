@@ -189,7 +189,8 @@ describe('an import', () => {
     const sizes = [1100, 400, 400, 400, 400]
     const file = fileOf('a.json', JSON.stringify(sizes.map((kib) => 'x'.repeat(kib * 1024))))
     const { asked } = await ran(`import ${file} --into a/*`)
-    expect(asked.map((request) => request.match(/"op":"push"/g)?.length)).toEqual([1, 2, 2])
+    const batches = asked.filter((request) => request.includes('_skerry/batch'))
+    expect(batches.map((request) => request.match(/"op":"push"/g)?.length)).toEqual([1, 2, 2])
   })
 
   test.each([

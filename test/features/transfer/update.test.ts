@@ -96,6 +96,9 @@ test.each([
   ['id,hidden\n2,true\n', ['--update'], 'say --boolean hidden'],
   ['id,hidden\n2,perhaps\n', ['--boolean', 'hidden'], "'perhaps' in 'hidden' is no truth value"],
   [PRICES, ['--update', '--stocktake', 'stock'], 'no record has this member'],
+  ['sku,name\n1,Pot\n', ['--update'], 'name the column by --id'],
+  ['id,name\n4.00638E+12,Pot\n', ['--update'], 'a spreadsheet has rounded the id'],
+  ['id,Name,name\n1,Pot,Pan\n', ['--update'], '"Name" would be a new field beside "name"'],
   [PRICES, ['--stocktake', 'price'], 'it goes with --update'],
 ])('%j with %j is refused, and writes nothing', async (text, flags, why) => {
   const { command, held } = await shop()
@@ -159,4 +162,87 @@ test('an update of many entries with counts is split into batches that the node 
   await Promise.all(ids.map((id) => state.add(`articles/${id}`, { left: 1 })))
   await run(command(JSON.stringify(ids.map((id) => ({ id, price: 1 }))), '--update'))
   expect((await state.count('articles/*', { where: { price: 1, left: 1 } })).count).toBe(30)
+})
+
+test('an update says for each field what it adds and changes, and a dry run what it removes', async () => {
+  const { command } = await shop()
+  const args = command('id,price,note\n1,12,new\n2,5,\n', '--number', 'price')
+  const replaced = (await run([...args, '--dry-run'])).stderr
+  expect(replaced).toMatch(/^name +0 +0 +2 +articles\/1: removed$/m)
+  const { stderr } = await run([...args, '--update'])
+  expect(stderr).toMatch(/^field +added +changed +removed +example$/m)
+  expect(stderr).toMatch(/^price +0 +2 +0 +articles\/1: 10 -> 12$/m)
+  expect(stderr).toMatch(/^note +1 +0 +0 +articles\/1: "new"$/m)
+})
+
+test('a heading in another case or spacing is taken as its field, also in new entries', async () => {
+  const { state, command, held } = await shop()
+  await state.patch('articles/2', { unitSize: 'cup' })
+  const flags = ['--update', '--number', 'price', '--stocktake', 'left']
+  const { stderr } = await run(command('ID,Price,Left,Unit Size\n1,12,20,box\n', ...flags))
+  expect(stderr).toContain('"Price" is taken as the field "price"')
+  await run(command('ID,NAME\n3,Pot\n'))
+  expect(await held()).toEqual([
+    { ...LAMP, price: 12, left: 20, unitSize: 'box' },
+    { ...MUG, unitSize: 'cup' },
+    { id: '3', name: 'Pot' },
+  ])
+})
+
+test.each([
+  ['4006381333931', '4.00638E+12', true],
+  ['4006381333931', '"4,00638E+12"', true],
+  [4006381333931, '4.00638E+12', true],
+  ['4006381333931', '4006380000000', true],
+  ['1234567890123456789', '1234567890123450000', true],
+  ['01067', '1067', true],
+  ['+4930123', '4930123', true],
+  ['1.10', '1.1', true],
+  ['2026-01-31', '31.01.2026', true],
+  ['4006381333931', '4006381333900', false],
+  ['01067', '1068', false],
+  ['1067', '01067', false],
+  ['2026-01-31', '2026-02-01', false],
+])('over %j, the cell %s counts as damaged by a spreadsheet: %s', async (code, cell, isDamaged) => {
+  const { state, command } = await shop()
+  for (const flags of [['--update'], []]) {
+    await state.set('articles/3', { code, name: 'Pen' })
+    const { stderr } = await run(command(`id,code,name\n3,${cell},Biro\n`, ...flags))
+    expect(stderr.includes('keeps the stored value "code" in 1 entry')).toBe(isDamaged)
+    expect((await state.get('articles/3'))!.data).toMatchObject({
+      code: isDamaged ? code : cell,
+      name: 'Biro',
+    })
+  }
+})
+
+test.each(['patch', 'set'] as const)('a counter stays one after a stocktake by %s', async (op) => {
+  const { state, command } = await shop(op === 'set' ? { history: { '**': 5 } } : {})
+  for (const left of [8, 7]) await state[op]('articles/1', { left })
+  const { stderr } = await run(command('[{"id":1,"left":9}]', '--update'))
+  expect(stderr).toContain('leaves alone the count "left"')
+  expect((await state.get('articles/1'))!.data).toMatchObject({ left: 7 })
+})
+
+test('a dry run and a long import check schemas and unique fields before any write', async () => {
+  const schema = { properties: { price: { minimum: 0 } } }
+  const { state, store, command } = await shop({
+    filters: { 'articles/*': { schema } },
+    unique: { 'articles/*': ['name'] },
+  })
+  const rows = Array.from({ length: 1001 }, (_, n) => `n${n},Name ${n},1\n`).join('')
+  const flags = ['--update', '--number', 'price']
+  const { seq } = store
+  for (const [text, more, said] of [
+    ['x,X,-1\n', ['--dry-run'], /SCHEMA_VIOLATED.*line 2 of/],
+    ['x,Mug,1\n', ['--dry-run'], /VALUE_TAKEN.*line 2 of/],
+    [`${rows}x,X,-1\n`, [], /SCHEMA_VIOLATED.*line 1003 of/],
+    [`${rows}x,Name 0,1\n`, [], /1003.*'name' must be unique, and line 2 has "Name 0" too/],
+  ] as const) {
+    const { code, stderr } = await run(command(`id,name,price\n${text}`, ...flags, ...more))
+    expect([code, stderr, store.seq]).toEqual([1, expect.stringMatching(said), seq])
+  }
+  // The first batch gives up a name that the second takes.
+  expect((await run(command(`id,name,price\n2,Cup,1\n${rows}x,Mug,1\n`, ...flags))).code).toBe(0)
+  expect((await state.get('articles/x'))!.data).toMatchObject({ name: 'Mug' })
 })

@@ -1,10 +1,13 @@
 import { operationOn } from '../../../core/differences.ts'
 import { naming } from '../../../core/errors/excerpt.ts'
 import { skerryError } from '../../../core/errors.ts'
-import { jsonKind } from '../../../core/json.ts'
-import { keyOf, MemberTree } from '../../../core/members/members.ts'
+import { jsonKind, membersIn } from '../../../core/json.ts'
+import { isObject, keyOf, MemberTree } from '../../../core/members/members.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import { count } from '../../output.ts'
+import { isDamaged } from './damage.ts'
+import { FieldChanges } from './field-changes.ts'
+import { plainName } from './headings.ts'
 import type { PathRecord } from './placing.ts'
 import { lineFault } from './row.ts'
 
@@ -23,6 +26,8 @@ export interface RecordWrite {
 export interface Effects {
   readonly writes: readonly RecordWrite[]
   readonly sentences: readonly string[]
+  /** The lines of a table of what happens to each field. */
+  readonly fields: readonly string[]
   /** True if it takes away a member, or sets a count back. */
   readonly takesAway: boolean
 }
@@ -30,14 +35,43 @@ export interface Effects {
 /** The comparison of each record with its entry; none for a new one. */
 export type Compared = ReadonlyMap<PathRecord, Comparison>
 
+type Change = Comparison['changed'][number]
+
 /** The flag that makes a cell fit a member of this type. */
 const TYPE_FLAGS: Readonly<Record<string, string>> = { number: '--number', boolean: '--boolean' }
 
 /** Finds what an import does that replaces each entry by its record. */
 export function replacing(records: readonly PathRecord[], compared: Compared): Effects {
   const [removed, setBack] = [new Members(), new Members()]
+  const [damaged, fields] = [new Members(), new FieldChanges()]
+  const writes: RecordWrite[] = []
   let changes = 0
-  for (const { changed, removed: lacking, counts } of compared.values()) {
+  for (const record of records) {
+    const { line, path, data } = record
+    const comparison = compared.get(record)
+    if (comparison === undefined) {
+      noteNew(fields, record)
+      writes.push(record)
+      continue
+    }
+    const { removed: lacking, counts } = comparison
+    const tree = new MemberTree(data)
+    const changed: Change[] = []
+    for (const change of comparison.changed) {
+      const { names, before, was } = change
+      const after = names.length === 0 ? data : tree.get(keyAt(names)!)!
+      if (isDamagedCell(record, change, after)) {
+        damaged.add(names)
+        tree.set(keyAt(names)!, before)
+        continue
+      }
+      changed.push(change)
+      fields.add(was ? 'changed' : 'added', path, names, { before, after })
+    }
+    writes.push(
+      changed.length < comparison.changed.length ? { line, path, data: tree.text } : record,
+    )
+    for (const names of lacking) fields.add('removed', path, names)
     const touched = [...changed.map(({ names }) => names), ...lacking]
     if (touched.length > 0) changes++
     for (const names of lacking) removed.add(names)
@@ -47,15 +81,16 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
   const losses = [...removed.told('removes the member'), ...setBack.told('sets back the count')]
   const advice = losses.length > 0 ? ['with --update, other members and all counts would stay'] : []
   return {
-    writes: records,
-    sentences: [totals(records, compared, changes), ...losses, ...advice],
+    writes,
+    fields: fields.lines,
+    sentences: [totals(records, compared, changes), ...damageIn(damaged), ...losses, ...advice],
     takesAway: losses.length > 0,
   }
 }
 
 /**
- * Finds the patches of the members that differ. A column is a count if it is one in any entry, since an entry does not
- * show that between a stocktake and the next sale.
+ * Finds the patches of the members that differ. A column is a count if it is one in any entry, since others may
+ * not have had an addition yet.
  * @param stocktake the dotted names of the counts to set
  * @throws SKERRY_FILE_INVALID if a cell would turn a value into text, SKERRY_OPTION_INVALID for an unknown stocktake
  */
@@ -75,11 +110,13 @@ export function updating(
   // These are no counts here yet, but a shop that is cut off may have sold.
   const unsold = taken.filter((names) => !counts.some((each) => keyAt(each) === keyAt(names)))
   const [spared, removed, set] = [new Members(), new Members(), new Members()]
+  const [damaged, fields] = [new Members(), new FieldChanges()]
   const writes: RecordWrite[] = []
   for (const record of records) {
     const { line, path, data, silent = [], isTableRow } = record
     const comparison = compared.get(record)
     if (comparison === undefined) {
+      noteNew(fields, record)
       writes.push({ line, path, data, onlyCreates: true })
       continue
     }
@@ -91,14 +128,19 @@ export function updating(
       ...unsold.filter((names) => jsonKind(valueAt(names) ?? 'null') === 'number'),
     ]
       .filter((names) => !comparison.changed.some((each) => isWithin(names, each.names)))
-      .map((names) => ({ names, was: undefined }))
+      .map((names): Change => ({ names }))
     const operations: string[] = []
-    for (const { names, was } of [...comparison.changed, ...confirmed]) {
+    for (const change of [...comparison.changed, ...confirmed]) {
+      const { names, was, before } = change
       const value = valueAt(names)
       if (value === undefined || silent.includes(names[0]!)) continue
       const isCount = counts.some((inner) => isWithin(inner, names))
       if (isCount && was !== undefined && !isTaken(names)) {
         spared.add(names)
+        continue
+      }
+      if (isDamagedCell(record, change, value)) {
+        damaged.add(names)
         continue
       }
       if (isTableRow && jsonKind(value) === 'string' && was && was !== 'string' && was !== 'null') {
@@ -108,7 +150,12 @@ export function updating(
         throw lineFault(file, line, `${quoted(names)} of '${path}' would become a text; ${advice}`)
       }
       if (isTaken(names)) set.add(names)
-      for (const inner of comparison.removed) if (isWithin(inner, names)) removed.add(inner)
+      for (const inner of comparison.removed.filter((each) => isWithin(each, names))) {
+        removed.add(inner)
+        fields.add('removed', path, inner)
+      }
+      if (!confirmed.includes(change))
+        fields.add(was ? 'changed' : 'added', path, names, { before, after: value })
       operations.push(operationOn('add', keyAt(names), value))
     }
     if (operations.length > 0)
@@ -117,14 +164,34 @@ export function updating(
   const losses = removed.told('removes the member')
   return {
     writes,
+    fields: fields.lines,
     sentences: [
       totals(records, compared, writes.filter(({ isPatch }) => isPatch).length),
       ...set.told('takes stock of the count'),
       ...spared.told('leaves alone the count').map((text) => `${text}; --stocktake would set that`),
+      ...damageIn(damaged),
       ...losses,
     ],
     takesAway: losses.length > 0,
   }
+}
+
+function noteNew(fields: FieldChanges, { path, data }: PathRecord): void {
+  if (!isObject(data)) return fields.add('added', path, [], { after: data })
+  for (const [name, after] of membersIn(data)) fields.add('added', path, [name], { after })
+}
+
+function isDamagedCell(
+  { isTableRow }: PathRecord,
+  { names, before }: Change,
+  cell: string,
+): boolean {
+  return isTableRow === true && names.length > 0 && before !== undefined && isDamaged(before, cell)
+}
+
+function damageIn(damaged: Members): string[] {
+  const why = 'since a spreadsheet has rounded or reformatted the cells; open such columns as text'
+  return damaged.told('keeps the stored value').map((text) => `${text}, ${why}`)
 }
 
 /** Finds the member that `--stocktake` names. Case does not matter in the name of a column, as with other flags. */
@@ -136,7 +203,7 @@ function stocktakeIn(name: string, records: readonly PathRecord[]): Names {
     ]
     const column = columns.includes(name)
       ? name
-      : columns.find((each) => each.toLowerCase() === name.toLowerCase())
+      : columns.find((each) => plainName(each) === plainName(name))
     if (column !== undefined) return [column]
     if (tree.get(keyAt(name.split('.'))!) !== undefined) return name.split('.')
   }

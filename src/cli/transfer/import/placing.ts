@@ -1,6 +1,7 @@
 import { jsonKind, membersIn } from '../../../core/json.ts'
 import { isReserved, pathFault } from '../../../core/path.ts'
 import { contentsOf, type ReadOptions } from './contents.ts'
+import { SCIENTIFIC } from './damage.ts'
 import { collectionsIn, elementRows, jsonRows } from './json.ts'
 import { lineFault, type Row } from './row.ts'
 
@@ -10,7 +11,7 @@ export interface PathRecord {
   readonly path: string
   readonly data: string
   /** The members that an update leaves alone: those of empty cells, and the id, which only finds the entry. */
-  readonly silent?: readonly string[]
+  readonly silent?: readonly string[] | undefined
   readonly isTableRow?: boolean
 }
 
@@ -72,7 +73,14 @@ class PathAssigner {
       const id = this.#idOf(row)
       const path = id === undefined ? into : this.#claim(row.line, this.pathOf(row.line, into, id))
       const { line, data, key, empty } = row
-      if (!this.#options.update) return { line, path, data }
+      const isTableRow = empty !== undefined
+      if (!this.#options.update) return { line, path, data, isTableRow }
+      if (isTableRow && SCIENTIFIC.test(id ?? ''))
+        throw lineFault(
+          this.#file,
+          line,
+          `a spreadsheet has rounded the id '${id}'; open that column as text`,
+        )
       const { id: field = key === undefined ? 'id' : undefined } = this.#options
       const ids = isRecord(data)
         ? [...membersIn(data).keys()].filter((name) => name.toLowerCase() === field?.toLowerCase())
@@ -82,7 +90,7 @@ class PathAssigner {
         path,
         data,
         silent: [...ids, ...(empty ?? [])],
-        isTableRow: empty !== undefined,
+        isTableRow,
       }
     })
   }

@@ -1,13 +1,17 @@
 import { SkerryError, skerryError } from '../../../core/errors.ts'
+import { jsonElements, jsonMembers } from '../../../core/json.ts'
+import { valuesOf } from '../../../core/members/members.ts'
 import { assertWritable } from '../../../core/path.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
 import { canAsk, confirm } from '../../confirm.ts'
 import { count, print } from '../../output.ts'
 import { Progress } from '../../progress.ts'
-import type { Remote } from '../../remote.ts'
+import { type Remote, targetOf } from '../../remote.ts'
 import { type Compared, type Effects, type RecordWrite, replacing, updating } from './effects.ts'
+import { matchedHeadings, withFields } from './headings.ts'
 import { type PathRecord, pathRecords, type RecordOptions } from './placing.ts'
 import { allBytes } from './source.ts'
+import { Refusal, Validator } from './validation.ts'
 
 /** Size limit of the unpacked file, which is validated in memory before anything is written. */
 const MAX_BYTES = 256 * 1024 * 1024
@@ -15,6 +19,9 @@ const MAX_BYTES = 256 * 1024 * 1024
 /** Limit on the records in one request of an import. */
 const BATCH_RECORDS = 1000
 const BATCH_CHARACTERS = 1024 * 1024
+
+/** The number of entries whose fields are compared with the headings of new records. */
+const SAMPLED_ENTRIES = 50
 
 /** The refusals of a request that its halves may not meet. */
 const TOO_HEAVY = /^SKERRY_(BATCH|WRITE)_TOO_HEAVY$/
@@ -43,8 +50,14 @@ export async function importRecords(
   const bytes = await allBytes(file, MAX_BYTES)
   const records = await pathRecords(bytes, file, { ...options, note })
   process.stderr.write(notes.join(''))
-  const { writes, sentences, takesAway } = await effectsOf(records, file, options, remote)
-  const [counted, said] = [count(records.length, 'record'), `${sentences.join('\n')}\n`]
+  if (options.update && records.length > 0 && records.every(isFresh)) {
+    const why = 'no record has an id by which to find its entry; name the column by --id'
+    throw skerryError('OPTION_INVALID', '--update', true, why)
+  }
+  const { writes, sentences, fields, takesAway } = await effectsOf(records, file, options, remote)
+  const unchecked = await validate(writes, file, options, remote)
+  const lines = [...(options.update || options.dryRun ? fields : []), ...sentences, ...unchecked]
+  const [counted, said] = [count(records.length, 'record'), `${lines.join('\n')}\n`]
   if (options.dryRun) {
     for (const { path, data } of writes) await print(`${path}\t${data.replace(/[\r\n]+/g, ' ')}`)
     process.stderr.write(`${said}${counted} can be imported; nothing was written\n`)
@@ -59,11 +72,12 @@ export async function importRecords(
 }
 
 async function effectsOf(
-  records: readonly PathRecord[],
+  given: readonly PathRecord[],
   file: string,
-  { update, stocktake = [] }: ImportOptions,
+  { into, update, stocktake = [] }: ImportOptions,
   remote: Remote,
 ): Promise<Effects> {
+  let records = given
   let compared: Compared
   try {
     compared = await compare(records, remote)
@@ -79,11 +93,93 @@ async function effectsOf(
     const why = isOld ? 'the node is too old to tell' : error.message
     return {
       writes: records,
+      fields: [],
       sentences: [`it is not known what the import replaces: ${why}`],
       takesAway: true,
     }
   }
-  return update ? updating(records, compared, stocktake, file) : replacing(records, compared)
+  const notes: string[] = []
+  // JSON that replaces its entries is taken as it is, and the collections of one file have fields of their own.
+  if (records.some(({ isTableRow }) => isTableRow) || (update && into !== '*')) {
+    const sampled = await sampledFields(into, remote)
+    const matched = matchedHeadings(records, compared, sampled, file)
+    for (const names of matched)
+      notes.push(names.map((name) => JSON.stringify(name)).join(' is taken as the field '))
+    if (matched.size > 0) {
+      records = records.map((record) => withFields(record, matched))
+      compared = await compare(records, remote)
+    }
+    if (update && compared.size === 0 && sampled.length > 0)
+      notes.push(`no id is that of an entry of ${into}; --id names another column`)
+  }
+  if (
+    [...compared.values()].some(({ changed }) => changed.some(({ was, before }) => was && !before))
+  )
+    notes.push('the node is too old to tell whether a spreadsheet has damaged a value')
+  const effects = update
+    ? updating(records, compared, stocktake, file)
+    : replacing(records, compared)
+  return { ...effects, sentences: [...notes, ...effects.sentences] }
+}
+
+/** Lists the fields of the newest entries of a glob; none if the caller may not list it. */
+async function sampledFields(glob: string, remote: Remote): Promise<string[]> {
+  try {
+    const text = await remote.text('GET', `${targetOf(glob)}?limit=${SAMPLED_ENTRIES}`)
+    return jsonElements(text).flatMap((entry) => [
+      ...valuesOf(jsonMembers(entry).get('data')).keys(),
+    ])
+  } catch (error) {
+    if (error instanceof SkerryError && /FORBIDDEN|ROUTE_CLOSED/.test(error.code)) return []
+    throw error
+  }
+}
+
+/**
+ * Has the node check all writes against its schemas, filters and unique fields, so that no import stops half way.
+ * @returns a sentence if it can't
+ */
+async function validate(
+  writes: readonly RecordWrite[],
+  file: string,
+  { dryRun }: ImportOptions,
+  remote: Remote,
+): Promise<string[]> {
+  const batches = [...batchesOf(writes)]
+  // A single batch is written whole or not at all.
+  if (batches.length < 2 && !dryRun) return []
+  const validator = new Validator((batch) => post(remote, '/_skerry/validate', batch), file)
+  const progress = new Progress('records checked', writes.length)
+  let done = 0
+  try {
+    for (const batch of batches) {
+      await inHalves(batch, (part) => validator.check(part))
+      progress.reach((done += batch.length))
+    }
+    return []
+  } catch (error) {
+    if (!(error instanceof SkerryError) || error instanceof Refusal) throw error
+    // A node of an earlier release takes the route for a path, and a dry run needs no node.
+    const why = error.code.startsWith('SKERRY_PATH_') ? 'the node is too old' : error.message
+    return [`schemas and unique fields are not checked: ${why}`]
+  } finally {
+    progress.end()
+  }
+}
+
+/** Sends a batch, or else its halves. The cost of a write depends on its entry, which only the node knows. */
+async function inHalves(
+  batch: readonly RecordWrite[],
+  send: (part: readonly RecordWrite[]) => Promise<void>,
+): Promise<void> {
+  try {
+    await send(batch)
+  } catch (error) {
+    const isHeavy = error instanceof SkerryError && TOO_HEAVY.test(error.code)
+    if (!isHeavy || batch.length === 1) throw error
+    await inHalves(batch.slice(0, batch.length >> 1), send)
+    await inHalves(batch.slice(batch.length >> 1), send)
+  }
 }
 
 async function compare(records: readonly PathRecord[], remote: Remote): Promise<Compared> {
@@ -116,19 +212,13 @@ async function writeAll(
   const progress = new Progress('records', writes.length)
   let done = 0
   async function write(batch: readonly RecordWrite[]): Promise<void> {
-    try {
-      await post(remote, '/_skerry/batch', batch)
-    } catch (error) {
-      // The cost of a write depends on its entry, which only the node knows.
-      const isHeavy = error instanceof SkerryError && TOO_HEAVY.test(error.code)
-      if (!isHeavy || batch.length === 1) throw stoppedAt(error, { file, batch, done })
-      await write(batch.slice(0, batch.length >> 1))
-      return write(batch.slice(batch.length >> 1))
-    }
+    await post(remote, '/_skerry/batch', batch).catch((error: unknown) => {
+      throw stoppedAt(error, { file, batch, done })
+    })
     progress.reach((done += batch.length))
   }
   try {
-    for (const batch of batchesOf(writes)) await write(batch)
+    for (const batch of batchesOf(writes)) await inHalves(batch, write)
   } finally {
     progress.end()
   }
