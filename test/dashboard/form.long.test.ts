@@ -163,3 +163,47 @@ test('in Chromium: the focus stays in place after a search, a restore and a deci
   await page.locator('li:focus', { hasText: 'users/8' }).waitFor()
   expect(visitor.complaints).toEqual([])
 })
+
+test('in Chromium: the form saves what was typed while sales arrive', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, state } = await builtNode({})
+  await state.set('stock/lamp', { price: 10, left: 11, note: '' })
+  const sell = () => state.add('stock/lamp', { left: -1 })
+  const data = async () => (await state.get('stock/lamp'))?.data
+  await sell()
+  const dashboard = await visitor.visit(url, 'data?open=stock/lamp')
+  const { page, editor } = dashboard
+  await dashboard.button('Edit').click()
+  await editor.getByText('now 10').waitFor()
+  await sell()
+  await editor.getByText('now 9').waitFor()
+  await field(dashboard, 'left').clear()
+  await field(dashboard, 'left').pressSequentially('10')
+  await field(dashboard, 'note').focus()
+  await page.keyboard.insertText('one\ntwo')
+  await save(dashboard)
+  expect(await data()).toEqual({ price: 10, left: 10, note: 'one\ntwo' })
+
+  let overtake: () => Promise<unknown> = sell
+  await page.route('**/stock/lamp', async (route) => {
+    if (route.request().method() === 'PATCH') await overtake()
+    await route.continue()
+  })
+  await expect.poll(() => dashboard.value.innerText()).toContain('two')
+  await dashboard.button('Edit').click()
+  await field(dashboard, 'price').fill('12')
+  await save(dashboard)
+  expect(await data()).toMatchObject({ price: 12, left: 8 })
+
+  // Another price arrives between the refused request and its repeat.
+  overtake = () => {
+    overtake = () => state.patch('stock/lamp', { price: 14 })
+    return sell()
+  }
+  await expect.poll(() => dashboard.value.innerText()).toContain('12')
+  await dashboard.button('Edit').click()
+  await field(dashboard, 'price').fill('13')
+  await dashboard.button('Save').click()
+  await editor.getByText('Somebody has just changed this entry').waitFor()
+  expect(await data()).toMatchObject({ price: 14, left: 7 })
+})

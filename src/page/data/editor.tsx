@@ -1,15 +1,15 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
-import { indented } from '../json.ts'
+import { compact, indented } from '../json.ts'
 import { Failure, focus } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { showFault } from './area.tsx'
-import { draftOf, keepDraft } from './drafts.ts'
+import { type Draft, draftOf, keepDraft } from './drafts.ts'
 import { faultOf } from './fault.ts'
 import type { VersionedEntry } from './watched.ts'
 import type { EntryMembers } from './members.ts'
-import { compare, withCurrentCounts } from './merge.ts'
+import { compare, includesNames, withCurrentCounts } from './merge.ts'
 import { Overtaken } from './overtaken.tsx'
-import { saveChanges } from './saving.ts'
+import { saveEdit } from './saving.ts'
 import { focusField, ValueTabs } from './tabs.tsx'
 import type { Version } from './versions.ts'
 
@@ -27,15 +27,16 @@ export interface EditorProps {
 /** Edits an entry. After a concurrent change it shows both versions. */
 export function Editor(props: EditorProps) {
   const { session, path, entry, current, members } = props
-  const { text, type, base, error, busy, save, discard } = useEditing(props)
+  const { text, type, typed, stocktakes, base, error, busy, save, discard } = useEditing(props)
   const fault = useMemo(() => faultOf(text), [text])
   const [leaving, setLeaving] = useState(false)
   const area = useRef<HTMLTextAreaElement>(null)
   const form = useRef<HTMLFormElement>(null)
-  const isChanged = text !== textOf(base)
-  const { before, mine, isOvertaken } = useMemo(
-    () => standingOf({ base, entry, members }, fault === undefined ? text : undefined),
-    [base, entry, members, text],
+  const isChanged = text !== textOf(base) || stocktakes.length > 0
+  const data = useMemo(() => entry && compact(entry.data), [entry])
+  const { before, mine, isOvertaken, theirs } = useMemo(
+    () => standingOf({ base, entry, members }, fault === undefined ? text : undefined, stocktakes),
+    [base, entry, members, text, stocktakes.length],
   )
   const keep = (json: string): void => {
     if (form.current!.reportValidity()) save(json, entry)
@@ -66,13 +67,14 @@ export function Editor(props: EditorProps) {
         label={`JSON of ${path}`}
         rows={14}
         {...{ session, members, text, fault, area }}
+        stored={data === null ? undefined : { data, typed }}
         changed={type}
         takesFocus
       />
       {error && <Failure error={error} />}
       {isOvertaken && (
         <Overtaken
-          key={entry?.version}
+          key={theirs ?? entry?.version}
           {...{ before, mine, entry, current, busy, keep }}
           take={discard}
         />
@@ -107,6 +109,7 @@ function standingOf(
     members,
   }: Pick<EditorProps, 'entry' | 'members'> & { base: VersionedEntry | null },
   text: string | undefined,
+  stocktakes: readonly (readonly string[])[],
 ) {
   if (!base || !entry || base.version === entry.version) {
     return { before: base?.data, mine: text, isOvertaken: base?.version !== entry?.version }
@@ -114,9 +117,17 @@ function standingOf(
   const { before, mine } = withCurrentCounts(
     { before: base.data, theirs: entry.data, mine: text ?? base.data },
     members.counts.map(({ names }) => names),
+    stocktakes,
   )
-  const isOvertaken = compare(before, entry.data, before).differences.length > 0
-  return { before, mine: text === undefined ? undefined : mine, isOvertaken }
+  const { differences } = compare(before, entry.data, before)
+  // A sale leaves this as it is, and with it the choices made so far.
+  const theirs = JSON.stringify(differences.map((each) => [each.name, each.theirs]))
+  return {
+    before,
+    mine: text === undefined ? undefined : mine,
+    isOvertaken: differences.length > 0,
+    theirs,
+  }
 }
 
 export interface LeavingProps {
@@ -138,15 +149,30 @@ export function Leaving({ discard, stay }: LeavingProps) {
   )
 }
 
-function useEditing({ session, path, entry, done }: EditorProps) {
-  const [{ text, base }, setDraft] = useState(
+function useEditing({ session, path, entry, members, done }: EditorProps) {
+  const [draft, setDraft] = useState<Draft>(
     () => draftOf(path) ?? { text: textOf(entry), base: entry },
   )
+  const { text, base } = draft
+  const stocktakesIn = ({ typed = [] }: Draft) =>
+    members.counts.map(({ names }) => names).filter((names) => includesNames(typed, names))
+  const stocktakes = stocktakesIn(draft)
   const [error, setError] = useState<RequestError>()
   const [busy, setBusy] = useState(false)
-  const type = (typed: string): void => {
-    setDraft({ text: typed, base })
-    keepDraft(path, typed === textOf(base) ? undefined : { text: typed, base })
+  // One key press may change both the text and the list of typed numbers.
+  const latest = useRef(draft)
+  const change = (changes: Partial<Draft>): void => {
+    const next = (latest.current = { ...latest.current, ...changes })
+    setDraft(next)
+    keepDraft(
+      path,
+      next.text === textOf(base) && stocktakesIn(next).length === 0 ? undefined : next,
+    )
+  }
+  const type = (text: string): void => change({ text })
+  const typed = (names: readonly string[]): void => {
+    const { typed: known = [] } = latest.current
+    if (!includesNames(known, names)) change({ typed: [...known, names] })
   }
   const discard = (): void => {
     keepDraft(path, undefined)
@@ -157,7 +183,7 @@ function useEditing({ session, path, entry, done }: EditorProps) {
     setBusy(true)
     setError(undefined)
     try {
-      await saveChanges(session, path, json, over)
+      await saveEdit(session, path, { text: json, stocktakes }, over)
       discard()
     } catch (thrown) {
       setError(requestErrorOf(thrown))
@@ -166,7 +192,7 @@ function useEditing({ session, path, entry, done }: EditorProps) {
     }
   }
   const save = (json: string, over: VersionedEntry | null): void => void saveOver(json, over)
-  return { text, base, type, error, busy, save, discard }
+  return { text, base, type, typed, stocktakes, error, busy, save, discard }
 }
 
 /** Caches each entry's indented JSON, since the editor compares its text with that JSON at every key press. */

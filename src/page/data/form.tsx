@@ -6,6 +6,7 @@ import { focus } from '../parts.tsx'
 import type { Session } from '../session.ts'
 import { CountMarks } from './counts.tsx'
 import { ChoiceInput, FileInput, FlagInput, type InputProps, TypedInput } from './inputs.tsx'
+import { memberAt } from './merge.ts'
 import { type Kind, kindOf, namesIn, resolved, type Schema } from './schema.ts'
 
 /** Objects and lists that lie deeper than this are edited as JSON, since a phone has no room for more. */
@@ -22,12 +23,21 @@ const NEW = {
 } as const
 type NewKind = keyof typeof NEW
 
+/** What the form of an existing entry needs for its counts. */
+export interface StoredEntry {
+  /** The data as it is now, without white space. */
+  readonly data: string
+  /** Hears of each number that is typed, even if it is the one that was shown. */
+  readonly typed: (names: readonly string[]) => void
+}
+
 interface FieldsProps extends Omit<InputProps, 'id'> {
   /** What all fields of one form have in common. `root` is the schema of the whole entry. */
   readonly shared: {
     readonly session: Session
     readonly root: Schema | undefined
     readonly counts: readonly Count[]
+    readonly stored?: StoredEntry | undefined
   }
   /** The way to the value within the entry. */
   readonly names: readonly string[]
@@ -106,9 +116,14 @@ function Field({ isRequired, addedAs, remove, ...props }: FieldProps) {
     return names.length > MAX_DEPTH && isGroup(found) ? 'json' : found
   })
   useLayoutEffect(() => {
-    if (addedAs) box.current!.querySelector<HTMLElement>('input, select, .add')?.focus()
+    if (addedAs) box.current!.querySelector<HTMLElement>('input, textarea, select, .add')?.focus()
   }, [])
   const count = shared.counts.find((one) => JSON.stringify(one.names) === JSON.stringify(names))
+  const now = count && memberAt(shared.stored?.data, names)
+  const changed = (part: string | undefined): void => {
+    props.changed(part)
+    if (kind === 'number') shared.stored?.typed(names)
+  }
   const title = schema.title ?? (visible(names.at(-1)!) || '""')
   return (
     <div class="field" ref={box} {...(isGroup(kind) && { role: 'group', 'aria-label': title })}>
@@ -127,9 +142,13 @@ function Field({ isRequired, addedAs, remove, ...props }: FieldProps) {
           </button>
         )}
       </div>
-      <Control {...{ id, kind, ...props }} />
+      <Control {...{ id, kind, ...props, changed }} />
       {schema.description && <p class="quiet hint">{schema.description}</p>}
-      {count && <p class="quiet hint">A count: changing it here is a stocktake.</p>}
+      {count && (
+        <p class="quiet hint">
+          A count{now !== undefined && `, now ${now}`}. Typing a number here is a stocktake.
+        </p>
+      )}
     </div>
   )
 }

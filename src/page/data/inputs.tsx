@@ -66,9 +66,22 @@ export function TypedInput({
     onInput: () => type(control.current!.value),
   }
   const isLong = initial.length > LINE_CHARACTERS || initial.includes('\n')
+  const hasLines = isLong || typed.includes('\n')
+  // An input would drop pasted line breaks. So even a short text gets an area, in which Enter saves as in an input.
+  const onKeyDown = (event: KeyboardEvent): void => {
+    const isPlain = !(event.shiftKey || event.ctrlKey || event.metaKey || event.isComposing)
+    if (event.key !== 'Enter' || !isPlain || hasLines) return
+    event.preventDefault()
+    control.current!.form?.requestSubmit()
+  }
+  const rows = hasLines || typed.length > LINE_CHARACTERS ? 4 : 1
   return (
     <>
-      {isLong ? <textarea rows={4} {...props} /> : <input {...props} />}
+      {isLong || kind === 'text' ? (
+        <textarea {...{ rows, onKeyDown, ...props }} />
+      ) : (
+        <input {...props} />
+      )}
       {fault !== '' && <p class="fault">{fault}</p>}
     </>
   )

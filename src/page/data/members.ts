@@ -1,3 +1,4 @@
+import { useEffect, useState } from 'preact/hooks'
 import type { Count } from '../../features/dashboard/count.ts'
 import { useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
@@ -11,6 +12,10 @@ export interface EntryMembers {
 
 const UNDESCRIBED: EntryMembers = { counts: [] }
 
+export function membersAt(session: Session, path: string): Promise<EntryMembers> {
+  return session.json<EntryMembers>(`?api=members&path=${encodeURIComponent(path)}`)
+}
+
 /**
  * Loads the counts and the schema of a path; undefined until the node has answered. If it refuses, as for a path that
  * is half typed, the form does without them: the node checks each write anyway.
@@ -22,9 +27,13 @@ export function useMembers(
   path: string,
   version?: string,
 ): EntryMembers | undefined {
+  const [asked, setAsked] = useState(version)
   const { value, error } = useLoaded(async () => {
-    if (path === '' || path.endsWith('/')) return undefined
-    return session.json<EntryMembers>(`?api=members&path=${encodeURIComponent(path)}`)
-  }, [session, path, version])
-  return value ?? (error && UNDESCRIBED)
+    const isPath = path !== '' && !path.endsWith('/')
+    return { asked, members: isPath ? await membersAt(session, path) : undefined }
+  }, [session, path, asked])
+  // A new load discards the one under way. Wait for that, or none would end while sales arrive.
+  const isIdle = error !== undefined || (value !== undefined && value.asked === asked)
+  useEffect(() => void (isIdle && setAsked(version)), [isIdle, version])
+  return value?.members ?? (error && UNDESCRIBED)
 }

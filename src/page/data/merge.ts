@@ -107,21 +107,30 @@ export function mergePatchOf(before: string, after: string): string | undefined 
 
 /**
  * Computes a JSON Patch (RFC 6902) between two JSON texts without white space. Unlike a merge patch, it can set null.
+ * @param isTested true makes the patch fail if a member that it changes no longer has its value in `before`
  * @returns undefined unless both are objects
  */
-export function jsonPatchOf(before: string, after: string): string | undefined {
+export function jsonPatchOf(before: string, after: string, isTested = false): string | undefined {
   if (!isObject(before) || !isObject(after)) return undefined
-  return `[${operationsOf('', before, after).join()}]`
+  return `[${operationsOf('', isTested, before, after).join()}]`
 }
 
-function operationsOf(pointer: string, before?: string, after?: string): string[] {
+function operationsOf(
+  pointer: string,
+  isTested: boolean,
+  before?: string,
+  after?: string,
+): string[] {
   const path = JSON.stringify(pointer)
-  if (after === undefined) return [`{"op":"remove","path":${path}}`]
-  if (!isObject(before) || !isObject(after)) return [`{"op":"add","path":${path},"value":${after}}`]
+  const test =
+    isTested && before !== undefined ? [`{"op":"test","path":${path},"value":${before}}`] : []
+  if (after === undefined) return [...test, `{"op":"remove","path":${path}}`]
+  if (!isObject(before) || !isObject(after))
+    return [...test, `{"op":"add","path":${path},"value":${after}}`]
   const [old, fresh] = [membersOf(before), membersOf(after)]
   return changedNames(old, fresh).flatMap((name) => {
     const step = name.replaceAll('~', '~0').replaceAll('/', '~1')
-    return operationsOf(`${pointer}/${step}`, old.get(name), fresh.get(name))
+    return operationsOf(`${pointer}/${step}`, isTested, old.get(name), fresh.get(name))
   })
 }
 
@@ -142,37 +151,49 @@ export function memberAt(text: string | undefined, names: readonly string[]): st
   )
 }
 
-/** Sets a nested member of a JSON text without white space, and makes the objects on the way to it. */
+/** Sets or removes a nested member of a JSON text without white space, and makes the objects on the way to it. */
 export function withMember(
   text: string | undefined,
   names: readonly string[],
-  value: string,
+  value: string | undefined,
 ): string {
-  const [name, ...rest] = names
-  if (name === undefined) return value
+  const [name, ...rest] = names as [string, ...string[]]
   const members = membersOf(isObject(text) ? text : '{}')
-  return joinMembers(members.set(name, withMember(members.get(name), rest, value)))
+  const inner = rest.length === 0 ? value : withMember(members.get(name), rest, value)
+  if (inner === undefined) members.delete(name)
+  else members.set(name, inner)
+  return joinMembers(members)
 }
 
 /**
  * Brings the counts that an edit has left alone up to date, so that saving it undoes no sale.
  * @param texts the entry when the edit began, as it is stored now, and as edited
  * @param counts the way to each count
+ * @param stocktakes the counts that were typed. They keep their value in `mine`, whatever was sold meanwhile.
  * @returns `before` and `mine` with the stored values of those counts
  */
 export function withCurrentCounts(
   texts: Record<'before' | 'theirs' | 'mine', string>,
   counts: readonly (readonly string[])[],
+  stocktakes: readonly (readonly string[])[] = [],
 ): Record<'before' | 'mine', string> {
   let [before, mine] = [compact(texts.before), compact(texts.mine)]
   const theirs = compact(texts.theirs)
   for (const names of counts) {
     const [was, is] = [memberAt(before, names), memberAt(theirs, names)]
-    if (is === undefined || is === was || memberAt(mine, names) !== was) continue
+    const isTyped = includesNames(stocktakes, names)
+    if (is === undefined || is === was || (!isTyped && memberAt(mine, names) !== was)) continue
     before = withMember(before, names, is)
-    mine = withMember(mine, names, is)
+    if (!isTyped) mine = withMember(mine, names, is)
   }
   return { before, mine }
+}
+
+export function includesNames(
+  list: readonly (readonly string[])[],
+  names: readonly string[],
+): boolean {
+  return list.some((each) => JSON.stringify(each) === JSON.stringify(names))
 }
 
 type Members = ReadonlyMap<string, string>

@@ -1,8 +1,16 @@
 import { compact } from '../json.ts'
-import { encodePath, type Session } from '../session.ts'
-import { jsonPatchOf, mergePatchOf } from './merge.ts'
+import { encodePath, RequestError, type Session } from '../session.ts'
+import { membersAt } from './members.ts'
+import {
+  compare,
+  jsonPatchOf,
+  memberAt,
+  mergePatchOf,
+  withCurrentCounts,
+  withMember,
+} from './merge.ts'
 import { conditionOn } from './restore.tsx'
-import type { VersionedEntry } from './watched.ts'
+import { entryAt, type VersionedEntry } from './watched.ts'
 
 export const MERGE_PATCH = 'application/merge-patch+json'
 const JSON_PATCH = 'application/json-patch+json'
@@ -24,6 +32,64 @@ export async function saveChanges(
   const body = merging ?? jsonPatchOf(before, after)
   if (body === undefined) return write(session, path, text, version)
   return patch(session, path, { type: merging ? MERGE_PATCH : JSON_PATCH, body, version })
+}
+
+/**
+ * Saves an edit as {@link saveChanges} does, but also if additions to counts arrive meanwhile.
+ * @param edit.stocktakes the counts to set even if they have that value already
+ * @throws RequestError
+ */
+export async function saveEdit(
+  session: Session,
+  path: string,
+  { text, stocktakes }: { text: string; stocktakes: readonly (readonly string[])[] },
+  over: VersionedEntry | null,
+): Promise<unknown> {
+  const [stored, after] = [compact(over?.data ?? 'null'), compact(text)]
+  const isInBoth = (names: readonly string[]) => memberAt(after, names) && memberAt(stored, names)
+  const before = without(stored, stocktakes.filter(isInBoth))
+  try {
+    return await saveChanges(session, path, text, over && { ...over, data: before })
+  } catch (error) {
+    if (!isOvertaken(error)) throw error
+  }
+  const counts = await countsChanged(session, path, stored)
+  // The next sale would end any version again. So test just the members that the edit changes, and no count.
+  const set = counts?.filter(
+    (names) => isInBoth(names) && memberAt(stored, names) !== memberAt(after, names),
+  )
+  const body = set && jsonPatchOf(without(before, set), after, true)
+  if (body === undefined) throw overtaken()
+  const asked = { method: 'PATCH', headers: { 'content-type': JSON_PATCH }, body }
+  return session.request(encodePath(path), asked).catch((error: unknown) => {
+    throw isOvertaken(error) ? overtaken() : error
+  })
+}
+
+/** Takes members out of the base of a patch, so that the patch sets them. */
+function without(data: string, members: readonly (readonly string[])[]): string {
+  return members.reduce((rest, names) => withMember(rest, names, undefined), data)
+}
+
+/** Lists the counts of an entry if only they have changed since it held `data`; else returns undefined. */
+async function countsChanged(session: Session, path: string, data: string) {
+  const entry = await entryAt(session, path)
+  if (entry === null) return undefined
+  const counts = (await membersAt(session, path)).counts.map(({ names }) => names)
+  const { before } = withCurrentCounts({ before: data, theirs: entry.data, mine: data }, counts)
+  return compare(before, entry.data, before).differences.length === 0 ? counts : undefined
+}
+
+function isOvertaken(error: unknown): boolean {
+  return error instanceof RequestError && /PRECONDITION_FAILED|PATCH_TEST_FAILED/.test(error.code)
+}
+
+function overtaken(): RequestError {
+  return new RequestError(
+    'NOT_SAVED',
+    0,
+    'Somebody has just changed this entry. Look at their change, then save again.',
+  )
 }
 
 /**

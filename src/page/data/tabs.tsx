@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { compact, indented } from '../json.ts'
 import type { Session } from '../session.ts'
 import { JsonArea, type JsonAreaProps } from './area.tsx'
-import { Fields } from './form.tsx'
+import { Fields, type StoredEntry } from './form.tsx'
 import type { EntryMembers } from './members.ts'
 import { resolved } from './schema.ts'
 
@@ -13,11 +13,12 @@ const MAX_LINES = 500
 interface ValueTabsProps extends JsonAreaProps {
   readonly session: Session
   readonly members: EntryMembers | undefined
+  readonly stored?: StoredEntry | undefined
   readonly takesFocus?: boolean
 }
 
 /** Edits a value in a form or as JSON. Both work on its text, so that no number is rounded on the way. */
-export function ValueTabs({ session, members, takesFocus, ...json }: ValueTabsProps) {
+export function ValueTabs({ session, members, stored, takesFocus, ...json }: ValueTabsProps) {
   const { text, fault, changed } = json
   const obstacle = fault ? 'Mend the JSON first.' : obstacleIn(text)
   const [isForm, setIsForm] = useState(obstacle === undefined)
@@ -48,7 +49,7 @@ export function ValueTabs({ session, members, takesFocus, ...json }: ValueTabsPr
       {isForm ? (
         <Fields
           key={JSON.stringify(root)}
-          shared={{ session, root, counts }}
+          shared={{ session, root, counts, stored }}
           names={[]}
           schema={resolved(root, root)}
           value={compact(text)}
