@@ -25,6 +25,7 @@ import { machine, rowJson, sectionsOf, writeSection } from './table/print.ts'
 import { reads } from './table/reads.ts'
 import { gets, posts } from './table/requests.ts'
 import type { DataSet, Row } from './table/row.ts'
+import { rowRights } from './table/row-rights.ts'
 import { seenElsewhere } from './table/seen-elsewhere.ts'
 import { socketWrites } from './table/socket-writes.ts'
 import { memoryAtStart } from './table/start.ts'
@@ -53,6 +54,7 @@ const QUESTIONS = {
 const SIZED = {
   importing,
   csvImport,
+  rowRights,
   exporting,
   backingUp,
   firstSync,

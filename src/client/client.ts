@@ -98,6 +98,7 @@ export class Client {
         device: resolved.device,
         storage: resolved.storage,
         keep: resolved.keep,
+        keptTargets: resolved.keptTargets,
         roams: resolved.urls.length > 1,
         status: this.sync,
         watches: this.#watches,

@@ -48,6 +48,10 @@ export interface Hello {
   readonly receipts?: boolean
   /** True if the node serves `keep` and `compare`. */
   readonly keeps?: boolean
+  /** True if `keep` and `compare` take conditions. */
+  readonly conditions?: boolean
+  /** The paths and globs among `rights` of which the token may read only some entries. */
+  readonly conditional?: readonly string[]
   /** True if the node knows no other node, from which entries could yet arrive. */
   readonly alone?: boolean
   /** True if the node can send long messages in pieces. */

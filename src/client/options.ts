@@ -1,11 +1,19 @@
+import type { Where } from '../core/query/options.ts'
 import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
+import { targetFor } from './find.ts'
 import type { OpenEngine } from './offline/storage/engine.ts'
 import type { Platform, SocketClass } from './platform.ts'
 import { liveUrl } from './url.ts'
 
 /** The address of a node, or those of several linked nodes with the preferred one first. */
 export type Addresses = string | readonly string[]
+
+/** The entries of a glob that meet conditions, for the option `keep`. */
+export interface KeptList<Glob extends string = string> {
+  readonly glob: Glob
+  readonly where?: Where | undefined
+}
 
 export interface ClientOptions {
   /** A token, or a function that supplies one for each connection, and when a file's transfer meets an expired one. */
@@ -25,8 +33,11 @@ export interface ClientOptions {
   readonly device?: boolean
   /** The directory for `offline` in Node; created if missing. Default `skerry-client`. */
   readonly directory?: string
-  /** With `offline`: paths and globs of which the device always has all that the token may read. Default none. */
-  readonly keep?: readonly string[]
+  /**
+   * With `offline`: paths and globs of which the device always has all that the token may read. Default none.
+   * @example ['articles/*', { glob: 'orders/*', where: { open: true } }]
+   */
+  readonly keep?: readonly (string | KeptList)[]
   /** With `offline`: opens a storage of your own by its name. Default IndexedDB, or a file in Node. */
   readonly storage?: OpenEngine
 }
@@ -36,6 +47,7 @@ interface ResolvedClientOptions extends Target {
   readonly name: string | undefined
   readonly storage: OpenEngine | undefined
   readonly keep: readonly string[]
+  readonly keptTargets: readonly string[]
   readonly directory: string
   readonly device: boolean
 }
@@ -90,9 +102,15 @@ function offlineOptionsOf({ offline = false, keep, storage }: ClientOptions) {
   if (storage !== undefined && typeof storage !== 'function') refuse('storage', 'it is no function')
   const isPattern = (each: unknown): boolean =>
     typeof each === 'string' && each.split('/').every((segment) => /^(\*|[^*\n]+)$/.test(segment))
-  if (keep !== undefined && !(Array.isArray(keep) && keep.every(isPattern)))
-    refuse('keep', "use a list of paths and globs, such as ['articles/*']")
-  return { keep: [...(keep ?? [])], storage }
+  const isKept = (each: KeptList | undefined): boolean =>
+    isPattern(each) ||
+    (isPattern(each?.glob) && Object.keys(each!).every((name) => /^(glob|where)$/.test(name)))
+  if (keep !== undefined && !(Array.isArray(keep) && keep.every(isKept)))
+    refuse('keep', "use a list of paths, globs and { glob, where }, such as ['articles/*']")
+  const given: NonNullable<ClientOptions['keep']> = keep ?? []
+  const lists = given.map((each): KeptList => (typeof each === 'string' ? { glob: each } : each))
+  const keptTargets = lists.map(({ glob, where }) => targetFor(glob, { where }))
+  return { keep: lists.map(({ glob }) => glob), keptTargets, storage }
 }
 
 /** Asks a `token` function once for each node if it takes the node, and otherwise once for all. */

@@ -5,6 +5,7 @@ import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
 import type { ClientError } from './error.ts'
+import type { KeptList } from './options.ts'
 import type { Conditions, WriteOptions, WriteOutcome, Written } from './writes.ts'
 
 // Types only. `S` maps paths and globs to the types of their data, and `P` is the path of a call.
@@ -159,14 +160,16 @@ type Overlapping<Key> = Key extends `${infer Head}/${infer Rest}`
 
 type Wider<Part> = Part extends `${string}*` ? string : (Part & string) | '*'
 
+type OrList<Glob extends string> = Glob | KeptList<Glob>
+
 /** The option `keep` with globs of the schema `S`. */
 export interface Keeping<S> {
-  readonly keep?: readonly Overlapping<KeyOf<S>>[]
+  readonly keep?: readonly OrList<Overlapping<KeyOf<S>>>[]
 }
 
 /** The option `keep` with spelt-out texts only. A variable of the type `string` can't be checked. */
 export interface KeepingLiterals {
-  readonly keep: readonly (Uncapitalize<string> | Capitalize<string>)[]
+  readonly keep: readonly OrList<Uncapitalize<string> | Capitalize<string>>[]
 }
 
 /** What `connect` returns if `keep` has a glob that a strict schema lacks, so that no use of the client compiles. */

@@ -23,6 +23,7 @@ import { rotationScene } from './scenes/rotation.ts'
 import { thin } from './scenes/thin.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
+import { carersScenario } from './tills/carers.ts'
 import { tillsScenario } from './tills/season.ts'
 import { seasonScenario } from './season.ts'
 
@@ -73,6 +74,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     oneWayScenario(),
     restoresScenario(),
     tillsScenario(),
+    carersScenario,
     replacementScenario(),
     rolloutScenario(),
     peopleScenario,

@@ -12,7 +12,10 @@ export interface OfflineHost extends Requester {
   readonly name: string
   readonly directory: string
   readonly storage: OpenEngine | undefined
+  /** The paths and globs of the option `keep`. */
   readonly keep: readonly string[]
+  /** The same, each with its conditions. */
+  readonly keptTargets: readonly string[]
   /** True if the client has the addresses of several nodes. */
   readonly roams: boolean
   /** True to also deliver the writes of earlier users of this device. */

@@ -6,11 +6,22 @@ import type { Question } from '../../core/hash-tree.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import { splitMembers } from '../../core/json.ts'
 import { covers } from '../../core/path.ts'
+import { optionsIn } from '../../core/query/parse.ts'
+import type { ConditionalRight, DataVerb } from '../../core/query/right.ts'
+import { patternOf } from '../../core/query/target.ts'
+import { invalidRange } from '../../core/query/words.ts'
 import type { Subscription } from '../../state/live/subscription.ts'
+import type { Kept } from '../../state/state.ts'
 import { type DeliveryItem, readDelivery, resultsJson } from '../../state/writes/client-write.ts'
 import type { Node } from '../node.ts'
 import { type HttpAnswer, ShopFiles } from './shop-files.ts'
 import { readableBy, SUPERVISOR, tokenOf, userOf } from './users.ts'
+
+/** A glob on which users have only conditional rights. The node's own code enforces those. */
+interface Conditional {
+  readonly glob: string
+  rightsOf(user: string, verb: DataVerb): ConditionalRight[]
+}
 
 /** A shop's node as its tills see it. Data and subscriptions are real; the socket API, rights and files are models. */
 export class Shop {
@@ -21,9 +32,18 @@ export class Shop {
   forbidden: string | undefined
   /** Called with each write that a user sends, before the node decides on it. */
   onDelivery: (user: string, path: string, data: string) => void = () => undefined
+  /** Called with each message to a user. */
+  onSent: (user: string, text: string) => void = () => undefined
+  readonly conditional: Conditional | undefined
 
-  constructor(node: Node) {
+  constructor(node: Node, conditional?: Conditional) {
     this.node = node
+    this.conditional = conditional
+  }
+
+  conditionsOf(user: string, verb: DataVerb, pattern: string): ConditionalRight[] {
+    const { conditional } = this
+    return conditional && covers(conditional.glob, pattern) ? conditional.rightsOf(user, verb) : []
   }
 
   mayWrite(user: string, path: string): boolean {
@@ -34,7 +54,12 @@ export class Shop {
   /** Accepts a socket, unless its token is unknown. */
   accept(token: string | undefined, send: (text: string) => void, end: () => void) {
     const user = userOf(token)
-    return user === undefined ? undefined : new ShopSession(this, user, { send, end })
+    if (user === undefined) return undefined
+    const observed = (text: string): void => {
+      this.onSent(user, text)
+      send(text)
+    }
+    return new ShopSession(this, user, { send: observed, end })
   }
 
   async respond(url: URL, request: HttpRequest): Promise<HttpAnswer> {
@@ -69,10 +94,12 @@ export class ShopSession {
     this.#peer = peer
     shop.sessions.add(this)
     const { store } = shop.node
+    const conditional = shop.conditional && [shop.conditional.glob]
+    const read = readableBy(user).concat(conditional ?? [])
     const hello = {
       ...{ node: store.nodeId, epoch: store.epoch, maxClockDriftMs: DEFAULT_MAX_CLOCK_DRIFT_MS },
-      ...{ principal: user, rights: { read: readableBy(user), write: ['**'] } },
-      ...{ batches: true, renames: true, keeps: true },
+      ...{ principal: user, rights: { read, write: ['**'] }, conditional },
+      ...{ batches: true, renames: true, keeps: true, conditions: true },
     }
     peer.send(`0\n{"hello":${JSON.stringify(hello)},"time":${store.time()}}`)
   }
@@ -101,22 +128,33 @@ export class ShopSession {
   }
 
   async #perform(request: Request, text: string): Promise<string> {
-    const { op, path = '', data } = request
+    const { op, path: target = '', data } = request
+    const path = patternOf(target)
     const { store } = this.#shop.node
     const state = this.#shop.node.state!
     if (op === 'ping') return path === 'time' ? `${store.time()}` : 'null'
     if (op === 'deliver') return this.#deliver(request.client!, splitMembers(text).get('data')!)
-    if (!readableBy(this.#user).some((glob) => covers(glob, path)))
+    const rights = this.#shop.conditionsOf(this.#user, 'read', path)
+    const anyOf = rights.length > 0 ? rights.map(({ scope }) => scope) : undefined
+    const range = { where: optionsIn(target, invalidRange)?.where, anyOf }
+    if (!anyOf && !readableBy(this.#user).some((glob) => covers(glob, path)))
       throw skerryError('FORBIDDEN', this.#user, 'read', path)
-    if (op === 'list') return `[${(await state.list(path)).map(entryJson).join()}]`
-    if (op === 'compare') return JSON.stringify((await state.compare(path, data!)) ?? null)
-    if (op !== 'get') return this.#subscribe(request, path)
+    if (op === 'list') {
+      const entries = `[${(await state.list(path, range)).map(entryJson).join()}]`
+      return target === path ? entries : `{"source":"scan","entries":${entries}}`
+    }
+    if (op === 'compare') return JSON.stringify((await state.compare(path, data!, range)) ?? null)
+    if (op !== 'get') return this.#subscribe(request, path, range)
+    if (anyOf) {
+      const entry = await state.read(path, anyOf)
+      return entry ? entryJson(entry) : 'null'
+    }
     const newest = await store.newest(path)
     if (newest?.data) return entryJson(newest)
     return `{"deleted":${newest ? stampOf(newest) : 0},"purged":0}`
   }
 
-  #subscribe({ id, op, version }: Request, path: string): string {
+  #subscribe({ id, op, version }: Request, path: string, range: Kept): string {
     const state = this.#shop.node.state!
     const subscriber = {
       bufferedBytes: 0,
@@ -126,17 +164,23 @@ export class ShopSession {
     this.#subscriptions.get(id)?.close()
     this.#subscriptions.set(
       id,
-      op === 'keep' ? state.keep(path, subscriber) : state.watch(path, subscriber, version),
+      op === 'keep'
+        ? state.keep(path, subscriber, range)
+        : state.watch(path, subscriber, version, range),
     )
     return 'null'
   }
 
   async #deliver(client: string, json: string): Promise<string> {
     const [shop, name] = [this.#shop, this.#user]
-    const may = (_verb: string, path: string) => shop.mayWrite(name, path)
-    const items = readDelivery(json, { name, authenticated: true, may })
+    const conditions = (verb: DataVerb, path: string) => shop.conditionsOf(name, verb, path)
+    const may = (verb: DataVerb, path: string) =>
+      conditions(verb, path).length === 0 && shop.mayWrite(name, path)
+    const by = { name, authenticated: true, may, conditions }
+    const items = readDelivery(json, by)
     for (const { path, data } of items.flat()) shop.onDelivery(name, path, data)
-    const isAllowed = (item: DeliveryItem) => [item].flat().every(({ path }) => may('write', path))
+    const isAllowed = (item: DeliveryItem) =>
+      [item].flat().every(({ path }) => shop.mayWrite(name, path))
     const allowed = items.filter(isAllowed)
     const delivered = await shop.node.state!.deliver(client, allowed)
     const refusal = () => skerryError('FORBIDDEN', name, 'write', 'that path')

@@ -1,6 +1,5 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { type FileReference, filesIn, referencesIn } from '../../../core/file.ts'
-import { sharedKeys } from '../../../core/path.ts'
 import type { Hello } from '../../connection.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { type Content, contentOf } from '../../files/content.ts'
@@ -12,6 +11,7 @@ import { isFull, storageError } from '../error.ts'
 import { awaitsWrite, type FileStore, isDraft } from './file-store.ts'
 import { pathsByFile, withPaths } from '../outbox/references.ts'
 import type { Quota } from '../storage/quota.ts'
+import { KeptLists } from '../replica/kept-lists.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
 import type { OfflineHost } from '../host.ts'
 import type { FileRow } from '../storage/schema.ts'
@@ -38,6 +38,7 @@ export class DeviceFiles implements LocalFiles {
   readonly store: FileStore
   readonly #table: EntryTable
   readonly #host: FilesHost
+  readonly #lists: KeptLists
   /** The references of the kept entries, by path. */
   readonly #kept = new Map<string, FileReference[]>()
   /** The paths of pending and refused writes, by the hash that they refer to. */
@@ -77,9 +78,10 @@ export class DeviceFiles implements LocalFiles {
     this.store = store
     this.#table = table
     this.#host = host
+    this.#lists = new KeptLists(host.keptTargets, table)
     const version = (path: string): void => {
       const data = table.get(path)?.data
-      const refers = filesIn(data).length > 0 && areCovered([path], host.keep)
+      const refers = filesIn(data).length > 0 && this.#lists.accept(table.get(path)!)
       if (refers) this.#kept.set(path, referencesIn(JSON.parse(data!)))
       if (refers || this.#kept.delete(path)) this.#wake()
     }
@@ -335,9 +337,8 @@ export class DeviceFiles implements LocalFiles {
     await this.#noted
     const unkept = this.#take(await this.store.rows())
     this.#publish()
-    const { keep } = this.#host
-    const globs = sharedKeys(keep, this.#table.rights)
-    const knowsAll = keep.length > 0 && this.#table.hasAll({ globs, conditions: [] })
+    const { selectors, readable } = this.#lists
+    const knowsAll = selectors.length > 0 && readable.every((list) => this.#table.hasAll(list))
     const nowMs = this.#host.platform.nowMs()
     let ownBytes = 0
     return unkept

@@ -7,7 +7,7 @@ import type { Platform } from '../../platform.ts'
 import { notedAt, unknownAt } from './own-writes.ts'
 import { candidates } from './search.ts'
 import type { Selector } from './selector.ts'
-import type { EntryTable } from './table.ts'
+import { areCovered, type EntryTable } from './table.ts'
 import { deletion, type OwnWrite, rankOf, type Version, versionIn } from './version.ts'
 import { type CheckAnswer, checkAnswerIn, checkRequest, type Requester } from '../node-requests.ts'
 
@@ -17,6 +17,9 @@ const MAX_CHECKS = 100
 /** The pause before a node is asked again about versions that have not reached it. */
 const RECHECK_MS = 10_000
 
+/** The most evicted paths that are remembered. A late answer is seconds behind, so the newest suffice. */
+const MAX_EVICTED = 10_000
+
 export interface IntakeHost extends Requester {
   readonly platform: Platform
   /** True if the client has the addresses of several nodes. */
@@ -25,6 +28,8 @@ export interface IntakeHost extends Requester {
   changed(): void
   /** Called when a node that was behind has received an entry. */
   arrived(path: string): void
+  /** Called when an entry was evicted that the token may still read. */
+  mayLack(version: Version): void
   failed(error: unknown): void
 }
 
@@ -35,10 +40,12 @@ interface News {
   readonly missing: readonly string[]
   /** Set if the node had no entry at the missing paths after this time. A query leaves that open. */
   readonly goneSinceMs?: number | undefined
+  /** Set if the missing paths have left this list with conditions, and may still exist. */
+  readonly left?: Selector | undefined
   /** Set for the versions of a watch, whose long numbers are rounded. Returns true if that matters. */
   readonly needsDigits?: ((version: Version) => boolean) | undefined
   /** Called once the table has the news, before any watch shows them. */
-  readonly taken?: () => void
+  readonly taken?: (missing: readonly string[]) => void
 }
 
 /** A node's answer to {@link checkRequest}, the version that the device had when it asked, and the writes that it asked about. */
@@ -60,6 +67,8 @@ export class Intake {
   readonly #inOrder = serial()
   /** The paths at which the device is ahead of this node. */
   readonly #ahead = new Set<string>()
+  /** The paths whose entries were evicted. No tombstone keeps a late answer from bringing one back. */
+  readonly #evicted = new Set<string>()
   #cancelRecheck: (() => void) | undefined
   #isEnded = false
 
@@ -72,6 +81,20 @@ export class Intake {
   end(): void {
     this.#isEnded = true
     this.#cancelRecheck?.()
+  }
+
+  /** True if a right with a condition may hide the entry at this path, and show it again unchanged. */
+  isConditional(path: string): boolean {
+    const { conditional } = this.hello
+    return conditional !== undefined && areCovered([path], conditional)
+  }
+
+  /** Removes an entry that may still exist. A tombstone would hide it when it returns. */
+  evict(path: string): void {
+    if (this.#table.get(path)?.data) this.#table.set(path, undefined)
+    this.#ahead.delete(path)
+    if (this.#evicted.add(path).size > MAX_EVICTED)
+      this.#evicted.delete(this.#evicted.values().next().value!)
   }
 
   /**
@@ -100,21 +123,22 @@ export class Intake {
       taken: () => {
         const held = last && this.#table.get(last.path)
         this.#table.cover(selector, rankOf(held) === rankOf(last) ? held : last)
-        taken?.()
+        taken?.(missing)
       },
     })
   }
 
   /** Takes news in one step, so that no watch shows half of a batch. */
-  async take({ versions, missing, goneSinceMs = 0, needsDigits, taken }: News): Promise<void> {
+  async take(news: News): Promise<void> {
+    const { versions, missing, goneSinceMs = 0, left, needsDigits, taken } = news
     const table = this.#table
     const unverified = new Set<string>()
-    const deletions: Version[] = []
+    const gone: Version[] = []
     for (const path of missing) {
       const held = table.get(path)
       // A large delete would take a request for each entry.
-      if (missing.length > MAX_CHECKS && held && held.atMs <= goneSinceMs && this.#believes(held))
-        deletions.push(deletion(path, stampOf(held), this.hello.node, table.nowMs()))
+      const isGone = held && held.atMs <= goneSinceMs && left?.accepts(held) !== false
+      if (missing.length > MAX_CHECKS && isGone && this.#believes(held)) gone.push(held)
       else if (!this.#ahead.has(path)) unverified.add(path)
     }
     for (const version of versions) {
@@ -127,10 +151,21 @@ export class Intake {
     this.#assertOpen()
     const absent = new Set(missing)
     for (const check of checks) this.#settle(check, absent.has(check[0]))
-    for (const version of [...versions, ...deletions])
+    for (const version of versions)
       if (!this.#mayLackOwn(version)) this.#offer(version, !!needsDigits)
-    taken?.()
+    for (const held of gone) {
+      const { path } = held
+      if (!left && !this.isConditional(path))
+        this.#offer(deletion(path, stampOf(held), this.hello.node, table.nowMs()), false)
+      else if (table.get(path) === held) this.#evictGone(held, left)
+    }
+    taken?.(missing)
     this.#host.changed()
+  }
+
+  #evictGone(held: Version, left: Selector | undefined): void {
+    this.evict(held.path)
+    if (left) this.#host.mayLack(held)
   }
 
   /** Asks the node for its versions of these paths. Default: those at which it was behind. */
@@ -194,6 +229,10 @@ export class Intake {
       held.own = notedAt(node, held, own, answer.lacks ?? [])
       if (answer.lacks) version = { ...version, data: answer.withOwn }
     }
+    const isHidden = answer.entry === undefined && this.isConditional(path)
+    if (isHidden && (held === before || !held?.data)) return this.evict(path)
+    // A check is no late answer.
+    this.#evicted.delete(path)
     if (held === undefined || rankOf(version) >= rankOf(held)) return this.#offer(version, false)
     // News that came meanwhile are later than this answer.
     if (held !== before) return
@@ -228,6 +267,8 @@ export class Intake {
     if (held && isSame(held, version, isRounded)) held.atMs = version.atMs
     else this.#table.set(path, held?.own ? Object.assign(version, { own: held.own }) : version)
     if (this.#ahead.delete(path)) this.#host.arrived(path)
+    if (this.#evicted.delete(path))
+      this.check([path]).catch((error: unknown) => this.#host.failed(error))
   }
 
   #assertOpen(): void {

@@ -6,11 +6,12 @@ import {
   type Packed,
   type Question,
 } from '../../../core/hash-tree.ts'
+import { patternOf } from '../../../core/query/target.ts'
 import { type ClientError, clientError, errorIn } from '../../error.ts'
 import type { OfflineHost } from '../host.ts'
 import type { Intake } from './intake.ts'
 import type { KeptTrees } from './kept-trees.ts'
-import { Selector } from './selector.ts'
+import type { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
 import { unpacked, type Version, versionsOf } from './version.ts'
 import { compare, subscriptionRequest } from '../node-requests.ts'
@@ -20,12 +21,14 @@ const MAX_RETRY_MS = 300_000
 
 interface KeptHost extends Pick<OfflineHost, 'platform' | 'ask' | 'follow'> {
   readonly trees: KeptTrees
+  /** Evicts the entries at these paths, unless the device still needs them. */
+  release(paths: readonly string[]): void
   progressed(): void
   failed(error: unknown): void
 }
 
 /**
- * Keeps one glob complete during one connection. It compares hash trees with the node and fetches what differs, while
+ * Keeps one glob, or the part of it that meets conditions, complete during one connection. It compares hash trees with the node and fetches what differs, while
  * the node sends each change. A first load, its resumption and a return are all that one comparison.
  */
 export class KeptGlob {
@@ -37,6 +40,7 @@ export class KeptGlob {
   isLive = false
   /** The reason why the glob is not kept up to date, until a retry succeeds. */
   failure: ClientError | undefined
+  readonly #selector: Selector
   readonly #table: EntryTable
   readonly #intake: Intake
   readonly #host: KeptHost
@@ -54,12 +58,15 @@ export class KeptGlob {
   #failures = 0
   #stop: () => void
 
-  constructor(glob: string, table: EntryTable, intake: Intake, host: KeptHost) {
-    this.glob = glob
+  constructor(selector: Selector, table: EntryTable, intake: Intake, host: KeptHost) {
+    this.glob = patternOf(selector.target)
+    this.#selector = selector
     this.#table = table
     this.#intake = intake
     this.#host = host
-    this.#whole = intake.hello.keeps ? undefined : new Copy(glob)
+    const { keeps, conditions } = intake.hello
+    const compares = selector.target === this.glob ? keeps : conditions
+    this.#whole = compares ? undefined : new Copy(this.glob)
     this.#stop = this.#subscribe()
   }
 
@@ -82,7 +89,7 @@ export class KeptGlob {
   }
 
   #subscribe(): () => void {
-    const request = subscriptionRequest(this.#whole ? 'watch' : 'keep', this.glob)
+    const request = subscriptionRequest(this.#whole ? 'watch' : 'keep', this.#selector.target)
     return this.#host.follow(request, (members) => {
       try {
         if (members.has('error')) throw errorIn(members.get('error')!)
@@ -148,7 +155,7 @@ export class KeptGlob {
   }
 
   async #catchUp(): Promise<void> {
-    const selector = new Selector(this.glob, this.#table)
+    const selector = this.#selector
     this.#isDue = false
     this.#isComparing = true
     if (this.#whole) {
@@ -158,7 +165,7 @@ export class KeptGlob {
         this.#table.nowMs(),
       )
       this.loaded = versions.length
-      await this.#intake.takeAnswer(selector, versions)
+      await this.#intake.takeAnswer(selector, versions, { taken: this.#release })
     } else if (await this.#compare(selector)) {
       await this.#takeChanges(() => this.#table.cover(selector))
     } else return this.#retry()
@@ -178,7 +185,7 @@ export class KeptGlob {
       const goneSinceMs = this.#table.nowMs()
       // Branches that the device lacks fill a page soon, so more questions would only be sent again.
       const data = open.slice(0, open[0]![1] === 0 ? 16 : MAX_QUESTIONS)
-      const answers = await compare(this.#host, this.glob, data)
+      const answers = await compare(this.#host, selector.target, data)
       if (answers === null) return false
       const [versions, missing] = [[] as Version[], new Set<string>()]
       for (const [at, [branch, count]] of open.splice(0, answers.length).entries()) {
@@ -193,19 +200,32 @@ export class KeptGlob {
         }
       }
       for (const { path } of versions) missing.delete(path)
-      await this.#intake.take({ versions, missing: [...missing], goneSinceMs })
+      await this.#take(versions, [...missing], goneSinceMs)
       if (this.#changes.size > 0) await this.#takeChanges()
       this.#host.progressed()
     }
     return true
   }
 
-  #takeChanges(taken = (): void => undefined): Promise<void> {
+  #takeChanges(taken?: () => void): Promise<void> {
     const changes = [...this.#changes]
     this.#changes.clear()
     const versions = changes.flatMap(([, version]) => version ?? [])
     const missing = changes.flatMap(([path, version]) => (version ? [] : path))
-    return this.#intake.take({ versions, missing, goneSinceMs: this.#table.nowMs(), taken })
+    return this.#take(versions, missing, this.#table.nowMs(), taken)
+  }
+
+  #take(versions: Version[], missing: string[], goneSinceMs: number, then?: () => void) {
+    const left = this.#selector.conditions.length > 0 ? this.#selector : undefined
+    const taken = (): void => {
+      this.#release(missing)
+      then?.()
+    }
+    return this.#intake.take({ versions, missing, goneSinceMs, left, taken })
+  }
+
+  readonly #release = (missing: readonly string[]): void => {
+    if (this.#selector.conditions.length > 0) this.#host.release(missing)
   }
 }
 

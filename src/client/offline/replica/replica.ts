@@ -13,6 +13,7 @@ import { type Answer, Answers } from './answers.ts'
 import { Eviction } from './eviction.ts'
 import { Intake, type IntakeHost } from './intake.ts'
 import { KeptGlob } from './kept-glob.ts'
+import { KeptLists } from './kept-lists.ts'
 import { KeptTrees } from './kept-trees.ts'
 import { Overlay, written } from './overlay.ts'
 import { ownAfter } from './own-writes.ts'
@@ -48,9 +49,12 @@ export class Replica {
   readonly #answers: Answers
   readonly #store: TableStore
   readonly #trees: KeptTrees
+  readonly #lists: KeptLists
   readonly #views = new Map<SharedWatch, View>()
   #intake: Intake | undefined
   #kept: KeptGlob[] = []
+  /** Resolves once this connection has removed the cached entries that conditional rights now hide. */
+  #revalidated: Promise<void> | undefined
   #isClosed = false
 
   constructor(storage: Storage, host: ReplicaHost) {
@@ -59,17 +63,19 @@ export class Replica {
     this.#overlay = new Overlay(this.#table)
     this.#answers = new Answers(this.#table, this.#overlay)
     this.#trees = new KeptTrees(this.#table)
+    this.#lists = new KeptLists(host.keptTargets, this.#table)
     const eviction = new Eviction(this.#table)
     this.#store = new TableStore(storage, this.#table, {
       platform: host.platform,
       keep: host.keep,
       saving: () => {
         const watched = [...this.#views.keys()].map(({ pattern }) => pattern)
-        eviction.run(new Set([...this.#keptGlobs, ...watched]), (path) =>
+        eviction.run(new Set([...this.#lists.targets, ...watched]), (path) =>
           this.#overlay.isUnsent(path),
         )
       },
       changed: () => this.#progressed(false),
+      adopted: (versions) => this.#adopted(versions),
       failed: (error) => host.failed(error),
     })
   }
@@ -84,6 +90,7 @@ export class Replica {
 
   async load(name: string): Promise<void> {
     await this.#store.load(name).catch((error: unknown) => this.#host.failed(error))
+    if (this.#lists.failure) this.#host.failed(this.#lists.failure)
     this.#progressed()
   }
 
@@ -91,12 +98,23 @@ export class Replica {
     if (this.#intake !== undefined || this.#isClosed) return
     const table = this.#table
     const failed = (error: unknown) => void (this.#intake === intake && this.#host.failed(error))
-    const host = { ...this.#host, failed, trees: this.#trees, progressed: () => this.#progressed() }
+    const host = {
+      ...{ ...this.#host, failed, trees: this.#trees },
+      progressed: () => this.#progressed(),
+      release: (paths: readonly string[]) => this.#release(paths),
+      mayLack: (version: Version) => this.#uncover(version),
+    }
     const intake: Intake = new Intake(table, hello, { ...host, changed: () => this.#changed() })
     this.#intake = intake
     table.restrict(hello.rights?.read ?? [EVERYTHING])
-    this.#trees.retain(this.#keptGlobs)
-    this.#kept = this.#keptGlobs.map((glob) => new KeptGlob(glob, table, intake, host))
+    this.#trees.retain(this.#lists.targets)
+    this.#kept = this.#lists.selectors.map((list) => new KeptGlob(list, table, intake, host))
+    // A comparison finds the hidden entries of a kept list.
+    const cached = (hello.conditional ?? [])
+      .flatMap((glob) => table.matching(glob))
+      .filter((each) => each.data !== null && (each.isUnlisted || !this.#lists.accept(each)))
+    this.#revalidated =
+      cached.length > 0 ? this.#check(cached.map(({ path }) => path)).catch(failed) : undefined
     // Rights decide what `readable` selects.
     for (const shared of this.#views.keys())
       this.#views.set(shared, { selector: new Selector(shared.pattern, table) })
@@ -139,11 +157,12 @@ export class Replica {
   async refresh(): Promise<void> {
     for (const kept of this.#kept) void kept.refresh()
     await this.#intake?.check()
+    await this.#revalidated
   }
 
   /** @throws the error with which the node refuses a kept glob */
   isCaughtUp(): boolean {
-    for (const { failure } of this.#kept) if (failure) throw failure
+    for (const { failure } of [this.#lists, ...this.#kept]) if (failure) throw failure
     return this.#intake !== undefined && this.#kept.every(({ isCaughtUp }) => isCaughtUp)
   }
 
@@ -151,9 +170,9 @@ export class Replica {
   keeps(target: string): boolean {
     const { keep } = this.#host
     if (sharedKeys(keep, [patternOf(target)]).length === 0) return false
-    const { globs } = new Selector(target, this.#table)
-    const hasFailed = this.#keptAmong(globs).some(({ failure }) => failure)
-    return globs.length > 0 && !hasFailed && areCovered(globs, sharedKeys(keep, this.#table.rights))
+    const selector = new Selector(target, this.#table)
+    const hasFailed = this.#keptAmong(selector.globs).some(({ failure }) => failure)
+    return !hasFailed && this.#lists.cover(selector)
   }
 
   stampAt(path: string): bigint {
@@ -197,7 +216,7 @@ export class Replica {
   onAcknowledged(writes: readonly PendingWrite[]): void {
     if (writes.length === 0) return
     const table = this.#table
-    const guessed: string[] = []
+    const [guessed, listed] = [[] as string[], [] as string[]]
     for (const write of writes.flatMap(partsOf)) {
       for (const { path } of isGlob(write.path) ? table.matching(write.path) : [write]) {
         const [held, node] = [table.get(path), this.#intake?.hello.node ?? '']
@@ -207,11 +226,12 @@ export class Replica {
         // Keep the object if the node's version has come first, so that no watch is called again.
         table.set(path, own ? Object.assign(version ?? held!, { own }) : (version ?? held))
         if (version?.data && this.#isLive(path)) guessed.push(path)
+        if (this.#lists.acceptConditionally(held)) listed.push(path)
       }
     }
     this.#store.schedule(writes)
     // The node has not shown these writes to its subscribers, so a filter or a delete may have undone them.
-    this.#check(guessed).catch((error: unknown) => this.#host.failed(error))
+    this.#verify(guessed, listed)
   }
 
   /** Fetches the entries at the paths of these writes, whose effect the device does not know. */
@@ -266,15 +286,6 @@ export class Replica {
     }
   }
 
-  /** The parts of the option `keep` that the token may read. A glob without any stays, so that the node refuses it. */
-  get #keptGlobs(): string[] {
-    const globs = this.#host.keep.flatMap((glob) => {
-      const parts = sharedKeys([glob], this.#table.rights)
-      return parts.length > 0 ? parts : glob
-    })
-    return [...new Set(globs)]
-  }
-
   #keptAmong(globs: readonly string[]): KeptGlob[] {
     return this.#kept.filter(({ glob }) => sharedKeys([glob], globs).length > 0)
   }
@@ -285,7 +296,47 @@ export class Replica {
 
   #isLive(path: string): boolean {
     const shows = ({ answer }: View) => answer?.versions.some((each) => each.path === path)
+    if (this.#intake?.isConditional(path)) return true
     return areCovered([path], this.#host.keep) || [...this.#views.values()].some(shows)
+  }
+
+  /** Another tab may be behind this one, which has no tombstone of what it has evicted. */
+  #adopted(versions: readonly Version[]): void {
+    const pathsOf = (is: (version: Version) => unknown) =>
+      versions.filter(is).map(({ path }) => path)
+    const listed = pathsOf((version) => this.#lists.acceptConditionally(version))
+    const conditional = pathsOf(({ path, data }) => data && this.#intake?.isConditional(path))
+    this.#verify([...listed, ...conditional], listed)
+  }
+
+  /** Checks entries with the node, and then releases those of `listed` that have left their kept list. */
+  #verify(paths: readonly string[], listed: readonly string[]): void {
+    this.#check(paths)
+      .then(() => this.#release(listed) && this.#changed())
+      .catch((error: unknown) => this.#host.failed(error))
+  }
+
+  /** Evicts the entries at these paths that no kept list and no watch needs. Returns true if there were any. */
+  #release(paths: readonly string[]): boolean {
+    const views = [...this.#views.values()]
+    const needless = paths
+      .flatMap((path) => this.#table.get(path) ?? [])
+      .filter((held) => held.data !== null && !this.#lists.accept(held))
+      .filter((held) => !views.some(({ selector }) => selector.accepts(held)))
+    for (const held of needless) {
+      this.#intake?.evict(held.path)
+      this.#uncover(held)
+    }
+    return needless.length > 0
+  }
+
+  /** Ends the claim that lists are complete which may contain an evicted entry, unless the node keeps them up to date. */
+  #uncover({ path }: Version): void {
+    const watched = [...this.#views.values()].map(({ selector }) => selector.target)
+    const live = [...this.#lists.targets, ...watched]
+    for (const { target, globs } of this.#table.coverages.values())
+      if (!live.includes(target) && areCovered([path], globs))
+        this.#table.setCoverage(target, undefined)
   }
 
   async #check(paths: readonly string[]): Promise<void> {
@@ -314,11 +365,12 @@ export class Replica {
     quota.report('entries', this.#store.extent !== 'all')
     quota.report('keep', this.#lacksKept)
     if (keep.length === 0) return
-    const globs = this.#keptGlobs
+    const { selectors } = this.#lists
     // Report a first load as complete only once a reload would find it.
-    const isSaved = status.state.complete || !globs.some((glob) => this.#store.isUnsaved(glob))
-    const isFailing = this.#lacksKept || this.#kept.some(({ failure }) => failure)
-    const complete = isSaved && !isFailing && this.#table.hasAll({ globs, conditions: [] })
+    const isSaved =
+      status.state.complete || !selectors.some(({ target }) => this.#store.isUnsaved(target))
+    const isFailing = this.#lacksKept || [this.#lists, ...this.#kept].some(({ failure }) => failure)
+    const complete = isSaved && !isFailing && selectors.every((list) => this.#table.hasAll(list))
     const sum = (name: 'loaded' | 'total') => this.#kept.reduce((all, one) => all + one[name], 0)
     const total = sum('total')
     const isLoading = this.#kept.some(({ isLive, failure }) => !isLive && !failure)

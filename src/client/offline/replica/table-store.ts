@@ -31,6 +31,8 @@ interface StoreHost {
   saving(): void
   /** Called after a save of this tab or another. */
   changed(): void
+  /** Called with the versions that were taken from another tab. */
+  adopted?(versions: readonly Version[]): void
   failed(error: unknown): void
 }
 
@@ -77,7 +79,8 @@ export class TableStore {
     this.#broadcast?.addEventListener('message', ({ data }) => {
       const { generation, lines, coverages } = data as Saved
       this.#generation ??= generation
-      this.#adopt(lines, generation === this.#generation ? coverages : [])
+      const adopted = this.#adopt(lines, generation === this.#generation ? coverages : [])
+      this.#host.adopted?.(adopted)
       this.#host.changed()
     })
     const rows = trustedRows(await this.#saved.rows())
@@ -197,20 +200,26 @@ export class TableStore {
     if (rank >= (this.#paths.get(path) ?? rank)) this.#paths.set(path, rank)
   }
 
-  #adopt(lines: readonly Line[], coverages: readonly Coverage[]): void {
+  #adopt(lines: readonly Line[], coverages: readonly Coverage[]): Version[] {
     const table = this.#table
+    const adopted: Version[] = []
     this.#isAdopting = true
     for (const version of lines.map(versionOf)) {
       const { path } = version
       const held = table.get(path)
       // Only the tab that has delivered a write knows of it.
       if (held && version.own && rankOf(version) <= rankOf(held)) held.own = version.own
-      if (held ? rankOf(version) > rankOf(held) : table.rights.some((glob) => matches(glob, path)))
-        table.set(path, version)
+      const isNews = held
+        ? rankOf(version) > rankOf(held)
+        : table.rights.some((glob) => matches(glob, path))
+      if (!isNews) continue
+      table.set(path, version)
+      adopted.push(version)
     }
     for (const coverage of coverages)
       if (areCovered(coverage.globs, table.rights)) table.setCoverage(coverage.target, coverage)
     this.#isAdopting = false
+    return adopted
   }
 
   async #write(tables: Tables): Promise<Saved | undefined> {

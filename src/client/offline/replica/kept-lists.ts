@@ -1,0 +1,79 @@
+import { isGlob, sharedKeys } from '../../../core/path.ts'
+import { patternOf } from '../../../core/query/target.ts'
+import type { ClientError } from '../../error.ts'
+import { Selector } from './selector.ts'
+import { areCovered, type EntryTable } from './table.ts'
+import type { Version } from './version.ts'
+
+/** The lists of the option `keep`, as far as the token may read them. */
+export class KeptLists {
+  /** The mistake in a `where`. Its list is left out. */
+  readonly failure: ClientError | undefined
+  readonly #targets: string[] = []
+  readonly #table: EntryTable
+  #known: { rights: readonly string[]; selectors: readonly Selector[] } | undefined
+
+  /** @param targets paths and globs, with their conditions if they have any */
+  constructor(targets: readonly string[], table: EntryTable) {
+    this.#table = table
+    for (const target of targets) {
+      try {
+        this.#targets.push(new Selector(target, table).target)
+      } catch (error) {
+        this.failure = error as ClientError
+      }
+    }
+  }
+
+  /** One for each readable part of a list. A list without any stays whole, so that the node refuses it. */
+  get selectors(): readonly Selector[] {
+    const { rights } = this.#table
+    if (this.#known?.rights === rights) return this.#known.selectors
+    const targets = this.#targets.flatMap((target) => {
+      const glob = patternOf(target)
+      const parts = sharedKeys([glob], rights)
+      // A path takes no conditions.
+      const withOptions = (part: string) => (isGlob(part) ? part + target.slice(glob.length) : part)
+      return parts.length > 0 ? parts.map(withOptions) : target
+    })
+    const selectors = [...new Set(targets)].map((target) => new Selector(target, this.#table))
+    this.#known = { rights, selectors }
+    return selectors
+  }
+
+  get targets(): string[] {
+    return this.selectors.map(({ target }) => target)
+  }
+
+  /** The lists that the token may read. */
+  get readable(): Selector[] {
+    return this.selectors.filter(({ globs }) => areCovered(globs, this.#table.rights))
+  }
+
+  /** True if the lists include all that a read may find. */
+  cover({ globs, conditions }: Selector): boolean {
+    const wider = this.readable.filter((list) =>
+      list.conditions.every((one) => conditions.includes(one)),
+    )
+    return (
+      globs.length > 0 &&
+      areCovered(
+        globs,
+        wider.flatMap((list) => list.globs),
+      )
+    )
+  }
+
+  accept(version: Version): boolean {
+    return this.selectors.some((list) =>
+      list.conditions.length === 0 ? list.matches(version.path) : list.accepts(version),
+    )
+  }
+
+  /** True if the version belongs to a list with conditions, which it may leave without being deleted. */
+  acceptConditionally(version: Version | undefined): boolean {
+    return this.selectors.some(
+      (list) => version && list.conditions.length > 0 && list.accepts(version),
+    )
+  }
+}

@@ -1,0 +1,179 @@
+import { writeFile } from 'node:fs/promises'
+import { expect, test } from 'vitest'
+import { type Client, type ClientOptions, connect } from '../../../src/client.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { releasedBuild } from '../../released/builds.ts'
+import { runningNode } from '../../server/running.ts'
+import { dataOf, tablet } from './tablet.ts'
+
+const token = 'ada-0123456789abcdef'
+const TODAY = { where: { day: 1 } }
+const keep: ClientOptions['keep'] = [{ glob: 'visits/*', ...TODAY }]
+
+const idsOf = async (client: Client, options = {}) =>
+  Object.keys(dataOf(await client.list('visits/*', options))).sort()
+
+/** A node at which Ada's right has a condition. `limit` replaces that. */
+async function office() {
+  const tokenFile = `${scratchDir()}/tokens.json`
+  const limit = (where: object | undefined) => {
+    const rights = [{ verbs: ['read', 'write'], paths: ['visits/*'], where }]
+    return writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
+  }
+  await limit({ carer: '{sub}' })
+  const node = await runningNode({ tokenFile, index: { 'visits/*': ['carer'] } })
+  return { node, state: node.state, limit }
+}
+
+test.each([2, 150])(
+  '%i entries that stop matching leave the device, and can return',
+  async (count) => {
+    const node = await runningNode({ index: { 'visits/*': ['day'] } })
+    const paths = Array.from({ length: count }, (_, n) => `visits/${n}`)
+    const moveTo = (day: number) =>
+      node.state.batch(paths.map((path) => ({ op: 'set', path, data: { day } })))
+    await node.state.set('visits/stays', { day: 1 })
+    await moveTo(1)
+    const device = tablet({ keep })
+    const client = await device.visit(node)
+    expect((await client.list('visits/*')).source).not.toBe('device')
+    const watch = client.watch('visits/*', TODAY)
+    await moveTo(2)
+    await expect.poll(() => watch.value?.length).toBe(1)
+    const offline = await device.start()
+    expect(
+      (await offline.list('visits/*', { where: { day: 1, x: { exists: false } } })).complete,
+    ).toBe(true)
+    const all = await offline.list('visits/*')
+    expect([all.length, all.complete]).toEqual([1, false])
+    await moveTo(1)
+    await device.visit(node)
+    expect(await idsOf(await device.start(), TODAY)).toHaveLength(count + 1)
+  },
+)
+
+test('an entry stays while a watch or another kept list has it', async () => {
+  const node = await runningNode()
+  for (const id of ['watched', 'moved']) await node.state.set(`visits/${id}`, { day: 1 })
+  const client = await tablet({ keep: [...keep, { glob: 'visits/*', where: { day: 2 } }] }).visit(
+    node,
+  )
+  const watch = client.watch('visits/watched')
+  await expect.poll(() => watch.live).toBe(true)
+  await node.state.patch('visits/watched', { day: 3 })
+  await node.state.patch('visits/moved', { day: 2 })
+  await client.sync.caughtUp()
+  await expect.poll(() => watch.value?.data).toEqual({ day: 3 })
+  expect([await idsOf(client, TODAY), await idsOf(client, { where: { day: 2 } })]).toEqual([
+    [],
+    ['moved'],
+  ])
+})
+
+test('an own write that moves an entry out of its list evicts it', async () => {
+  const node = await runningNode()
+  await node.state.set('visits/a', { day: 1 })
+  const device = tablet({ keep })
+  await device.visit(node)
+  await (await device.start()).patch('visits/a', { day: 2 })
+  await device.visit(node)
+  await expect((await device.start()).get('visits/a')).rejects.toMatchObject({
+    code: 'SKERRY_OFFLINE',
+  })
+})
+
+test('a node of 0.3.0 serves a keep with conditions as a watch', async () => {
+  const node = await (await releasedBuild('26987e77')).createServer({ port: 0, memory: true })
+  try {
+    await node.listen()
+    for (const id of ['a', 'b']) await node.state.set(`visits/${id}`, { day: 1 })
+    const device = tablet({ keep })
+    await device.visit(node)
+    await node.state.set('visits/b', { day: 2 })
+    await device.visit(node)
+    expect(await idsOf(await device.start())).toEqual(['a'])
+  } finally {
+    await node.close()
+  }
+})
+
+test('a mistake in keep is reported', async () => {
+  for (const list of [{ glob: 'visits/*', limit: 1 }, { glob: 'visits/a', ...TODAY }, TODAY, null])
+    expect(() =>
+      connect('127.0.0.1:1', { offline: true, keep: [list as never], WebSocket: Object as never }),
+    ).toThrow(/keep|glob/)
+  const where = { day: { equals: 1 } } as never
+  const client = await tablet({ keep: [{ glob: 'visits/*', where }] }).start(await runningNode())
+  await expect(client.sync.caughtUp()).rejects.toThrow(/where\.day/)
+  expect(client.sync.state.complete).toBe(false)
+})
+
+test('a cached entry that is not kept goes at the next connection once it is revoked', async () => {
+  const { node, state } = await office()
+  for (const id of ['a', 'b']) await state.set(`visits/${id}`, { carer: 'ada' })
+  const device = tablet({ token })
+  expect(await idsOf(await device.visit(node))).toEqual(['a', 'b'])
+  await device.start()
+  await state.patch('visits/b', { carer: 'bob' })
+  await device.visit(node)
+  expect(await idsOf(await device.start())).toEqual(['a'])
+})
+
+test('entries that a changed right hides return unchanged when it is changed back', async () => {
+  const { node, state, limit } = await office()
+  await state.batch(
+    Array.from({ length: 150 }, (_, n) => ({
+      op: 'set',
+      path: `visits/${n}`,
+      data: { carer: 'ada' },
+    })),
+  )
+  const client = await tablet({ token, keep: ['visits/*'] }).visit(node)
+  const watch = client.watch('visits/*')
+  for (const [where, count] of [
+    [{ carer: 'bob' }, 0],
+    [undefined, 150],
+  ] as const) {
+    await limit(where)
+    await expect.poll(() => watch.value?.length).toBe(count)
+  }
+})
+
+test('a revoked entry takes its fetched file along, and a refused report keeps its own', async () => {
+  const { node, state, limit } = await office()
+  const plan = await node.putFile(new Blob(['plan']))
+  await state.set('visits/a', { carer: 'ada', plan })
+  const device = tablet({ token, keep: ['visits/*'] })
+  const morning = await device.visit(node)
+  await expect.poll(() => morning.sync.state.files.missing).toBe(0)
+  const away = await device.start()
+  expect(await (await away.files.get('visits/a', plan)).text()).toBe('plan')
+  const photo = await away.files.put(new Blob(['photo']))
+  await away.patch('visits/a', { photo })
+  await state.patch('visits/a', { carer: 'bob' })
+  const back = await device.visit(node)
+  expect(back.sync.state.refused).toMatchObject([{ error: { status: 403 } }])
+  await expect
+    .poll(() =>
+      back.files.get('visits/a', plan).then(
+        () => 'kept',
+        () => 'gone',
+      ),
+    )
+    .toBe('gone')
+  const evening = await device.start()
+  expect(await idsOf(evening)).toEqual([])
+  await limit({ carer: { exists: true } })
+  const allowed = await device.start(node)
+  await expect
+    .poll(
+      () =>
+        allowed.sync.state.online &&
+        allowed.sync.state.refused.length + allowed.sync.state.files.unsent,
+    )
+    .toBe(0)
+  const headers = { authorization: `Bearer ${token}` }
+  const download = async () =>
+    (await fetch(`${node.url}/_skerry/files/visits/a?file=${photo.$file}`, { headers })).text()
+  await expect.poll(download).toBe('photo')
+})
