@@ -48,7 +48,7 @@ export interface Hello {
   readonly receipts?: boolean
   /** True if the node serves `keep` and `compare`. */
   readonly keeps?: boolean
-  /** True if `keep` and `compare` take conditions. */
+  /** True if `keep` and `compare` take conditions, and queries `$or`. */
   readonly conditions?: boolean
   /** The paths and globs among `rights` of which the token may read only some entries. */
   readonly conditional?: readonly string[]

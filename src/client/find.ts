@@ -47,9 +47,10 @@ export function explained(
   target: string,
   hello: Hello | undefined,
 ): ClientError {
-  return hello &&
-    (!hello.finds || error.message.includes(NEWER_NODE)) &&
-    target !== patternOf(target)
+  if (hello === undefined || target === patternOf(target)) return error
+  const lacksOr =
+    !hello.conditions && error.code === 'SKERRY_RANGE_INVALID' && target.includes('"$or":[')
+  return !hello.finds || lacksOr || error.message.includes(NEWER_NODE)
     ? clientError('FIND_UNSUPPORTED')
     : error
 }

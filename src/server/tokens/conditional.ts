@@ -64,7 +64,8 @@ class Filler {
   readonly #subject: string | undefined
 
   constructor(subject: string | undefined) {
-    this.#subject = subject
+    // The claim of a JWT may have any type, and an object would be read as operators.
+    this.#subject = typeof subject === 'string' ? subject : undefined
   }
 
   where(where: Where): Where {

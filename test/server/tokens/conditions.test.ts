@@ -63,7 +63,8 @@ test.each<[object, RegExp]>([
 })
 
 test('without a subject a right with {sub} grants nothing, and a subject stays one name', () => {
-  expect(new Holder('x', [OWN]).conditions('read', 'visits/*')).toEqual([])
+  for (const subject of [undefined, '', { ne: '' }] as string[])
+    expect(new Holder('x', [OWN], { subject }).conditions('read', 'visits/*')).toEqual([])
   const right = { ...OWN, where: { 'team.{sub}': true } }
   const holder = new Holder('x', [right], { subject: 'a.b@example.org' })
   const { scope, fields } = holder.conditions('write', 'visits/1')[0]!
