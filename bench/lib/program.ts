@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 
 /** The time that a program may take until it takes connections. */
-const START_MS = 20_000
+const START_MS = 120_000
 
 /** The oldest versions that can be measured: from 2.10 on NATS can sync at each write. */
 const OLDEST: Readonly<Record<string, readonly [major: number, minor: number]>> = {

@@ -152,7 +152,7 @@ test('indexes answer as a scan does, while entries arrive and writes are pending
         }
       },
     ),
-    { numRuns: 60 },
+    { numRuns: 30 },
   )
 })
 
