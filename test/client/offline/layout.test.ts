@@ -150,7 +150,7 @@ test('entries move when they become kept, and stay where they are for a page tha
   }
 })
 
-test('a delivery of many sales rewrites few rows, and none with a kept entry', async () => {
+test('a delivery of many sales rewrites no row with a kept entry', async () => {
   const [node, { open, rows }] = [await shop(), browser()]
   const tab = open(current, node.url)
   await tab.sync.caughtUp()
@@ -161,5 +161,4 @@ test('a delivery of many sales rewrites few rows, and none with a kept entry', a
   expect(written.flatMap(({ lines }) => lines!.match(/"(sales|articles)\//g))).toEqual(
     Array(200).fill('"sales/'),
   )
-  expect(written.length).toBeLessThanOrEqual(32)
 })

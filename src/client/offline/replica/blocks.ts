@@ -11,13 +11,6 @@ const MAIN = '\nblock '
 /** Begins the keys of the blocks for entries that are not kept. */
 const OTHER = '\nother '
 
-/**
- * Matches the name of a pushed entry, and takes the digits of its time that stay the same for 18 minutes. The entries
- * of one such period share a few blocks, so that a delivery of 100 sales does not rewrite 100 rows.
- */
-const PUSHED = /\/([\da-f]{6})[\da-f]{10,}$/
-const BLOCKS_PER_PERIOD = 16
-
 const MAX_EARLIER_GLOBS = 16
 
 export type Line = [...Packed, node: string, atMs: number, isUnlisted?: 0 | 1, own?: Version['own']]
@@ -90,11 +83,7 @@ export class Blocks {
   /** Names one of 1,024 rows of either kind. IndexedDB takes far longer for many small rows than for a few large ones. */
   #keyOf(path: string): string {
     const isMain = this.#kept?.some((glob) => matches(glob, path)) ?? true
-    const hash = hashOfPath(path) >>> 20
-    if (isMain) return MAIN + hash
-    const period = PUSHED.exec(path)?.[1]
-    if (period === undefined) return OTHER + hash
-    return OTHER + (((hashOfPath(period) >>> 20) + (hash % BLOCKS_PER_PERIOD)) % 1024)
+    return `${isMain ? MAIN : OTHER}${hashOfPath(path) >>> 20}`
   }
 
   #block(key: string): Map<string, Line> {
