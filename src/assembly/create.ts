@@ -87,9 +87,12 @@ async function openStore(options: ResolvedOptions, env: Env): Promise<Store> {
   const node = { maxClockDriftMs, tombstoneTtlMs, history, ...(id !== undefined && { nodeId: id }) }
   if (store !== undefined) {
     const opened = await store.open(env, node)
-    if (opened.history !== undefined || !history.keepsSome) return opened
+    const lacksHistory = opened.history === undefined && history.keepsSome
+    const [evicted] = opened.evict ? [] : options.evictAfterMs.keys()
+    if (!lacksHistory && evicted === undefined) return opened
     await opened.close()
-    throw skerryError('HISTORY_UNAVAILABLE')
+    if (lacksHistory) throw skerryError('HISTORY_UNAVAILABLE')
+    throw skerryError('OPTION_INVALID', 'evict', evicted, 'a store on Redis evicts nothing')
   }
   const converting = logConversion(options.logger, 'store')
   const onDisk = { reserve: true, converting, upgrading: logNewFormat(options.logger) }

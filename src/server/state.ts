@@ -1,5 +1,6 @@
 import { getHeapStatistics } from 'node:v8'
 import type { Env } from '../core/env.ts'
+import { intersect } from '../core/path.ts'
 import type { StateOptions } from '../state/options.ts'
 import { State } from '../state/state.ts'
 import { ValueState } from '../state/values.ts'
@@ -32,6 +33,7 @@ export function stateOn(
     merge: options.merge,
     static: options.static,
     readOnly: pulledKeys(options.allKeys),
+    evictAfterMs: options.evictAfterMs,
     hookFailed: ({ hook, path, error }) =>
       logger.warn({ err: error, hook, path }, 'a filter refused or failed'),
     scannedByRight: (glob, fields) =>
@@ -48,13 +50,19 @@ export function stateOn(
 }
 
 /** Warns of options that are valid, but probably don't do what the user expects. */
-function warnOfPitfalls({ filters, logger, openRead, static: isStatic }: ResolvedOptions): void {
+function warnOfPitfalls(options: ResolvedOptions): void {
+  const { filters, logger, openRead, static: isStatic, allKeys } = options
   const warn = (pattern: string, message: string): void =>
     logger ? logger.warn({ pattern }, message) : process.emitWarning(message)
   for (const pattern of isStatic ? [] : openRead) {
     warn(pattern, `'openRead' has no effect without 'static': '${pattern}' is not read-only`)
   }
   for (const [pattern, filter] of Object.entries(filters)) {
+    const isPushed = allKeys.some((key) => key.direction === 'push' && intersect(key.path, pattern))
+    if (isPushed && (filter?.limit ?? filter?.ttlMs) !== undefined) {
+      const message = `a limit or ttlMs on '${pattern}' deletes entries at the leader too; to remove them only here, use 'evict' (--evict)`
+      warn(pattern, message)
+    }
     const { order, keep } = filter?.limit ?? {}
     if (order !== 'asc' || keep !== undefined) continue
     const message = `the limit of '${pattern}' has the order 'asc': it keeps the oldest entries and removes new ones; say keep: 'oldest' or keep: 'newest'`

@@ -43,6 +43,7 @@ export function syncOptions(
     transport: socketTransport(headers, env, accessControl.peerTls),
     keys,
     directions: directionsOf(options.allKeys),
+    evict: options.evictAfterMs,
     peers,
     tombstoneTtlMs,
     keepTombstones: options.keepTombstones,

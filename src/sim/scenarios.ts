@@ -6,6 +6,7 @@ import { peopleScenario } from './people.ts'
 import { pivotDefects } from './pivot-defects.ts'
 import { oneWayScenario } from './one-way.ts'
 import { replacementScenario } from './replacement/scenario.ts'
+import { evictionScenario } from './eviction.ts'
 import { restoresScenario } from './restores/scenario.ts'
 import { rolloutScenario } from './rollout.ts'
 import type { Scenario } from './scenario.ts'
@@ -73,6 +74,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     laterScenario(),
     oneWayScenario(),
     restoresScenario(),
+    evictionScenario(),
     tillsScenario(),
     carersScenario,
     replacementScenario(),

@@ -29,6 +29,8 @@ export interface StateOptions {
   readonly static?: boolean
   /** Paths and globs that are replicated from a leader, and can't be written on this node. Default none. */
   readonly readOnly?: readonly string[]
+  /** The age in milliseconds after which replication evicts entries from this node, by glob. Default none. */
+  readonly evictAfterMs?: ReadonlyMap<string, number>
   /** Called for each hook that throws. */
   readonly hookFailed?: (failure: HookFailure) => void
   /** Called once for a glob that is scanned, since no index serves these fields of a conditional right. */

@@ -1,8 +1,9 @@
 import { Backlog, type Job } from '../core/backlog.ts'
 import type { Entry } from '../core/entry.ts'
+import { NS_PER_MS } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
 import type { BranchAnswer, Question } from '../core/hash-tree.ts'
-import { assertPattern } from '../core/path.ts'
+import { assertPattern, matches } from '../core/path.ts'
 import type { Change } from '../store/entry-store.ts'
 import {
   type CommitOptions,
@@ -84,6 +85,7 @@ export class State extends Queries {
   /** The pages of the feed that {@link ValueState.follow} reads, with data as JSON text. */
   readonly feed: ChangeFeed
   readonly #live: Live
+  readonly #evictAfterMs: ReadonlyMap<string, number>
   readonly #writer: Writer
   readonly #rules: Rules
   readonly #evictors: readonly Evictor[]
@@ -110,6 +112,7 @@ export class State extends Queries {
     this.#writer = new Writer({ ...parts, planner, committer })
     const reverter = new Reverter({ ...parts, history, planner, writer: this.#writer })
     this.parts = { ...parts, search, history, reverter }
+    this.#evictAfterMs = options.evictAfterMs ?? new Map()
     this.#live = new Live(options, rules, search)
     this.feed = new ChangeFeed(store, env, rules)
     this.#evictors = rules.terms().map((term) => new Evictor(term, { store, env, report }))
@@ -142,6 +145,13 @@ export class State extends Queries {
   /** The number of open subscriptions. */
   get subscribers(): number {
     return this.subscriptions(Infinity).reduce((sum, { subscribers }) => sum + subscribers, 0)
+  }
+
+  /** Returns the timestamp up to which a version at this path may have been evicted; 0 if none is. */
+  evictedUpTo(path: string): bigint {
+    const [, ageMs] = [...this.#evictAfterMs].find(([glob]) => matches(glob, path)) ?? []
+    const cutoff = ageMs === undefined ? 0n : this.parts.store.time() - BigInt(ageMs) * NS_PER_MS
+    return cutoff > 0n ? cutoff : 0n
   }
 
   /** Describes the filters, most specific first. */

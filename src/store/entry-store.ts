@@ -181,6 +181,8 @@ export interface Change {
   readonly from: string
   /** Set if this tombstone belongs to an earlier delete of a whole glob. Readers already saw the entry as deleted. */
   readonly range?: RangeDelete
+  /** Set if the entry was only removed from this node. `entry` is then a tombstone that is neither stored nor sent. */
+  readonly evicted?: true
   /** The principal that made the write, if known. Neither stored nor replicated. */
   readonly by?: Writer | undefined
 }

@@ -324,6 +324,13 @@ export class LocalStore implements port.Store {
     return collected
   }
 
+  evict(versions: readonly port.SequencedEntry[], { name, ...note }: port.Note): Promise<number> {
+    return this.#submit((group) => {
+      group.keep({ key: layout.noteKey(name), ...note })
+      return versions.filter(({ entry, seq }) => group.evict(entry.path, seq)).length
+    })
+  }
+
   horizons(): readonly port.Horizon[] {
     return this.#horizons.list()
   }

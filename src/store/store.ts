@@ -1,7 +1,7 @@
 import type { Entry } from '../core/entry.ts'
 import type { EntryStore, Writer } from './entry-store.ts'
 import type { HistoryStore } from './history.ts'
-import type { ReplicationStore } from './replication.ts'
+import type { ReplicationStore, SequencedEntry } from './replication.ts'
 
 /* eslint-disable no-restricted-syntax -- These files are parts of one port; the package names its exports itself. */
 export type * from './entry-store.ts'
@@ -68,6 +68,11 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   notes(prefix: string): Promise<Required<Note>[]>
   /** Saves metadata records atomically; the last of each name wins. A shared store needs its lease, or `by`. */
   saveNotes(notes: readonly Note[], by?: 'any server'): Promise<void>
+  /**
+   * Removes these versions and their history from this store alone, without tombstones, and saves the note with that.
+   * Skips those that were replaced meanwhile. Resolves to the number of removed entries. Absent on Redis.
+   */
+  evict?(versions: readonly SequencedEntry[], note: Note): Promise<number>
   /** Sets the one annotator of the store. */
   annotate?(annotator: Annotator): void
   /** Streams a snapshot of the store as a backup. Absent if the backend, such as Redis, has its own backups. */

@@ -22,6 +22,8 @@ export function diagnoseSync(status: SyncStatus): Diagnosis {
   return {
     findings: [
       ...emptyStart(status),
+      ...lacksEvicted(status),
+      ...eviction(status),
       ...peers.flatMap(poorLink),
       ...refusals(status),
       ...links.flatMap((link) => [...unsharedKeys(nodeId, link), ...leaderLacks(nodeId, link)]),
@@ -125,6 +127,32 @@ function emptyStart({ nodeId: node, beganEmpty }: SyncStatus): Finding[] {
         'Stop it, and start it on its own disk or on its newest backup; keep this directory if it has writes that no other node got. If there is neither, wait until all nodes have linked, and recover from them. Only then accept the data as it is.',
     },
   ]
+}
+
+function lacksEvicted({ nodeId: node, lacksEvicted = [] }: SyncStatus): Finding[] {
+  return lacksEvicted.map(({ peer, path }) => ({
+    ...{ kind: 'lacks-evicted', urgency: 'now', node, paths: [path] },
+    command: 'skerry recover --done',
+    says: `lacks entries that ${peer} has evicted, up to ${path}.`,
+    advice:
+      'It has gone back to an older backup, or lost its data, and only a newer backup has them. Restore that into a spare directory, export the entries there, and import them here. Only then accept the data as it is.',
+  }))
+}
+
+function eviction({ nodeId: node, eviction = [] }: SyncStatus): Finding[] {
+  return eviction.flatMap(({ glob, obstacle, unconfirmed }): Finding[] => {
+    const about = { kind: 'evict', urgency: 'later', node, action: 'What to check' } as const
+    if (obstacle !== undefined) {
+      const advice =
+        'Its disk goes on filling. Eviction needs a leader of version 0.4.0 or later with a data directory, and no other node that shares the entries. Run skerry forget for one that is gone.'
+      return [{ ...about, says: `evicts nothing of ${glob}: ${obstacle}.`, advice, paths: [glob] }]
+    }
+    if (unconfirmed === undefined) return []
+    const { count, path } = unconfirmed
+    const says = `keeps ${counted(count, 'old entry', 'old entries')} that its leader has deleted, or whose files it lacks, such as ${path}.`
+    const advice = `These may be the only copies. Export them at ${node} and import them at the leader. If they were deleted on purpose, delete them at ${node} too.`
+    return [{ ...about, says, advice, paths: [path] }]
+  })
 }
 
 const CLONE_ADVICE =

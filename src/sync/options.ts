@@ -39,6 +39,8 @@ export interface SyncOptions {
   readonly branches?: readonly { readonly url: string; readonly keys: readonly string[] }[]
   /** The paths and globs that this node only pushes to its leaders, or only pulls from them. Default: none. */
   readonly directions?: Directions
+  /** The age in milliseconds after which entries of pushed keys are removed from this node, by glob. Default: none. */
+  readonly evict?: ReadonlyMap<string, number>
   /** Addresses of further nodes to link with. */
   readonly peers?: readonly string[]
   /** The shared secrets that encrypt and authenticate connections between nodes. Default: no encryption. */

@@ -1,5 +1,7 @@
 import { EVERYTHING } from '../core/path.ts'
 import type { CollectionStatus } from './collector.ts'
+import type { EvictedGap } from './eviction/confirmations.ts'
+import type { EvictionStatus } from './eviction/evictor.ts'
 import type { CloneStatus } from './fleet/admission.ts'
 import type { RelocationStatus } from './leader/announcement.ts'
 import type { LeaderStatus } from './leader/leadership.ts'
@@ -124,6 +126,10 @@ export interface SyncStatus {
   readonly collection: CollectionStatus
   /** Present from the moment at which this node is found to have started without its data, until `recover --done`. */
   readonly beganEmpty?: BeganEmpty
+  /** The globs of the option `evict`. Absent without it. */
+  readonly eviction?: readonly EvictionStatus[]
+  /** The followers that have evicted entries which this node lacks, until `recover --done`. Absent if there are none. */
+  readonly lacksEvicted?: readonly EvictedGap[]
   /** Number of entry versions held back for an operator's review, since they might resurrect deleted entries. */
   readonly withheld: number
   /** Node ids claimed by several processes, as from a copied data directory. Only one of them is linked. */

@@ -1,6 +1,8 @@
 import type { CommitAsked, CommitPlace } from '../core/commitment.ts'
+import type { Entry } from '../core/entry.ts'
 import { NS_PER_MS } from '../core/env.ts'
 import { type SkerryError, skerryError } from '../core/errors.ts'
+import { filesIn } from '../core/file.ts'
 import type { Audit } from '../core/fleet/findings.ts'
 import type { RecoveryReport } from '../core/fleet/recovery.ts'
 import { readReport } from '../core/fleet/report.ts'
@@ -12,6 +14,8 @@ import { PeerClocks } from './clocks.ts'
 import { Collector } from './collector.ts'
 import { commitGroups, Commits } from './commits/commits.ts'
 import type { SyncEvent } from './event.ts'
+import { Confirmations } from './eviction/confirmations.ts'
+import { LocalEvictor } from './eviction/evictor.ts'
 import { Admission } from './fleet/admission.ts'
 import { Fleet } from './fleet/fleet.ts'
 import { Inquiries } from './fleet/inquiries.ts'
@@ -30,7 +34,7 @@ import { Partials } from './parts/partials.ts'
 import { DEFAULT_PARTS_FROM } from './parts/sender.ts'
 import { type KnownPeer, KnownPeers } from './peers/known.ts'
 import { NO_UNLINKED_PEERS } from './peers/unlinked.ts'
-import type { FeatureMessage, Hello, NodeMessage } from './protocol/messages.ts'
+import type { Evicted, FeatureMessage, Hello, NodeMessage } from './protocol/messages.ts'
 import { offerToOthers } from './protocol/sharing.ts'
 import type { Channel } from './protocol/transport.ts'
 import { EmptyStart } from './recover/empty-start.ts'
@@ -60,6 +64,8 @@ export interface SyncExtension {
   ended?(link: Link): void
   /** Called once a node is forgotten. */
   forgot?(): Promise<void>
+  /** Tells whether this node has all files that an entry refers to. Without it, it has none. */
+  readonly hasFiles?: (entry: Entry) => Promise<boolean>
   /** Begins to fetch the files of a recovery over the link. */
   readonly recoverFiles?: (link: Link) => FileRecovery
 }
@@ -88,6 +94,8 @@ export class Sync {
   readonly #collector: Collector
   readonly #commits: Commits
   readonly #emptyStart: EmptyStart
+  readonly #evictor: LocalEvictor
+  readonly #confirmations: Confirmations
   readonly #oneRecoveryAtATime = serial()
   /** The store's sequence number before each write that may wait for other nodes, oldest first. */
   readonly #awaited = new Set<{ readonly seq: number }>()
@@ -125,6 +133,18 @@ export class Sync {
     this.#commits = new Commits(env, (...asked) => this.#isCommittedAt(...asked))
     this.#collector = new Collector(context, this.addresses, options)
     this.#emptyStart = new EmptyStart(store, options.leader !== undefined)
+    this.#evictor = new LocalEvictor(context, {
+      ages: options.evict ?? new Map(),
+      isToLeader: (link) => {
+        const dialer = this.#links.get(link)
+        return dialer !== undefined && !options.peers?.includes(dialer.url)
+      },
+      changed: () => this.fleet.gossip.changed(),
+    })
+    this.#confirmations = new Confirmations(context, async (entry) => {
+      const { hasFiles } = this.#extensions.find((one) => one.hasFiles) ?? {}
+      return hasFiles?.(entry) ?? filesIn(entry.data).length === 0
+    })
     this.#host = this.#linkHost()
     for (const node of dialedNodes(options, this.#keys)) this.#addDialer(node)
   }
@@ -144,6 +164,7 @@ export class Sync {
         follows: leads,
         isRemote,
       }),
+      evictor: options.evict?.size ? this.#evictor : undefined,
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
       measured: (link) => this.#correctClock(link),
@@ -195,6 +216,7 @@ export class Sync {
     })
     this.addresses.start()
     this.#collector.start()
+    this.#evictor.start()
     this.fleet.start()
   }
 
@@ -226,6 +248,7 @@ export class Sync {
       })
     const { nodeId, epoch, run, seq, withheldCount } = store
     const beganEmpty = this.#emptyStart.status
+    const [eviction, lacksEvicted] = [this.#evictor.status, this.#confirmations.gaps]
     return {
       ...{ nodeId, epoch, run, seq, keys: this.#keys, links, waiting },
       peers: this.peers,
@@ -233,6 +256,8 @@ export class Sync {
       ...this.leadership.status,
       collection: this.#collector.status,
       ...(beganEmpty && { beganEmpty }),
+      ...(eviction.length > 0 && { eviction }),
+      ...(lacksEvicted.length > 0 && { lacksEvicted }),
       withheld: withheldCount,
       clones: this.#admission.clones,
       conflicts: this.#conflicts,
@@ -302,9 +327,10 @@ export class Sync {
     })
   }
 
-  /** Ends the finding `began-empty`. Resolves to false if there was none. */
-  async acceptEmptyStart(): Promise<boolean> {
-    const wasReported = await this.#emptyStart.accept()
+  /** Ends the findings `began-empty` and `lacks-evicted`. Resolves to false if there were none. */
+  async acceptLosses(): Promise<boolean> {
+    const accepted = await Promise.all([this.#emptyStart.accept(), this.#confirmations.accept()])
+    const wasReported = accepted.includes(true)
     this.fleet.gossip.changed()
     return wasReported
   }
@@ -321,6 +347,7 @@ export class Sync {
     await this.fleet.load()
     await this.addresses.load()
     await this.#emptyStart.load()
+    await this.#confirmations.load()
     await this.fleet.measureLag()
   }
 
@@ -372,6 +399,7 @@ export class Sync {
     this.#unwatch()
     this.addresses.stop()
     this.#collector.stop()
+    this.#evictor.stop()
     this.#commits.stop()
     const noted = this.fleet.stop()
     await Promise.all([noted, ...[...this.#links.keys()].map((link) => link.stop())])
@@ -395,7 +423,14 @@ export class Sync {
       this.inquiries.receive(link, message)
     else if (message.kind === 'relocation' || message.kind === 'relocation-answer')
       this.leadership.receive(link, message).catch(link.close)
+    else if (message.kind === 'confirm') return this.#confirmations.confirm(link, message)
+    else if (message.kind === 'confirmed') this.#evictor.confirmed(link, message)
+    else if (message.kind === 'evicted') return this.#checkEvicted(link, message)
     else return Promise.all(this.#extensions.map((one) => one.receive(link, message))).then()
+  }
+
+  async #checkEvicted(link: Link, evicted: Evicted): Promise<void> {
+    if (await this.#confirmations.check(link, evicted)) this.fleet.gossip.changed()
   }
 
   #addDialer({ urls, leads, offer }: DialedNode): void {
@@ -444,7 +479,7 @@ export class Sync {
 
   /** Accepts a peer's link and records the peer. Refuses a duplicate link, or a second process with the same id. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
-    await this.fleet.load()
+    await Promise.all([this.fleet.load(), this.#evictor.load()])
     await this.#admission.admit(link, hello, () => this.fleet.positions.begin(hello.nodeId))
     this.#clocks.note(link)
     // Record only the shared keys, so that nothing waits for acknowledgements of others.
@@ -483,7 +518,8 @@ export class Sync {
     this.fleet.gossip.changed()
     const nodes = this.#known.forgotten
     if (nodes.length > 0) link.wire.send({ kind: 'forget', nodes })
-    for (const part of [this.leadership, ...this.#extensions]) part.opened(link).catch(link.close)
+    for (const part of [this.#evictor, this.leadership, ...this.#extensions])
+      part.opened(link).catch(link.close)
     const { keys } = link.session!
     const clockOffsetMs = link.clockOffsetMs ?? 0
     this.#emit({ type: 'linked', peer, url: dialer?.url, keys, clockOffsetMs })
@@ -492,7 +528,7 @@ export class Sync {
   #ended(link: Link, error: SkerryError): void {
     const dialer = this.#links.get(link)
     this.#links.delete(link)
-    for (const extension of this.#extensions) extension.ended?.(link)
+    for (const part of [this.#evictor, ...this.#extensions]) part.ended?.(link)
     const nodeId = link.peer?.nodeId
     if (nodeId !== undefined) this.#admission.awaitMerges(nodeId, link)
     if (nodeId !== undefined && this.#admitted.get(nodeId) === link) {

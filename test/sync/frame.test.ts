@@ -103,6 +103,10 @@ const messages: Message[] = [
   { kind: 'relocation-answer', stamp: 1_767_602_580_000_000_001n, refusal: undefined },
   { kind: 'relocation-answer', stamp: 1_767_602_580_000_000_001n, refusal: 'no TLS' },
   { kind: 'copy', id: 4, key: 0, after: 'e02users/1' },
+  { kind: 'copy', id: 1, key: 0, after: '', cutoffs: [{ glob: 'sales/*', stamp: 5n }] },
+  { kind: 'confirm', id: 2, versions: [{ path: 'sales/1', stamp: entry.created }] },
+  { kind: 'confirmed', id: 2, held: [0] },
+  { kind: 'evicted', versions: [{ path: 'sales/1', stamp: entry.created }] },
 ]
 
 /** The message with its bytes as they stand by themselves: decoded ones are views of the frame. */

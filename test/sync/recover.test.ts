@@ -195,11 +195,11 @@ test('an office that began empty says so across restarts until that is accepted,
     await chain.office.sync.measureLag()
   }
   await restart()
-  expect([kindsAt(chain.office), await chain.office.sync.acceptEmptyStart()]).toEqual([[], false])
+  expect([kindsAt(chain.office), await chain.office.sync.acceptLosses()]).toEqual([[], false])
   await chain.startOffice(disk())
   await restart()
   expect(kindsAt(chain.office)).toEqual(['began-empty'])
-  expect(await chain.office.sync.acceptEmptyStart()).toBe(true)
+  expect(await chain.office.sync.acceptLosses()).toBe(true)
   await restart()
   await loopNode(chain.loop, 'late', { engine: lateShop, leader: 'office' })
   await chain.pass()

@@ -15,7 +15,7 @@ interface RecoverFlags extends RemoteFlags {
 }
 
 export function addRecover(program: Command): void {
-  const done = new Option('--done', 'accept the data of a node that began empty, as it is')
+  const done = new Option('--done', 'accept the data as it is, after began-empty or lacks-evicted')
   addRemoteFlags(program.command('recover'))
     .description(
       'after a restore, take back the pulled entries that a follower has kept; ask its leader',
@@ -37,8 +37,8 @@ async function recover(flags: RecoverFlags): Promise<void> {
   if (done) {
     const { wasReported } = JSON.parse(text) as { wasReported: boolean }
     const said = wasReported
-      ? 'The data is accepted as it is. The node no longer reports that it began empty.'
-      : 'The node does not report that it began empty, so nothing has changed.'
+      ? 'The data is accepted as it is. The node no longer reports a loss.'
+      : 'The node reports neither that it began empty nor that it lacks evicted entries, so nothing has changed.'
     return void process.stdout.write(`${json ? text : said}\n`)
   }
   const report = JSON.parse(text) as RecoveryReport

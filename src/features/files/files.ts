@@ -90,6 +90,10 @@ export class Files {
       async receive(link, message) {
         if (message.kind === 'files') exchanges.get(link)?.receive(message.body)
       },
+      hasFiles: async ({ path, data }) => {
+        const sizes = filesIn(data).map((file) => this.parts.attachments.sizeAt(path, file))
+        return !(await Promise.all(sizes)).includes(undefined)
+      },
       recoverFiles: (link) =>
         new RecoveredFiles(this.parts, {
           exchange: () => exchanges.get(link),

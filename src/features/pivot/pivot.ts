@@ -260,7 +260,9 @@ export class Pivot {
    * Passes a store's committed changes to replication. Call it after each commit, unless the store was registered with
    * {@link attach}.
    */
-  syncCallback(store: Store, { changes }: Commit): void {
+  syncCallback(store: Store, commit: Commit): void {
+    // Go peers would take an eviction for a delete.
+    const changes = commit.changes.filter(({ evicted }) => !evicted)
     for (const [key, activity] of this.#activities) {
       if (key.store === store) for (const change of changes) activity.note(change)
     }

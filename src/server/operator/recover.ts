@@ -16,7 +16,7 @@ export function recoverRoute(app: FastifyInstance, links: Links): void {
       if (done !== undefined) {
         if (done !== true || Object.keys(fields).length > 1)
           throw skerryError('REQUEST_INVALID', "'done' must be true, and stand alone")
-        return { wasReported: await links.recovery.acceptEmptyStart() }
+        return { wasReported: await links.recovery.acceptLosses() }
       }
       if (typeof from !== 'string') throw skerryError('REQUEST_INVALID', "'from' must be an id")
       if (typeof dryRun !== 'boolean' || typeof drop !== 'boolean')

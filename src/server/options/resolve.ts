@@ -4,6 +4,7 @@ import type { Filter, Filters } from '../../state/rules/filters.ts'
 import type { HistoryCounts } from '../../state/rules/history-retention.ts'
 import { isLoopback } from '../access/host.ts'
 import { withoutBrackets } from './addresses.ts'
+import { evictionAges } from './evict.ts'
 import { type KeyOptions, nativeKeys, pulledKeys, type ResolvedKey, resolveKeys } from './keys.ts'
 import {
   assertOneStorage,
@@ -51,6 +52,8 @@ export interface ResolvedOptions extends Omit<AllOptions, 'data' | 'keys' | 'lea
   readonly leader: string | undefined
   /** The option `history` as it was given, without what the node keeps for its own needs. */
   readonly askedHistory: HistoryCounts
+  /** The ages of the option `evict`, by glob. */
+  readonly evictAfterMs: ReadonlyMap<string, number>
 }
 
 /**
@@ -99,6 +102,7 @@ export function combineOptions(options: AllOptions): ResolvedOptions {
     filters: filtersOf(options),
     history: historyOf(allKeys, options),
     askedHistory: options.history,
+    evictAfterMs: evictionAges(options.evict, allKeys),
   })
 }
 

@@ -12,6 +12,7 @@ import { COMPRESS_MODES, MAX_FIRST_KEYS } from '../../sync/protocol/settings.ts'
 import type { Logger } from '../log.ts'
 import { access, https, limits } from './access.ts'
 import { hostAndPort, keyLeaderUrl, nodeUrl } from './addresses.ts'
+import { ages } from './evict.ts'
 import { key } from './keys.ts'
 import {
   byPath,
@@ -117,6 +118,11 @@ const links = group('Other nodes', {
   pushKey: {
     kind: list(pattern),
     text: 'Key that only goes to the leader. What is deleted there stays here.',
+  },
+  evict: {
+    kind: ages,
+    text: 'Pushed entries to [remove from this node alone](operate/shops.md#evict-old-sales) once its leader has had them for so long, such as `sales/shop-1/*=90d`.',
+    default: {},
   },
   advertise: {
     kind: hostAndPort,

@@ -128,7 +128,7 @@ export async function checkedJson(
   // Stamps would reveal the entries that a read filter or a conditional right hides.
   if (filter !== undefined || !principal.may('read', path)) return 'null'
   const newest = await store.newest(path)
-  let purged = 0n
+  let purged = state.evictedUpTo(path)
   for (const { key, stamp } of store.horizons())
     if (stamp > purged && matches(key, path)) purged = stamp
   return `{"deleted":${newest?.data === null ? stampOf(newest) : 0},"purged":${purged}}`

@@ -37,7 +37,7 @@ export class Operator {
     const [, leader, from] = /Run at (\S+): skerry recover --from ([\w-]+)/.exec(advice) ?? []
     this.#world.note(`the operator follows the advice on ${kind} at ${machine.name}`)
     if (leader !== undefined) return this.#recover(leader, from!)
-    if (command === 'skerry recover --done') await machine.sync.acceptEmptyStart()
+    if (command === 'skerry recover --done') await machine.sync.acceptLosses()
     if (command !== 'skerry withheld') return
     // Each delete of the scenario has kept its tombstone, so nothing that is withheld was deleted on purpose.
     const { store } = machine

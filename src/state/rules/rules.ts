@@ -236,9 +236,9 @@ export class Rules {
   }
 
   /** Calls the user's `onChange` hook for a change that readers can see. */
-  announce({ entry: { path }, before, after }: Change): void {
+  announce({ entry: { path }, before, after, evicted }: Change): void {
     const onChange = this.#of('onChange').of(path)?.filter.onChange
-    if (onChange === undefined || before === after) return
+    if (onChange === undefined || before === after || evicted) return
     this.#hooks.notify('onChange', path, () =>
       onChange({ path, before: before && valueOf(before), after: after && valueOf(after) }),
     )

@@ -11,6 +11,7 @@ import { IdempotencyKeys } from './idempotency.ts'
 import { lostVersion } from './lost-write.ts'
 import { authorName, isRange } from '../entry-store.ts'
 import type { Delivered, Delivery, Write, Writer, Written } from '../entry-store.ts'
+import { evictionOf } from '../eviction.ts'
 import { type StoredVersion, JOINED, visible } from '../stored-version.ts'
 import { nameInKey, overruledKey } from '../layout.ts'
 import { coveredBy, deletedBy, type RangeDelete, rangeDeleteOp } from '../range-delete.ts'
@@ -381,12 +382,27 @@ export class Group extends Staging {
 
   /** Garbage-collects the path's tombstone with sequence number `seq`. False if it was replaced or removed meanwhile. */
   collect(path: string, seq: number): boolean {
+    const held = this.#remove(path, seq)
+    if (held && this.#context.archive)
+      this.history.push({ does: 'outlive', path, tombstone: held.entry })
+    return held !== undefined
+  }
+
+  /** Removes the path's entry with sequence number `seq`, and leaves no tombstone. False if it was replaced meanwhile. */
+  evict(path: string, seq: number): boolean {
+    const held = this.#remove(path, seq)
+    if (held === undefined) return false
+    if (this.#context.archive) this.history.push({ does: 'clear', path })
+    this.changes.push(evictionOf(held))
+    return true
+  }
+
+  #remove(path: string, seq: number): StoredVersion | undefined {
     const held = this.held(path)
     const durable = held !== undefined && !this.records.has(path)
-    if (!durable || held.seq !== seq || held.visibleEntry !== undefined) return false
+    if (!durable || held.seq !== seq || held.visibleEntry !== undefined) return undefined
     this.set(this.collected, path, held)
-    if (this.#context.archive) this.history.push({ does: 'outlive', path, tombstone: held.entry })
-    return true
+    return held
   }
 
   /** Accepts (`release`) or deletes (`drop`) a withheld version. The result replicates as a local change. */

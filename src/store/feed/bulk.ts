@@ -16,13 +16,13 @@ export function isBulk({ changes, loaded }: Group): boolean {
 }
 
 /** Builds a summary of a large commit: the written entries, and a few globs covering every changed path. */
-export function summarize({ records }: Group): Bulk {
+export function summarize({ records, collected }: Group): Bulk {
   const written: Entry[] = []
   for (const held of records.values()) {
     const entry = visible(held)
     if (entry !== undefined) written.push(entry)
   }
-  return { patterns: covering(records.keys()), written }
+  return { patterns: covering([...records.keys(), ...collected.keys()]), written }
 }
 
 /** Describes the range deletes of a commit for its listeners. */

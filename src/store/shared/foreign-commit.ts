@@ -1,5 +1,6 @@
 import type { EngineOp } from '../engine.ts'
 import type { Change } from '../entry-store.ts'
+import { evictionOf } from '../eviction.ts'
 import { type StoredVersion, visible } from '../stored-version.ts'
 import { RANGE_DELETE_KEY } from '../layout.ts'
 import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.ts'
@@ -28,6 +29,7 @@ export class ForeignCommit {
       this.#replaced.set(path, old)
       if (held) this.#record(held, old, deletedBy(old, ranges))
       else if (old) this.collected.set(path, old)
+      if (!held && visible(old)) this.changes.push(evictionOf(old!))
     }
     this.changes.sort((a, b) => a.seq - b.seq)
   }

@@ -26,6 +26,10 @@ export class PushedKeyRecovery {
     )
   }
 
+  get isTaking(): boolean {
+    return this.#isTaking
+  }
+
   get offer(): Offer {
     const usual = this.#usual
     return this.#isTaking ? { ...usual, takes: [...usual.takes, ...this.#pushed] } : usual

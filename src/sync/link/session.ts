@@ -2,7 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { inFormat4 } from '../../core/members/members.ts'
-import { matches } from '../../core/path.ts'
+import { intersect, matches } from '../../core/path.ts'
 import type { Merged, SequencedEntry, Store } from '../../store/store.ts'
 import type { SyncEvent } from '../event.ts'
 import { EntryCarrier } from '../protocol/carrier.ts'
@@ -11,6 +11,7 @@ import { WINDOW_BYTES } from '../protocol/greeting.ts'
 import type {
   Ack,
   Changes,
+  Cutoff,
   Hello,
   HorizonRaised,
   Message,
@@ -23,6 +24,7 @@ import type { Sharing } from '../protocol/sharing.ts'
 import { Intake, type IntakeHost, type IntakeLink } from '../repair/intake.ts'
 import { Mirror } from '../repair/mirror.ts'
 import { Repairs, type RepairsLink } from '../repair/repairs.ts'
+import type { RepairLink } from '../repair/target.ts'
 import { Arrival } from '../stream/arrival.ts'
 import { HiddenChanges } from '../stream/hidden.ts'
 import { Incoming } from '../stream/incoming.ts'
@@ -44,6 +46,9 @@ export interface SessionHost extends IntakeHost {
   readonly waker: Waker
   readonly repairIntervalMs: number
   readonly withheldCounts: WithheldCounts
+  /** Absent if the node evicts nothing. */
+  readonly evictor?:
+    (Pick<RepairLink, 'resending'> & { readonly cutoffs: readonly Cutoff[] }) | undefined
   emit(event: SyncEvent): void
   acknowledged(nodeId: string): void
   /** Called if the peer knows this node's id with other data, before any of the peer's changes are merged. */
@@ -159,6 +164,21 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   /** True once the outgoing and the incoming stream of changes have both started. */
   get open(): boolean {
     return this.#outgoing !== undefined && this.#incoming !== undefined
+  }
+
+  get cutoffs(): readonly Cutoff[] | undefined {
+    return this.#handshake.recovery?.isTaking ? this.host.evictor?.cutoffs : undefined
+  }
+
+  /** Leaves out the pushed keys with evicted entries, whose hash trees always differ from the leader's. */
+  get comparedKeys(): readonly string[] {
+    const evicted = this.host.evictor?.cutoffs ?? []
+    const isEvicted = (key: string) => evicted.some(({ glob }) => intersect(glob, key))
+    return this.keys.filter((key) => this.sharing.taken.includes(key) || !isEvicted(key))
+  }
+
+  resending(entries: readonly SequencedEntry[]): Promise<void> | undefined {
+    return this.host.evictor?.resending(entries)
   }
 
   get unrepaired(): readonly string[] {

@@ -105,3 +105,5 @@ export function record<T>(fields: Fields<T>): Field<T> {
     },
   }
 }
+
+export const namedVersion = record<{ path: string; stamp: bigint }>({ path: text, stamp })

@@ -10,6 +10,7 @@ import {
   type Fields,
   flag,
   list,
+  namedVersion,
   nullable,
   optional,
   record,
@@ -19,7 +20,7 @@ import {
   text,
   texts,
 } from './fields.ts'
-import type { Compared, Forget, Message, Tail } from './messages.ts'
+import type { Compared, Cutoff, Forget, Message, Tail } from './messages.ts'
 import { bothWays, type Offer } from './sharing.ts'
 
 type Kind = Message['kind']
@@ -40,6 +41,7 @@ function format<T>(rights: Format<T>['rights'], fields: NoInfer<Fields<T>>): For
 }
 
 const entries = list(entry)
+const cutoffs = optional(list(record<Cutoff>({ glob: text, stamp })))
 const position = nullable(record<Position>({ epoch: text, run: text, seq: count }))
 
 const differing: Field<Compared['differing']> = {
@@ -154,7 +156,7 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
     sums: bytes,
   }),
   compared: format('shared', { id: count, differing }),
-  items: format('shared', { id: count, key: count, from: text, to: text, items: bytes }),
+  items: format('shared', { id: count, key: count, from: text, to: text, items: bytes, cutoffs }),
   entries: format('shared', {
     id: count,
     entries,
@@ -179,7 +181,7 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   // The receiver of these two checks that the sender is its leader or follower.
   relocation: format('none', { stamp, url: nullable(text), node: text }),
   'relocation-answer': format('none', { stamp, refusal: nullable(text) }),
-  copy: format('shared', { id: count, key: count, after: text }),
+  copy: format('shared', { id: count, key: count, after: text, cutoffs }),
   // The rights are checked on the inflated frame.
   deflated: format('none', { bytes }),
   receipts: format('shared', { receipts: opaque }),
@@ -198,6 +200,9 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   }),
   recover: format('shared', { id: count, key: count, from: text, to: text, items: bytes }),
   recovered: format('shared', { key: count }),
+  confirm: format('shared', { id: count, versions: list(namedVersion) }),
+  confirmed: format('shared', { id: count, held: counts }),
+  evicted: format('shared', { versions: list(namedVersion) }),
 }
 
 const KINDS = Object.keys(FORMATS) as Kind[]

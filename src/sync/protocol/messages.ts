@@ -23,6 +23,7 @@ export const OLDEST_PROTOCOL = 1
  * - `people`: a leader hands a follower that asks the people of its place
  * - `recover`: a leader can ask a follower for the pulled versions that are ahead of its own
  * - `conditions`: a list of people may have rights with `where` and `fields`
+ * - `evict`: a leader confirms that it holds entries, before a follower evicts them
  */
 export const FEATURES = [
   'withheld',
@@ -38,6 +39,7 @@ export const FEATURES = [
   'mirror',
   'recover',
   'conditions',
+  'evict',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */
@@ -214,10 +216,18 @@ export interface Items {
   readonly from: string
   readonly to: string
   readonly items: Uint8Array
+  /** The old entries that the sender would evict, and so does not want. Older releases send them all the same. */
+  readonly cutoffs?: readonly Cutoff[] | undefined
+}
+
+/** Stands for the versions under a glob up to a timestamp. */
+export interface Cutoff {
+  readonly glob: string
+  readonly stamp: bigint
 }
 
 /** Like {@link Items}, from a leader, for the versions of a pulled key that are ahead of its own. Requires `recover`. */
-export interface Recover extends Omit<Items, 'kind'> {
+export interface Recover extends Omit<Items, 'kind' | 'cutoffs'> {
   readonly kind: 'recover'
 }
 
@@ -234,6 +244,7 @@ export interface Copy {
   readonly key: number
   /** The paging cursor: the field `upTo` of the previous response; empty for the first page. */
   readonly after: string
+  readonly cutoffs?: Items['cutoffs']
 }
 
 /** The entries sent in an anti-entropy repair, with hints that keep the receiver from undoing deletes. */
@@ -425,6 +436,34 @@ export interface PeopleOffer {
   readonly fault: string | undefined
 }
 
+/** The most versions in one {@link Confirm} or {@link Evicted}. */
+export const MAX_CONFIRMED = 500
+
+export interface NamedVersion {
+  readonly path: string
+  readonly stamp: bigint
+}
+
+/** A follower's question whether its leader holds these versions. Requires the `evict` extension. */
+export interface Confirm {
+  readonly kind: 'confirm'
+  readonly id: number
+  readonly versions: readonly NamedVersion[]
+}
+
+export interface Confirmed {
+  readonly kind: 'confirmed'
+  readonly id: number
+  /** The indexes of the versions that the sender holds, or holds corrected, with their files. */
+  readonly held: readonly number[]
+}
+
+/** The last versions that a follower has evicted. A leader that lacks one has gone back. Requires `evict`. */
+export interface Evicted {
+  readonly kind: 'evicted'
+  readonly versions: readonly NamedVersion[]
+}
+
 /** A message that a feature handles. */
 export type FeatureMessage = ReceiptList | FileMessage | PeopleHeld | PeopleOffer
 
@@ -442,7 +481,16 @@ export interface Bye {
 
 /** A message handled by the node itself, rather than by the replication session of one connection. */
 export type NodeMessage =
-  Forget | Reports | Relocation | RelocationAnswer | Inquiry | InquiryAnswer | FeatureMessage
+  | Forget
+  | Reports
+  | Relocation
+  | RelocationAnswer
+  | Inquiry
+  | InquiryAnswer
+  | Confirm
+  | Confirmed
+  | Evicted
+  | FeatureMessage
 
 const NODE_KINDS: ReadonlySet<Message['kind']> = new Set<NodeMessage['kind']>([
   'forget',
@@ -455,6 +503,9 @@ const NODE_KINDS: ReadonlySet<Message['kind']> = new Set<NodeMessage['kind']>([
   'files',
   'people-held',
   'people',
+  'confirm',
+  'confirmed',
+  'evicted',
 ])
 
 export function isNodeMessage(message: Message): message is NodeMessage {

@@ -6,7 +6,7 @@ import { HIGH_WATERMARK, type Store } from '../../store/store.ts'
 import { count, flag, record, text } from '../protocol/fields.ts'
 import { FOLLOWS, type Hello } from '../protocol/messages.ts'
 
-const NOTE = 'began empty'
+export const EMPTY_START_NOTE = 'began empty'
 
 /** The evidence that a node has started without the data that it once had. */
 export interface BeganEmpty {
@@ -19,6 +19,11 @@ export interface BeganEmpty {
 type Noted = BeganEmpty & { readonly isAccepted: boolean }
 
 const NOTED = record<Noted>({ peer: text, noticedMs: count, isAccepted: flag })
+
+/** True if the note, as a backup has it, stands for an empty start that no operator has accepted. */
+export function isReported(note: Uint8Array): boolean {
+  return !NOTED.read(unpack(note), EMPTY_START_NOTE).isAccepted
+}
 
 /**
  * Notices that a node without a leader runs on an empty or unmounted data directory. Followers send back only what they
@@ -35,8 +40,8 @@ export class EmptyStart {
   }
 
   readonly load = untilDone(async () => {
-    const note = await readNote(this.#store, NOTE)
-    this.#noted = note && NOTED.read(unpack(note), NOTE)
+    const note = await readNote(this.#store, EMPTY_START_NOTE)
+    this.#noted = note && NOTED.read(unpack(note), EMPTY_START_NOTE)
   })
 
   /** Undefined unless an empty start was noticed, and not accepted since. */
@@ -68,7 +73,7 @@ export class EmptyStart {
   }
 
   async #save(noted: Noted): Promise<void> {
-    await this.#store.saveNotes([{ name: NOTE, value: pack(NOTED.write(noted)) }])
+    await this.#store.saveNotes([{ name: EMPTY_START_NOTE, value: pack(NOTED.write(noted)) }])
     this.#noted = noted
   }
 }

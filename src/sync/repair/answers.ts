@@ -1,5 +1,7 @@
 import { hasLostEntries } from '../../store/disk-health.ts'
+import { type Entry, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
+import { matches } from '../../core/path.ts'
 import { DIGEST_BYTES, DIGEST_FANOUT, DIGEST_LEVELS } from '../../store/digest.ts'
 import type { Store } from '../../store/store.ts'
 import { itemOf, newer, unpackItems } from './items.ts'
@@ -7,6 +9,7 @@ import {
   type Compare,
   type Compared,
   type Copy,
+  type Cutoff,
   type Entries,
   type Items,
   type Recover,
@@ -75,7 +78,8 @@ export async function answerItems(
     if (hashed.entry.members && isListed && (isNewer.mine || isNewer.theirs))
       isNewer.mine = isNewer.theirs = true
     const isDue = isSent && (isNewer.mine || (leads && isNewer.theirs))
-    if (isDue && carrier.fits(hashed.entry)) found.push(hashed)
+    const isUnwanted = !isListed && isCutOff(hashed.entry, question.cutoffs)
+    if (isDue && !isUnwanted && carrier.fits(hashed.entry)) found.push(hashed)
     if (isTaken && isNewer.theirs) wanted.push(hashed.hash)
   }
   for (const [missing, { settled }] of theirs) {
@@ -119,7 +123,7 @@ export async function answerRecover(
 export async function answerCopy(
   link: RepairLink,
   { key, paths }: RepairTarget,
-  { id, after }: Copy,
+  { id, after, cutoffs }: Copy,
 ): Promise<Entries> {
   const { store, carrier, sharing } = link
   const isSettled = settledUnder(link, key)
@@ -128,7 +132,14 @@ export async function answerCopy(
   }
   const { placed, mark } = await store.pages.after(paths, after)
   const found = placed.filter(
-    (each) => !(each.entry.data === null && isSettled(each)) && carrier.fits(each.entry),
+    (each) =>
+      !(each.entry.data === null && isSettled(each)) &&
+      !isCutOff(each.entry, cutoffs) &&
+      carrier.fits(each.entry),
   )
   return { kind: 'entries', id, wanted: [], upTo: mark, ...(await repairEntries(link, key, found)) }
+}
+
+function isCutOff(entry: Entry, cutoffs: readonly Cutoff[] = []): boolean {
+  return cutoffs.some(({ glob, stamp }) => stampOf(entry) <= stamp && matches(glob, entry.path))
 }

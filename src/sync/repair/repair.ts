@@ -51,7 +51,7 @@ export class Repair {
 
   /** Copies the peer's entries of a key that is empty here. Comparing hash trees then finds the changes meanwhile. */
   async #copy(digest: Digest): Promise<void> {
-    const { key, index } = this.#target
+    const [{ key, index }, { cutoffs }] = [this.#target, this.#link]
     if (!supports(this.#link.peer, 'copy')) return
     // Counting may take the peer a full scan, so don't wait for it.
     let total = 0
@@ -62,7 +62,7 @@ export class Repair {
     // Queue several pages, so that the next ones are fetched while one is merged.
     const merging: Promise<void>[] = []
     for (let after: string | undefined = ''; after !== undefined;) {
-      const request: Omit<Copy, 'id'> = { kind: 'copy', key: index, after }
+      const request: Omit<Copy, 'id'> = { kind: 'copy', key: index, after, cutoffs }
       const page = await this.#driver.request('entries', (id) => ({ ...request, id }))
       after = page.upTo === '' ? undefined : page.upTo
       const merged = this.#link.merge(page, key)
@@ -78,13 +78,13 @@ export class Repair {
   /** Exchanges the differing versions in a range of hashes, page by page. */
   async #exchange(digest: Digest, { from, to }: HashRange): Promise<void> {
     const link = this.#link
-    const { key, paths, index } = this.#target
+    const [{ key, paths, index }, { cutoffs }] = [this.#target, link]
     let next = from
     while (next < to) {
       const page = await hashedPage(link, paths, next, to)
       const items = packItems(page.entries, link.env.hash, settledUnder(link, key))
       const request = { kind: 'items', key: index, from: next, to: page.upTo, items } as const
-      const answer = await this.#driver.request('entries', (id) => ({ ...request, id }))
+      const answer = await this.#driver.request('entries', (id) => ({ ...request, id, cutoffs }))
       await Promise.all([link.merge(answer, key), this.#reconcile(page.entries, answer)])
       this.#report(digest, this.#comparison.total)
       next = answer.upTo

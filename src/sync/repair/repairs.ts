@@ -28,6 +28,8 @@ export interface RepairProgress {
 export interface RepairsLink extends RepairLink {
   /** True if this node opened the connection, and so drives the repairs. */
   readonly dialed: boolean
+  /** The keys that are compared periodically. */
+  readonly comparedKeys: readonly string[]
   /** Called once this node and the peer hold the same versions under the replicated path or glob `key`. */
   repaired(key: string): Promise<void>
   /** Called after each repair, once its key no longer counts as unrepaired. */
@@ -81,14 +83,14 @@ export class Repairs implements RepairDriver {
     intervalMs: number,
     keys: readonly string[] = [...this.open, ...this.#link.mirror.due],
   ): void {
-    const { env, sharing, mirror, fail } = this.#link
+    const { env, comparedKeys, mirror, fail } = this.#link
     this.#restingMs = undefined
     this.#repairAll(keys)
       .then(() => {
         if (this.#closed) return
         if (mirror.due.size > 0) return this.drive(intervalMs)
         const delayMs = intervalMs * (0.5 + env.random())
-        this.#cancelTimer = env.setTimer(delayMs, () => this.drive(intervalMs, sharing.keys))
+        this.#cancelTimer = env.setTimer(delayMs, () => this.drive(intervalMs, comparedKeys))
         this.#restingMs = intervalMs
         return this.#link.allRepaired()
       })

@@ -1,0 +1,106 @@
+import { type Entry, stampOf } from '../../core/entry.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import { untilDone } from '../../core/once.ts'
+import { TimeSlice } from '../../core/time-slice.ts'
+import type { SyncContext } from '../link/context.ts'
+import type { Link } from '../link/link.ts'
+import { flag, record, stamp, text } from '../protocol/fields.ts'
+import {
+  type Confirm,
+  type Evicted,
+  MAX_CONFIRMED,
+  type NamedVersion,
+} from '../protocol/messages.ts'
+import { DurableMap } from '../protocol/records.ts'
+
+/** The evidence that this node has gone back to a time before entries that a follower has evicted. */
+export interface EvictedGap {
+  readonly peer: string
+  /** The newest such entry that the follower has named. */
+  readonly path: string
+  /** When that was written, in Unix milliseconds. */
+  readonly writtenMs: number
+}
+
+interface Noted extends NamedVersion {
+  readonly isAccepted: boolean
+}
+
+const NOTED = record<Noted>({ path: text, stamp, isAccepted: flag })
+
+/** The leader's side of eviction: confirms that it holds a follower's entries, and notices if it lacks evicted ones. */
+export class Confirmations {
+  readonly #context: SyncContext
+  readonly #hasFiles: (entry: Entry) => Promise<boolean>
+  readonly #gaps: DurableMap<Noted>
+
+  /** @param hasFiles tells whether this node has all files that an entry refers to */
+  constructor(context: SyncContext, hasFiles: (entry: Entry) => Promise<boolean>) {
+    this.#context = context
+    this.#hasFiles = hasFiles
+    this.#gaps = new DurableMap(context.store, 'lacks evicted/', NOTED)
+  }
+
+  readonly load = untilDone(() => this.#gaps.load())
+
+  /** The gaps that no operator has accepted yet. */
+  get gaps(): EvictedGap[] {
+    return [...this.#gaps].flatMap(([peer, { path, stamp, isAccepted }]) =>
+      isAccepted ? [] : { peer, path, writtenMs: Number(stamp / NS_PER_MS) },
+    )
+  }
+
+  /** Answers which of a follower's versions this node holds, or holds corrected, with their files. */
+  async confirm(link: Link, { id, versions }: Confirm): Promise<void> {
+    const { store, env } = this.#context
+    assertFew(versions)
+    await store.catchUp?.()
+    const [held, slice] = [[] as number[], new TimeSlice(env)]
+    const damaged = new Set(store.disk?.damage.paths())
+    for (const [at, version] of versions.entries()) {
+      if (slice.isOver) await slice.next()
+      const entry = await this.#notOlder(link, version)
+      if (entry?.data && !damaged.has(entry.path) && (await this.#hasFiles(entry))) held.push(at)
+    }
+    link.wire.send({ kind: 'confirmed', id, held })
+  }
+
+  /** Looks for the last versions that a follower has evicted. Resolves to true if that reveals a new gap. */
+  async check(link: Link, { versions }: Evicted): Promise<boolean> {
+    const { nodeId: peer } = link.peer!
+    assertFew(versions)
+    await this.load()
+    let newest: NamedVersion | undefined
+    for (const version of versions.filter(({ path }) => link.session!.sharing.takes(path))) {
+      // A tombstone shows that the entry was here, and was deleted on purpose.
+      const isLost = (await this.#notOlder(link, version)) === undefined
+      if (isLost && version.stamp > (newest?.stamp ?? 0n)) newest = version
+    }
+    // The follower names the same versions on each link, until it has evicted others.
+    if (newest === undefined || newest.stamp === this.#gaps.get(peer)?.stamp) return false
+    await this.#gaps.save(peer, { ...newest, isAccepted: false })
+    return true
+  }
+
+  /** Accepts the gaps that are known so far. Resolves to false if there were none. */
+  async accept(): Promise<boolean> {
+    await this.load()
+    const open = [...this.#gaps].filter(([, { isAccepted }]) => !isAccepted)
+    for (const [peer, gap] of open) await this.#gaps.save(peer, { ...gap, isAccepted: true })
+    return open.length > 0
+  }
+
+  /** Reads this node's version of a path, if that is the named one or a later one. */
+  async #notOlder({ session }: Link, { path, stamp }: NamedVersion): Promise<Entry | undefined> {
+    const { store } = this.#context
+    if (!session!.sharing.takes(path)) return undefined
+    const entry = await store.newest(path)
+    return entry && stampOf(entry) >= stamp ? entry : undefined
+  }
+}
+
+function assertFew({ length }: readonly NamedVersion[]): void {
+  if (length > MAX_CONFIRMED)
+    throw skerryError('LINK_PROTOCOL', `it names more than ${MAX_CONFIRMED} versions`)
+}

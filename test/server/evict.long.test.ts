@@ -1,0 +1,183 @@
+import { readdir } from 'node:fs/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
+import { restoreBackup } from '../../src/assembly/restore.ts'
+import { run } from '../cli/in-process.ts'
+import { tablet } from '../client/offline/tablet.ts'
+import { freePort } from '../free-port.ts'
+import { releasedBuild } from '../released/builds.ts'
+import { directory } from './directory.ts'
+import { runningNode } from './running.ts'
+
+const SALES = 'sales/*'
+const EVICTING = { evict: { [SALES]: '1s' } }
+
+const onDisk = async (options: ServerOptions) =>
+  runningNode({ memory: false, data: await directory(), ...options })
+const officeAt = async (options: ServerOptions = {}) => onDisk({ id: 'office', ...options })
+const shopOf = ({ url }: { url: string }, options: ServerOptions = {}) =>
+  onDisk({ id: 'shop', leader: url, pushKey: [SALES], ...options })
+
+const sales = async ({ state }: Server) => (await state.keys(SALES)).map((path) => path.slice(6))
+const findings = (node: Server) => node.status().fleet[0]!.findings ?? []
+const kinds = (node: Server) => findings(node).map(({ kind }) => kind)
+
+test('an evicted sale leaves watches, indexes, history and devices, but is no delete', async () => {
+  const [office, onChange] = [await officeAt(), vi.fn()]
+  const shop = await shopOf(office, {
+    ...{ ...EVICTING, index: { [SALES]: ['till'] }, history: { [SALES]: 5 } },
+    filters: { [SALES]: { onChange } },
+  })
+  const till = await tablet({ keep: [SALES] }).visit(shop)
+  const sizes: number[] = []
+  shop.state.watch(SALES, ({ length }) => void sizes.push(length))
+  await shop.state.set('other/1', 1)
+  for (const cents of [1, 2]) await shop.state.set('sales/1', { till: 7, cents })
+  const { cursor } = await shop.state.text.feed.page(SALES, {})
+  await expect.poll(() => sizes.slice(-2)).toEqual([1, 0])
+  expect((await shop.state.count(SALES, { where: { till: 7 } })).count).toBe(0)
+  expect((await shop.state.history('sales/1')).versions).toEqual([])
+  expect((await shop.state.text.feed.page(SALES, { after: cursor })).changes).toEqual([])
+  await expect.poll(() => till.list(SALES)).toEqual([])
+  expect([await shop.store.newest('sales/1'), onChange.mock.calls.length]).toEqual([undefined, 2])
+  expect([await sales(office), await shop.state.keys('other/*')]).toEqual([['1'], ['other/1']])
+  expect(shop.status().sync.eviction).toMatchObject([{ glob: SALES, ageMs: 1000, evicted: 1 }])
+})
+
+test('a consumer of the feed that has missed an evicted sale is told to start over', async () => {
+  const shop = await shopOf(await officeAt(), EVICTING)
+  const { cursor } = await shop.state.text.feed.page(SALES, {})
+  await shop.state.set('sales/1', 1)
+  await expect.poll(() => sales(shop)).toEqual([])
+  await expect(shop.state.text.feed.page(SALES, { after: cursor })).rejects.toMatchObject({
+    code: 'SKERRY_CURSOR_GONE',
+  })
+})
+
+test('a sale stays and is reported while the office has deleted it or lacks its file', async () => {
+  const [office, data] = [await officeAt({ maxFileBytes: 100 }), await directory()]
+  const first = await shopOf(office, { data })
+  const photoOf = (size: number) => first.putFile(new Blob(['x'.repeat(size)]))
+  const [small, large] = [await photoOf(10), await photoOf(1000)]
+  await first.state.set('sales/deleted', 1)
+  await first.state.set('sales/corrected', 1)
+  await first.state.set('sales/small', { photo: small })
+  await first.state.set('sales/large', { photo: large })
+  await expect.poll(() => sales(office)).toHaveLength(4)
+  await first.close()
+  await office.state.delete('sales/deleted')
+  await office.state.set('sales/corrected', 2)
+  const shop = await shopOf(office, { data, ...EVICTING, fileTtlMs: 1000 })
+  await expect.poll(() => sales(shop)).toEqual(['deleted', 'large'])
+  const finding = () => findings(shop).find(({ kind }) => kind === 'evict')?.says
+  await expect.poll(finding).toContain('keeps 2 old entries')
+  const files = async () => (await readdir(`${data}/files`, { recursive: true })).join()
+  await expect.poll(files).not.toContain(small.$file)
+  expect(await files()).toContain(large.$file)
+
+  await office.state.set('sales/deleted', 1)
+  await shop.state.delete('sales/large')
+  await expect.poll(async () => [await sales(shop), finding()]).toEqual([[], undefined])
+})
+
+test('a restore to before evicted sales is reported until it is accepted, also across restarts', async () => {
+  const [port, backup, data] = [await freePort(), `${await directory()}/b`, await directory()]
+  let office = await officeAt({ port })
+  const shop = await shopOf(office, EVICTING)
+  await office.backupTo(backup)
+  await shop.state.set('sales/1', 1)
+  await expect.poll(() => sales(shop)).toEqual([])
+  await office.close()
+  await restoreBackup(backup, data)
+  const status = async () => {
+    await expect.poll(() => office.status().sync.links.some(({ open }) => open)).toBe(true)
+    return (await run(['status', '--url', office.url])).stdout
+  }
+  for (let starts = 0; starts < 2; starts++) {
+    office = await officeAt({ port, data })
+    expect(await status()).toContain('lacks entries that shop has evicted, up to sales/1')
+    if (starts === 1) await run(['recover', '--done', '--url', office.url])
+    await office.close()
+  }
+  office = await officeAt({ port, data })
+  expect(await status()).not.toContain('evicted')
+})
+
+test('a new machine gets only the sales that it would keep', async () => {
+  const office = await officeAt()
+  const old = await shopOf(office)
+  await old.state.set('sales/new', 1)
+  await expect.poll(() => sales(office)).toEqual(['new'])
+  await old.close()
+  const created = office.store.time() - 2n * 3_600_000_000_000n
+  const entries = Array.from({ length: 3000 }, (_, n) => {
+    return {
+      path: `sales/${n}`,
+      created,
+      updated: 0n,
+      origin: 'shop',
+      data: `"${'x'.repeat(999)}"`,
+    }
+  })
+  await office.store.merge(entries, { peer: 'shop' })
+  const shop = await shopOf(office, { evict: { [SALES]: '1h' }, compress: 'never' })
+  await expect.poll(() => shop.status().sync.links[0]?.pushed).toEqual([SALES])
+  await expect.poll(() => sales(shop)).toEqual(['new'])
+  await expect.poll(() => shop.status().sync.links[0]?.pushed).toEqual([SALES])
+  expect(shop.store.seq).toBe(1)
+})
+
+test.each([
+  ['keeps its data in memory only', () => runningNode({ id: 'office' })],
+  [
+    'runs a version before 0.4.0',
+    async () => {
+      const build = await releasedBuild('26987e77')
+      const node = await build.createServer({ id: 'office', port: 0, data: await directory() })
+      onTestFinished(() => node.close())
+      await node.listen()
+      return node
+    },
+  ],
+])('nothing is evicted if the leader %s', async (why, start) => {
+  const shop = await shopOf(await start(), EVICTING)
+  await shop.state.set('sales/1', 1)
+  await expect
+    .poll(() => findings(shop)[0]?.says)
+    .toBe(`evicts nothing of ${SALES}: office ${why}.`)
+  expect(await sales(shop)).toEqual(['1'])
+})
+
+test('nothing is evicted while another node shares the entries, until it is forgotten', async () => {
+  const [office, data] = [await officeAt(), await directory()]
+  const first = await shopOf(office, { data })
+  const spare = await onDisk({ id: 'spare', peers: [first.url] })
+  await first.state.set('sales/1', 1)
+  await expect.poll(() => sales(spare)).toEqual(['1'])
+  await Promise.all([spare.close(), first.close()])
+  const shop = await shopOf(office, { data, ...EVICTING })
+  await expect.poll(() => kinds(shop)).toContain('evict')
+  expect(await sales(shop)).toEqual(['1'])
+  await run(['forget', 'spare', '--url', shop.url])
+  await expect.poll(() => sales(shop)).toEqual([])
+})
+
+test.each([
+  [{ 'notes/*': '1d' }, 'only entries under a key of --push-key'],
+  [{ [SALES]: '90' }, 'an age with the unit'],
+  [{ [SALES]: 90 }, 'an age with the unit'],
+  [{ [SALES]: '0d' }, 'an age with the unit'],
+  [{ [SALES]: '1d', 'sales/a': '2d' }, 'overlaps'],
+])('the option evict refuses %o', async (evict, why) => {
+  const options = { memory: true, leader: '127.0.0.1:1', pushKey: [SALES], evict }
+  await expect(createServer(options as never)).rejects.toThrow(why)
+})
+
+test.each([{ ttlMs: 1000 }, { limit: { count: 5 } }])(
+  'the filter %o on a pushed key warns that it deletes at the leader too',
+  async (filter) => {
+    const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn(), debug: vi.fn() }
+    await shopOf(await officeAt(), { logger, filters: { [SALES]: filter } })
+    expect(logger.warn).toHaveBeenCalledWith({ pattern: SALES }, expect.stringContaining('--evict'))
+  },
+)
