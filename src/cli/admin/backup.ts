@@ -1,11 +1,17 @@
 import type { Command } from 'commander'
-import { resolve } from 'node:path'
-import { SkerryError, skerryError } from '../../core/errors.ts'
+import { join, resolve } from 'node:path'
+import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { counted } from '../../core/fleet/words.ts'
 import type { BackupManifest } from '../../server/backup/backup.ts'
 import { count } from '../output.ts'
 import { Progress } from '../progress.ts'
-import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
+import {
+  addRemoteFlags,
+  millisecondsOf as wholeNumberOf,
+  Remote,
+  type RemoteFlags,
+  withQuery,
+} from '../remote.ts'
 
 interface AnswerFlags {
   readonly json?: true
@@ -14,6 +20,7 @@ interface AnswerFlags {
 interface BackupFlags extends RemoteFlags, AnswerFlags {
   readonly data?: string
   readonly for?: string
+  readonly keep?: number
 }
 
 interface RestoreFlags extends AnswerFlags {
@@ -22,16 +29,25 @@ interface RestoreFlags extends AnswerFlags {
 
 const JSON_FLAG = ['--json', 'answer in JSON on a terminal too'] as const
 
+const LACKS =
+  'A backup has no token file, secrets, certificates or configuration. Keep copies of these apart from it.'
+
 export function addBackup(program: Command): void {
   addRemoteFlags(program.command('backup'))
     .description('take a backup of a node, while it serves')
-    .argument('<dir>', 'where to; must be empty or not there')
+    .argument('<dir>', 'where to; must be empty or not there, except with --keep')
+    .option(
+      '--keep <n>',
+      'write a dated folder under <dir>, and keep only the newest n',
+      wholeNumberOf,
+    )
     .option('--data <dir>', "the node's data directory, if it may not be running")
     .option(
       '--for <version>',
       'with --data: a backup that version 0.1.0 can restore, to go back to it',
     )
     .option(...JSON_FLAG)
+    .addHelpText('after', `\n${LACKS}`)
     .action(backup)
   program
     .command('restore')
@@ -42,15 +58,39 @@ export function addBackup(program: Command): void {
     .action(restore)
 }
 
-async function backup(dir: string, flags: BackupFlags): Promise<void> {
+async function backup(target: string, flags: BackupFlags): Promise<void> {
+  const { keep } = flags
+  const { datedName, removeIfEmpty, rotate } = await import('./rotation.ts')
+  const name = datedName(new Date())
+  const dir = keep === undefined ? target : join(target, name)
   const progress = new Progress('records copied so far', undefined)
-  const manifest = await take(dir, flags, (records) => progress.reach(records)).finally(() =>
-    progress.end(),
-  )
-  answer(flags, { event: 'backup', dir, ...manifest }, [
+  const manifest = await take(dir, flags, (records) => progress.reach(records))
+    .finally(() => progress.end())
+    .catch(async (error: unknown) => {
+      if (keep !== undefined) await removeIfEmpty(dir)
+      throw error
+    })
+  const rotation =
+    keep === undefined
+      ? undefined
+      : await rotate(target, { name, manifest }, keep).catch((error: unknown) => {
+          const why = `the new backup in ${dir} is complete, but older ones stay: ${messageOf(error)}`
+          throw skerryError('FILE_FAILED', target, why)
+        })
+  const { removed = [], spared = [], keptBecause } = rotation ?? {}
+  answer(flags, { event: 'backup', dir, ...manifest, ...rotation }, [
     `Backed up ${contentsOf(manifest)} to ${dir}.`,
+    ...(removed.length > 0 ? [`Removed ${counted(removed.length, 'older backup')}.`] : []),
+    LACKS,
     `To restore it: skerry restore ${shellWord(dir)} --data NEW_DIRECTORY`,
   ])
+  if (keptBecause) process.stderr.write(`No older backup was removed, since ${keptBecause}.\n`)
+  if (spared.length > 0) {
+    const those = `${count(spared.length, 'backup is', 'backups are')} of another node or from before a restore`
+    process.stderr.write(
+      `${those}, up to ${spared.at(-1)}. Remove those by hand, once you don't need them.\n`,
+    )
+  }
   const { damaged = [], faultyFiles = [] } = manifest
   if (faultyFiles.length > 0) {
     const files = count(faultyFiles.length, 'file is', 'files are')

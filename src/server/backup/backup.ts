@@ -12,7 +12,7 @@ import { backupBytes } from '../../store/disk/backup.ts'
 import { joinedBackup } from '../../store/backup/joined.ts'
 import type { Engine } from '../../store/engine.ts'
 import { type Identity, unpackIdentity } from '../../store/epochs/identity.ts'
-import { IDENTITY_KEY, pathOfHeldKey } from '../../store/layout.ts'
+import { IDENTITY_KEY, noteKey, pathOfHeldKey } from '../../store/layout.ts'
 import { FolderVolume } from '../../store/folder-volume.ts'
 import { FILES, volumeBackup } from '../../store/volume.ts'
 import { openEngine } from '../../store/sqlite.ts'
@@ -21,6 +21,7 @@ import type { StoreEngine } from '../../store/store-engine.ts'
 import { AttachedFiles, type FaultyFile } from '../../store/backup/attached.ts'
 import { type BackupPiece, backupPieces } from '../../store/backup/reader.ts'
 import { assertVacant, directoryOf, partsOf, STORE, STORES } from '../../store/backup/directory.ts'
+import { EMPTY_START_NOTE, isReported } from '../../sync/recover/empty-start.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
 
 /** The contents of `backup.json`. */
@@ -38,6 +39,8 @@ export interface BackupManifest {
   readonly damaged?: readonly string[]
   /** The files that entries refer to, but that are missing or damaged in the backup; absent if there are none. */
   readonly faultyFiles?: readonly FaultyFile[]
+  /** Set if the node reported `began-empty`, so that the backup may lack most of its data. */
+  readonly beganEmpty?: true
   /** The SHA-256 of the backup's compressed record file, in hex. */
   readonly sha256: string
   /** The time of completion, in RFC 3339. */
@@ -133,7 +136,7 @@ export async function* restingBackup(
 
 type Found = Pick<
   BackupManifest,
-  'node' | 'epoch' | 'records' | 'parts' | 'damaged' | 'faultyFiles' | 'sha256'
+  'node' | 'epoch' | 'records' | 'parts' | 'damaged' | 'faultyFiles' | 'beganEmpty' | 'sha256'
 >
 
 async function writeRecords(
@@ -211,6 +214,7 @@ class Tally {
   #fileSum = createHash('sha256')
   #records = 0
   #identity: Identity | undefined
+  #beganEmpty = false
 
   constructor(progress: BackupProgress) {
     this.#progress = progress
@@ -222,6 +226,7 @@ class Tally {
     this.#damaged.push(...missing.map((key) => (part === STORE && pathOfHeldKey(key)) || key))
     for (const [key, value] of items) {
       if (part === STORE && key === IDENTITY_KEY) this.#identity = unpackIdentity(value)
+      if (part === STORE && key === noteKey(EMPTY_START_NOTE)) this.#beganEmpty = isReported(value)
       if (part === STORE) this.#files.record(key, value)
       if (part === FILES) this.#addPiece(key, value)
     }
@@ -244,6 +249,11 @@ class Tally {
     const damaged = this.#damaged.length > 0 && { damaged: this.#damaged }
     const { faulty } = this.#files
     const faultyFiles = faulty.length > 0 && { faultyFiles: faulty }
-    return { node, epoch, records: this.#records, parts: this.#parts, ...damaged, ...faultyFiles }
+    const faults = {
+      ...damaged,
+      ...faultyFiles,
+      ...(this.#beganEmpty && { beganEmpty: true as const }),
+    }
+    return { node, epoch, records: this.#records, parts: this.#parts, ...faults }
   }
 }

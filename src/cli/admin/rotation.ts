@@ -1,0 +1,67 @@
+import { readdir, readFile, rm, rmdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { type BackupManifest, MANIFEST_FILE, RECORDS_FILE } from '../../server/backup/backup.ts'
+
+const NAME = /^skerry-\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z$/
+
+/** What became of the older backups beside a new one. */
+export interface Rotation {
+  readonly removed: readonly string[]
+  /** The backups of another node, or from before a restore. Only an operator removes these. */
+  readonly spared: readonly string[]
+  /** The reason why none was removed, if the new one is no replacement for them. */
+  readonly keptBecause?: string
+}
+
+/** Names the folder of a backup by its time. It has no colons, which some file systems refuse. */
+export function datedName(time: Date): string {
+  return `skerry-${time.toISOString().replaceAll(':', '')}`
+}
+
+/** Removes the oldest dated backups under `parent`, so that `keep` of them stay, among them the new one `name`. */
+export async function rotate(
+  parent: string,
+  { name, manifest }: { name: string; manifest: BackupManifest },
+  keep: number,
+): Promise<Rotation> {
+  const [own, spared]: [string[], string[]] = [[], []]
+  const entries = await readdir(parent, { withFileTypes: true })
+  const folders = entries.filter((each) => each.isDirectory()).map((each) => each.name)
+  for (const other of folders.filter((each) => NAME.test(each) && each !== name).sort()) {
+    const { node, epoch } = await manifestIn(join(parent, other))
+    if (node === undefined) continue
+    // A restore, an empty disk and a loss of data each begin a new epoch.
+    ;(node === manifest.node && epoch === manifest.epoch ? own : spared).push(other)
+  }
+  const keptBecause = faultOf(manifest)
+  if (keptBecause !== undefined) return { removed: [], spared, keptBecause }
+  const removed = own.slice(0, Math.max(0, own.length + 1 - keep))
+  for (const old of removed) await remove(join(parent, old))
+  return { removed, spared }
+}
+
+function faultOf({ damaged, faultyFiles, beganEmpty }: BackupManifest): string | undefined {
+  if (beganEmpty) return 'the node began empty; see skerry status'
+  return (damaged ?? faultyFiles) ? 'the new one lacks damaged records or files' : undefined
+}
+
+/** Reads what a folder's manifest says; nothing if it has none, as while another backup is being written. */
+async function manifestIn(folder: string): Promise<Partial<BackupManifest>> {
+  try {
+    return { ...(JSON.parse(await readFile(join(folder, MANIFEST_FILE), 'utf8')) as object) }
+  } catch {
+    return {}
+  }
+}
+
+/** Removes the manifest first, so that an interruption leaves nothing that looks complete. Other files stay. */
+async function remove(folder: string): Promise<void> {
+  for (const file of [MANIFEST_FILE, RECORDS_FILE]) await rm(join(folder, file), { force: true })
+  await removeIfEmpty(folder)
+}
+
+export async function removeIfEmpty(folder: string): Promise<void> {
+  await rmdir(folder).catch((error: NodeJS.ErrnoException) => {
+    if (!['ENOTEMPTY', 'EEXIST', 'ENOENT', 'ENOTDIR'].includes(error.code!)) throw error
+  })
+}

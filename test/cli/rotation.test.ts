@@ -1,0 +1,84 @@
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { basename } from 'node:path'
+import { expect, test } from 'vitest'
+import { restoreBackup } from '../../src/assembly/restore.ts'
+import { rotate } from '../../src/cli/admin/rotation.ts'
+import type { Server } from '../../src/index.ts'
+import type { BackupManifest } from '../../src/server/backup/backup.ts'
+import { freePort } from '../free-port.ts'
+import { runningNode } from '../server/running.ts'
+import { scratchDir } from './command.ts'
+import { run } from './in-process.ts'
+
+const onDisk = (data = scratchDir(), port = 0) =>
+  runningNode({ id: 'office', memory: false, data, port })
+
+async function backUp({ url }: Pick<Server, 'url'>, parent: string, keep = '2') {
+  const { code, stdout, stderr } = await run(['backup', parent, '--keep', keep, '--url', url])
+  const { dir = '' } = JSON.parse(stdout || '{}') as { dir?: string }
+  return { code, stderr, name: basename(dir) }
+}
+
+test('--keep removes the oldest of its own backups, and nothing else', async () => {
+  const [node, parent] = [await onDisk(), scratchDir()]
+  await node.backupTo(`${parent}/monday`)
+  const unfinished = 'skerry-2020-01-01T000000.000Z'
+  await mkdir(`${parent}/${unfinished}`)
+  const names: string[] = []
+  for (let night = 0; night < 4; night++) {
+    names.push((await backUp(node, parent)).name)
+    if (night === 0) await writeFile(`${parent}/${names[0]}/notes.txt`, 'mine')
+  }
+  expect(await readdir(parent)).toEqual(['monday', unfinished, names[0], names[2], names[3]])
+  expect(await readdir(`${parent}/${names[0]}`)).toEqual(['notes.txt'])
+  expect(await restoreBackup(`${parent}/${names[3]}`, scratchDir())).toMatchObject({
+    node: 'office',
+  })
+})
+
+test('backups from before a restore stay, and are named', async () => {
+  const [node, parent, data] = [await onDisk(), scratchDir(), scratchDir()]
+  const { name: before } = await backUp(node, parent, '1')
+  await node.close()
+  await restoreBackup(`${parent}/${before}`, data)
+  const restored = await onDisk(data)
+  await backUp(restored, parent, '1')
+  const { name, stderr } = await backUp(restored, parent, '1')
+  expect(await readdir(parent)).toEqual([before, name])
+  expect(stderr).toContain(`from before a restore, up to ${before}`)
+})
+
+test('none is removed while the node reports that it began empty', async () => {
+  const [port, parent] = [await freePort(), scratchDir()]
+  const first = await onDisk(scratchDir(), port)
+  await first.state.set('prices/tea', 1)
+  const shop = await runningNode({ leader: first.url })
+  await expect.poll(() => shop.state.get('prices/tea')).toBeTruthy()
+  await first.close()
+  const empty = await onDisk(scratchDir(), port)
+  await expect.poll(() => empty.status().sync.beganEmpty).toBeDefined()
+  await backUp(empty, parent, '1')
+  expect((await backUp(empty, parent, '1')).stderr).toContain('the node began empty')
+  expect(await readdir(parent)).toHaveLength(2)
+  await run(['recover', '--done', '--url', empty.url])
+  const { name } = await backUp(empty, parent, '1')
+  expect(await readdir(parent)).toEqual([name])
+})
+
+test('none is removed if the new backup fails or names damage, and a wrong clock never costs the new one', async () => {
+  const [node, parent] = [await onDisk(), scratchDir()]
+  const { name } = await backUp(node, parent, '1')
+  expect((await backUp({ url: '127.0.0.1:1' }, parent, '1')).code).toBe(1)
+  expect((await backUp(node, parent, '0')).code).toBe(2)
+  expect(await readdir(parent)).toEqual([name])
+  const whole = JSON.parse(
+    await readFile(`${parent}/${name}/backup.json`, 'utf8'),
+  ) as BackupManifest
+  const early = 'skerry-2001-01-01T000000.000Z'
+  await node.backupTo(`${parent}/${early}`)
+  const removedBy = async (faults: object) =>
+    (await rotate(parent, { name: early, manifest: { ...whole, ...faults } }, 1)).removed
+  expect(await removedBy({ damaged: ['prices/tea'] })).toEqual([])
+  expect(await removedBy({ faultyFiles: [{ file: 'ab' }] })).toEqual([])
+  expect([await removedBy({}), await readdir(parent)]).toEqual([[name], [early]])
+})
