@@ -53,6 +53,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
       load: async () => (await import('./status/commands.ts')).addStatus,
     },
     { names: ['token'], load: async () => (await import('./admin/token.ts')).addToken },
+    { names: ['enroll'], load: async () => (await import('./admin/enroll.ts')).addEnroll },
     { names: ['person'], load: async () => (await import('./admin/person.ts')).addPerson },
     { names: ['leader'], load: async () => (await import('./admin/leader.ts')).addLeader },
     { names: ['retire'], load: async () => (await import('./admin/retire.ts')).addRetire },

@@ -71,7 +71,15 @@ const quoted = PAGES.flatMap((page) => {
 })
 
 test('the parser knows each command that a sentence names', async () => {
-  expect(await complaints(quoted, 'missingArgument', 'optionMissingArgument', 'help')).toEqual([])
+  expect(
+    await complaints(
+      quoted,
+      'missingMandatoryOptionValue',
+      'missingArgument',
+      'optionMissingArgument',
+      'help',
+    ),
+  ).toEqual([])
 })
 
 test('each flag that a sentence names exists', async () => {

@@ -103,7 +103,7 @@ export function environment(dir: string, port: number): NodeJS.ProcessEnv {
 }
 
 /** A shell as a person has it: what runs in the background goes on, and ends with the shell. */
-class Shell {
+export class Shell {
   readonly #dir: string
   readonly #bash
   #commands = 0

@@ -25,7 +25,7 @@ function followed() {
     writeFileSync(join(dir, `${name}.token`), tokenOf(name))
   }
   return async (page: string, name: string, leader?: Server) => {
-    expect(read(page)).toContain(`\nskerry serve --config ${name}.json\n`)
+    expect(read(page)).toContain(`/deploy/shops/${name}.json)`)
     const settings = resolveSettings({ config: join(root, `deploy/shops/${name}.json`) }, {})
     const { tokenFile, peerTokenFile } = settings
     const options = nodeOptions({

@@ -49,6 +49,13 @@ class Front {
     return { status: statusCode!, headers, body }
   }
 
+  async isSocketCompressed(): Promise<boolean> {
+    const socket = new WebSocket(`wss://127.0.0.1:${this.port}/state/users/*`, this.#asPublic())
+    onTestFinished(() => socket.terminate())
+    await once(socket, 'open')
+    return socket.extensions.includes('permessage-deflate')
+  }
+
   /** The client of the product, at the address that users give it. */
   client() {
     const options = this.#asPublic()
@@ -133,6 +140,8 @@ async function expectItServes(front: Front): Promise<string> {
   await expect.poll(() => watch.value?.map(({ data }) => data)).toEqual([2])
   await client.set('users/1', 3)
   await expect.poll(() => watch.value?.map(({ data }) => data)).toEqual([3])
+
+  expect(await front.isSocketCompressed()).toBe(true)
 
   // Its first line comes at once; the stream itself has no end.
   const stream = await front.open('_skerry/cluster/events')

@@ -5,7 +5,14 @@ import { hashPassword, isPinHash } from '../../server/tokens/password.ts'
 import type { PersonRecord, TokenFile } from '../../server/tokens/schema.ts'
 import { table } from '../table.ts'
 import { readPassword } from './password.ts'
-import { collect, editTokenFile, fileCommand, type FileFlags, readTokenFile } from './token-file.ts'
+import {
+  assertThere,
+  collect,
+  editTokenFile,
+  fileCommand,
+  type FileFlags,
+  readTokenFile,
+} from './token-file.ts'
 
 interface PersonFlags extends FileFlags {
   readonly role?: string[]
@@ -93,6 +100,7 @@ async function edit(
   replace: (person: PersonRecord) => PersonRecord[],
 ): Promise<TokenFile> {
   const { foldedName } = await import('../../server/tokens/token-file.ts')
+  assertThere(tokenFile)
   return editTokenFile(tokenFile, (file) => {
     const { people = [] } = file
     const found = people.find((person) => foldedName(person.name) === foldedName(name))

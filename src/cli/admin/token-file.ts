@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { hash, randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { open, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -7,7 +8,7 @@ import { syncUpwards } from '../../runtime/fsync.ts'
 import type { TokenFile } from '../../server/tokens/schema.ts'
 import { fileFailure } from '../file.ts'
 
-// What the commands `token` and `person` share.
+// What the commands `token`, `person` and `enroll` share.
 
 export interface FileFlags {
   readonly tokenFile: string
@@ -23,12 +24,27 @@ export function fileCommand(parent: Command, name: string, description: string):
   return parent.command(name).description(description).addOption(file)
 }
 
+export function newToken(): { token: string; sha256: string } {
+  const token = randomBytes(32).toString('hex')
+  return { token, sha256: hash('sha256', token) }
+}
+
+/** @throws SKERRY_FILE_FAILED if the token file is missing */
+export function assertThere(file: string): void {
+  if (existsSync(file)) return
+  throw skerryError(
+    'FILE_FAILED',
+    file,
+    'there is no such file; name the right one by --token-file',
+  )
+}
+
 /** @throws SKERRY_FILE_FAILED if the file is missing or has a mistake */
 export async function readTokenFile(file: string): Promise<TokenFile> {
   // Loaded on demand: the parser pulls in the schema validator.
   const { readSecretFile } = await import('../../server/access/secret-file.ts')
   const { parseTokenFile } = await import('../../server/tokens/token-file.ts')
-  if (!existsSync(file)) throw skerryError('FILE_FAILED', file, 'there is no such file')
+  assertThere(file)
   try {
     return parseTokenFile(readSecretFile(file))
   } catch (error) {

@@ -1,12 +1,19 @@
 import type { Command } from 'commander'
-import { hash, randomBytes } from 'node:crypto'
 import { skerryError } from '../../core/errors.ts'
 import { momentIn } from '../../core/moment.ts'
 import { reaches } from '../../features/people/places.ts'
 import type { Right } from '../../server/tokens/rights.ts'
 import type { TokenRecord } from '../../server/tokens/schema.ts'
 import { table } from '../table.ts'
-import { collect, editTokenFile, fileCommand, type FileFlags, readTokenFile } from './token-file.ts'
+import {
+  assertThere,
+  collect,
+  editTokenFile,
+  fileCommand,
+  type FileFlags,
+  newToken,
+  readTokenFile,
+} from './token-file.ts'
 
 interface TokenFlags extends FileFlags {
   readonly read?: string[]
@@ -58,8 +65,8 @@ async function add(name: string, flags: TokenFlags): Promise<void> {
     const why = 'that has passed already; a date alone means the start of that day'
     throw skerryError('OPTION_INVALID', 'expires', expires, why)
   }
-  const token = randomBytes(32).toString('hex')
-  const record = { name, sha256: hash('sha256', token), expires, nodes, place, at, roles, rights }
+  const { token, sha256 } = newToken()
+  const record = { name, sha256, expires, nodes, place, at, roles, rights }
   await editTokenFile(tokenFile, (file) => ({ ...file, tokens: [...(file.tokens ?? []), record] }))
   process.stdout.write(`${token}\n`)
   process.stderr.write(`Added to ${tokenFile}. Keep the token now: the file has only its hash.\n`)
@@ -90,6 +97,7 @@ function rightsText({ roles = [], rights = [] }: TokenRecord): string {
 }
 
 async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
+  assertThere(tokenFile)
   const { tokens = [], people = [] } = await editTokenFile(tokenFile, (file) => {
     const kept = file.tokens?.filter((token) => token.name !== name)
     if (kept !== undefined && kept.length < file.tokens!.length) return { ...file, tokens: kept }

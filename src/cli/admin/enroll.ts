@@ -1,0 +1,115 @@
+import type { Command } from 'commander'
+import { existsSync } from 'node:fs'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { skerryError } from '../../core/errors.ts'
+import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../../core/mode.ts'
+import { syncUpwards } from '../../runtime/fsync.ts'
+import type { Right } from '../../server/tokens/rights.ts'
+import { fileFailure } from '../file.ts'
+import {
+  assertThere,
+  collect,
+  editTokenFile,
+  fileCommand,
+  type FileFlags,
+  newToken,
+} from './token-file.ts'
+
+const CONFIG_FILE = 'skerry.json'
+const TOKEN_FILE = 'peer.token'
+
+interface EnrollFlags extends FileFlags {
+  readonly leader: string
+  readonly out: string
+  readonly pullKey?: string[]
+  readonly pushKey?: string[]
+  readonly key?: string[]
+  readonly evict?: string[]
+  readonly place?: string
+}
+
+export function addEnroll(program: Command): void {
+  fileCommand(
+    program,
+    'enroll',
+    'set up a new follower: add its token, and write the files for its machine',
+  )
+    .argument('<id>', 'its node id, such as shop-7')
+    .requiredOption('--leader <url>', 'the address at which it reaches the node of this token file')
+    .requiredOption('--out <dir>', `where to write ${CONFIG_FILE} and ${TOKEN_FILE}`)
+    .option('--pull-key <path>', 'a path or glob that it only receives; again for more', collect)
+    .option('--push-key <path>', 'one that it only sends', collect)
+    .option('--key <path>', 'one that goes both ways', collect)
+    .option(
+      '--evict <glob=age>',
+      "pushed entries that it drops, such as 'sales/shop-7/*=90d'",
+      collect,
+    )
+    .option('--place <place>', 'where it is, such as north/depot; people there can sign in at it')
+    .action(enroll)
+}
+
+async function enroll(id: string, flags: EnrollFlags): Promise<void> {
+  const { tokenFile, out, place } = flags
+  const config = await checkedConfig(id, flags)
+  const { token, sha256 } = newToken()
+  const files = new Map([
+    [join(out, TOKEN_FILE), `${token}\n`],
+    [join(out, CONFIG_FILE), `${JSON.stringify(config, null, 2)}\n`],
+  ])
+  // A mistyped name would make a file that no node reads.
+  assertThere(tokenFile)
+  for (const file of files.keys())
+    if (existsSync(file))
+      throw skerryError('FILE_FAILED', file, 'it exists; name another folder by --out')
+  const written: string[] = []
+  try {
+    await mkdir(out, { recursive: true, mode: PRIVATE_DIRECTORY })
+    for (const [file, text] of files) {
+      await writeFile(file, text, { flag: 'wx', mode: PRIVATE_FILE, flush: true })
+      written.push(file)
+    }
+    await syncUpwards(out)
+    await editTokenFile(tokenFile, ({ tokens = [], ...rest }) => {
+      const taken = tokens.find(({ name, nodes }) => name === id || nodes?.includes(id))
+      if (taken !== undefined) {
+        const why = `'${id}' has a token already; for a new machine, copy its files, or run 'skerry token remove ${taken.name}' first`
+        throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
+      }
+      const record = { name: id, sha256, nodes: [id], place, rights: rightsOf(flags) }
+      return { ...rest, tokens: [...tokens, record] }
+    })
+  } catch (error) {
+    for (const file of written) await rm(file)
+    throw fileFailure(out, error)
+  }
+  process.stdout.write(
+    `Added '${id}' to ${tokenFile}. Move ${out} to its machine, since ${TOKEN_FILE} is its secret, and run in that folder:\n` +
+      `skerry serve --config ${CONFIG_FILE}\n`,
+  )
+}
+
+/** Builds the follower's configuration, and checks it as its node will. */
+async function checkedConfig(id: string, flags: EnrollFlags) {
+  const { leader, pullKey, pushKey, key, evict, place } = flags
+  if ((pullKey ?? pushKey ?? key) === undefined)
+    throw skerryError('OPTION_INVALID', 'id', id, 'give it a --pull-key, --push-key or --key')
+  const config = {
+    ...{ id, leader, peerTokenFile: TOKEN_FILE, pullKey, pushKey, key, evict, waitForSync: true },
+    ...(place !== undefined && { peopleFromLeader: true }),
+  }
+  const { resolveOptions } = await import('../../assembly/options.ts')
+  resolveOptions(config)
+  return config
+}
+
+/** A follower reads its pushed keys too, since a new machine gets them back. */
+function rightsOf({ pullKey = [], pushKey = [], key = [] }: EnrollFlags): Right[] {
+  const rights: Right[] = [
+    { verbs: ['read'], paths: pullKey },
+    { verbs: ['read', 'write', 'delete'], paths: [...pushKey, ...key] },
+    { verbs: ['admin'], paths: ['link'] },
+  ]
+  return rights.filter(({ paths }) => paths!.length > 0)
+}
