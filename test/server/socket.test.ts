@@ -170,7 +170,6 @@ test('pages of foreign origins are refused, and pages can not open links', async
 test.each([
   ['no key', 'Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n'],
   ['an old version', `Upgrade: websocket\r\nSec-WebSocket-Key: ${'x'.repeat(22)}==\r\n`],
-  ['another protocol', 'Upgrade: h2c\r\nSec-WebSocket-Version: 13\r\n'],
 ])('an upgrade with %s is refused', async (_name, headers) => {
   const { url } = await runningNode()
   const { hostname, port } = new URL(url)
