@@ -30,7 +30,10 @@ const FORMS: readonly string[] = ['merge', 'merge-patch', 'json-patch', 'add'] s
 export function batchRoute(app: FastifyInstance, state: State): void {
   app.post('/_skerry/batch', { config: { access: 'within' } }, async (request, reply) => {
     const body = bodyText(request.body as Buffer | undefined)
-    const requests = withHeaders(allowedBatch(body, request.principal), request.headers)
+    const requests = withHeaders(
+      allowedBatch(body, request.principal, assertMayTry),
+      request.headers,
+    )
     const options = commitAskedBy(request)
     const done = await state.performAll(requests, options).catch((error: unknown) => {
       throw redactedBatchError(request.principal, requests, error)
@@ -52,11 +55,16 @@ function withHeaders(writes: WriteRequest[], headers: IncomingHttpHeaders): Writ
 
 /**
  * Parses the body of a batch request, and checks that the principal may make each write.
+ * @param assert checks a verb on a path. Default: conditional rights don't count.
  * @throws the errors of {@link readBatch}, and SKERRY_FORBIDDEN
  */
-export function allowedBatch(body: string, principal: Principal): WriteRequest[] {
+export function allowedBatch(
+  body: string,
+  principal: Principal,
+  assert = assertMay,
+): WriteRequest[] {
   const requests = readBatch(body)
-  for (const [item, write] of requests.entries()) assertRight(principal, write, item)
+  for (const [item, write] of requests.entries()) assertRight(principal, write, item, assert)
   const by = writerIn({ principal })
   return by === undefined ? requests : requests.map((write) => Object.assign(write, { by }))
 }
@@ -71,10 +79,15 @@ export function assertMayTest(
   if (/"test"|\\u/i.test(data)) assertMayTry(principal, 'read', path)
 }
 
-function assertRight(principal: Principal, write: WriteRequest, item: number): void {
+function assertRight(
+  principal: Principal,
+  write: WriteRequest,
+  item: number,
+  assert: typeof assertMay,
+): void {
   const { op, path } = write
   try {
-    assertMayTry(principal, op === 'delete' ? 'delete' : 'write', path)
+    assert(principal, op === 'delete' ? 'delete' : 'write', path)
     if (write.op === 'patch') assertMayTest(principal, write)
     // The number of deleted entries tells what they held.
     if ('where' in write) assertMay(principal, 'read', path)

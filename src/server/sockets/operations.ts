@@ -278,7 +278,7 @@ async function deliver({ data, client }: LiveRequest, performer: Performer): Pro
 /** Performs an atomic batch, and returns the path of each write as JSON. */
 async function batch(request: LiveRequest, performer: Performer): Promise<string> {
   const { state, principal } = performer
-  const requests = allowedBatch(request.data, principal)
+  const requests = allowedBatch(request.data, principal, assertMayTry)
   const done = await state
     .performAll(requests, commitOf(request, performer))
     .catch((error: unknown) => {
