@@ -129,9 +129,9 @@ export class EntryWriter {
     if (version === held) return undefined
     const stamp = next > this.#ceiling ? next : this.#ceiling + 1n
     const now = { stamp, author: { origin: revertOrigin(nodeId), by, via: nodeId } }
-    const { created, instead } = version.whole
+    const [{ created, instead }, { object }] = [version.whole, version]
     // A peer that has purged the tombstone would take an old stamp for a deleted entry that comes back.
-    if (isPurged) version = wholeVersion(now, created, instead ?? version.object)
+    if (isPurged) version = wholeVersion(now, created, instead === undefined ? object : instead)
     const entry = this.#successor(version, next)
     const data = decide(entry)
     if (data === undefined) return undefined
