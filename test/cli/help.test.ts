@@ -14,6 +14,7 @@ test('the help lists each command under a task', async () => {
     'import',
     'backup',
     'restore',
+    'revert',
     'recover',
     'check',
   ])

@@ -126,7 +126,7 @@ describe('each way to write', () => {
 
   test('is checked as well by a revert and by a validation', async () => {
     const filter = { write: refuse, delete: refuse }
-    const schema = { properties: { count: { minimum: 3 } } }
+    const schema = { properties: { count: { maximum: 1 } } }
     for (const [options, said] of [
       [{ filters: { 'stock/*': filter } }, /not this one/],
       [{ filters: { 'stock/*': { schema } } }, /schema/],
