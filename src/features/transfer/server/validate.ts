@@ -1,5 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../../core/errors.ts'
+import { assertMay } from '../../../server/access/access.ts'
 import { connectionOf } from '../../../server/access/client.ts'
 import { redactedBatchError } from '../../../server/access/redaction.ts'
 import { allowedBatch } from '../../../server/rest/batch.ts'
@@ -15,6 +16,8 @@ export function validateRoute(app: FastifyInstance, state: State): void {
       const writes = allowedBatch(bodyText(body as Buffer | undefined), principal)
       if (writes.some(({ op }) => op === 'delete'))
         throw skerryError('BATCH_INVALID', "a delete can't be validated")
+      // A right with conditions would let its holder probe them without leaving a write.
+      for (const { path } of writes) assertMay(principal, 'write', path)
       const tried = await state.tryAll(writes, connectionOf(request)).catch((error: unknown) => {
         throw redactedBatchError(principal, writes, error)
       })
