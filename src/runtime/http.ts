@@ -8,7 +8,7 @@ import type { SecureContextOptions } from 'node:tls'
 import { createGunzip } from 'node:zlib'
 import { skerryError } from '../core/errors.ts'
 import { NODE_HEADER } from '../core/headers.ts'
-import { proxyAgent } from './proxy.ts'
+import { isProxyEnabled, proxyAgent } from './proxy.ts'
 
 /** An allowlist for the network addresses of outgoing requests. */
 export interface Reach {
@@ -22,7 +22,7 @@ export interface HttpCall {
   readonly method: string
   readonly body?: string | Uint8Array | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
-  /** Connection pools, or `false` for a connection of its own. Default: Node's global agents. */
+  /** Connection pools, or `false` for a connection of its own. Default: Node's global agents, unless those may use a proxy. */
   readonly agents?: Agents | false | undefined
   readonly tls?: SecureContextOptions | undefined
   readonly reach?: Reach | undefined
@@ -52,6 +52,9 @@ export class Agents {
   }
 }
 
+/** Like Node's global agents, but never through a proxy. */
+const direct = new Agents({ timeout: 5000 })
+
 export interface SignedRequest {
   readonly url: string
   readonly method: string
@@ -68,7 +71,7 @@ export interface Reply {
 
 /** Sends one request. Resolves once the headers of its answer are there; the caller must read or destroy that. */
 export function send(call: HttpCall): Promise<http.IncomingMessage> {
-  const { url, agents, mayProxy, reach } = call
+  const { url, agents = isProxyEnabled() ? direct : undefined, mayProxy, reach } = call
   const proxy = mayProxy && !reach ? proxyAgent(url) : undefined
   if (proxy) return proxy.then((agent) => sendBy(agent, { ...call, connectMs: undefined }))
   return sendBy(agents && (url.protocol === 'https:' ? agents.https : agents.http), call)

@@ -20,10 +20,10 @@ export function useEnvProxy(): void {
 
 /**
  * Returns the agent for an HTTP or WebSocket address; undefined if the connection is direct.
- * Rejects with SKERRY_OPTION_INVALID if the proxy's address is not an HTTP one.
+ * Rejects with SKERRY_OPTION_INVALID if the proxy's address is not a valid HTTP one.
  */
 export function proxyAgent(url: URL): Promise<Agent> | undefined {
-  const proxy = isEnabled() ? proxyFor(url) : undefined
+  const proxy = isProxyEnabled() ? proxyFor(url) : undefined
   if (proxy === undefined) return undefined
   // Many proxies open tunnels only to port 443, so plain HTTP asks for none.
   const isTunnel = url.protocol !== 'http:'
@@ -36,11 +36,13 @@ export function proxyRemark(url: URL): string {
   const proxy = proxyFor(url)
   if (proxy === undefined) return ''
   // The address may hold a password.
-  if (isEnabled()) return ` (through the proxy ${URL.parse(proxy)?.host ?? 'of the environment'})`
+  if (isProxyEnabled())
+    return ` (through the proxy ${URL.parse(proxy)?.host ?? 'of the environment'})`
   return ` (the environment names a proxy, which is used only with ${FLAG} or NODE_USE_ENV_PROXY=1)`
 }
 
-function isEnabled(): boolean {
+/** If true, newer versions of Node send `fetch` and their global agents through the proxy too, even for loopback. */
+export function isProxyEnabled(): boolean {
   const { NODE_USE_ENV_PROXY, NODE_OPTIONS = '' } = process.env
   const nodeFlags = [...process.execArgv, ...NODE_OPTIONS.split(' ')]
   return NODE_USE_ENV_PROXY === '1' || nodeFlags.includes(FLAG)
@@ -56,9 +58,16 @@ function proxyFor({ protocol, host, hostname }: URL): string | undefined {
 }
 
 async function createAgent(proxy: string, isTunnel: boolean): Promise<Agent> {
-  if (!/^https?:$/.test(URL.parse(proxy)?.protocol ?? '')) {
-    const why = 'a proxy must have an http:// or https:// address'
-    throw skerryError('OPTION_INVALID', 'HTTPS_PROXY, HTTP_PROXY or ALL_PROXY', '…', why)
+  const refused = (why: string) =>
+    skerryError('OPTION_INVALID', 'HTTPS_PROXY, HTTP_PROXY or ALL_PROXY', '…', why)
+  const url = URL.parse(proxy)
+  if (url === null || !/^https?:$/.test(url.protocol))
+    throw refused('a proxy must have an http:// or https:// address')
+  try {
+    // The agents decode these only once they have opened a socket, and would leave that open.
+    decodeURIComponent(`${url.username}:${url.password}`)
+  } catch {
+    throw refused('write a % in its user name or password as %25')
   }
   const options = { keepAlive: true, timeout: TUNNEL_TIMEOUT_MS }
   return isTunnel

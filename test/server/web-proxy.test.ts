@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
-import { createServer, type IncomingMessage, request, type Server } from 'node:http'
+import http, { createServer, type IncomingMessage, request, type Server } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import { type AddressInfo, connect } from 'node:net'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
@@ -141,4 +141,20 @@ test('a proxy is used only on request, and never for loopback or NO_PROXY', asyn
   }
   vi.stubEnv('HTTPS_PROXY', 'socks5://127.0.0.1:1')
   await expect(proxyAgent(far)).rejects.toMatchObject({ code: 'SKERRY_OPTION_INVALID' })
+})
+
+test("a direct request avoids Node's global agent, which newer versions send through the proxy", async () => {
+  const node = await runningNode()
+  const connections = vi.spyOn(http.globalAgent, 'createConnection')
+  onTestFinished(() => connections.mockRestore())
+  setEnvironment({ HTTP_PROXY: (await webProxy()).url, NODE_USE_ENV_PROXY: '1' })
+  expect(await run(['set', 'a', '1', '--url', node.url])).toMatchObject({ code: 0 })
+  expect(connections).not.toHaveBeenCalled()
+})
+
+test('a password with a bare percent sign is refused with the cause, and not printed', async () => {
+  setEnvironment({ HTTPS_PROXY: (await webProxy()).url.replace('p%40ss', 'secret%') })
+  const { stderr } = await run(['get', 'a', '--url', 'https://a.example', '--use-env-proxy'])
+  expect(stderr).toContain('as %25')
+  expect(stderr).not.toContain('secret')
 })

@@ -11,7 +11,7 @@ import { unescape } from 'node:querystring'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import { exchange } from '../../runtime/http.ts'
-import { proxyAgent, proxyRemark } from '../../runtime/proxy.ts'
+import { isProxyEnabled, proxyRemark } from '../../runtime/proxy.ts'
 import type { Logger } from '../log.ts'
 import { serial } from '../../core/serial.ts'
 import { readNote } from '../../store/reading.ts'
@@ -149,10 +149,10 @@ export class RemoteKeys {
   }
 }
 
-/** Fetches the keys with Skerry's HTTP client if a proxy is in use, since the `fetch` of Node 20 knows none. */
+/** Fetches the keys with Skerry's HTTP client if a proxy is turned on, since `fetch` has other rules in each Node. */
 const fetchKeys: FetchImplementation = async (address, request) => {
+  if (!isProxyEnabled()) return fetch(address, request)
   const url = new URL(address)
-  if ((await proxyAgent(url)) === undefined) return fetch(address, request)
   const call = { url, method: 'GET', headers: Object.fromEntries(request.headers), mayProxy: true }
   const { status, body } = await exchange({ ...call, timeoutMs: TIMEOUT_MS, maxBytes: MAX_BYTES })
   return new Response(body || null, { status })
