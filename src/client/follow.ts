@@ -10,7 +10,7 @@ import {
   isWithoutFeed,
   retryDelayMs,
 } from '../core/follow.ts'
-import { isGatewayFailure } from '../core/gateway.ts'
+import { isGatewayAnswer } from '../core/gateway.ts'
 import { elementsIn, membersIn } from '../core/json.ts'
 import { readEntry, serializable } from '../core/value.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
@@ -61,8 +61,7 @@ export function follow(source: FeedSource, pattern: string, options: FollowOptio
 }
 
 function isPassing({ status, text }: { status: number; text: string }): boolean {
-  const isOfProxy = isGatewayFailure(status) && !text.includes('"SKERRY_')
-  return isOfProxy || isPassingStatus(status) || isRightsChange(status, text)
+  return isGatewayAnswer(status, text) || isPassingStatus(status) || isRightsChange(status, text)
 }
 
 /** Sends one request. Resolves to undefined if the network fails, or the connection or the loop ends. */

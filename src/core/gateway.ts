@@ -5,3 +5,8 @@
 export function isGatewayFailure(status: number): boolean {
   return [500, 502, 503, 504].includes(status) || (status >= 520 && status <= 530)
 }
+
+/** True if an answer is such a report, and not an error of the node itself. */
+export function isGatewayAnswer(status: number, body: string): boolean {
+  return isGatewayFailure(status) && !body.includes('"SKERRY_')
+}

@@ -128,6 +128,20 @@ describe('in simulated time', () => {
     expect(await transfer(respond)).toContain(cause)
   })
 
+  test.each([500, 503, 522, 530])("an upload goes on after a proxy's %d", async (status) => {
+    const respond = vi
+      .fn(() => keeping(100))
+      .mockReturnValueOnce(new Response('<html>', { status }))
+    expect(await transfer(respond)).toBe('done')
+  })
+
+  test("an upload ends at the node's own 500", async () => {
+    const failure = { code: 'SKERRY_WRITE_FAILED', message: 'the disk failed' }
+    const respond = vi.fn(() => Response.json(failure, { status: 500 }))
+    expect(await transfer(respond)).toBe('the disk failed')
+    expect(respond).toHaveBeenCalledOnce()
+  })
+
   test('a download that gets only empty pieces ends', async () => {
     const empty = () =>
       new Response('', { status: 206, headers: { 'content-range': 'bytes 0-0/100' } })

@@ -11,6 +11,7 @@ import {
   type UploadProgress,
 } from '../../core/file.ts'
 import { isRightsChange } from '../../core/follow.ts'
+import { isGatewayAnswer } from '../../core/gateway.ts'
 import { ClientError, clientError, type Refusal } from '../error.ts'
 import { type HttpResponse, type Platform, sleep } from '../platform.ts'
 import { bytesOf, type Content, contentOf } from './content.ts'
@@ -246,7 +247,8 @@ async function exchange(
       if (isWorthRetry) answer = await send(endpoint.token)
     }
     const { status } = answer.response
-    return [429, 502, 504].includes(status) ? `${url} answers with the status ${status}` : answer
+    const isPassing = [429, 502, 504].includes(status) || isGatewayAnswer(status, answer.text)
+    return isPassing ? `${url} answers with the status ${status}` : answer
   } catch (error) {
     if (request.signal.aborted) return `${step} got no answer`
     const { cause = error } = Object(error) as Error
