@@ -33,15 +33,34 @@ export function mount(host: Server, prefix: string, node: Mounted): void {
     if (target === undefined) return emit(event, ...given)
     request.url = target
     const { localAddress = '127.0.0.1' } = request.socket
-    if (node.isGuarded || isLoopback(localAddress)) return node.server.emit(event, ...given)
-    refuse(answer, skerryError('HOST_INSECURE', localAddress))
+    if (!node.server.listening) refuse(answer, skerryError('NOT_READY'))
+    else if (node.isGuarded || isLoopback(localAddress)) node.server.emit(event, ...given)
+    else refuse(answer, skerryError('HOST_INSECURE', localAddress))
     return true
   }
   // Node announces upgrades only to a server that listens for them.
-  host.on('upgrade', (_request, stream) => {
-    if (host.listenerCount('upgrade') > 1) return
-    refuse(stream, skerryError('UPGRADE_INVALID', `WebSockets are served below ${prefix}`))
-  })
+  host.off('upgrade', refuseUnclaimed).on('upgrade', refuseUnclaimed)
+  ignoreOtherOffers(host, prefix)
+}
+
+/** All mounts of a server share this listener, so any further one is the application's. */
+function refuseUnclaimed(this: Server, _request: IncomingMessage, stream: Duplex): void {
+  if (this.listenerCount('upgrade') > 1) return
+  refuse(stream, skerryError('UPGRADE_INVALID', 'no WebSocket is served at this path'))
+}
+
+/** Serves a request that offers HTTP/2, as those of Java do, as a plain one. Older versions of Node can't. */
+function ignoreOtherOffers(
+  host: Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean },
+  prefix: string,
+): void {
+  const shouldUpgrade = host.shouldUpgradeCallback?.bind(host)
+  if (shouldUpgrade === undefined) return
+  host.shouldUpgradeCallback = (request) => {
+    const isWebSocket = request.headers.upgrade?.toLowerCase() === 'websocket'
+    if (below(prefix, request.url!) !== undefined) return isWebSocket
+    return (isWebSocket || host.listenerCount('upgrade') > 1) && shouldUpgrade(request)
+  }
 }
 
 function refuse(answer: ServerResponse | Duplex, failure: SkerryError): void {

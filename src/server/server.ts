@@ -349,6 +349,7 @@ export class Server {
     await budget.within(CLOSE_MS, this.#upgrades.close())
     this.#upgrades.terminate()
     this.app.server.closeAllConnections()
+    this.#inFlight.abort()
     await whole.within(CLOSE_MS, closed)
     this.#accessControl.close()
     await whole.within(STOP_WITH_STORE_MS, this.store.close())

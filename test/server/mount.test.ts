@@ -1,6 +1,11 @@
 import { once } from 'node:events'
-import { createServer as createHttpServer, type Server as HttpServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import {
+  createServer as createHttpServer,
+  get,
+  type IncomingMessage,
+  type Server as HttpServer,
+} from 'node:http'
+import { type AddressInfo, connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { fastify } from 'fastify'
 import { expect, onTestFinished, test } from 'vitest'
@@ -87,4 +92,30 @@ test('a write whose body a middleware has read fails with the cause', async () =
   const refused = await fetch(url, { method: 'POST', body: '1' })
   expect(await failure(refused)).toEqual({ status: 500, code: 'SKERRY_BODY_CONSUMED' })
   expect((await fetch(url)).status).toBe(404)
+})
+
+test('with two nodes on one server, other upgrades are still answered', async () => {
+  const server = createHttpServer((_request, response) => response.end())
+  for (const prefix of ['/a', '/b']) (await runningNode()).mount(server, prefix)
+  const url = await listening(server)
+  expect(await refusalOf(`${url}/other`)).toContain('400')
+  for (const path of ['/other', '/a/healthz', '/b/healthz']) {
+    const headers = { connection: 'Upgrade', upgrade: 'h2c' }
+    const asked = get(url + path, { headers, agent: false })
+    const [answer] = (await once(asked, 'response')) as [IncomingMessage]
+    expect(answer.resume().statusCode).toBe('shouldUpgradeCallback' in server ? 200 : 400)
+  }
+})
+
+test('a closed node cuts off a request that never ends, and no longer reports health', async () => {
+  const [node, server] = [await runningNode(), createHttpServer()]
+  node.mount(server, '/db')
+  const url = await listening(server)
+  const socket = connect(Number(new URL(url).port), '127.0.0.1')
+  socket.write(
+    'POST /db/a HTTP/1.1\r\nhost: localhost\r\nexpect: 100-continue\r\ncontent-length: 9\r\n\r\n',
+  )
+  await once(socket, 'data')
+  await Promise.all([node.close(), once(socket, 'close')])
+  expect((await failure(await fetch(`${url}/db/healthz`))).code).toBe('SKERRY_NOT_READY')
 })

@@ -42,6 +42,11 @@ export class InFlight {
     for (const response of this.#open) if (response?.headersSent) yield [response, response.req]
   }
 
+  /** Cuts off the unfinished requests. Those of a mounted node are on connections that its own server doesn't know. */
+  abort(): void {
+    for (const response of this.#open) response?.destroy()
+  }
+
   /** Resolves when no request is in flight. */
   settled(): Promise<void> {
     if (this.#isIdle) return Promise.resolve()
