@@ -9,7 +9,7 @@ import {
   followPages,
 } from '../core/follow.ts'
 import { TimeSlice } from '../core/time-slice.ts'
-import { jsonOf, type StateEntry } from '../core/value.ts'
+import { jsonOf, serializable, type StateEntry } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import {
   type Count,
@@ -387,7 +387,8 @@ export class ValueState {
   }
 
   #versioned<T>(entry: Entry): VersionedEntry<T> {
-    return Object.assign(valueOf(entry) as StateEntry<T>, { version: this.text.versionOf(entry) })
+    const version = this.text.versionOf(entry)
+    return serializable(Object.assign(valueOf(entry) as StateEntry<T>, { version }))
   }
 }
 
@@ -405,7 +406,7 @@ function versionValue<T>({ entry, writer: origin, ...version }: PathVersion): Va
 function changeValue<T>({ entry, cursor, isDeferred }: TextChange): FeedChange<T> {
   const about = { cursor, ...(isDeferred && { deferred: true as const }) }
   if (entry.data === null) return { path: entry.path, deleted: true, ...about }
-  return Object.assign(valueOf(entry) as StateEntry<T>, about)
+  return serializable(Object.assign(valueOf(entry) as StateEntry<T>, about))
 }
 
 function jsonText(value: unknown): string {
