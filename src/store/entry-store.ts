@@ -67,6 +67,8 @@ export interface Write {
    * key was used with this digest of the request before, none of the writes is made.
    */
   readonly requestDigest?: string | undefined
+  /** True if that request is a batch whose pushes and additions carry its key, which another batch's may have too. */
+  readonly hasKeyedItems?: boolean | undefined
   /** Sums up the results of that request. The store keeps the summary with the key, and gives it to a repeat. */
   readonly outcomeOf?:
     ((writes: readonly Write[], written: readonly Written[]) => number[]) | undefined

@@ -116,7 +116,8 @@ test('a repeated delete of a large glob tells how many entries the first one too
 test.each([
   ['other data in its push', [sale, add], [{ ...sale, data: 3 }, add]],
   ['a further addition', [add], [add, { ...add, path: 'x/2' }]],
-  ['another first path', [add, sale], [{ ...add, path: 'x/2' }, sale]],
+  ['the push of another', [add, sale], [{ ...add, path: 'x/2' }, sale]],
+  ['the addition of another', [sale, add], [{ ...sale, path: 'y/*' }, add]],
 ])('a batch with %s gets 422 under a used key', async (_, first, other) => {
   const { node, send } = await shop()
   await node.state.set('x/2', { n: 0 })
@@ -126,6 +127,16 @@ test.each([
     422,
     seq,
   ])
+})
+
+test.each(['set', 'add'])('batches that %s at different paths may share a key', async (op) => {
+  const { node, send } = await shop()
+  await node.state.set('x/2', { n: 1 })
+  for (const replayed of [null, 'true'])
+    for (const path of ['x/1', 'x/2']) {
+      const { status, headers } = await send(['POST', '_skerry/batch', [{ ...add, op, path }]])
+      expect([status, headers.get('idempotent-replayed')]).toEqual([200, replayed])
+    }
 })
 
 test('a push makes one entry if it is sent twice at once, by the command, or to another node', async () => {

@@ -8,9 +8,6 @@ import { isGlobDelete, type Plan, type WriteRequest, type WriteResult } from './
 // An idempotency key works in two ways. The store notes it for the whole request, and skips a repeat. Pushes and
 // additions also carry it in their path and their ledger row, so they count once at other nodes too.
 
-/** The path under which the keys of all batches are noted, so that two batches can't share one. */
-const BATCH = '_skerry/batch'
-
 /** The result of a single delete that the store has replaced by a range delete. */
 const IN_RANGE: Written = { entry: undefined, changed: true, seq: 0 }
 
@@ -45,28 +42,26 @@ export function plannedOnce<T extends WriteResult | WriteResult[]>(
 ): Plan<T> {
   const { idempotencyKey: key, commit, from } = options
   const all = [requests].flat()
-  if (key === undefined || all.length === 0) return plan
+  const isBatch = Array.isArray(requests)
+  if (key === undefined || all.length === 0 || (!isBatch && isAddition(all[0]!))) return plan
   const { path, by } = all[0]!
-  // Stored keys, and servers of 0.3.0 on the same store, know a batch only by its first path.
-  const isKnownByPath = !all.every(isAddition) && !isRefusedByAdditions(all)
-  const scopes = [...(Array.isArray(requests) ? [BATCH] : []), ...(isKnownByPath ? [path] : [])]
-  if (scopes.length === 0) return plan
-  const requestDigest = hash(all.map((request) => digestOf(request, hash)).join())
-  // Nothing tells which entries the first delete took, so their commit level can't be checked again.
-  const refusesRetry = commit !== undefined && all.some(isGlobDelete)
   const outcomeOf: Write['outcomeOf'] = (writes, written) => {
-    const own = alignedWith(plan, writes.slice(scopes.length), written.slice(scopes.length))
+    const own = alignedWith(plan, writes.slice(1), written.slice(1))
     return deletesIn(plan.result(own)).map(({ deleted }) => deleted)
   }
-  const openings = scopes.map((scope, at): Write => ({
-    ...{ path: scope, by, caller: from?.caller, decide: () => undefined },
-    ...{ idempotencyKey: `request\n${key}`, requestDigest, refusesRetry },
-    outcomeOf: at === 0 && all.some(({ op }) => op === 'delete') ? outcomeOf : undefined,
-  }))
+  const opening: Write = {
+    ...{ path, by, caller: from?.caller, decide: () => undefined },
+    idempotencyKey: `request\n${key}`,
+    requestDigest: hash(all.map((request) => digestOf(request, hash)).join()),
+    hasKeyedItems: isBatch && all.some((request) => request.op === 'push' || isAddition(request)),
+    // Nothing tells which entries the first delete took, so their commit level can't be checked again.
+    refusesRetry: commit !== undefined && all.some(isGlobDelete),
+    outcomeOf: all.some(({ op }) => op === 'delete') ? outcomeOf : undefined,
+  }
   return {
-    writes: [...openings, ...plan.writes],
+    writes: [opening, ...plan.writes],
     result(written) {
-      const result = plan.result(written.slice(openings.length))
+      const result = plan.result(written.slice(1))
       const deletes = deletesIn(result)
       written[0]!.outcome?.forEach((deleted, at) => (deletes[at]!.deleted = deleted))
       return result

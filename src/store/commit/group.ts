@@ -110,6 +110,7 @@ export class Group extends Staging {
   /** Applies local writes in order. Yields between writes, so that other work can run. */
   async writeAll(writes: readonly Write[]): Promise<Written[]> {
     const written: Written[] = []
+    const [first] = writes
     for (const write of writes) {
       if (written.length > 0 && this.slice.isOver) await this.slice.next()
       if (write.requestDigest !== undefined) {
@@ -127,8 +128,12 @@ export class Group extends Staging {
       this.#assertRoom()
       if (write.isKeyedPath) written.push(this.#pushOnce(write))
       else written.push(write.idempotencyKey ? await this.#writeOnce(write) : this.write(write))
+      if (!written.at(-1)!.isRetry) continue
+      if (first!.hasKeyedItems) await this.#keys.assertNoOtherBatch(first!, write)
+      if (write.refusesRetry) this.#refuseRetry(write)
     }
-    const [first] = writes
+    if (first?.hasKeyedItems && !written.some(({ isRetry }) => isRetry))
+      await this.#keys.noteBatch(first)
     if (first?.outcomeOf) this.#keys.noteOutcome(first, first.outcomeOf(writes, written))
     return written
   }
@@ -194,7 +199,6 @@ export class Group extends Staging {
       if (written.changed) this.#keys.note(write, written.entry!)
       return written
     }
-    if (write.refusesRetry) this.#refuseRetry(write)
     return { ...left(held), changed: true, isRetry: true }
   }
 

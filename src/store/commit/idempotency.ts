@@ -75,6 +75,21 @@ export class IdempotencyKeys {
     return use
   }
 
+  /** Notes that the pushes and additions of a batch have used its key, whatever their paths. */
+  async noteBatch(opening: Write): Promise<void> {
+    const id = await this.#batchId(opening)
+    this.#keep({ id, serial: this.#context.clock.time() })
+  }
+
+  /**
+   * Checks a push or addition that looks like a retry, in a batch that this store has not had.
+   * @throws SKERRY_IDEMPOTENCY_KEY_REUSED if another batch has used the key here, so that skipping it would lose it
+   */
+  async assertNoOtherBatch(opening: Write, item: Write): Promise<void> {
+    if (this.#useOf(await this.#batchId(opening)) !== undefined)
+      throw skerryError('IDEMPOTENCY_KEY_REUSED', item.path as string)
+  }
+
   /** Adds the outcome of a whole request to its key. */
   noteOutcome(write: Write, outcome: readonly number[]): void {
     this.#keep({ ...this.#useOf(keyId(write, this.#context))!, outcome })
@@ -115,6 +130,13 @@ export class IdempotencyKeys {
 
   #checksumOf({ edit }: Write, entry: Entry): number {
     return crc32OfAscii(this.#context.hash(leavesOf(edit!(entry)!).map(String).sort().join('\t')))!
+  }
+
+  /** Returns the id of a key for all batches of a caller, and reads its bucket. */
+  async #batchId(opening: Write): Promise<bigint> {
+    const id = keyId({ ...opening, path: '_skerry/batch' }, this.#context)
+    await this.#load([id])
+    return id
   }
 
   async #load(ids: readonly bigint[]): Promise<void> {
