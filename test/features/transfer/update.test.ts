@@ -189,6 +189,19 @@ test('a heading in another case or spacing is taken as its field, also in new en
   ])
 })
 
+test('a heading is taken as a field that only an old entry has', async () => {
+  const { state, command } = await shop()
+  const ids = Array.from({ length: 1100 }, (_, n) => `n${n}`)
+  await state.batch(
+    ids.slice(0, 100).map((id) => ({ op: 'set', path: `articles/${id}`, data: { id } })),
+  )
+  await state.batch(
+    ids.slice(100).map((id) => ({ op: 'set', path: `articles/${id}`, data: { id } })),
+  )
+  expect((await run(command('id,Hidden,Note\nn1,yes,new\n', '--update'))).code).toBe(0)
+  expect((await state.get('articles/n1'))!.data).toEqual({ id: 'n1', hidden: 'yes', Note: 'new' })
+})
+
 test.each([
   ['4006381333931', '4.00638E+12', true],
   ['4006381333931', '"4,00638E+12"', true],

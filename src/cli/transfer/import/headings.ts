@@ -1,27 +1,50 @@
-import { joinMembers, membersIn } from '../../../core/json.ts'
-import { isObject } from '../../../core/members/members.ts'
+import { SkerryError } from '../../../core/errors.ts'
+import { joinMembers, jsonElements, jsonMembers, membersIn } from '../../../core/json.ts'
+import { isObject, valuesOf } from '../../../core/members/members.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
+import { type Remote, targetOf } from '../../remote.ts'
 import type { PathRecord } from './placing.ts'
 import { lineFault } from './row.ts'
+
+/** The entries in the first page of a glob, which mostly has all its fields, and in each further one. */
+const FIRST_PAGE = 50
+const PAGE = 1000
 
 /** Reduces a name to what is left without case and spacing. */
 export function plainName(name: string): string {
   return name.toLowerCase().replace(/[\s\p{Cf}]/gu, '')
 }
 
+/** Yields the fields of a glob's entries, page by page; none if the caller may not list it. */
+export async function* fieldPages(glob: string, remote: Remote): AsyncGenerator<string[]> {
+  let query: string | undefined = `limit=${FIRST_PAGE}`
+  try {
+    while (query !== undefined) {
+      const answer = await remote.ask('GET', `${targetOf(glob)}?${query}`)
+      yield jsonElements(await answer.text()).flatMap((entry) => [
+        ...valuesOf(jsonMembers(entry).get('data')).keys(),
+      ])
+      const after = /[?&](after=[^&>]+)/.exec(String(answer.headers['link']))?.[1]
+      query = after && `limit=${PAGE}&${after}`
+    }
+  } catch (error) {
+    if (!(error instanceof SkerryError && /FORBIDDEN|ROUTE_CLOSED/.test(error.code))) throw error
+  }
+}
+
 /**
  * Finds the headings that no entry has, but that differ from a stored field only in case or spacing.
- * @param sampled the fields of some entries of the glob, since no record may have an entry yet
- * @returns the field for each such heading
+ * @param pages the fields of the glob's entries, which are read only while a heading has no field
+ * @returns the field for each such heading, and whether any entry has a field
  * @throws SKERRY_FILE_INVALID if a heading has no single match
  */
-export function matchedHeadings(
+export async function matchedHeadings(
   records: readonly PathRecord[],
   compared: ReadonlyMap<PathRecord, Comparison>,
-  sampled: readonly string[],
+  pages: AsyncIterable<readonly string[]>,
   file: string,
-): Map<string, string> {
-  const stored = new Set(sampled)
+): Promise<{ matched: Map<string, string>; hasFields: boolean }> {
+  const stored = new Set<string>()
   const headings = new Map<string, number>()
   for (const record of records) {
     const comparison = compared.get(record)
@@ -32,6 +55,11 @@ export function matchedHeadings(
       if (comparison && !isNew.has(name)) stored.add(name)
     }
     for (const [name] of comparison?.removed ?? []) if (name !== undefined) stored.add(name)
+  }
+  for await (const fields of pages) {
+    for (const name of fields) stored.add(name)
+    const known = new Set(Array.from(stored, plainName))
+    if ([...headings.keys()].every((heading) => known.has(plainName(heading)))) break
   }
   const byPlainName = new Map<string, string[]>()
   for (const name of stored)
@@ -48,7 +76,7 @@ export function matchedHeadings(
     }
     matched.set(heading, field)
   }
-  return matched
+  return { matched, hasFields: stored.size > 0 }
 }
 
 export function withFields(record: PathRecord, matched: ReadonlyMap<string, string>): PathRecord {

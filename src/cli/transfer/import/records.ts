@@ -1,14 +1,12 @@
 import { SkerryError, skerryError } from '../../../core/errors.ts'
-import { jsonElements, jsonMembers } from '../../../core/json.ts'
-import { valuesOf } from '../../../core/members/members.ts'
 import { assertWritable } from '../../../core/path.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
 import { canAsk, confirm } from '../../confirm.ts'
 import { count, print } from '../../output.ts'
 import { Progress } from '../../progress.ts'
-import { type Remote, targetOf } from '../../remote.ts'
+import type { Remote } from '../../remote.ts'
 import { type Compared, type Effects, type RecordWrite, replacing, updating } from './effects.ts'
-import { matchedHeadings, withFields } from './headings.ts'
+import { fieldPages, matchedHeadings, withFields } from './headings.ts'
 import { type PathRecord, pathRecords, type RecordOptions } from './placing.ts'
 import { allBytes } from './source.ts'
 import { Refusal, Validator } from './validation.ts'
@@ -19,9 +17,6 @@ const MAX_BYTES = 256 * 1024 * 1024
 /** Limit on the records in one request of an import. */
 const BATCH_RECORDS = 1000
 const BATCH_CHARACTERS = 1024 * 1024
-
-/** The number of entries whose fields are compared with the headings of new records. */
-const SAMPLED_ENTRIES = 50
 
 /** The refusals of a request that its halves may not meet. */
 const TOO_HEAVY = /^SKERRY_(BATCH|WRITE)_TOO_HEAVY$/
@@ -101,15 +96,19 @@ async function effectsOf(
   const notes: string[] = []
   // JSON that replaces its entries is taken as it is, and the collections of one file have fields of their own.
   if (records.some(({ isTableRow }) => isTableRow) || (update && into !== '*')) {
-    const sampled = await sampledFields(into, remote)
-    const matched = matchedHeadings(records, compared, sampled, file)
+    const { matched, hasFields } = await matchedHeadings(
+      records,
+      compared,
+      fieldPages(into, remote),
+      file,
+    )
     for (const names of matched)
       notes.push(names.map((name) => JSON.stringify(name)).join(' is taken as the field '))
     if (matched.size > 0) {
       records = records.map((record) => withFields(record, matched))
       compared = await compare(records, remote)
     }
-    if (update && compared.size === 0 && sampled.length > 0)
+    if (update && compared.size === 0 && hasFields)
       notes.push(`no id is that of an entry of ${into}; --id names another column`)
   }
   if (
@@ -120,19 +119,6 @@ async function effectsOf(
     ? updating(records, compared, stocktake, file)
     : replacing(records, compared)
   return { ...effects, sentences: [...notes, ...effects.sentences] }
-}
-
-/** Lists the fields of the newest entries of a glob; none if the caller may not list it. */
-async function sampledFields(glob: string, remote: Remote): Promise<string[]> {
-  try {
-    const text = await remote.text('GET', `${targetOf(glob)}?limit=${SAMPLED_ENTRIES}`)
-    return jsonElements(text).flatMap((entry) => [
-      ...valuesOf(jsonMembers(entry).get('data')).keys(),
-    ])
-  } catch (error) {
-    if (error instanceof SkerryError && /FORBIDDEN|ROUTE_CLOSED/.test(error.code)) return []
-    throw error
-  }
 }
 
 /**
