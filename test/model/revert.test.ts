@@ -24,6 +24,8 @@ interface Made {
   readonly isMistake: boolean
   /** The step at which each node got it. */
   readonly arrivals: Map<Shop, number>
+  /** True if the office got it before the revert, from a node at which no mistake had replaced it. */
+  isDelivered?: boolean
 }
 
 function merged(data: Data, patch: Data, isAddition: boolean): Data {
@@ -58,6 +60,7 @@ class Fleet {
   readonly env: VirtualEnv
   readonly writes: Made[] = []
   nodes: Shop[] = []
+  isReverted = false
   #step = 0
 
   constructor(seed: number) {
@@ -101,8 +104,16 @@ class Fleet {
       expect(membersFault(entry)).toBeUndefined()
       await to.store.merge([readEntry(unpack(pack(entryTuple(entry))))], { peer: 'peer' })
     }
-    for (const { arrivals } of this.writes)
-      if (arrivals.has(from) && !arrivals.has(to)) arrivals.set(to, step)
+    for (const [at, write] of this.writes.entries()) {
+      if (!write.arrivals.has(from) || write.arrivals.has(to)) continue
+      write.arrivals.set(to, step)
+      if (to !== this.nodes[0] || this.isReverted) continue
+      write.isDelivered = !this.writes
+        .slice(at)
+        .some(
+          ({ isMistake, path, arrivals }) => isMistake && path === write.path && arrivals.has(from),
+        )
+    }
   }
 
   async sync(): Promise<void> {
@@ -131,14 +142,31 @@ class Fleet {
 const FORMS = { add: 'add', patch: 'merge-patch' }
 const ALL = ['add', 'add', 'add', 'add', 'patch', 'patch', 'patch', 'set', 'delete'] as const
 
-/** Lists the right writes that a later mistake has overtaken on their way to the office. */
+/**
+ * Lists the right writes that a later mistake has overtaken, and of which the office's history can have no trace: they
+ * were not delivered, or the mistake wrote the same value, so that they lost nothing.
+ */
 function overtaken(writes: readonly Made[], office: Shop): Made[] {
   const arrival = ({ arrivals }: Made) => arrivals.get(office) ?? Infinity
   return writes.filter(
     (write, at) =>
       !write.isMistake &&
-      writes.slice(at).some((later) => later.isMistake && arrival(later) <= arrival(write)),
+      writes
+        .slice(at)
+        .some(
+          (later) =>
+            later.isMistake &&
+            arrival(later) <= arrival(write) &&
+            (!write.isDelivered || shareValue(write, later)),
+        ),
   )
+}
+
+function shareValue(a: Made, b: Made): boolean {
+  const values = leavesOf(a.data)
+    .filter(([, value]) => value !== 'object')
+    .map(String)
+  return leavesOf(b.data).some((leaf) => values.includes(String(leaf)))
 }
 
 /** True if the report names the path as one that is not, or not exactly, restored. */
@@ -177,6 +205,7 @@ async function run(seed: number, tally: { exact: number; excused: number }): Pro
   expect(office.store.seq).toBe(before)
   const report = await revert()
   expect(report).toEqual(preview)
+  fleet.isReverted = true
   const after = office.store.seq
   await revert()
   expect(office.store.seq, 'a second run').toBe(after)
