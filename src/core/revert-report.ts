@@ -18,5 +18,7 @@ export interface RevertedPath {
 
 export interface RevertPage {
   readonly paths: readonly RevertedPath[]
+  /** The globs of which this node may have evicted entries of the period. Those are not among the paths. */
+  readonly evicted: readonly string[]
   readonly next?: string
 }

@@ -1,6 +1,6 @@
 import { differencesOf, numbersIn } from '../core/differences.ts'
 import { type Entry, stampOf } from '../core/entry.ts'
-import type { Env } from '../core/env.ts'
+import { type Env, NS_PER_MS } from '../core/env.ts'
 import { SkerryError, skerryError } from '../core/errors.ts'
 import {
   assignmentsIn,
@@ -14,7 +14,7 @@ import {
   type Restoration,
   wholeStamp,
 } from '../core/members/members.ts'
-import { assertKey, isGlob, matches } from '../core/path.ts'
+import { assertKey, intersect, isGlob, matches } from '../core/path.ts'
 import type { RevertedPath, RevertPage } from '../core/revert-report.ts'
 import { TimeSlice } from '../core/time-slice.ts'
 import type { Decide, Writer as Author } from '../store/store.ts'
@@ -56,6 +56,7 @@ interface ReverterParts {
   readonly versions: Versions
   readonly planner: Planner
   readonly writer: Writer
+  readonly evictAfterMs: ReadonlyMap<string, number>
 }
 
 /** Takes back the writes of a period under a glob, path by path, and keeps all other writes. */
@@ -95,7 +96,18 @@ export class Reverter {
       reported += JSON.stringify(done).length
     }
     const isLast = at === candidates.length && at < PAGE_PATHS
-    return isLast ? { paths } : { paths, next: candidates[at - 1]! }
+    const page = { paths, evicted: this.#evictedSince(request) }
+    return isLast ? page : { ...page, next: candidates[at - 1]! }
+  }
+
+  /** Lists the globs of which entries may have been evicted, with their history, after the mistake changed them. */
+  #evictedSince({ pattern, mistake }: RevertRequest): string[] {
+    const { store, evictAfterMs } = this.#parts
+    return [...evictAfterMs].flatMap(([glob, ageMs]) =>
+      mistake.since <= store.time() - BigInt(ageMs) * NS_PER_MS
+        ? (intersect(glob, pattern) ?? [])
+        : [],
+    )
   }
 
   /** Lists the next paths, in order, that were written or deleted since the mistake began. */

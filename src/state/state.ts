@@ -110,9 +110,15 @@ export class State extends Queries {
     const history = new HistoryReader(options, rules, parts.versions)
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, planner, committer })
-    const reverter = new Reverter({ ...parts, history, planner, writer: this.#writer })
+    const evictAfterMs = (this.#evictAfterMs = options.evictAfterMs ?? new Map<string, number>())
+    const reverter = new Reverter({
+      ...parts,
+      history,
+      planner,
+      evictAfterMs,
+      writer: this.#writer,
+    })
     this.parts = { ...parts, search, history, reverter }
-    this.#evictAfterMs = options.evictAfterMs ?? new Map()
     this.#live = new Live(options, rules, search)
     this.feed = new ChangeFeed(store, env, rules)
     this.#evictors = rules.terms().map((term) => new Evictor(term, { store, env, report }))

@@ -44,6 +44,26 @@ test('an evicted sale leaves watches, indexes, history and devices, but is no de
   expect(shop.status().sync.eviction).toMatchObject([{ glob: SALES, ageMs: 1000, evicted: 1 }])
 })
 
+test('a shop sends a revert of evicted sales to its office, which takes the mistake back', async () => {
+  const history = { [SALES]: 1 }
+  const office = await officeAt({ history })
+  const shop = await shopOf(office, { ...EVICTING, history })
+  await shop.state.set('sales/1', { cents: 100 })
+  await expect.poll(() => sales(office)).toEqual(['1'])
+  const time = shop.store.time() / 1_000_000n + 1n
+  await expect.poll(() => shop.store.time() / 1_000_000n > time).toBe(true)
+  const since = new Date(Number(time)).toISOString()
+  await shop.state.set('sales/1', { cents: 1 })
+  await expect.poll(() => sales(shop)).toEqual([])
+  const revert = ({ url }: Server, glob = SALES) =>
+    run(['revert', glob, '--since', since, '--url', url])
+  const { code, stderr } = await revert(shop)
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/evicted .* sales.*at its leader/)])
+  expect((await revert(shop, 'other/*')).code).toBe(0)
+  expect((await revert(office)).code).toBe(0)
+  expect((await office.state.get('sales/1'))!.data).toEqual({ cents: 100 })
+})
+
 test('a consumer of the feed that has missed an evicted sale is told to start over', async () => {
   const shop = await shopOf(await officeAt(), EVICTING)
   const { cursor } = await shop.state.text.feed.page(SALES, {})

@@ -24,8 +24,7 @@ interface Period {
   readonly by: string | undefined
 }
 
-interface Report {
-  readonly paths: readonly RevertedPath[]
+interface Report extends Omit<RevertPage, 'next'> {
   readonly until: string
 }
 
@@ -80,7 +79,11 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
   const report = await run(remote, period, dryRun === true)
   for (const line of json ? [JSON.stringify(report)] : linesOf(report, dryRun === true))
     await print(line)
-  if (report.paths.some(hasFailed)) process.exitCode = 1
+  if (report.evicted.length > 0)
+    process.stderr.write(
+      `This node may have evicted entries of ${naming(report.evicted)} that changed in that period. Revert those at its leader.\n`,
+    )
+  if (report.paths.some(hasFailed) || report.evicted.length > 0) process.exitCode = 1
 }
 
 /** A time includes its whole millisecond, since `skerry history` prints no finer one. A date includes its whole day. */
@@ -92,9 +95,13 @@ function untilOf(text: string): string {
 
 async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<Report> {
   const paths: RevertedPath[] = []
-  let page: { until?: string | undefined; next?: string } = { until: period.until }
+  let page: (RevertPage & Report) | undefined
   do {
-    const body = JSON.stringify({ ...period, until: page.until, after: page.next })
+    const body = JSON.stringify({
+      ...period,
+      until: page?.until ?? period.until,
+      after: page?.next,
+    })
     const target = `/_skerry/revert${isDryRun ? '?dryRun=true' : ''}`
     const text = await remote.text('POST', target, { body, unhurried: true }).catch((error) => {
       // The counters of those paths need their warnings, and a second run would not list them again.
@@ -104,11 +111,10 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
         )
       throw error
     })
-    const answer = JSON.parse(text) as RevertPage & Report
-    paths.push(...answer.paths)
-    page = answer
+    page = JSON.parse(text) as RevertPage & Report
+    paths.push(...page.paths)
   } while (page.next !== undefined)
-  return { paths, until: page.until! }
+  return { paths, evicted: page.evicted, until: page.until }
 }
 
 function isWritten({ outcome }: RevertedPath): boolean {

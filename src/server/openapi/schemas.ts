@@ -45,6 +45,7 @@ export const schemas = {
         caveats: listOf(text),
       }),
     ),
+    evicted: listOf(text),
     until: text,
   }),
   Short: {
