@@ -121,6 +121,9 @@ export class Reverter {
         paths = first()
     }
     await store.visit(pattern, (entry) => see(entry.path, stampOf(entry)), slice)
+    // Until then, the entries of a large delete by glob are neither visible nor among the deletions.
+    if ((await store.settleDeletes?.()) === false)
+      throw skerryError('WRITE_FAILED', 'a delete by glob is not finished; try again')
     // The feed lacks the deletes whose tombstones are purged.
     for await (const chunk of store.deletions?.() ?? [])
       await slice.each(chunk, ({ path, stamp }) => {

@@ -41,8 +41,10 @@ export interface Deletion {
 export interface HistoryStore {
   /** Reads earlier versions of a path. Absent if the store has no history support. */
   history?(path: string, range: HistoryRange): Promise<HistoryPage>
-  /** All deletions that the store remembers, in no particular order. */
+  /** All deletions that the store remembers, in no particular order. A large delete by glob adds its own by degrees. */
   deletions?(): AsyncIterable<readonly Deletion[]>
+  /** Waits until `deletions` has those of all deletes so far. Resolves to false if their tombstones can't be written. */
+  settleDeletes?(): Promise<boolean>
   /** Clears the history of a path or glob; resolves to the number of paths. */
   clearHistory?(pattern: string): Promise<number>
 }

@@ -403,6 +403,10 @@ export class LocalStore implements port.Store {
     return deletionsIn(this.#engine)
   }
 
+  settleDeletes(): Promise<boolean> {
+    return this.#ranges.settled(new Set(this.#ranges.pending))
+  }
+
   async clearHistory(pattern: string): Promise<number> {
     await this.#ranges.settled()
     return this.#archive.clear(pattern, this.#submit)

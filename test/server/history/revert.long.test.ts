@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { run } from '../../cli/in-process.ts'
 import { runningNode } from '../running.ts'
 
-test('a delete of more paths than a page holds is reverted whole, with a history of one version', async () => {
+test('a delete of more paths than a page holds is reverted whole, while its tombstones are being written', async () => {
   const { url, state, store } = await runningNode({ history: { 'sales/*': 1 } })
   const paths = Array.from({ length: 10_050 }, (_, n) => `sales/${n}`)
   await store.write(paths.map((path) => ({ path, decide: () => '{"cents":1}' })))
