@@ -1,12 +1,16 @@
 import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
 import { covers, matches } from '../../core/path.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
 import type { Annotation } from '../../store/store.ts'
 import type { Bearer, FileContext } from './context.ts'
-import { damagedName, type Fact } from './ledger.ts'
+import { damagedName, type Fact, queriesOf } from './ledger.ts'
 
 /** The most references of one writer that wait for their files. */
 const MAX_CLAIMS = 20_000
+
+/** The most paths that a claim names in place of its writer's conditional rights. */
+const MAX_SOURCES = 100
 
 /**
  * Decides through which paths a file may be read. A reference alone is only a claim, since anybody can write a hash. It
@@ -43,21 +47,18 @@ export class Attachments {
     before: Entry | undefined,
     writer: () => Bearer,
   ): Annotation | undefined {
-    const files = filesIn(data)
-    if (files.length === 0) return undefined
+    const [files, earlier] = [filesIn(data), filesIn(before?.data)]
+    if (files.length + earlier.length === 0) return undefined
     const { ledger, failed } = this.#context
-    const known = new Set(filesIn(before?.data))
-    const claims = this.#claimsOf(
-      writer(),
-      path,
-      files.filter((file) => !known.has(file)),
-    )
-    if (claims.length === 0) return undefined
+    const bearer = writer()
+    const claims = this.#claimsOf(bearer, path, without(files, earlier))
+    const facts = [...claims, ...removalsOf(bearer, before, without(earlier, files))]
+    if (facts.length === 0) return undefined
     const saved = (): void => {
-      ledger.saved(claims)
+      ledger.saved(facts)
       this.settle(claims.map(({ file }) => file)).catch(failed)
     }
-    return { notes: ledger.notesOf(claims), saved }
+    return { notes: ledger.notesOf(facts), saved }
   }
 
   /**
@@ -218,8 +219,11 @@ export class Attachments {
     for (const fact of await ledger.list('attachment', file)) {
       const isWithin = (globs: readonly string[]) => globs.some((glob) => matches(glob, fact.path!))
       if (isWithin(reads) && (await isShown(fact))) return fact
-      if (scopes?.some(({ within }) => isWithin(within!)) && (await isShown(fact, scopes)))
-        return fact
+      if (!scopes?.some(({ within }) => isWithin(within!))) continue
+      if (await isShown(fact, scopes)) return fact
+      // Ask this last, since a removal is noted in the commit that takes the reference away.
+      const isRemoved = await ledger.has({ kind: 'removal', file, path: fact.path!, owner })
+      if (isRemoved && (await isShown(fact))) return fact
     }
     return undefined
   }
@@ -242,4 +246,27 @@ export class Attachments {
       )
     return files.slice(0, room).map((file) => ({ kind: 'claim', file, path, owner, reads, scopes }))
   }
+}
+
+/** Lists the paths and globs by which the writer of a claim may have its file, for a node that knows no `scopes`. */
+export async function sourcesOf(context: FileContext, claim: Fact): Promise<readonly string[]> {
+  const { file, owner, reads = [], scopes } = claim
+  if (scopes === undefined) return reads
+  const current = await context.pathsWith(file, scopes)
+  const removals = await context.ledger.list('removal', file)
+  const left = removals.filter((each) => each.owner === owner).map(({ path }) => path!)
+  return [...reads, ...[...left, ...current].slice(0, MAX_SOURCES)]
+}
+
+/** Notes the references that a conditional reader takes out of an entry, which then no longer shows that right. */
+function removalsOf(bearer: Bearer, before: Entry | undefined, files: readonly string[]): Fact[] {
+  if (before === undefined || files.length === 0) return []
+  const isReadable = queriesOf(bearer.scopes).some((one) => one.accepts(before, fieldsOf(before)))
+  const at = { path: before.path, owner: bearer.owner }
+  return isReadable ? files.map((file) => ({ kind: 'removal', file, ...at })) : []
+}
+
+function without(files: readonly string[], others: readonly string[]): string[] {
+  const known = new Set(others)
+  return files.filter((file) => !known.has(file))
 }

@@ -46,7 +46,7 @@ export async function collect(
     if (size !== undefined && size !== fact.size) return { ...fresh, size }
     return { idleMs: idleMs === undefined ? 0 : idleMs + elapsedMs, ...fresh }
   }
-  for (const kind of ['wanted', 'claim', 'partial', 'upload', 'attachment'] as const) {
+  for (const kind of ['wanted', 'claim', 'removal', 'partial', 'upload', 'attachment'] as const) {
     await ledger.walk(kind, async (facts) => {
       const changed: Fact[] = []
       await slice.each(facts, async (fact) => {

@@ -9,7 +9,7 @@ export interface Bearer {
   readonly owner: string
   /** The paths and globs that it may read. */
   readonly reads: readonly string[]
-  /** The conditions under which it may read further entries. They are not passed on to other nodes. */
+  /** The conditions under which it may read further entries. Other nodes get the paths that they cover. */
   readonly scopes?: Fact['scopes']
   /** True if it must not learn which files the entries have that it may write. */
   readonly isRestricted?: boolean
@@ -29,6 +29,8 @@ export interface FileContext {
   readonly goesUp: (path: string) => boolean
   /** False if filters keep readers of the path from seeing the reference. */
   readonly isShown: (attachment: Fact, scopes?: Fact['scopes']) => Promise<boolean>
+  /** Lists the paths of the entries within these scopes that show a reference to the file. */
+  readonly pathsWith: (file: string, scopes: NonNullable<Fact['scopes']>) => Promise<string[]>
   /** Lists the files that read filters show of a version. Undefined if none applies. */
   readonly shownIn: (entry: Entry) => Promise<string[] | undefined>
   /** Called when the node's report on its files may have changed. */

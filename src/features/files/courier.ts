@@ -4,6 +4,7 @@ import { SkerryError, skerryError } from '../../core/errors.ts'
 import { Pace } from '../../core/file.ts'
 import { sharedKeys } from '../../core/path.ts'
 import type { Link } from '../../sync/link/link.ts'
+import { sourcesOf } from './attachments.ts'
 import { isReferred } from './collection.ts'
 import type { FileContext } from './context.ts'
 import type { Fact } from './ledger.ts'
@@ -172,7 +173,7 @@ export class Courier {
     if (!this.#context.ledger.open.has(job.name)) return this.#end(job)
     await this.#ask(job, {
       does: 'claim',
-      reads: sharedKeys(job.fact.reads!, this.#link.session!.keys),
+      reads: sharedKeys(await sourcesOf(this.#context, job.fact), this.#link.session!.keys),
     })
     await this.#delivered(job)
   }

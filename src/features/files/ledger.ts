@@ -1,6 +1,7 @@
 import { pack, readText, unpack } from '../../core/codec.ts'
 import { type Env, randomId } from '../../core/env.ts'
-import type { QueryOptions } from '../../core/query/query.ts'
+import { Query, type QueryOptions } from '../../core/query/query.ts'
+import { invalidRange } from '../../core/query/words.ts'
 import { serial } from '../../core/serial.ts'
 import type { Note, Store } from '../../store/store.ts'
 
@@ -9,11 +10,12 @@ import type { Note, Store } from '../../store/store.ts'
  * - `partial`: `owner` has begun to send it
  * - `upload`: `owner` has sent all of it
  * - `claim`: `owner`, who may read `reads`, has written a reference to it at `path`
+ * - `removal`: `owner` has taken a reference to it out of `path`, which a conditional right let `owner` read
  * - `attachment`: it may be read through `path`
  * - `owed`: the leader lacks this attachment, or with an `owner` this claim
  * - `wanted`: it is to be fetched for `path`
  */
-export type Kind = 'partial' | 'upload' | 'claim' | 'attachment' | 'owed' | 'wanted'
+export type Kind = 'partial' | 'upload' | 'claim' | 'removal' | 'attachment' | 'owed' | 'wanted'
 
 export interface Fact {
   readonly kind: Kind
@@ -37,6 +39,10 @@ export interface Fact {
   readonly from?: string
   /** The running time for which the collector has found no use for it. */
   readonly idleMs?: number
+}
+
+export function queriesOf(scopes: Fact['scopes'] = []): Query[] {
+  return scopes.map((options) => new Query(options, invalidRange))
 }
 
 /** Names the bytes of a file that failed its check. They stay in the volume until it is replaced or collected. */

@@ -14,7 +14,14 @@ const on = (...paths: string[]) => [
   { verbs: ['read', 'write', 'delete'], paths },
   { verbs: ['admin'], paths: ['link'] },
 ]
-const RIGHTS = { ada: on('secret/*', 'open/*'), eve: on('open/*') }
+const RIGHTS = {
+  ada: on('secret/*', 'open/*'),
+  eve: on('open/*'),
+  cal: [
+    { verbs: ['read', 'write', 'delete'], paths: ['visits/*'], where: { carer: '{sub}' } },
+    { verbs: ['write'], paths: ['visits/*'], fields: ['photo'] },
+  ],
+}
 
 const guarded = async (options: ServerOptions = {}) =>
   runningNode({ tokenFile: await tokenFileOf(RIGHTS), history: { '**': 3 }, ...options })
@@ -122,6 +129,39 @@ test.each(['office', 'shop'])(
     ])
     await arrives(node, 'open/b', shown, 'eve')
     expect(await outcome(office, 'open/b', hidden, 'eve')).toBe('FILE_NOT_HERE')
+  },
+)
+
+test.each(['office', 'shop'])(
+  'a conditional right moves and copies at the %s the files of its own entries, and no others',
+  PATIENT,
+  async (place) => {
+    const office = place === 'office' ? await guarded() : await runningNode()
+    const node = place === 'office' ? office : await guarded({ leader: office.url })
+    const storedFor = async (carer: string, path: string) => {
+      const file = await stored(office, path)
+      await office.state.patch(path, { carer })
+      await expect.poll(async () => (await node.state.get(path))?.data).toMatchObject({ carer })
+      return file
+    }
+    const foreign = await storedFor('bob', 'visits/foreign')
+    const cleared = await storedFor('bob', 'visits/cleared')
+    const moved = await storedFor('cal', 'visits/moved')
+    const cut = await storedFor('cal', 'visits/cut')
+    const copied = await storedFor('cal', 'visits/copied')
+    const cal = as(node, 'cal')
+    for (const path of ['visits/cleared', 'visits/cut']) await cal.patch(path, { photo: null })
+    await cal.batch([
+      {
+        op: 'set',
+        path: 'visits/new',
+        data: { carer: 'cal', foreign, cleared, moved, cut, copied },
+      },
+      { op: 'delete', path: 'visits/moved' },
+    ])
+    for (const file of [moved, cut, copied]) await arrives(node, 'visits/new', file, 'cal')
+    for (const file of [foreign, cleared])
+      expect(await outcome(office, 'visits/new', file, 'cal')).toBe('FILE_NOT_HERE')
   },
 )
 

@@ -9,7 +9,7 @@ import { allowedScopes } from '../../../server/access/readable.ts'
 import type { State } from '../../../state/state.ts'
 import type { Writer } from '../../../store/store.ts'
 import type { Bearer } from '../context.ts'
-import type { Fact } from '../ledger.ts'
+import { type Fact, queriesOf } from '../ledger.ts'
 
 /** Describes a writer. The node's own process counts as a caller of a node without tokens. */
 export function bearerOf(writer: Writer = EVERYONE): Bearer {
@@ -85,16 +85,40 @@ export async function isShown(
   if (!state.isOpen(path, 'read')) return false
   const { rules, store } = state.parts
   try {
-    const anyOf = scopes?.map((options) => new Query(options, invalidRange))
-    if (anyOf) return filesIn((await state.read(path, anyOf))?.data).includes(file)
+    if (scopes) return filesIn((await state.read(path, queriesOf(scopes)))?.data).includes(file)
     await rules.beforeRead(path)
     if (rules.reader(path) === undefined || (await referenceAt(state, path, file))) return true
     // A reference that is back in the entry is hidden now.
     return wasShown === true && !(await store.read(path))?.data?.includes(file)
   } catch (error) {
-    if ((error as { code?: string }).code === 'SKERRY_FILTER_REFUSED') return false
+    if (isRefusedByFilter(error)) return false
     throw error
   }
+}
+
+/** Lists the paths of the entries within these scopes that show a reference to the file. */
+export async function pathsWith(
+  { parts: { search } }: State,
+  file: string,
+  scopes: NonNullable<Fact['scopes']>,
+): Promise<string[]> {
+  const query = new Query({ anyOf: queriesOf(scopes) }, invalidRange)
+  const paths = new Set<string>()
+  const see = ({ path, data }: Entry): void => {
+    if (filesIn(data).includes(file)) paths.add(path)
+  }
+  for (const glob of new Set(scopes.flatMap(({ within }) => within!))) {
+    try {
+      if (!(await search.byIndex(glob, query, see))) await search.scan(glob, see, query)
+    } catch (error) {
+      if (!isRefusedByFilter(error)) throw error
+    }
+  }
+  return [...paths]
+}
+
+function isRefusedByFilter(error: unknown): boolean {
+  return (error as { code?: string }).code === 'SKERRY_FILTER_REFUSED'
 }
 
 export async function shownIn(state: State, entry: Entry): Promise<string[] | undefined> {

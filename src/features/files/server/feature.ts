@@ -13,7 +13,7 @@ import { auditFiles } from '../findings.ts'
 import { Ledger } from '../ledger.ts'
 import { MemoryVolume } from '../memory-volume.ts'
 import { answerMessage } from '../messages.ts'
-import { bearerOf, isShown, referenceAt, shownIn } from './access.ts'
+import { bearerOf, isShown, pathsWith, referenceAt, shownIn } from './access.ts'
 import { fileRoutes, inPieces, operations, WAIT_MS } from './routes.ts'
 
 const LOG_INTERVAL_MS = 10_000
@@ -103,6 +103,7 @@ async function openFiles(node: NodeContext, parts: () => NodeParts): Promise<Fil
     hashOf: (name) => hashOf(volume, name),
     goesUp: (path) => sent.some((key) => matches(key.path, path)),
     isShown: (...asked) => isShown(parts().node.state.text, ...asked),
+    pathsWith: (...asked) => pathsWith(parts().node.state.text, ...asked),
     shownIn: (entry) => shownIn(parts().node.state.text, entry),
     changed: () => parts().links.reportChanged(),
     failed(error) {
