@@ -17,7 +17,7 @@ import { type ClientError, clientError, errorIn } from './error.ts'
 import { type ClientFiles, clientFiles } from './files/files.ts'
 import type { Endpoint } from './files/transport.ts'
 import { answerIn, explained, readOf, targetFor } from './find.ts'
-import { type Addresses, type ClientOptions, resolveClientOptions } from './options.ts'
+import { type Addresses, type AnyClientOptions, resolveClientOptions } from './options.ts'
 import type { Platform } from './platform.ts'
 import { Offline } from './offline/offline.ts'
 import { Requests } from './requests.ts'
@@ -61,7 +61,7 @@ export class Client {
    * Creates a client. Applications call {@link connect} instead.
    * @param platform internal: the simulator's clocks, timers and network
    */
-  constructor(url: Addresses, options: ClientOptions, platform: Platform = system) {
+  constructor(url: Addresses, options: AnyClientOptions, platform: Platform = system) {
     const resolved = resolveClientOptions(url, options, platform)
     this.#platform = platform
     this.#urls = resolved.urls

@@ -1,5 +1,5 @@
 import { Client } from './client.ts'
-import type { Addresses, ClientOptions } from './options.ts'
+import type { Addresses, AnyClientOptions, ClientOptions } from './options.ts'
 import { assertRandomness } from './system.ts'
 import type {
   GlobOfKeepIsNotAmong,
@@ -22,7 +22,7 @@ import type {
  * await client.set('users/ada', { name: 'Ada' })
  * for await (const users of client.watch<User>('users/*')) render(users)
  */
-export function connect(url: Addresses, options?: ClientOptions): Client
+export function connect(url: Addresses, options?: AnyClientOptions): Client
 /**
  * Connects to a node, and returns a typed client. `Paths` maps each path or glob to the type of its data, so that the
  * compiler checks reads and writes.
@@ -40,11 +40,11 @@ export function connect<Paths extends Strict<object>>(
 ): GlobOfKeepIsNotAmong<KeyOf<Paths>>
 export function connect<Paths extends object>(
   url: Addresses,
-  options?: ClientOptions,
+  options?: AnyClientOptions,
 ): TypedClient<Paths>
 // Calls take the first signature that fits, and `ReturnType<typeof connect>` takes the last.
 export function connect(url: Addresses, options?: ClientOptions): Client
-export function connect(url: Addresses, options: ClientOptions = {}): object {
+export function connect(url: Addresses, options: AnyClientOptions = {}): object {
   assertRandomness()
   return new Client(url, options)
 }

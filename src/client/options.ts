@@ -15,7 +15,8 @@ export interface KeptList<Glob extends string = string> {
   readonly where?: Where | undefined
 }
 
-export interface ClientOptions {
+/** The options of `connect`. A variable whose `keep` has conditions needs the type `ClientOptions<string | KeptList>`. */
+export interface ClientOptions<Kept extends string | KeptList = string> {
   /** A token, or a function that supplies one for each connection, and when a file's transfer meets an expired one. */
   readonly token?: string | ((node: string) => string | Promise<string>)
   /** The WebSocket class; in Node below 22, pass that of the package `ws`. Default the global one. */
@@ -37,10 +38,13 @@ export interface ClientOptions {
    * With `offline`: paths and globs of which the device always has all that the token may read. Default none.
    * @example ['articles/*', { glob: 'orders/*', where: { open: true } }]
    */
-  readonly keep?: readonly (string | KeptList)[]
+  readonly keep?: readonly Kept[]
   /** With `offline`: opens a storage of your own by its name. Default IndexedDB, or a file in Node. */
   readonly storage?: OpenEngine
 }
+
+/** The options with each form of `keep`. */
+export type AnyClientOptions = ClientOptions<string | KeptList>
 
 interface ResolvedClientOptions extends Target {
   /** The name of the device's storage; undefined without offline mode. */
@@ -65,7 +69,7 @@ const NAMES: readonly string[] = [
 /** Validates a client's options, and fills in the defaults. Throws SKERRY_CLIENT_OPTION_INVALID. */
 export function resolveClientOptions(
   url: Addresses,
-  options: ClientOptions,
+  options: AnyClientOptions,
   platform: Platform,
 ): ResolvedClientOptions {
   for (const name of Object.keys(options)) {
@@ -94,7 +98,7 @@ export function resolveClientOptions(
   })
 }
 
-function offlineOptionsOf({ offline = false, keep, storage }: ClientOptions) {
+function offlineOptionsOf({ offline = false, keep, storage }: AnyClientOptions) {
   const refuse = (name: string, why: string): never => {
     throw clientError('CLIENT_OPTION_INVALID', name, why)
   }
@@ -107,7 +111,7 @@ function offlineOptionsOf({ offline = false, keep, storage }: ClientOptions) {
     (isPattern(each?.glob) && Object.keys(each!).every((name) => /^(glob|where)$/.test(name)))
   if (keep !== undefined && !(Array.isArray(keep) && keep.every(isKept)))
     refuse('keep', "use a list of paths, globs and { glob, where }, such as ['articles/*']")
-  const given: NonNullable<ClientOptions['keep']> = keep ?? []
+  const given: NonNullable<AnyClientOptions['keep']> = keep ?? []
   const lists = given.map((each): KeptList => (typeof each === 'string' ? { glob: each } : each))
   const keptTargets = lists.map(({ glob, where }) => targetFor(glob, { where }))
   return { keep: lists.map(({ glob }) => glob), keptTargets, storage }

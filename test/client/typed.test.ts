@@ -4,6 +4,8 @@ import {
   type Client,
   connect,
   type ClientOptions,
+  type KeptList,
+  type Where,
   type Entry,
   type Strict,
   type TypedClient,
@@ -118,6 +120,22 @@ export const keeping = (url: string, shop: string, options: ClientOptions, keep:
   connect<Strict<Paths>>(url, { keep }).sync,
   // @ts-expect-error a typo in the glob
   connect<Strict<Paths>>(url, { offline: true, keep: ['sales/*', 'shop/*/name'] }).sync as unknown,
+]
+
+export const readingKeep = (
+  plain: ClientOptions,
+  passed: Parameters<typeof connect>[1],
+  narrowed: ClientOptions<string | KeptList>,
+) => [
+  [plain, passed].map((options): readonly string[] | undefined => options?.keep),
+  connect('', { ...plain, keep: ['shops/*/*', { glob: 'sales/*', where: { cents: 1 } }] }).sync,
+  connect('', narrowed).sync,
+  connect<Paths>('', narrowed).sync,
+]
+
+export const readingWhere = (client: TypedClient<Paths>, where: Where) => [
+  client.list('sales/*', { where }),
+  Object.values(where).map((each) => (typeof each === 'object' ? each?.gt : each)),
 ]
 
 interface Refund {

@@ -58,6 +58,9 @@ type Condition<T, Name> =
 /** The branches of `$or`. Each has conditions by member, and no `$or` of its own. */
 type Branches<T> = readonly { readonly [Name in Member<T>]?: Condition<T, Name> }[]
 
+/** An index signature has to admit `$or`. As a kind of `Operators`, that does not widen the type of other fields. */
+type BranchesAsCondition<T> = Branches<T> & Operators<never, never>
+
 /**
  * Conditions by member, at most 16; all must hold. A plain value stands for `eq`. Of the at most 16 branches in `$or`,
  * one must hold too.
@@ -67,7 +70,7 @@ type Branches<T> = readonly { readonly [Name in Member<T>]?: Condition<T, Name> 
 export type Where<T = unknown> = {
   readonly [Name in Member<T> | '$or']?: Name extends '$or'
     ? Branches<T>
-    : Condition<T, Name> | (string extends Name ? Branches<T> : never)
+    : Condition<T, Name> | (string extends Name ? BranchesAsCondition<T> : never)
 }
 
 /** The options that select entries of a glob: conditions, and a range of creation times. */

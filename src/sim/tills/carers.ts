@@ -1,5 +1,5 @@
 import { Client } from '../../client/client.ts'
-import type { ClientOptions } from '../../client/options.ts'
+import type { AnyClientOptions } from '../../client/options.ts'
 import type { Where } from '../../core/query/options.ts'
 import { Query } from '../../core/query/query.ts'
 import type { ConditionalRight, DataVerb } from '../../core/query/right.ts'
@@ -24,7 +24,7 @@ const STEPS = 50
 const SETTLE_MS = 600_000
 
 /** What each phone keeps, and lists. The last one has only what it has watched. */
-const PHONES: readonly (Pick<ClientOptions, 'keep'> & { where?: Where })[] = [
+const PHONES: readonly (Pick<AnyClientOptions, 'keep'> & { where?: Where })[] = [
   { keep: [GLOB] },
   { keep: [{ glob: GLOB, where: { day: 1 } }], where: { day: 1 } },
   {},
@@ -56,7 +56,7 @@ class Phone {
   readonly #world: World
   readonly #shop: Shop
   readonly #browser: Browser
-  readonly #keep: ClientOptions['keep']
+  readonly #keep: AnyClientOptions['keep']
 
   constructor(world: World, shop: Shop, at: number) {
     this.user = USERS[at]!

@@ -1,14 +1,15 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import { type Client, type ClientOptions, connect } from '../../../src/client.ts'
+import { type Client, connect, type KeptList } from '../../../src/client.ts'
+import type { Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
-import { dataOf, tablet } from './tablet.ts'
+import { dataOf, NOWHERE, tablet } from './tablet.ts'
 
 const token = 'ada-0123456789abcdef'
 const TODAY = { where: { day: 1 } }
-const keep: ClientOptions['keep'] = [{ glob: 'visits/*', ...TODAY }]
+const keep: KeptList[] = [{ glob: 'visits/*', ...TODAY }]
 
 const idsOf = async (client: Client, options = {}) =>
   Object.keys(dataOf(await client.list('visits/*', options))).sort()
@@ -176,4 +177,41 @@ test('a revoked entry takes its fetched file along, and a refused report keeps i
   const download = async () =>
     (await fetch(`${node.url}/_skerry/files/visits/a?file=${photo.$file}`, { headers })).text()
   await expect.poll(download).toBe('photo')
+})
+
+test('a device that changes nodes has what each one allows, and loses no report', async () => {
+  const [{ node: central }, { node: depot }] = [await office(), await office()]
+  const carry = async (from: Server, to: Server) => {
+    for (const path of await from.state.keys('visits/*'))
+      await to.store.merge([(await from.store.newest(path))!], { peer: from.store.nodeId })
+  }
+  for (const [id, carer] of Object.entries({ stays: 'ada', lost: 'ada', won: 'bob' }))
+    await central.state.set(`visits/${id}`, { carer })
+  await carry(central, depot)
+  await central.state.patch('visits/lost', { carer: 'bob' })
+  await central.state.patch('visits/won', { carer: 'ada' })
+  const device = tablet({ token, keep: ['visits/*'] })
+  const at = ({ url }: Server) => device.visit({ url: [url, NOWHERE] })
+  expect(await idsOf(await at(central))).toEqual(['stays', 'won'])
+  const away = await device.start({ url: [NOWHERE, NOWHERE] })
+  for (const id of ['stays', 'won']) await away.patch(`visits/${id}`, { report: id })
+
+  const behind = await at(depot)
+  expect(await idsOf(behind)).toEqual(['lost', 'stays'])
+  expect(behind.sync.state.refused).toMatchObject([{ write: { path: 'visits/won' } }])
+
+  // The central node lacks the report that the depot has taken.
+  await central.state.patch('visits/stays', { day: 2 })
+  const reported = {
+    stays: { carer: 'ada', report: 'stays', day: 2 },
+    won: { carer: 'ada', report: 'won' },
+  }
+  const back = await at(central)
+  await expect.poll(async () => dataOf(await back.list('visits/*'))).toEqual(reported)
+  expect(back.sync.state.refused).toEqual([])
+
+  const waiting = await at(depot)
+  await carry(central, depot)
+  await expect.poll(async () => dataOf(await waiting.list('visits/*'))).toEqual(reported)
+  expect(dataOf(await (await device.start()).list('visits/*'))).toEqual(reported)
 })
