@@ -67,6 +67,20 @@ test('closed watches do not evict the tree of a kept glob', async () => {
   expect(await state.compare('a/*', [['', 0]])).toEqual([[]])
 })
 
+test('a beforeRead filter can refuse a device that returns, as it can a watch', async () => {
+  let isOpen = true
+  const beforeRead = () => {
+    if (!isOpen) throw new Error('closed')
+  }
+  const { state, fill, pass } = await scene({ filters: { 'a/*': { beforeRead } } })
+  await fill(2)
+  const kept = await keep(state)
+  kept.close()
+  isOpen = false
+  await pass(30_000)
+  expect([kept.outcome, (await keep(state)).outcome]).toEqual(['2 entries', 'failed'])
+})
+
 const hide = ({ path }: { path: string }) => path !== 'a/1'
 const redact = <Entry>(entry: Entry) => ({ ...entry, data: 'x'.repeat(50_000) })
 

@@ -400,8 +400,8 @@ export class Live {
     if (!this.#isOpen(view)) return
     const alike = [...this.#lingering.keys()].filter(({ isKept }) => isKept === view.isKept)
     if (alike.length >= MAX_LINGERING) this.#drop(alike[0]!)
-    // A read filter may depend on more than the entry, so its results are not reused for long.
-    const isLasting = view.isKept && this.#rules.reader(view.pattern) === undefined
+    // A filter may depend on more than the entries, so its verdict is not reused for long.
+    const isLasting = view.isKept && !this.#rules.hooksReads(view.pattern)
     const cancel = this.#env.setTimer(isLasting ? KEPT_LINGER_MS : LINGER_MS, () =>
       this.#drop(view),
     )

@@ -207,6 +207,12 @@ export class Rules {
     return this.#of('beforeRead').all.length > 0
   }
 
+  /** True if a read of this path or glob may call a `read`, `readList` or `beforeRead` hook. */
+  hooksReads(pattern: string): boolean {
+    const overlaps = (rule: Rule) => intersect(rule.pattern, pattern) !== undefined
+    return this.reader(pattern) !== undefined || this.#of('beforeRead').all.some(overlaps)
+  }
+
   afterWrite(path: string): void {
     const afterWrite = this.#of('afterWrite').of(path)?.filter.afterWrite
     if (afterWrite !== undefined) this.#hooks.notify('afterWrite', path, () => afterWrite(path))
