@@ -236,7 +236,8 @@ export class View {
       const versions = `"version":"${this.#version}","previous":"${previous}"`
       patch = { text: `{"snapshot":false,${versions},"data":[${operations}]}` }
       const most = this.characters + SNAPSHOT_CHARACTERS
-      this.#replay.add(previous, patch, most)
+      // A device that returns compares hashes, and asks for no replay.
+      if (!this.isKept) this.#replay.add(previous, patch, most)
       const pending = this.#pending
       pending?.patches.push(patch)
       if (pending && (pending.characters += patch.text.length) > most) this.#pending = undefined
