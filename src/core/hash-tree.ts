@@ -21,6 +21,10 @@ export const DEPTH = 10
 const BUCKET_DEPTH = 3
 const SUM_MODULUS = 2 ** 48
 
+const PATH_FACTOR = 0x9e37_79b1
+const HIGH_FACTOR = 0x85eb_ca77
+const LOW_FACTOR = 0xc2b2_ae3d
+
 /** The number of entries in a branch, and the length of their paths and data. */
 export interface BranchSize {
   readonly count: number
@@ -138,25 +142,35 @@ export function packed({ path, created, updated, data }: Visible): Packed {
 
 /** Hashes a path to 30 bits. */
 export function hashOfPath(path: string): number {
-  return hashOf(path, 0x9e37_79b1) >>> 2
+  let hash = path.length
+  for (let at = 0; at < path.length; at++) hash = mixed(hash, path.charCodeAt(at), PATH_FACTOR)
+  return finished(hash, PATH_FACTOR) >>> 2
 }
 
 function branchOf(hash: number, depth: number): number {
   return hash >>> (3 * (DEPTH - depth))
 }
 
+/** Hashes a version to 48 bits. Its two hashes share one pass over the text, which halves the time. */
 function printOf({ path, created, updated, data }: Visible): number {
   const text = `${path}\n${created}\n${updated}\n${data}`
-  return hashOf(text, 0x85eb_ca77) * 0x1_0000 + (hashOf(text, 0xc2b2_ae3d) >>> 16)
+  let high = text.length
+  let low = text.length
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at)
+    high = mixed(high, code, HIGH_FACTOR)
+    low = mixed(low, code, LOW_FACTOR)
+  }
+  return finished(high, HIGH_FACTOR) * 0x1_0000 + (finished(low, LOW_FACTOR) >>> 16)
 }
 
-/** Hashes a text to 32 bits. Browsers offer SHA-256 only by a promise for each text, and only over HTTPS. */
-function hashOf(text: string, factor: number): number {
-  let hash = text.length
-  for (let at = 0; at < text.length; at++) {
-    hash = Math.imul(hash ^ text.charCodeAt(at), factor)
-    hash ^= hash >>> 15
-  }
-  hash = Math.imul(hash, factor)
-  return (hash ^ (hash >>> 16)) >>> 0
+/** Adds a character to a hash of 32 bits. Browsers offer SHA-256 only by a promise for each text, and only over HTTPS. */
+function mixed(hash: number, code: number, factor: number): number {
+  const product = Math.imul(hash ^ code, factor)
+  return product ^ (product >>> 15)
+}
+
+function finished(hash: number, factor: number): number {
+  const product = Math.imul(hash, factor)
+  return (product ^ (product >>> 16)) >>> 0
 }

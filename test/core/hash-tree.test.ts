@@ -4,6 +4,12 @@ import { HashTree, hashOfPath } from '../../src/core/hash-tree.ts'
 
 const versionOf = (path: string, data: string) => ({ path, created: 1n, updated: 0n, data })
 
+test('the hashes are those that released nodes and clients compute', () => {
+  const [tree, path] = [new HashTree(), 'a/crème 🍵']
+  tree.set(path, { path, created: 1_790_000_000_000_000_000n, updated: 7n, data: '{"n":"é🍵"}' })
+  expect([hashOfPath(path), tree.sums('')[7]]).toEqual([958_368_030, 'lru1uevyh'])
+})
+
 test('after any changes, a tree equals one that was built from the remaining entries', () => {
   const change = fc.tuple(fc.nat(2000), fc.option(fc.string()))
   fc.assert(
