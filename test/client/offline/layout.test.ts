@@ -6,6 +6,7 @@ import { releasedClient } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { runningNode } from '../../server/running.ts'
+import { directory } from '../../server/directory.ts'
 import { Quota } from './quota.ts'
 import { dataOf, NOWHERE } from './tablet.ts'
 
@@ -19,6 +20,9 @@ async function shop(options = {}) {
   for (const [id, data] of Object.entries(ARTICLES)) await node.state.set(`articles/${id}`, data)
   return node
 }
+
+/** Writes a token file by which Ada may read these globs. */
+const reading = (...paths: string[]) => tokenFileOf({ ada: [{ verbs: ['read'], paths }] })
 
 /** A browser whose tabs, of either release, share one storage. */
 function browser(options: current.ClientOptions = {}) {
@@ -92,9 +96,8 @@ test('an open tab of 0.3.0 sells and erases beside a new one that has regrouped 
 })
 
 test('what a tab of 0.3.0 has forgotten for lack of a right does not come back', async () => {
-  const reading = async (...paths: string[]) =>
-    shop({ tokenFile: await tokenFileOf({ ada: [{ verbs: ['read'], paths }] }) })
-  const [before, after] = [await reading('**'), await reading('articles/*')]
+  const before = await shop({ tokenFile: await reading('**') })
+  const after = await shop({ tokenFile: await reading('articles/*') })
   const { open, visit, offline, blocksWith } = browser({ token: tokenOf('ada') })
   await visit(current, before, 'notes/*')
   await visit(released, after)
@@ -104,6 +107,26 @@ test('what a tab of 0.3.0 has forgotten for lack of a right does not come back',
   expect(await blocksWith('notes/')).toEqual([])
   for (const build of [current, released])
     expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, undefined])
+})
+
+test('a tab that has dropped the other blocks adopts no complete list from a tab of 0.3.0 that still has them', async () => {
+  const disk = { memory: false, data: await directory() }
+  const before = await shop({ ...disk, tokenFile: await reading('**') })
+  await before.state.set('memos/1', 'revoked')
+  const { open, visit } = browser({ token: tokenOf('ada') })
+  await visit(current, before, 'notes/*', 'memos/*')
+  await before.close()
+  const after = await runningNode({ ...disk, tokenFile: await reading('articles/*', 'notes/*') })
+  const old = open(released, after.url)
+  await old.sync.caughtUp()
+  const tab = open(current)
+  await tab.list('articles/*')
+  await after.state.set('notes/1', 'changed')
+  await old.list('notes/*')
+  await old.sync.caughtUp()
+  await expect.poll(async () => (await tab.get('notes/1'))?.data).toBe('changed')
+  const list = await tab.list('notes/*')
+  expect([dataOf(list), list.complete]).toEqual([{ 1: 'changed' }, false])
 })
 
 test('a version that a tab of 0.3.0 has set back, as after a restore, does not come back', async () => {

@@ -83,13 +83,15 @@ export class TableStore {
       this.#host.adopted?.(adopted)
       this.#host.changed()
     })
-    const rows = trustedRows(await this.#saved.rows())
+    const stored = await this.#saved.rows()
+    const rows = trustedRows(stored)
     const head = rows.find((row) => 'generation' in row)
     for (const row of rows) {
       if ('lines' in row) this.#adopt(linesIn(row), [])
       else if ('coverage' in row && head) this.#adopt([], [row.coverage])
     }
-    this.#generation = head?.generation
+    // Without all saved entries, this tab shares no generation with others, or it would adopt their complete lists.
+    this.#generation = rows.length < stored.length ? '' : head?.generation
     this.#table.rights = head?.rights ?? this.#table.rights
     const answers = rows.filter((row) => 'value' in row)
     this.#converted = answers.map(({ pattern }) => pattern)
