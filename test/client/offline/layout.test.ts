@@ -59,7 +59,7 @@ function browser(options: current.ClientOptions = {}) {
     const found = (await rows()).filter(({ lines }) => lines?.includes(text))
     return [...new Set(found.map(({ pattern }) => pattern.trim().split(' ')[0]))]
   }
-  return { open, visit, offline, rows, blocksWith }
+  return { open, visit, offline, rows, blocksWith, engines }
 }
 
 test('what 0.3.0 has saved opens offline, is regrouped by the next save, and stays whole for both releases', async () => {
@@ -184,4 +184,26 @@ test('a delivery of many sales rewrites no row with a kept entry', async () => {
   expect(written.flatMap(({ lines }) => lines!.match(/"(sales|articles)\//g))).toEqual(
     Array(200).fill('"sales/'),
   )
+})
+
+test('a backlog is saved at its end, so that its sales share blocks', async () => {
+  const [node, { open, engines }] = [await shop(), browser({ keep: [] })]
+  const sales = Array.from({ length: 600 }, (_, n) => n)
+  const till = open(current)
+  await Promise.all(sales.map((n) => till.set(`sales/${n}`, n)))
+  await till.close()
+  const tab = open(current, node.url)
+  const pendingAtSaves: number[] = []
+  for (const engine of engines.values()) {
+    const change = engine.change.bind(engine)
+    engine.change = (...given) => {
+      if (given[0].join() === 'copies,outbox') pendingAtSaves.push(tab.sync.state.pending)
+      return change(...given)
+    }
+  }
+  await tab.sync.caughtUp()
+  await tab.close()
+  expect(pendingAtSaves[0]).toBeLessThanOrEqual(200)
+  const reloaded = await open(current).list('sales/*')
+  expect(dataOf(reloaded)).toEqual({ ...sales })
 })

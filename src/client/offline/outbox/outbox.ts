@@ -23,6 +23,9 @@ import { Stamps } from './stamps.ts'
 /** Limit on pending and refused writes together. */
 const MAX_PENDING = 10_000
 
+/** The number of pending writes that take several more deliveries. */
+const BACKLOG = 200
+
 /** First delay before a refused write is retried, in case permissions or validation rules have been fixed. */
 const FIRST_REQUEUE_MS = 2000
 const MAX_REQUEUE_MS = 3_600_000
@@ -33,8 +36,11 @@ const REFRESH_DELAY_MS = 100
 export interface OutboxHost extends Omit<SenderHost, 'onSettled'> {
   /** Called whenever the pending or refused writes change. */
   changed(change: ShownChange): void
-  /** Called with acknowledged writes before they leave the pending ones. May repeat a write. */
-  onAcknowledged?(writes: readonly PendingWrite[]): void
+  /**
+   * Called with acknowledged writes before they leave the pending ones. May repeat a write.
+   * @param isBacklog true if many more are pending
+   */
+  onAcknowledged?(writes: readonly PendingWrite[], isBacklog?: boolean): void
   /** Called with writes that met another entry on the node than the device had. */
   onConflict?(writes: readonly PendingWrite[]): void
   /** Called when another tab has changed the storage, before the outbox is reread. */
@@ -232,7 +238,7 @@ export class Outbox {
   }
 
   async #onSettled({ settled, written, refused, overruled }: Settlement): Promise<void> {
-    this.#host.onAcknowledged?.([...written])
+    this.#host.onAcknowledged?.([...written], this.writes.length - settled.length >= BACKLOG)
     const lastError = refused.at(-1)?.error
     if (lastError) this.#report(new ClientError(lastError))
     if (refused.length + overruled.length === 0) {

@@ -212,8 +212,11 @@ export class Replica {
     this.#show()
   }
 
-  /** Puts writes that a node has confirmed into the table. */
-  onAcknowledged(writes: readonly PendingWrite[]): void {
+  /**
+   * Puts writes that a node has confirmed into the table.
+   * @param isBacklog true if many more are about to follow
+   */
+  onAcknowledged(writes: readonly PendingWrite[], isBacklog = false): void {
     if (writes.length === 0) return
     const table = this.#table
     const [guessed, listed] = [[] as string[], [] as string[]]
@@ -229,7 +232,8 @@ export class Replica {
         if (this.#lists.acceptConditionally(held)) listed.push(path)
       }
     }
-    this.#store.schedule(writes)
+    if (isBacklog) this.#store.defer(writes)
+    else this.#store.schedule(writes)
     // The node has not shown these writes to its subscribers, so a filter or a delete may have undone them.
     this.#verify(guessed, listed)
   }

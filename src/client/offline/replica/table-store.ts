@@ -14,6 +14,9 @@ import { SavedEntries } from './saved-entries.ts'
 /** The pause after a save, in which further changes gather. */
 const PAUSE_MS = 250
 
+/** The most acknowledged writes that wait for a save. More would share more blocks, but hold up a new write for longer. */
+const MAX_DEFERRED = 2000
+
 const coverageKey = (target: string): string => `\nlist ${target}`
 
 /** What a tab has saved, as it tells the other tabs. */
@@ -108,6 +111,11 @@ export class TableStore {
       if (this.#isDue) this.schedule()
     })
     this.save().catch((error: unknown) => this.#host.failed(error))
+  }
+
+  /** Like {@link TableStore.schedule}, but waits for further writes. The outbox has these until they are saved. */
+  defer(acknowledged: readonly PendingWrite[]): void {
+    if (this.#acknowledged.push(...acknowledged) >= MAX_DEFERRED) this.schedule()
   }
 
   /** Resolves once all changes so far are durable. */

@@ -44,7 +44,7 @@ export class UserSession {
     })
     this.outbox = new Outbox(stored.writes, {
       ...named,
-      onAcknowledged: (writes) => this.replica.onAcknowledged(writes),
+      onAcknowledged: (writes, isBacklog) => this.replica.onAcknowledged(writes, isBacklog),
       onConflict: (writes) => void this.replica.reread(writes).catch(failed),
       changedElsewhere: () => this.files.load().catch(failed),
       changed: (change) => {
