@@ -2,8 +2,10 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer } from '../../src/index.ts'
+import { connect } from '../../src/store/sqlite/driver.ts'
 import { scratchDir, serve } from '../cli/command.ts'
 import { directory } from '../server/directory.ts'
 import { smallDisk } from './small-disk.ts'
@@ -113,6 +115,29 @@ test('a node whose disk is full reads on and takes deletes, and all writes once 
   const paths = (await (await fetch(`${again.url}/large/*`)).json()) as { path: string }[]
   expect(new Set(paths.map(({ path }) => path))).toEqual(new Set(kept))
   expect(await (await fetch(`${again.url}/small`)).text()).toContain('after')
+})
+
+test('deletes on a full disk wait for a long reader, instead of filling the reserve with the log', async (context) => {
+  const disk = smallDisk(24)
+  if (disk === undefined) return context.skip('a small file system can only be mounted as root')
+  const data = join(disk, 'data')
+  const node = await createServer({ data, port: 0 })
+  onTestFinished(() => node.close())
+  const codeOrOk = (write) => write.then(() => 'ok').catch(({ code }) => code)
+  const paths = Array.from({ length: 1000 }, (_, at) => `small/${at}`)
+  await node.state.batch(paths.map((path) => ({ op: 'set', path, data: 1 })))
+  for (let at = 0, code; code !== 'SKERRY_STORE_FULL'; at++) {
+    code = await codeOrOk(node.state.set(`large/${at}`, randomBytes(75_000).toString('base64')))
+    if (code === 'ok') paths.push(`large/${at}`)
+    else await setImmediate()
+  }
+  const reader = connect(join(data, 'data.sqlite'), true)
+  reader.begin()
+  let code = 'ok'
+  while (code === 'ok' && paths.length > 0) code = await codeOrOk(node.state.delete(paths.pop()))
+  expect(code).toBe('SKERRY_STORE_FULL')
+  reader.close()
+  await expect.poll(() => codeOrOk(node.state.set('after', 1))).toBe('ok')
 })
 
 test('what a flipped bit damaged is served to nobody, overwrites nothing, and comes back from a peer at once', async () => {

@@ -4,6 +4,7 @@ import { createServer, type Server, type ServerOptions } from '../../src/index.t
 import { restoreBackup } from '../../src/assembly/restore.ts'
 import { run } from '../cli/in-process.ts'
 import { tablet } from '../client/offline/tablet.ts'
+import { smallDisk } from '../faults/small-disk.ts'
 import { freePort } from '../free-port.ts'
 import { releasedBuild } from '../released/builds.ts'
 import { directory } from './directory.ts'
@@ -121,6 +122,34 @@ test('a restore to before evicted sales is reported until it is accepted, also a
   }
   office = await officeAt({ port, data })
   expect(await status()).not.toContain('evicted')
+})
+
+test('a shop whose disk is full sells again after a restart with --evict', async (context) => {
+  const disk = smallDisk(32)
+  if (disk === undefined) return context.skip('a small file system can only be mounted as root')
+  const [office, data] = [await officeAt(), `${disk}/data`]
+  const full = await shopOf(office, { data })
+  const sell = ({ state }: Server) =>
+    state.batch(
+      Array.from({ length: 50 }, () => ({ op: 'push', path: SALES, data: 'x'.repeat(2000) })),
+    )
+  let sold = 0
+  await expect(async () => {
+    for (let tries = 0; tries < 1000; tries++) {
+      try {
+        await sell(full)
+        sold += 50
+      } catch (error) {
+        // A write may still fit after a failed one, until only the reserve for deletes is left.
+        if (!['SKERRY_WRITE_FAILED', 'SKERRY_STORE_FAILED'].includes(error.code)) throw error
+      }
+    }
+  }).rejects.toMatchObject({ code: 'SKERRY_STORE_FULL' })
+  await full.close()
+  const shop = await shopOf(office, { data, ...EVICTING })
+  await expect.poll(async () => (await shop.state.count(SALES)).count).toBe(0)
+  await expect.poll(() => sell(shop)).toHaveLength(50)
+  await expect.poll(async () => (await office.state.count(SALES)).count).toBe(sold + 50)
 })
 
 test('a new machine gets only the sales that it would keep', async () => {

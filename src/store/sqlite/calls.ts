@@ -18,7 +18,7 @@ export interface Writer {
   exec(sql: string): void
   /**
    * Copies the write-ahead log into the database, as far as readers allow. `TRUNCATE` also empties the log.
-   * @returns false if a reader's snapshot kept a part of the log from being copied
+   * @returns false if a reader's snapshot kept a part of the log from being copied, or the log from being emptied
    */
   checkpoint(mode: 'PASSIVE' | 'TRUNCATE'): boolean
   close(): void

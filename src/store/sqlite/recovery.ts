@@ -9,7 +9,7 @@ import type { LossListener, Trouble, TroubleListener } from '../engine.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { inspectIndexes } from './check.ts'
 import { codeOf, isDamage, isLocked, MUST_REOPEN } from './failure.ts'
-import { fillReserve, MEBIBYTE, releaseReserve } from './reserve.ts'
+import { fillReserve, freeBytes, MEBIBYTE, releaseReserve } from './reserve.ts'
 import { LOG_BYTES } from './schema.ts'
 import { type Later, Session, SUPERSEDED } from './session.ts'
 
@@ -93,6 +93,7 @@ export class RecoveringEngine {
     if (this.trouble?.kind === 'failed')
       return Promise.reject(this.trouble.refusal ?? skerryError('STORE_FAILED', this.trouble.why))
     return this.#inTurn(async () => {
+      if (this.trouble?.kind === 'full') await this.#assertLogHasRoom(this.trouble.why)
       try {
         await this.#write(steps, shown)
       } finally {
@@ -102,6 +103,15 @@ export class RecoveringEngine {
         if (this.#missingBytes > 0 || this.session.needsCheckpoint) this.#scheduleChore()
       }
     })
+  }
+
+  /** Keeps deletes from filling the released reserve with the log, after which the disk would count as failed. */
+  async #assertLogHasRoom(why: string): Promise<void> {
+    if (this.session.logBytes <= MEBIBYTE || this.#closed !== undefined) return
+    await this.#checkRoom(why)
+    // A running read keeps the log from being truncated. The next check of the room tries again.
+    if (this.session.logBytes > 0 && (await freeBytes(this.#dir)) < SPARE_BYTES)
+      throw skerryError('STORE_FULL', why)
   }
 
   /** Schedules the growth of the reserve and a checkpoint, ahead of the next write. */
@@ -268,7 +278,7 @@ export class RecoveringEngine {
     clearTimeout(this.#roomCheck)
     await releaseReserve(this.#dir)
     const spare = this.trouble === undefined ? SPARE_BYTES : MARGIN_BYTES
-    const shrunk = this.session.shrink().catch((error: unknown) => {
+    const shrunk = this.session.shrink(true).catch((error: unknown) => {
       // A lock says nothing about the room. The next write reports it.
       if (!isLocked(error)) throw error
     })

@@ -13,6 +13,11 @@ export const MEBIBYTE = 1024 * 1024
 /** Errors of a full disk, and of limits of the user or process. */
 const NO_ROOM = ['ENOSPC', 'EDQUOT', 'EFBIG']
 
+export async function freeBytes(dir: string): Promise<number> {
+  const { bavail, bsize } = await statfs(dir)
+  return bavail * bsize
+}
+
 /**
  * Grows the file that reserves disk space to at least `bytes`.
  * @param spare bytes that must remain free on the disk
@@ -22,8 +27,7 @@ export async function fillReserve(dir: string, bytes: number, spare = 0): Promis
   const file = join(dir, RESERVE)
   try {
     let size = sizeOfFile(file)
-    const { bavail, bsize } = await statfs(dir)
-    if (bavail * bsize < bytes - size + spare) return 0
+    if ((await freeBytes(dir)) < bytes - size + spare) return 0
     makePrivateFile(file)
     const filled = size + Math.max(0, Math.ceil((bytes - size) / MEBIBYTE)) * MEBIBYTE
     // Some file systems take no room for zeros.

@@ -185,10 +185,15 @@ export class Session {
     }
   }
 
-  /** Reclaims disk space: truncates the write-ahead log, and vacuums some free pages. */
-  async shrink(): Promise<void> {
+  /**
+   * Reclaims disk space: truncates the write-ahead log, and vacuums some free pages.
+   * @param isShortOfRoom true to vacuum nothing while a reader keeps the log, which that would make longer
+   */
+  async shrink(isShortOfRoom = false): Promise<void> {
     for (let round = 0; ; round++) {
-      await this.writer.call('checkpoint', 'TRUNCATE')
+      if (await this.writer.call('checkpoint', 'TRUNCATE')) this.logBytes = 0
+      // Later reads must not join the snapshot that keeps the log.
+      else if (isShortOfRoom) return this.snapshots.advance()
       const [free] = (await this.writer.call('get', 'PRAGMA freelist_count'))!
       if (free === 0n || round === SHRINK_ROUNDS) return
       await this.writer.call('exec', `PRAGMA incremental_vacuum(${SHRINK_PAGES})`)

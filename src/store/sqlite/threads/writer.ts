@@ -69,8 +69,8 @@ const writer: Writer = {
     const timeoutMs = Number(writer.get('PRAGMA busy_timeout')![0])
     try {
       database.exec('PRAGMA busy_timeout = 0')
-      const [, frames, copied] = writer.get(`PRAGMA wal_checkpoint(${mode})`)!
-      return copied === frames
+      const [busy, frames, copied] = writer.get(`PRAGMA wal_checkpoint(${mode})`)!
+      return Number(busy) === 0 && copied === frames
     } finally {
       database.exec(`PRAGMA busy_timeout = ${timeoutMs}`)
     }
