@@ -5,6 +5,7 @@ import { restoreBackup } from '../../src/assembly/restore.ts'
 import { rotate } from '../../src/cli/admin/rotation.ts'
 import type { Server } from '../../src/index.ts'
 import type { BackupManifest } from '../../src/server/backup/backup.ts'
+import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { freePort } from '../free-port.ts'
 import { runningNode } from '../server/running.ts'
 import { scratchDir } from './command.ts'
@@ -81,4 +82,19 @@ test('none is removed if the new backup fails or names damage, and a wrong clock
   expect(await removedBy({ damaged: ['prices/tea'] })).toEqual([])
   expect(await removedBy({ faultyFiles: [{ file: 'ab' }] })).toEqual([])
   expect([await removedBy({}), await readdir(parent)]).toEqual([[name], [early]])
+})
+
+test('none is removed for a backup of a stopped node that has lost records, or one for 0.1.0', async () => {
+  const [data, parent] = [scratchDir(), scratchDir()]
+  const node = await onDisk(data)
+  const { name } = await backUp(node, parent, '1')
+  await node.close()
+  const command = ['backup', parent, '--keep', '1', '--data', data]
+  expect((await run([...command, '--for', '0.1.0'])).stderr).toContain('leave out --keep')
+  const database = openDatabase(`${data}/data.sqlite`)
+  database.exec("INSERT INTO losses VALUES ('the database has gaps', 1)")
+  database.close()
+  for (let night = 0; night < 2; night++)
+    expect((await run(command)).stderr).toContain('No older backup was removed')
+  expect(await readdir(parent)).toContain(name)
 })

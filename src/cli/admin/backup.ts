@@ -60,11 +60,21 @@ export function addBackup(program: Command): void {
 
 async function backup(target: string, flags: BackupFlags): Promise<void> {
   const { keep } = flags
+  if (keep !== undefined && flags.for !== undefined) {
+    const why = 'such a backup has no files, so it must not replace others; leave out --keep'
+    throw skerryError('OPTION_INVALID', 'for', flags.for, why)
+  }
   const { datedName, removeIfEmpty, rotate } = await import('./rotation.ts')
   const name = datedName(new Date())
   const dir = keep === undefined ? target : join(target, name)
   const progress = new Progress('records copied so far', undefined)
-  const manifest = await take(dir, flags, (records) => progress.reach(records))
+  // The epoch ends only when the node next starts, so the manifest does not show a loss at a stopped one.
+  let hasLoss = false
+  const lost = (why: string) => {
+    hasLoss = true
+    process.stderr.write(`records are missing that the disk has lost: ${why}\n`)
+  }
+  const manifest = await take(dir, flags, (records) => progress.reach(records), lost)
     .finally(() => progress.end())
     .catch(async (error: unknown) => {
       if (keep !== undefined) await removeIfEmpty(dir)
@@ -73,7 +83,7 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
   const rotation =
     keep === undefined
       ? undefined
-      : await rotate(target, { name, manifest }, keep).catch((error: unknown) => {
+      : await rotate(target, { name, manifest, hasLoss }, keep).catch((error: unknown) => {
           const why = `the new backup in ${dir} is complete, but older ones stay: ${messageOf(error)}`
           throw skerryError('FILE_FAILED', target, why)
         })
@@ -105,7 +115,12 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
 }
 
 /** Takes a backup from the data directory if that is not in use, otherwise through the running node. */
-async function take(dir: string, flags: BackupFlags, reached: (records: number) => void) {
+async function take(
+  dir: string,
+  flags: BackupFlags,
+  reached: (records: number) => void,
+  lost: (why: string) => void,
+) {
   const { data, for: version } = flags
   const { restingBackup, writeBackup } = await import('../../server/backup/backup.ts')
   if (version !== undefined) {
@@ -113,11 +128,11 @@ async function take(dir: string, flags: BackupFlags, reached: (records: number) 
     if (version !== '0.1.0' || data === undefined) {
       throw skerryError('OPTION_INVALID', 'for', version, why)
     }
-    return writeBackup(dir, restingBackup(data, reportLoss, version), reached)
+    return writeBackup(dir, restingBackup(data, lost, version), reached)
   }
   if (data !== undefined) {
     try {
-      return await writeBackup(dir, restingBackup(data, reportLoss), reached)
+      return await writeBackup(dir, restingBackup(data, lost), reached)
     } catch (error) {
       if (!(error instanceof SkerryError) || error.code !== 'SKERRY_DATA_DIR_IN_USE') throw error
     }
@@ -126,11 +141,6 @@ async function take(dir: string, flags: BackupFlags, reached: (records: number) 
   const target = withQuery('/_skerry/backup', { data: data && resolve(data) })
   const stream = await remote.ask('GET', target, { unhurried: true })
   return writeBackup(dir, stream.pieces(), reached)
-}
-
-/** Warns that the disk has lost records, so the backup lacks them too. */
-function reportLoss(why: string): void {
-  process.stderr.write(`records are missing that the disk has lost: ${why}\n`)
 }
 
 async function restore(dir: string, flags: RestoreFlags): Promise<void> {

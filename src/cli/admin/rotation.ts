@@ -21,7 +21,7 @@ export function datedName(time: Date): string {
 /** Removes the oldest dated backups under `parent`, so that `keep` of them stay, among them the new one `name`. */
 export async function rotate(
   parent: string,
-  { name, manifest }: { name: string; manifest: BackupManifest },
+  { name, manifest, hasLoss }: { name: string; manifest: BackupManifest; hasLoss?: boolean },
   keep: number,
 ): Promise<Rotation> {
   const [own, spared]: [string[], string[]] = [[], []]
@@ -33,7 +33,7 @@ export async function rotate(
     // A restore, an empty disk and a loss of data each begin a new epoch.
     ;(node === manifest.node && epoch === manifest.epoch ? own : spared).push(other)
   }
-  const keptBecause = faultOf(manifest)
+  const keptBecause = hasLoss ? 'the disk has lost records' : faultOf(manifest)
   if (keptBecause !== undefined) return { removed: [], spared, keptBecause }
   const removed = own.slice(0, Math.max(0, own.length + 1 - keep))
   for (const old of removed) await remove(join(parent, old))
