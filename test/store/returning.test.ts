@@ -20,6 +20,7 @@ test.each([
   [{ ...leaderWins, isSenderRewound: true, wasHere: true }, 'withhold'],
   [{ ...leaderWins, wasHere: undefined, author: 'sender' }, 'withhold'],
   [{ ...leaderWins, wasHere: true, author: 'sender' }, 'delete'],
+  [{ ...stale, mayBeEvicted: true }, 'merge'],
   [{ ...leaderWins, author: 'sender', isPatched: true }, 'merge'],
   [{ ...leaderWins, author: 'peer' }, 'withhold'],
   [{ ...leaderWins, author: 'other' }, 'merge'],

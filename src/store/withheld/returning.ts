@@ -27,6 +27,8 @@ export interface ReturnFacts {
   readonly isPulled?: boolean
   /** The sender wrote it, and no node has acknowledged it. So nobody can have deleted it. */
   readonly isUnacknowledged?: boolean
+  /** This node evicts entries of its path and age. Taken for deleted, it would be deleted at the leader too. */
+  readonly mayBeEvicted?: boolean
 
   /** The option `leaderWins` covers the path. */
   readonly leaderWins?: boolean
@@ -44,7 +46,7 @@ const RULES: readonly (readonly [applies: (facts: ReturnFacts) => unknown, Retur
   [(facts) => facts.cannotUndoDelete, 'merge'],
   // That peer still has the entry, so it took the newer version unchecked.
   [(facts) => facts.followsWithheld, 'withhold'],
-  [(facts) => !facts.isSenderStale || facts.isPulled, 'merge'],
+  [(facts) => !facts.isSenderStale || facts.isPulled || facts.mayBeEvicted, 'merge'],
   [(facts) => facts.isUnacknowledged && !facts.isSenderRewound, 'merge'],
   [(facts) => !facts.leaderWins, 'withhold'],
   [(facts) => facts.isSenderLeader, 'merge'],

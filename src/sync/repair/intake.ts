@@ -1,5 +1,5 @@
 import { entryFault } from '../../core/codec.ts'
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { membersFault, wholeOrigin } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
@@ -9,7 +9,7 @@ import {
   type ReturnDecision,
   type ReturnFacts,
 } from '../../store/withheld/returning.ts'
-import type { Changes, RepairEntries } from '../protocol/messages.ts'
+import type { Changes, Cutoff, RepairEntries } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import type { Incoming } from '../stream/incoming.ts'
 import type { HasSeen } from '../stream/outgoing.ts'
@@ -27,6 +27,8 @@ export interface RefusedEntry {
 export interface IntakeHost {
   /** The paths and globs under which an entry that the leader has deleted goes from a stale peer too. */
   readonly leaderWins: readonly string[]
+  /** Absent if the node evicts nothing. */
+  readonly evictor?: { readonly cutoffs: readonly Cutoff[] } | undefined
   isKnownPeer(nodeId: string): boolean
   /** Called when a merge finds concurrent writes to a path. */
   conflict(conflict: StoredConflict): void
@@ -171,11 +173,14 @@ export class Intake {
   ): ReturnDecision {
     const { peer, leads, handover, host } = this.#link
     const origin = wholeOrigin(entry)
+    const evicting = host.evictor?.cutoffs.find(({ glob }) => matches(glob, entry.path))
     return decideReturn({
+      mayBeEvicted: evicting !== undefined && stampOf(entry) <= evicting.stamp,
       isSenderStale: true,
       isSenderRewound: handover.staleKeys.of(key) === 'rewound',
       isSenderLeader: leads,
-      leaderWins: host.leaderWins.some((glob) => matches(glob, entry.path)),
+      // A younger entry may have been evicted too, while the age was shorter.
+      leaderWins: !evicting && host.leaderWins.some((glob) => matches(glob, entry.path)),
       author: origin === peer.nodeId ? 'sender' : host.isKnownPeer(origin) ? 'peer' : 'other',
       isPatched: entry.members !== undefined,
       ...facts,
