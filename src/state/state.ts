@@ -106,7 +106,9 @@ export class State extends Queries {
     this.#rules = rules
     const uniqueness = options.indexes?.uniqueness
     const parts = { store, env, uniqueness, rules, versions: new Versions(env.hash) }
-    const planner = new Planner({ ...parts, search, maxDataCharacters, merge: options.merge })
+    this.#evictAfterMs = options.evictAfterMs ?? new Map()
+    const [{ merge }, evicted] = [options, [...this.#evictAfterMs.keys()]]
+    const planner = new Planner({ ...parts, search, maxDataCharacters, merge, evicted })
     const history = new HistoryReader(options, rules, parts.versions)
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, planner, committer })

@@ -140,6 +140,8 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare' | 'caller' | 'e
   readonly amounts?: Edit | undefined
   /** True if a write filter or a schema must see the addition, which therefore waits on the client. */
   readonly isFiltered?: boolean | undefined
+  /** True if entries at this path are evicted, so that only a limited number of additions can wait here. */
+  readonly mayBeEvicted?: boolean | undefined
   /** The write's position in the client's queue of offline writes, used to detect duplicates. Old clients omit it. */
   readonly place?: OutboxPlace | undefined
 }

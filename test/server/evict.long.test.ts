@@ -2,6 +2,7 @@ import { readdir } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
 import { restoreBackup } from '../../src/assembly/restore.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
 import { run } from '../cli/in-process.ts'
 import { tablet } from '../client/offline/tablet.ts'
 import { smallDisk } from '../faults/small-disk.ts'
@@ -209,6 +210,62 @@ test('nothing is evicted while another node shares the entries, until it is forg
   expect(await sales(shop)).toEqual(['1'])
   await run(['forget', 'spare', '--url', shop.url])
   await expect.poll(() => sales(shop)).toEqual([])
+})
+
+test('additions of a device to an evicted count reach the office, and erase no earlier ones', async () => {
+  let sleptMs = 0
+  const env = {
+    ...machineEnv,
+    sleptMs: () => sleptMs,
+    now: () => machineEnv.now() + BigInt(sleptMs) * 1_000_000n,
+  }
+  const start = async (options: ServerOptions) =>
+    runningNode(
+      { memory: false, data: await directory(), tombstoneTtlMs: 600_000, ...options },
+      env,
+    )
+  const office = await start({ id: 'office' })
+  const shop = await start({ id: 'shop', leader: office.url, pushKey: [SALES], ...EVICTING })
+  await shop.state.set('sales/total', { n: 0 })
+  await shop.state.add('sales/total', { n: 1_000_000 })
+  await expect.poll(() => sales(shop)).toEqual([])
+  const outcomes = []
+  // The first rows grow older than tombstones do, and would fold into a tally.
+  for (const length of [200, 200, 50]) {
+    const now = shop.store.time()
+    const additions = Array.from({ length }, (_, n) => {
+      return { kind: 'add', path: 'sales/total', data: '{"n":1}', stamp: now + BigInt(n) } as const
+    })
+    outcomes.push(...(await shop.state.text.deliver('d'.repeat(32), additions)))
+    if (length > 50) sleptMs += 310_000
+  }
+  const written = outcomes.filter((outcome) => outcome === 'written').length
+  expect(written).toBeGreaterThanOrEqual(400)
+  expect(outcomes.at(-1)).toMatchObject({ code: 'SKERRY_NOT_FOUND' })
+  const total = async () => (await office.state.get('sales/total'))?.data
+  await expect.poll(total).toEqual({ n: 1_000_000 + written })
+})
+
+test('an evicted sale that a forgotten node brings back is not deleted at the office', async () => {
+  const [office, port] = [await officeAt(), await freePort()]
+  const [data, spareData] = [await directory(), await directory()]
+  const settings = { data, port, leaderWins: ['**'] }
+  const first = await shopOf(office, settings)
+  const startSpare = () =>
+    onDisk({ id: 'spare', leader: first.url, keys: [SALES], data: spareData })
+  const spare = await startSpare()
+  await first.state.set('sales/1', 1)
+  await expect.poll(() => sales(spare)).toEqual(['1'])
+  await expect.poll(() => spare.store.checkpoint('shop', SALES)?.seq).toBe(first.store.seq)
+  await Promise.all([spare.close(), first.close()])
+  const shop = await shopOf(office, { ...settings, ...EVICTING })
+  await run(['forget', 'spare', '--url', shop.url])
+  await expect.poll(() => sales(shop)).toEqual([])
+  // As the purge of any tombstone leaves it.
+  await shop.store.raiseHorizons([{ key: '**', stamp: shop.store.time() }])
+  await startSpare()
+  await expect.poll(() => shop.store.newest('sales/1')).toMatchObject({ data: '1' })
+  expect([await sales(office), shop.store.withheldCount]).toEqual([['1'], 0])
 })
 
 test.each([

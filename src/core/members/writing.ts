@@ -72,6 +72,8 @@ export interface ClientWrite extends Stamped {
   readonly isMissing: boolean
   /** True if a write filter or a schema must see an addition, which therefore can't wait here for its entry. */
   readonly isFiltered: boolean
+  /** True if this node may have evicted the entry, with its own earlier additions. */
+  readonly mayBeEvicted: boolean
   /** Applies the write and the filters to the entry, or to other data. Null is a delete, and undefined a refusal. */
   decide(data?: string): string | null | undefined
   /** Makes the entry that the write leaves if it replaces the whole one. */
@@ -163,7 +165,10 @@ export class EntryWriter {
     if (amounts && this.#entry.data === null && write.isMissing) {
       const outcome = whole.stamp === 0n ? 'written' : 'overruled'
       const mayWait = !write.isFiltered && version.members.size <= MAX_CHANGED_MEMBERS
-      if (mayWait) return [outcome, this.#waiting(version, amounts, editor)]
+      const waiting = mayWait ? this.#waiting(version, amounts, editor) : undefined
+      // A tally stands for all earlier additions of its source, so at the leader it would replace the evicted ones.
+      if (waiting && !(write.mayBeEvicted && talliesIn(versionIn(waiting).pages).length > 0))
+        return [outcome, waiting]
       if (outcome === 'overruled') return [outcome]
     }
     const data = write.decide()

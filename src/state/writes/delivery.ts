@@ -213,7 +213,9 @@ function deliveriesOf(
   guard: (decide: Decide) => Decide,
 ): Delivery[] {
   const { stamp, setBack, place } = write
-  const { authorize, admit, amounts, isFiltered } = planner.delivering(requestOf(write))
+  const { authorize, admit, amounts, isFiltered, mayBeEvicted } = planner.delivering(
+    requestOf(write),
+  )
   return planned.map(({ path, by, caller, edit, expansion, decide }) => ({
     path: path as string,
     by,
@@ -226,6 +228,7 @@ function deliveriesOf(
     place,
     amounts,
     isFiltered,
+    mayBeEvicted,
     decide: guard(decide),
     authorize: authorize && guard(authorize),
     admit: admit && guard(admit),

@@ -116,6 +116,8 @@ export interface PlannerOptions {
   readonly maxDataCharacters: number
   /** The paths and globs where a patch is refused if the entry is too large to merge. */
   readonly merge?: readonly string[] | undefined
+  /** The globs under which old entries are evicted from this node. */
+  readonly evicted?: readonly string[]
 }
 
 /** Validates write requests, and turns them into store operations. */
@@ -180,8 +182,8 @@ export class Planner {
   /** Returns what the store needs for a planned write of an offline client, which it merges with later changes. */
   delivering(
     request: WriteRequest,
-  ): Pick<Delivery, 'authorize' | 'admit' | 'amounts' | 'isFiltered'> {
-    const { uniqueness, rules } = this.#options
+  ): Pick<Delivery, 'authorize' | 'admit' | 'amounts' | 'isFiltered' | 'mayBeEvicted'> {
+    const { uniqueness, rules, evicted = [] } = this.#options
     const guard = isGlob(request.path) ? undefined : WriteGuard.of(request)
     const authorize: Decide = (...stored) => {
       guard!.assertStored(...stored)
@@ -198,6 +200,7 @@ export class Planner {
       admit: (uniqueness ?? guard) && request.op !== 'delete' ? admit : undefined,
       amounts: adds ? amountsIn(request.data) : undefined,
       isFiltered: adds && rules.judgesWrites(request.path),
+      mayBeEvicted: adds && evicted.some((glob) => matches(glob, request.path)),
     }
   }
 

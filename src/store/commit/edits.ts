@@ -125,6 +125,7 @@ function mergedAt(
     outbox,
     isMissing: seen === undefined,
     isFiltered: delivery.isFiltered === true,
+    mayBeEvicted: delivery.mayBeEvicted === true,
     decide: (data) => decide(data === undefined ? seen : { ...seen!, data }),
     wholeEntry: (data) => versionOf(path, seen, data, { ...hand, stamp }),
   })
