@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
+import { createServer, type Server, type ServerOptions, type SkerryError } from '../../src/index.ts'
 import { restoreBackup } from '../../src/assembly/restore.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { run } from '../cli/in-process.ts'
@@ -142,7 +142,8 @@ test('a shop whose disk is full sells again after a restart with --evict', async
         sold += 50
       } catch (error) {
         // A write may still fit after a failed one, until only the reserve for deletes is left.
-        if (!['SKERRY_WRITE_FAILED', 'SKERRY_STORE_FAILED'].includes(error.code)) throw error
+        if (!['SKERRY_WRITE_FAILED', 'SKERRY_STORE_FAILED'].includes((error as SkerryError).code))
+          throw error
       }
     }
   }).rejects.toMatchObject({ code: 'SKERRY_STORE_FULL' })
