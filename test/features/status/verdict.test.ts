@@ -443,11 +443,14 @@ test.each(table)('to look into: %s', (_what, given, says) => {
 
 test('the table has each kind', () => {
   const said = new Set(table.flatMap(([, given]) => judge(given).items.map(({ kind }) => kind)))
-  // Real nodes show these, in findings.test.ts and in the tests of workers, people, PostgreSQL and other programs.
+  // Real nodes show these, in findings.test.ts and in the tests of their features.
   expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual([
+    'lacks-evicted',
     'jobs',
     'jobs-waiting',
+    'keep',
     'files',
+    'evict',
     'long-reader',
     'people',
     'lost-files',
