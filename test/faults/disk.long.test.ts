@@ -123,7 +123,7 @@ test('deletes on a full disk wait for a long reader, instead of filling the rese
   const data = join(disk, 'data')
   const node = await createServer({ data, port: 0 })
   onTestFinished(() => node.close())
-  const codeOrOk = (write) => write.then(() => 'ok').catch(({ code }) => code)
+  const codeOrOk = (write: Promise<unknown>) => write.then(() => 'ok').catch(({ code }) => code)
   const paths = Array.from({ length: 1000 }, (_, at) => `small/${at}`)
   await node.state.batch(paths.map((path) => ({ op: 'set', path, data: 1 })))
   for (let at = 0, code; code !== 'SKERRY_STORE_FULL'; at++) {
@@ -134,7 +134,7 @@ test('deletes on a full disk wait for a long reader, instead of filling the rese
   const reader = connect(join(data, 'data.sqlite'), true)
   reader.begin()
   let code = 'ok'
-  while (code === 'ok' && paths.length > 0) code = await codeOrOk(node.state.delete(paths.pop()))
+  while (code === 'ok' && paths.length > 0) code = await codeOrOk(node.state.delete(paths.pop()!))
   expect(code).toBe('SKERRY_STORE_FULL')
   reader.close()
   await expect.poll(() => codeOrOk(node.state.set('after', 1))).toBe('ok')

@@ -60,6 +60,7 @@ test('a client is greeted with all that it needs, and told the time on request',
       keeps: true,
       pieces: true,
       alone: true,
+      conditions: true,
     },
     rights: { read: all, write: all, delete: all, monitor: all, admin: all },
   }
