@@ -145,9 +145,9 @@ describe('an answer', () => {
 
   test('that is an endless page of error is quoted by its beginning', async () => {
     const { remote } = await served((_, response) =>
-      response.writeHead(500).write('x'.repeat(2 ** 17)),
+      response.writeHead(400).write('x'.repeat(2 ** 17)),
     )
-    await expect(remote.ask('GET', '/')).rejects.toThrow(/answered 500: x{80};/)
+    await expect(remote.ask('GET', '/')).rejects.toThrow(/answered 400: x{80};/)
   })
 
   test.each([
@@ -158,7 +158,7 @@ describe('an answer', () => {
     [403, { 'content-type': 'text/HTML' }, `<title>${'t'.repeat(81)}`, /the page 't{80}'; maybe/],
     [302, { location: 'l'.repeat(81) }, '', /it redirects to l{80};/],
   ])('%d with %j of another server is put in words', (status, headers, text, said) => {
-    expect(foreignError('u', { status, headers, text }).message).toMatch(said)
+    expect(foreignError('http://127.0.0.1', { status, headers, text }).message).toMatch(said)
   })
 })
 
