@@ -1,9 +1,11 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import type { Client } from '../../../src/client.ts'
 import { readBody, requestMessage } from '../../../src/features/files/messages.ts'
 import type { Server, ServerOptions } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected } from '../../client/connected.ts'
+import { tablet } from '../../client/offline/tablet.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { Files } from '../../../src/features/files/files.ts'
@@ -164,6 +166,82 @@ test.each(['office', 'shop'])(
       expect(await outcome(office, 'visits/new', file, 'cal')).toBe('FILE_NOT_HERE')
   },
 )
+
+/** Cal keeps two entries, and may read the one with the photo until `revoke` restarts the node without that right. */
+async function beforeRevoking(right: string) {
+  const data = scratchDir()
+  const start = async (cal: object[]) => onDisk({ data, tokenFile: await tokenFileOf({ cal }) })
+  const node = await start(right === 'plain' ? on('visits/*') : RIGHTS.cal)
+  const file = await stored(node, 'visits/a')
+  await node.state.patch('visits/a', { carer: 'cal' })
+  await node.state.set('visits/b', { carer: 'cal' })
+  const revoke = async () => {
+    await node.state.patch('visits/a', { carer: 'bob' })
+    await node.close()
+    return start(right === 'plain' ? on('visits/b') : RIGHTS.cal)
+  }
+  return { node, file, revoke, device: tablet({ token: tokenOf('cal'), keep: ['visits/*'] }) }
+}
+
+const filesOf = ({ sync }: Client) => expect.poll(() => sync.state.files, PATIENT)
+
+test.each(['conditional', 'plain'])(
+  'a device sends a fetched file whose reference it copied before it lost a %s right',
+  PATIENT,
+  async (right) => {
+    const { node, file, revoke, device } = await beforeRevoking(right)
+    await filesOf(await device.visit(node)).toMatchObject({ missing: 0 })
+    const away = await device.start()
+    await away.patch('visits/b', { photo: file })
+    const later = await revoke()
+    const back = await device.visit(later)
+    await filesOf(back).toEqual({ unsent: 0, unsentBytes: 0, missing: 0 })
+    expect(await outcome(later, 'visits/b', file, 'cal')).toBe('whole')
+    expect(later.status().fileTransfers?.awaited).toBe(0)
+
+    // It is still a fetched file, which leaves the device with its last entry.
+    await later.state.patch('visits/b', { photo: null })
+    await expect
+      .poll(() => back.files.get('visits/b', file).catch((error: unknown) => error), PATIENT)
+      .toMatchObject({ code: 'SKERRY_FILE_UNKNOWN' })
+  },
+)
+
+test.each(['conditional', 'plain'])(
+  'a device without the bytes, and its node, report a reference copied before it lost a %s right',
+  PATIENT,
+  async (right) => {
+    const { node, file, revoke, device } = await beforeRevoking(right)
+    await device.visit(node, { keep: [] })
+    await (await device.start()).patch('visits/b', { photo: file })
+    const later = await revoke()
+    const error = { code: 'SKERRY_FILE_NOT_HERE' }
+    await filesOf(await device.visit(later)).toMatchObject({ missing: 1, error })
+    expect(later.status().fileTransfers?.awaited).toBe(1)
+  },
+)
+
+test('a device lends a fetched file to no reference of another writer', PATIENT, async () => {
+  const node = await guarded()
+  const file = await stored(node, 'secret/a')
+  const device = tablet({ token: tokenOf('ada'), keep: ['secret/*'] })
+  await filesOf(await device.visit(node)).toMatchObject({ missing: 0 })
+  await as(node, 'eve').set('open/forged', { file })
+  const away = await device.start()
+  await away.set('open/forged', { file, seen: true })
+  await filesOf(away).toMatchObject({ unsent: 1 })
+  await filesOf(await device.visit(node)).toMatchObject({ unsent: 0 })
+  expect(await outcome(node, 'open/forged', file, 'eve')).toBe('FILE_NOT_HERE')
+})
+
+test('an edit that keeps a reference leaves its fetched file sent', PATIENT, async () => {
+  const { node, file, device } = await beforeRevoking('conditional')
+  await filesOf(await device.visit(node)).toMatchObject({ missing: 0 })
+  const away = await device.start()
+  await away.set('visits/a', { carer: 'cal', photo: file, done: true })
+  await away.files.put(photo(10).blob)
+  expect(away.sync.state.files).toMatchObject({ unsent: 1, unsentBytes: 10 })
+})
 
 test('a shop without the right gets the file by no route', PATIENT, async () => {
   const office = await guarded()

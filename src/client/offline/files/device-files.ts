@@ -8,8 +8,8 @@ import type { LocalFiles } from '../../files/transfers.ts'
 import type { FileProgress } from '../../status.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { isFull, storageError } from '../error.ts'
-import { awaitsWrite, type FileStore, isDraft } from './file-store.ts'
-import { pathsByFile, withPaths } from '../outbox/references.ts'
+import { awaitsWrite, type FileStore, isCopied, isDraft } from './file-store.ts'
+import { pathsByFile, withCopy, withPaths } from '../outbox/references.ts'
 import type { Quota } from '../storage/quota.ts'
 import { KeptLists } from '../replica/kept-lists.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
@@ -31,6 +31,10 @@ interface FilesHost extends OfflineHost {
   /** Makes the other tabs look again which files are unsent. */
   readonly tellTabs: () => void
   readonly quota: Quota
+}
+
+function isToSend(row: FileRow): boolean {
+  return row.isUnsent || isCopied(row)
 }
 
 /** Sends a device's files, fetches those of its kept entries, and removes the rest. */
@@ -152,7 +156,12 @@ export class DeviceFiles implements LocalFiles {
 
   #note(hashes: readonly string[], path: string): void {
     if (hashes.length === 0) return
-    const noted = this.store.update(hashes, (row) => withPaths(row, [path]))
+    const known = filesIn(this.#table.get(path)?.data)
+    const noted = this.store.update(hashes, (row) =>
+      row.atMs === 0 && !known.includes(row.file.$file)
+        ? withCopy(row, path)
+        : withPaths(row, [path]),
+    )
     this.#noted = Promise.allSettled([
       this.#noted,
       noted.catch((error: unknown) => {
@@ -304,7 +313,7 @@ export class DeviceFiles implements LocalFiles {
   async #send(transport: FileTransport, hash: string): Promise<void> {
     const row = await this.store.row(hash)
     const isAhead = this.#written.has(hash)
-    if (!row?.isUnsent || (isAhead && this.#sentAhead.has(hash))) return
+    if (!row || !isToSend(row) || (isAhead && this.#sentAhead.has(hash))) return
     const tried = isAhead ? [] : row.paths.slice(0, MAX_PATHS)
     const progressed = (received: number): void => {
       this.#received.set(hash, received)
@@ -315,7 +324,8 @@ export class DeviceFiles implements LocalFiles {
     const paths = tried.filter((path) => areCovered([path], this.#writable))
     await transport.upload({
       file: row.file,
-      paths,
+      // Without paths, the node attaches the file only where this user has added the reference.
+      paths: isCopied(row) ? [] : paths,
       progressed,
       read: (start, end) => this.store.read(row, start, end),
     })
@@ -325,6 +335,7 @@ export class DeviceFiles implements LocalFiles {
       const left = now.paths.filter(
         (path) => !tried.includes(path) || this.#written.get(hash)?.has(path),
       )
+      if (isCopied(row) && !now.isUnsent) return { paths: left }
       return { paths: left, isUnsent: left.length > 0, atMs: this.#host.platform.nowMs() }
     })
     this.#received.delete(hash)
@@ -346,7 +357,7 @@ export class DeviceFiles implements LocalFiles {
       .filter((row) => {
         const isOld = nowMs - row.atMs > OWN_MS
         if (isDraft(row)) return isOld
-        if (row.isUnsent || awaitsWrite(row, nowMs)) return false
+        if (isToSend(row) || awaitsWrite(row, nowMs)) return false
         // Only a client that knows all kept entries can tell that a fetched file is needless.
         if (row.atMs === 0) return knowsAll
         return isOld || (ownBytes += row.file.size) > OWN_BYTES
@@ -357,7 +368,7 @@ export class DeviceFiles implements LocalFiles {
   #take(rows: readonly FileRow[]): FileRow[] {
     this.#isUsed ||= rows.length + this.#kept.size > 0
     this.#storedBytes = rows.reduce((sum, { file }) => sum + file.size, 0)
-    this.#unsent = rows.filter(({ isUnsent }) => isUnsent).sort((a, b) => a.atMs - b.atMs)
+    this.#unsent = rows.filter(isToSend).sort((a, b) => a.atMs - b.atMs)
     this.#missing = new Map(
       [...this.#kept].flatMap(([path, files]) => files.map((file) => [file.$file, [path, file]])),
     )

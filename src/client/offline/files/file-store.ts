@@ -30,6 +30,14 @@ export function isDraft({ key }: FileRow): boolean {
   return key.startsWith('draft ')
 }
 
+/**
+ * True for a fetched file whose reference this device has copied to `paths`. The writer may lose the right to read the
+ * original before the write arrives, so the device proves that it has the bytes. A full device still evicts the file.
+ */
+export function isCopied(row: FileRow): boolean {
+  return !row.isUnsent && !isDraft(row) && row.paths.length > 0
+}
+
 /** True if the write that refers to a file is still to come, and the device may then have to send it again. */
 export function awaitsWrite({ isUnreferenced, atMs }: FileRow, nowMs: number): boolean {
   return isUnreferenced === true && nowMs - atMs < AWAITS_WRITE_MS

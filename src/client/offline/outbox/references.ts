@@ -23,13 +23,19 @@ function referencesOf(write: PendingWrite): [hash: string, path: string][] {
   )
 }
 
-/** Returns the row of a file that has to be sent for these paths too. That is `row` itself if nothing changes. */
+/** Returns the row of an own file that has to be sent for these paths too. That is `row` itself if nothing changes. */
 export function withPaths(row: FileRow, paths: Iterable<string>): FileRow {
-  // Send only this device's own files: sending a fetched one would give the path access to somebody else's file.
+  // Sending a fetched file for a path would give that path access to somebody else's file.
   if (row.atMs === 0) return row
   const all = [...new Set([...row.paths, ...paths])]
   if (row.isUnsent && !row.isUnreferenced && all.length === row.paths.length) return row
   return { ...row, isUnsent: true, isUnreferenced: false, paths: all }
+}
+
+/** Returns the row of a fetched file whose reference was copied to `path`. That is `row` itself if nothing changes. */
+export function withCopy(row: FileRow, path: string): FileRow {
+  if (row.isUnsent || row.paths.includes(path)) return row
+  return { ...row, paths: [...row.paths, path] }
 }
 
 /** Marks the files of new writes as unsent. A later transaction might find no room, or its tab might be gone. */
