@@ -117,9 +117,10 @@ test('a page leads on with the rights that it was read with, and no further', as
 test('a page is read by the index of creations, where that has the glob', async () => {
   const { store, url } = await filled(1)
   const all = vi.spyOn(store, 'visit')
-  expect((await pages(`${url}/log/*?limit=10`)).flat()).toHaveLength(30)
+  for (const glob of ['log/*', '*/*'])
+    expect((await pages(`${url}/${glob}?limit=10`)).flat()).toHaveLength(30)
   expect(all).not.toHaveBeenCalled()
-  expect((await pages(`${url}/*/*?limit=10`)).flat()).toHaveLength(30)
+  expect((await pages(`${url}/log/1*?limit=4`)).flat()).toHaveLength(11)
   expect(all).toHaveBeenCalledTimes(3)
 })
 
