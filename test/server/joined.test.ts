@@ -27,6 +27,8 @@ test('what a client asks in one turn goes out in one message, and what is answer
   const server = await unslicedNode()
   const client = connected(server.url, { WebSocket: Counting })
   await untilOnline(client)
+  // The client sends a ping as it connects, whose answer must not be counted.
+  await client.list('box/*')
   Counting.sent = 0
   Counting.received = 0
   await Promise.all(Array.from({ length: WRITES }, (_, n) => client.set(`box/${n}`, { n })))
