@@ -97,7 +97,7 @@ test('who may read some paths is shown those, and nothing of the node', async ()
   const headers = { authorization: `Bearer ${token}` }
   expect(await (await get('keys', headers)).json()).toMatchObject({ keys: ['users/1'], total: 1 })
   expect(await (await get('found', headers)).json()).toEqual({
-    found: [{ path: 'users/1', text: '1' }],
+    found: [{ path: 'users/1', text: '1', stamp: String((await state.get('users/1'))!.created) }],
   })
   expect(await (await get('members&path=users/1', headers)).json()).toEqual({ counts: [] })
   expect((await get('members&path=secrets/1', headers)).status).toBe(403)

@@ -2,6 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import { jsonMembers } from '../../core/json.ts'
 import { NEWLINE } from '../text.ts'
 import { tableLines } from '../../core/table/lines.ts'
+import { lastWriteOf } from './import/row.ts'
 
 /** Limit on the entries of a table. They wait in memory, since the header depends on all of them. */
 const MAX_BYTES = 256 * 1024 * 1024
@@ -17,9 +18,9 @@ export async function* tablePieces(
   file: string,
   delimiter: string,
 ): AsyncGenerator<Uint8Array> {
-  const entries = await dataByPath(ndjson, file)
+  const { entries, stamps } = await entriesIn(ndjson, file)
   let piece = ''
-  for (const line of tableLines(entries, delimiter, (limit) => tooLarge(file, limit))) {
+  for (const line of tableLines(entries, stamps, delimiter, (limit) => tooLarge(file, limit))) {
     piece += line
     if (piece.length < PIECE_CHARACTERS) continue
     yield Buffer.from(piece)
@@ -28,10 +29,10 @@ export async function* tablePieces(
   yield Buffer.from(piece)
 }
 
-async function dataByPath(
+async function entriesIn(
   ndjson: AsyncIterable<Uint8Array>,
   file: string,
-): Promise<Map<string, string>> {
+): Promise<{ entries: Map<string, string>; stamps: Map<string, bigint> }> {
   const pieces: Uint8Array[] = []
   let length = 0
   for await (const piece of ndjson) {
@@ -40,14 +41,16 @@ async function dataByPath(
     pieces.push(piece)
   }
   const bytes = Buffer.concat(pieces)
-  const entries = new Map<string, string>()
+  const [entries, stamps] = [new Map<string, string>(), new Map<string, bigint>()]
   for (let at = 0; at < length;) {
     const end = bytes.indexOf(NEWLINE, at) + 1 || length
     const entry = jsonMembers(bytes.toString('utf8', at, end))
-    entries.set(JSON.parse(entry.get('path')!) as string, entry.get('data')!)
+    const path = JSON.parse(entry.get('path')!) as string
+    entries.set(path, entry.get('data')!)
+    stamps.set(path, lastWriteOf(entry) ?? 0n)
     at = end
   }
-  return new Map([...entries].sort(([a], [b]) => (a < b ? -1 : 1)))
+  return { entries: new Map([...entries].sort(([a], [b]) => (a < b ? -1 : 1))), stamps }
 }
 
 function tooLarge(file: string, limit: string): Error {

@@ -1,8 +1,26 @@
+/* eslint-disable no-restricted-globals -- Dates here only convert given times in UTC, so nothing is read from the machine. */
+
 /** The heading of the paths. It marks a table that `export` wrote, whose headings name their types. */
 export const PATH_HEADING = '$path'
 
 /** The heading of the data that is no object, as JSON. */
 export const DATA_HEADING = '$data'
+
+/** The heading of the time of each entry's last write. An update tells by it whether a row is out of date. */
+export const UPDATED_HEADING = '$updated'
+
+/** Formats a stamp in ISO form with nanoseconds. A spreadsheet would round it as a number. */
+export function stampCell(stamp: bigint): string {
+  const fraction = String(stamp % 1_000_000n).padStart(6, '0')
+  return new Date(Number(stamp / 1_000_000n)).toISOString().replace('Z', `${fraction}Z`)
+}
+
+/** Reads what {@link stampCell} wrote; undefined for any other cell. */
+export function stampInCell(cell = ''): bigint | undefined {
+  const [, time, fraction] = /^(\d{4}-.{5}T.{8}\.\d{3})(\d{6})Z$/.exec(cell) ?? []
+  const ms = Date.parse(`${time}Z`)
+  return fraction && Number.isFinite(ms) ? BigInt(ms) * 1_000_000n + BigInt(fraction) : undefined
+}
 
 /** `optional` is text too. In an export, an empty cell of any type but `text` is a member that the entry lacks. */
 export type ColumnType = 'text' | 'optional' | 'number' | 'json'

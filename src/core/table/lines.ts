@@ -6,6 +6,8 @@ import {
   type Heading,
   headingText,
   PATH_HEADING,
+  stampCell,
+  UPDATED_HEADING,
 } from './headings.ts'
 
 /** Limit on the columns. Entries with ids as member names would give a vast table of empty cells. */
@@ -20,21 +22,28 @@ type TooLarge = (limit: string) => Error
 /**
  * Formats entries as CSV with a column for each member, which `skerry import` reads again.
  * @param entries the JSON texts by path, in the order of the rows
+ * @param stamps the time of each entry's last write. Only a table that may hold counts shows them.
  */
 export function* tableLines(
   entries: ReadonlyMap<string, string>,
+  stamps: ReadonlyMap<string, bigint>,
   delimiter: string,
   tooLarge: TooLarge,
 ): Generator<string> {
   const headings = headingsOf(entries, tooLarge)
   const hasData = [...entries.values()].some((data) => jsonKind(data) !== 'object')
-  const lineOf = (path: string, cells: string[], data: string): string =>
-    `${[path, ...cells, ...(hasData ? [data] : [])].map(csvCell).join(delimiter)}\r\n`
-  yield BYTE_ORDER_MARK + lineOf(PATH_HEADING, headings.map(headingText), DATA_HEADING)
+  const hasTimes = headings.some(({ type }) => type === 'number' || type === 'json')
+  const lineOf = (path: string, cells: string[], data: string, time: string): string => {
+    const all = [path, ...cells, ...(hasData ? [data] : []), ...(hasTimes ? [time] : [])]
+    return `${all.map(csvCell).join(delimiter)}\r\n`
+  }
+  yield (
+    BYTE_ORDER_MARK + lineOf(PATH_HEADING, headings.map(headingText), DATA_HEADING, UPDATED_HEADING)
+  )
   for (const [path, data] of entries) {
     const members = membersOf(data)
     const cells = headings.map(({ name, type }) => cellOf(members?.get(name), type))
-    yield lineOf(path, cells, members === undefined ? data : '')
+    yield lineOf(path, cells, members === undefined ? data : '', stampCell(stamps.get(path)!))
   }
 }
 

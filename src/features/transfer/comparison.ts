@@ -16,6 +16,8 @@ export interface Comparison {
   readonly removed: readonly Names[]
   /** The members of the entry that are counters. */
   readonly counts: readonly Names[]
+  /** The stamp of the last write of the whole entry, in nanoseconds. A node of 0.3.0 does not tell it. */
+  readonly written?: string | undefined
 }
 
 /** The unique values that a write takes and gives up, as `POST /_skerry/validate` tells them. */

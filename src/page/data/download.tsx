@@ -9,7 +9,11 @@ const ADDRESS_MS = 60_000
 
 /** The answer of `GET /?api=found`. */
 interface Found {
-  readonly found: readonly { readonly path: string; readonly text: string }[]
+  readonly found: readonly {
+    readonly path: string
+    readonly text: string
+    readonly stamp: string
+  }[]
 }
 
 /** A button that saves all pages of the current search as CSV, in the order that is shown. */
@@ -39,6 +43,7 @@ async function download(session: Session, { filter, group, sort }: Route): Promi
   const { found } = await session.json<Found>(`?${query}`)
   const lines = tableLines(
     new Map(found.map(({ path, text }) => [path, text])),
+    new Map(found.map(({ path, stamp }) => [path, BigInt(stamp)])),
     ',',
     (limit) => new RequestError('TOO_WIDE', 0, `A table has at most ${limit}: narrow the search.`),
   )

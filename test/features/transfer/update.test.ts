@@ -237,6 +237,72 @@ test.each(['patch', 'set'] as const)('a counter stays one after a stocktake by %
   expect((await state.get('articles/1'))!.data).toMatchObject({ left: 7 })
 })
 
+/** Exports the articles, and returns the text with the mug renamed. */
+async function editedExport(url: string, name: string) {
+  const file = `${scratchDir()}/${name}`
+  await run(['export', file, '--key', 'articles/*', '--url', url])
+  return readFileSync(file, 'utf8').replace('Mug', 'Cup')
+}
+
+test.each([
+  ['a.csv', 'set'],
+  ['a.csv', 'import'],
+  ['a.ndjson', 'set'],
+])('an older %s is refused by name after a stocktake by a whole %s', async (name, way) => {
+  const { url, state, command, held } = await shop()
+  const text = await editedExport(url, name)
+  const counted = { ...LAMP, left: 7, sizes: { m: 1, l: 4 } }
+  if (way === 'set') await state.set('articles/1', counted)
+  else await run(command(JSON.stringify([counted])))
+  await state.patch('articles/1', { note: 'counted' })
+  const { code, stderr } = await run(command(text, '--update'))
+  expect(stderr).toMatch(/"left" in 1 entry, "sizes.m" in 1 entry written whole .* by --stocktake/)
+  expect([code, await held()]).toEqual([2, [{ ...counted, note: 'counted' }, MUG]])
+  await run(command(text, '--update', '--stocktake', 'left,sizes.m'))
+  expect(await held()).toEqual([
+    { ...LAMP, note: 'counted' },
+    { ...MUG, name: 'Cup' },
+  ])
+})
+
+test('a column that is out of date can be left out', async () => {
+  const { url, state, command, held } = await shop()
+  const text = await editedExport(url, 'a.csv')
+  await state.set('articles/1', { ...LAMP, left: 7 })
+  await run(command(text, '--update', '--columns', 'name,price'))
+  expect(await held()).toEqual([
+    { ...LAMP, left: 7 },
+    { ...MUG, name: 'Cup' },
+  ])
+})
+
+test('an export from after a whole write changes numbers, also with rounded stamps', async () => {
+  const { url, state, command, held } = await shop()
+  await state.set('articles/2', { ...MUG, left: 20 })
+  const table = await editedExport(url, 'a.csv')
+  const { created, updated } = (await state.get('articles/2'))!
+  await state.add('articles/2', { left: -1 })
+  expect(
+    (await runAnswering('no', command(table.replace('Cup,4', 'Cup,5'), '--update'))).code,
+  ).toBe(0)
+  expect((await held())[1]).toEqual({ ...MUG, name: 'Cup', price: 5, left: 19 })
+  const times = { created: Number(created), updated: Number(updated) }
+  await run(
+    command(JSON.stringify({ path: 'articles/2', ...times, data: { price: 6 } }), '--update'),
+  )
+  expect((await held())[1]).toMatchObject({ price: 6 })
+})
+
+test('an exported table without times names the numbers that it overwrites, and asks', async () => {
+  const { state, command, held } = await shop()
+  await state.set('articles/1', { ...LAMP, left: 7 })
+  const args = command('$path,left:number\narticles/1,9\n', '--update')
+  expect((await runAnswering('no', args)).stderr).toMatch(/"left" in 1 entry; .* a stocktake/)
+  expect((await held())[0]).toMatchObject({ left: 7 })
+  await runAnswering('yes', args)
+  expect((await held())[0]).toMatchObject({ left: 9 })
+})
+
 test('a dry run and a long import check schemas and unique fields before any write', async () => {
   const schema = { properties: { price: { minimum: 0 } } }
   const { state, store, command } = await shop({

@@ -28,7 +28,7 @@ export interface Effects {
   readonly sentences: readonly string[]
   /** The lines of a table of what happens to each field. */
   readonly fields: readonly string[]
-  /** True if it takes away a member, or sets a count back. */
+  /** True if it takes away a member, or may set a count back. */
   readonly takesAway: boolean
 }
 
@@ -93,6 +93,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
  * not have had an addition yet.
  * @param stocktake the dotted names of the counts to set
  * @throws SKERRY_FILE_INVALID if a cell would turn a value into text, SKERRY_OPTION_INVALID for an unknown stocktake
+ *   or an export that is out of date
  */
 export function updating(
   records: readonly PathRecord[],
@@ -110,10 +111,11 @@ export function updating(
   // These are no counts here yet, but a shop that is cut off may have sold.
   const unsold = taken.filter((names) => !counts.some((each) => keyAt(each) === keyAt(names)))
   const [spared, removed, set] = [new Members(), new Members(), new Members()]
+  const [outdated, undated] = [new Members(), new Members()]
   const [damaged, fields] = [new Members(), new FieldChanges()]
   const writes: RecordWrite[] = []
   for (const record of records) {
-    const { line, path, data, silent = [], isTableRow } = record
+    const { line, path, data, silent = [], isTableRow, exported } = record
     const comparison = compared.get(record)
     if (comparison === undefined) {
       noteNew(fields, record)
@@ -150,6 +152,11 @@ export function updating(
         throw lineFault(file, line, `${quoted(names)} of '${path}' would become a text; ${advice}`)
       }
       if (isTaken(names)) set.add(names)
+      else if (exported && was === 'number') {
+        // A whole write ends a counter, so any number that it has set may be a stocktake.
+        if (exported.stamp === undefined || comparison.written === undefined) undated.add(names)
+        else if (BigInt(comparison.written) > exported.stamp) outdated.add(names)
+      }
       for (const inner of comparison.removed.filter((each) => isWithin(each, names))) {
         removed.add(inner)
         fields.add('removed', path, inner)
@@ -161,7 +168,16 @@ export function updating(
     if (operations.length > 0)
       writes.push({ line, path, data: `[${operations.join()}]`, isPatch: true })
   }
-  const losses = removed.told('removes the member')
+  for (const text of outdated.told('would overwrite the number')) {
+    const why = `${text} written whole since the export, as by a stocktake`
+    const advice = 'export again, leave the column out by --columns, or set it by --stocktake'
+    throw skerryError('OPTION_INVALID', '--update', true, `${why}; ${advice}`)
+  }
+  const doubt = 'without the times of the entries, it is not known if that undoes a stocktake'
+  const losses = [
+    ...removed.told('removes the member'),
+    ...undated.told('overwrites the number').map((text) => `${text}; ${doubt}`),
+  ]
   return {
     writes,
     fields: fields.lines,

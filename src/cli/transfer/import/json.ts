@@ -1,7 +1,7 @@
 import { messageOf } from '../../../core/errors.ts'
 import { elementsIn, jsonKind, membersIn } from '../../../core/json.ts'
 import { assertNoDeletion, assertNoSqlEntries } from './printouts.ts'
-import { exportedFrom, lineFault, type Row } from './row.ts'
+import { exportedFrom, lastWriteOf, lineFault, type Row } from './row.ts'
 
 /** The JSON fields present in every entry printed by `skerry list --json`, `get --json` or `export`. */
 const REQUIRED_ENTRY_MEMBERS = ['path', 'created', 'updated', 'data']
@@ -13,6 +13,9 @@ const ALLOWED_ENTRY_MEMBERS = new Set([
   'via',
   'members',
 ])
+
+/** The distance between doubles that are as large as a stamp. */
+const ROUNDING_NS = 256n
 
 /**
  * Reads the records of a JSON array, an object of records, or NDJSON.
@@ -75,7 +78,19 @@ function rowOf(text: string, line: number): Row {
   const members = jsonKind(text) === 'object' ? membersIn(text) : undefined
   if (members === undefined || !isEntry(members)) return { line, data: text }
   const path = JSON.parse(members.get('path')!) as string
-  return { line, data: members.get('data')!, ...exportedFrom(path) }
+  return {
+    line,
+    data: members.get('data')!,
+    ...exportedFrom(path),
+    stamp: unrounded(lastWriteOf(members)),
+  }
+}
+
+/** Gives the latest time that a stamp may stand for. A script that has edited the file may have rounded it to a double. */
+function unrounded(stamp: bigint | undefined): bigint | undefined {
+  return stamp !== undefined && String(Number(stamp)) === String(stamp)
+    ? stamp + ROUNDING_NS
+    : stamp
 }
 
 function isEntry(members: ReadonlyMap<string, string>): boolean {

@@ -13,6 +13,8 @@ export interface PathRecord {
   /** The members that an update leaves alone: those of empty cells, and the id, which only finds the entry. */
   readonly silent?: readonly string[] | undefined
   readonly isTableRow?: boolean
+  /** For an update from an export: the time of the entry's last write before it, if the file tells that. */
+  readonly exported?: { readonly stamp: bigint | undefined } | undefined
 }
 
 export interface RecordOptions extends ReadOptions {
@@ -91,6 +93,7 @@ class PathAssigner {
         data,
         silent: [...ids, ...(empty ?? [])],
         isTableRow,
+        exported: row.siblings === undefined ? undefined : { stamp: row.stamp },
       }
     })
   }

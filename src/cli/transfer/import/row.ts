@@ -10,6 +10,8 @@ export interface Row {
   readonly key?: string
   /** For an exported entry: the glob of it and its siblings, such as `prices/*`. */
   readonly siblings?: string
+  /** For an exported entry: the time of its last write, if the file tells it. */
+  readonly stamp?: bigint | undefined
   /** For a row of a table: the columns whose cell is empty. */
   readonly empty?: readonly string[] | undefined
 }
@@ -36,6 +38,15 @@ export interface SheetCell {
 /** Gives the members of a row that say where an exported entry was. */
 export function exportedFrom(path: string): { key: string; siblings: string } {
   return { key: lastSegment(path), siblings: `${path.slice(0, path.lastIndexOf('/') + 1)}*` }
+}
+
+/** Reads the time of an entry's last write from the members of its JSON; undefined if they are no stamps. */
+export function lastWriteOf(entry: ReadonlyMap<string, string>): bigint | undefined {
+  const [created, updated] = ['created', 'updated'].map(
+    (name) => /^"?(\d{1,20})"?$/.exec(entry.get(name) ?? '')?.[1],
+  )
+  if (created === undefined || updated === undefined) return undefined
+  return BigInt(BigInt(created) > BigInt(updated) ? created : updated)
 }
 
 /** Makes the error for an invalid line. */

@@ -1,5 +1,11 @@
 import { joinMembers } from '../../../core/json.ts'
-import { DATA_HEADING, headingIn, PATH_HEADING } from '../../../core/table/headings.ts'
+import {
+  DATA_HEADING,
+  headingIn,
+  PATH_HEADING,
+  stampInCell,
+  UPDATED_HEADING,
+} from '../../../core/table/headings.ts'
 import { type Column, chosenColumns, type Fields } from './columns.ts'
 import { isExport, layoutOf, type LayoutOptions } from './layout.ts'
 import { type Decimals, NumberFormat } from './numbers.ts'
@@ -86,7 +92,7 @@ function jsonIn(text: string, name: string, line: number, file: string): string 
   throw lineFault(file, line, `'${name}' holds JSON, where a text needs quotes, but has: ${text}`)
 }
 
-/** Completes the rows of an export by its columns of paths and of data that is no object. */
+/** Completes the rows of an export by its columns of paths, of times and of data that is no object. */
 function exportedRows(
   rows: readonly Row[],
   records: readonly TableLine[],
@@ -94,11 +100,12 @@ function exportedRows(
   file: string,
 ): Row[] {
   const [pathAt, dataAt] = [header.cells.indexOf(PATH_HEADING), header.cells.indexOf(DATA_HEADING)]
+  const updatedAt = header.cells.indexOf(UPDATED_HEADING)
   return rows.map(({ line, data: members, empty }, at) => {
-    const { [pathAt]: path, [dataAt]: whole } = records[at]!.cells
+    const { [pathAt]: path, [dataAt]: whole, [updatedAt]: updated } = records[at]!.cells
     if (whole && members !== '{}') throw lineFault(file, line, `it has ${DATA_HEADING} and members`)
     const data = whole ? jsonIn(whole, DATA_HEADING, line, file) : members
-    return { line, data, empty, ...(path && exportedFrom(path)) }
+    return { line, data, empty, stamp: stampInCell(updated), ...(path && exportedFrom(path)) }
   })
 }
 
@@ -108,7 +115,9 @@ function columnsIn(header: TableLine, file: string): Column[] {
     const name = cell.trim()
     if (name === '') return []
     if (!isOurs) return [{ at, name, type: 'text' }]
-    return cell === PATH_HEADING || cell === DATA_HEADING ? [] : [{ at, ...headingIn(name) }]
+    return [PATH_HEADING, DATA_HEADING, UPDATED_HEADING].includes(cell)
+      ? []
+      : [{ at, ...headingIn(name) }]
   })
   const names = columns.map(({ name }) => name)
   const twice = names.find((name, at) => names.indexOf(name) !== at)

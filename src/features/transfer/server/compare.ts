@@ -58,6 +58,7 @@ async function compared(state: State, path: string, data: string): Promise<Compa
     ...texts,
   }))
   const shown = new MemberTree(entry.data)
+  const { counters, written } = await writesAt(state, path)
   return {
     changed: differences.flatMap(({ names, before, after }) =>
       after === undefined
@@ -72,17 +73,23 @@ async function compared(state: State, path: string, data: string): Promise<Compa
       if (after === undefined) return [names]
       return isObject(after) ? [] : Array.from(valuesOf(before).keys(), (name) => [...names, name])
     }),
-    counts: (await countersAt(state, path)).filter((key) => shown.has(key)).map(namesOf),
+    counts: counters.filter((key) => shown.has(key)).map(namesOf),
+    written: written?.toString(),
   }
 }
 
-/** Lists the counters of an entry. A whole write or a revert leaves no trace of them, but the history may. */
-async function countersAt({ parts: { store } }: State, path: string): Promise<string[]> {
+/**
+ * Finds the counters of an entry, and the stamp of its last whole write. Such a write or a revert leaves no trace of
+ * the counters, but the history may.
+ */
+async function writesAt({ parts: { store } }: State, path: string) {
   const page = await store.history?.(path, { limit: RECENT_VERSIONS })
   const entries = page
     ? [page.current, ...page.versions.map(({ entry }) => entry)]
     : [await store.read(path)]
-  return [
-    ...new Set(entries.flatMap((entry) => (entry?.members ? counterKeys(versionIn(entry)) : []))),
-  ]
+  const versions = entries.map((entry) => entry && versionIn(entry))
+  return {
+    counters: [...new Set(versions.flatMap((version) => (version ? counterKeys(version) : [])))],
+    written: versions[0]?.whole.stamp,
+  }
 }

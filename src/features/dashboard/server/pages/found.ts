@@ -1,3 +1,4 @@
+import { stampOf } from '../../../../core/entry.ts'
 import { skerryError } from '../../../../core/errors.ts'
 import { EVERYTHING } from '../../../../core/path.ts'
 import { assertMay, type Principal } from '../../../../server/access/access.ts'
@@ -23,7 +24,7 @@ export async function foundPage(
   const search = { ...searchIn(query), page: 1, limit: MAX_ENTRIES }
   const matcher = new Matcher(search)
   const ranking = new Ranking(query.get('sort') || 'path', search)
-  const texts = new Map<string, string>()
+  const texts = new Map<string, { text: string; stamp: string }>()
   let characters = 0
   await inspector.scan(true, (entry) => {
     const { path, data } = entry
@@ -35,9 +36,9 @@ export async function foundPage(
       const advice = 'narrow the search, or use skerry export'
       throw skerryError('REQUEST_INVALID', `a download has at most ${most}; ${advice}`)
     }
-    texts.set(path, data!)
+    texts.set(path, { text: data!, stamp: String(stampOf(entry)) })
     ranking.add(entry)
   })
   if (principal.anonymous && texts.size === 0) assertMay(principal, 'read', EVERYTHING)
-  return { found: ranking.paths.map((path) => ({ path, text: texts.get(path)! })) }
+  return { found: ranking.paths.map((path) => ({ path, ...texts.get(path)! })) }
 }
