@@ -17,10 +17,12 @@ export async function* tablePieces(
   ndjson: AsyncIterable<Uint8Array>,
   file: string,
   delimiter: string,
+  hasTimes: boolean,
 ): AsyncGenerator<Uint8Array> {
   const { entries, stamps } = await entriesIn(ndjson, file)
+  const shown = hasTimes ? stamps : undefined
   let piece = ''
-  for (const line of tableLines(entries, stamps, delimiter, (limit) => tooLarge(file, limit))) {
+  for (const line of tableLines(entries, shown, delimiter, (limit) => tooLarge(file, limit))) {
     piece += line
     if (piece.length < PIECE_CHARACTERS) continue
     yield Buffer.from(piece)

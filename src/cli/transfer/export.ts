@@ -23,6 +23,7 @@ const FILE_MEMBER = '"$file"'
 
 interface ExportFlags extends RemoteFlags {
   readonly key?: readonly string[]
+  readonly times?: boolean
 }
 
 export function addExport(program: Command): void {
@@ -33,13 +34,14 @@ export function addExport(program: Command): void {
       'NDJSON, or a table without times if named .csv or .tsv; .gz compresses; - for stdout',
     )
     .option('--key <path...>', 'only what these paths or globs cover')
+    .option('--times', 'add the column $updated to a table, so that import --update knows its age')
     .action(exportTo)
 }
 
 async function exportTo(file: string, flags: ExportFlags): Promise<void> {
   const source = new Export(new Remote(flags), flags.key ?? [undefined])
   if (file === '-') await pipeline(source.pieces(), process.stdout, { end: false })
-  else await writeWhole(file, piecesFor(file, source))
+  else await writeWhole(file, piecesFor(file, source, flags.times === true))
   process.stderr.write(`${count(source.entries, 'entry', 'entries')} exported\n`)
   if (source.hasFiles)
     process.stderr.write(
@@ -52,10 +54,10 @@ async function exportTo(file: string, flags: ExportFlags): Promise<void> {
 }
 
 /** Chooses the format by the name of the file. */
-function piecesFor(file: string, source: Export): AsyncIterable<Uint8Array> {
+function piecesFor(file: string, source: Export, hasTimes: boolean): AsyncIterable<Uint8Array> {
   const name = file.replace(/\.gz$/, '').toLowerCase()
-  if (name.endsWith('.csv')) return tablePieces(source.pieces(), file, ',')
-  if (name.endsWith('.tsv')) return tablePieces(source.pieces(), file, '\t')
+  if (name.endsWith('.csv')) return tablePieces(source.pieces(), file, ',', hasTimes)
+  if (name.endsWith('.tsv')) return tablePieces(source.pieces(), file, '\t', hasTimes)
   if (!/\.(xls[xmb]?|ods)$/.test(name)) return source.pieces(true)
   throw skerryError('OPTION_INVALID', 'file', file, 'export writes no workbook; name it .csv')
 }

@@ -22,17 +22,17 @@ type TooLarge = (limit: string) => Error
 /**
  * Formats entries as CSV with a column for each member, which `skerry import` reads again.
  * @param entries the JSON texts by path, in the order of the rows
- * @param stamps the time of each entry's last write. Only a table that may hold counts shows them.
+ * @param stamps the time of each entry's last write, for a last column. Only a table that may hold counts gets it.
  */
 export function* tableLines(
   entries: ReadonlyMap<string, string>,
-  stamps: ReadonlyMap<string, bigint>,
+  stamps: ReadonlyMap<string, bigint> | undefined,
   delimiter: string,
   tooLarge: TooLarge,
 ): Generator<string> {
   const headings = headingsOf(entries, tooLarge)
   const hasData = [...entries.values()].some((data) => jsonKind(data) !== 'object')
-  const hasTimes = headings.some(({ type }) => type === 'number' || type === 'json')
+  const hasTimes = stamps && headings.some(({ type }) => type === 'number' || type === 'json')
   const lineOf = (path: string, cells: string[], data: string, time: string): string => {
     const all = [path, ...cells, ...(hasData ? [data] : []), ...(hasTimes ? [time] : [])]
     return `${all.map(csvCell).join(delimiter)}\r\n`
@@ -43,7 +43,7 @@ export function* tableLines(
   for (const [path, data] of entries) {
     const members = membersOf(data)
     const cells = headings.map(({ name, type }) => cellOf(members?.get(name), type))
-    yield lineOf(path, cells, members === undefined ? data : '', stampCell(stamps.get(path)!))
+    yield lineOf(path, cells, members === undefined ? data : '', stampCell(stamps?.get(path) ?? 0n))
   }
 }
 

@@ -112,14 +112,10 @@ test('export writes the format that the name of the file says, or nothing', asyn
     expect(await imported(join(dir, name)), name).toEqual(ARTICLES)
   }
   const table = join(dir, 'a.csv')
-  expect(
-    readFileSync(table, 'utf8')
-      .replace(/,2[\d-]+T[\d:.]+Z/g, ',TIME')
-      .split('\r\n'),
-  ).toEqual([
-    '\ufeff$path,name,stock:number,tags:json,note:optional,$updated',
-    `a/mug,'=1+1,9007199254740993,"[""a""]",,TIME`,
-    "a/tea,01067,-1.250,,'+00 123,TIME",
+  expect(readFileSync(table, 'utf8').split('\r\n')).toEqual([
+    '\ufeff$path,name,stock:number,tags:json,note:optional',
+    `a/mug,'=1+1,9007199254740993,"[""a""]",`,
+    "a/tea,01067,-1.250,,'+00 123",
     '',
   ])
   expect((await skerry('import', table)).stderr).toMatch(/for a table .* add --into/)

@@ -240,7 +240,7 @@ test.each(['patch', 'set'] as const)('a counter stays one after a stocktake by %
 /** Exports the articles, and returns the text with the mug renamed. */
 async function editedExport(url: string, name: string) {
   const file = `${scratchDir()}/${name}`
-  await run(['export', file, '--key', 'articles/*', '--url', url])
+  await run(['export', file, '--times', '--key', 'articles/*', '--url', url])
   return readFileSync(file, 'utf8').replace('Mug', 'Cup')
 }
 

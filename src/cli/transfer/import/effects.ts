@@ -173,7 +173,7 @@ export function updating(
     const advice = 'export again, leave the column out by --columns, or set it by --stocktake'
     throw skerryError('OPTION_INVALID', '--update', true, `${why}; ${advice}`)
   }
-  const doubt = 'without the times of the entries, it is not known if that undoes a stocktake'
+  const doubt = 'only the times of export --times tell whether that undoes a stocktake'
   const losses = [
     ...removed.told('removes the member'),
     ...undated.told('overwrites the number').map((text) => `${text}; ${doubt}`),
