@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer } from '../../src/index.ts'
+import { turnEnd } from '../../src/runtime/event-loop.ts'
 import { connect } from '../../src/store/sqlite/driver.ts'
 import { scratchDir, serve } from '../cli/command.ts'
 import { directory } from '../server/directory.ts'
@@ -129,7 +129,7 @@ test('deletes on a full disk wait for a long reader, instead of filling the rese
   for (let at = 0, code; code !== 'SKERRY_STORE_FULL'; at++) {
     code = await codeOrOk(node.state.set(`large/${at}`, randomBytes(75_000).toString('base64')))
     if (code === 'ok') paths.push(`large/${at}`)
-    else await setImmediate()
+    else await turnEnd()
   }
   const reader = connect(join(data, 'data.sqlite'), true)
   reader.begin()

@@ -38,7 +38,7 @@ export function CountNotices({ session, path, entry, counts }: CountNoticesProps
         const value = memberAt(compact(entry.data), count.names)
         // The editor sends only what differs, so it can't take stock of a number that was right.
         const confirm = async (): Promise<void> => {
-          const body = withMember('{}', count.names, value!)
+          const body = withMember('{}', count.names, value)
           await patch(session, path, { type: MERGE_PATCH, body, version: entry.version })
         }
         return (
