@@ -123,10 +123,11 @@ test('deletes on a full disk wait for a long reader, instead of filling the rese
   const data = join(disk, 'data')
   const node = await createServer({ data, port: 0 })
   onTestFinished(() => node.close())
-  const codeOrOk = (write: Promise<unknown>) => write.then(() => 'ok').catch(({ code }) => code)
+  const codeOrOk = (write: Promise<unknown>) =>
+    write.then(() => 'ok').catch(({ code }: { code: string }) => code)
   const paths = Array.from({ length: 1000 }, (_, at) => `small/${at}`)
   await node.state.batch(paths.map((path) => ({ op: 'set', path, data: 1 })))
-  for (let at = 0, code; code !== 'SKERRY_STORE_FULL'; at++) {
+  for (let at = 0, code = 'ok'; code !== 'SKERRY_STORE_FULL'; at++) {
     code = await codeOrOk(node.state.set(`large/${at}`, randomBytes(75_000).toString('base64')))
     if (code === 'ok') paths.push(`large/${at}`)
     else await turnEnd()
