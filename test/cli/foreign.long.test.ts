@@ -56,6 +56,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['forget', 'north'],
   ['retire', 'north'],
   ['recover', '--from', 'north'],
+  ['revert', 'a/*', '--since', '1h', '--yes'],
   ['follow', 'a/*', '--once'],
   ['withheld'],
   ['withheld', '--drop', 'a'],
