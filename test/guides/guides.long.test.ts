@@ -7,7 +7,10 @@ const TIMEOUT = { timeout: 120_000 }
 const FEED_GUIDE = 'docs/guides/feed.md'
 /** `tools.long.test.ts` follows these. */
 const WITH_TOOLS = ['docs/guides/express.md', 'docs/guides/python.md']
-const guides = GUIDES.filter((path) => ![...FLEET_GUIDES, ...WITH_TOOLS, FEED_GUIDE].includes(path))
+/** No test follows these, since they install a framework from the registry, which tests may not call. */
+const WITH_FRAMEWORKS = ['docs/guides/vite.md', 'docs/guides/nextjs.md', 'docs/guides/expo.md']
+const OTHERS = [...FLEET_GUIDES, ...WITH_TOOLS, ...WITH_FRAMEWORKS, FEED_GUIDE]
+const guides = GUIDES.filter((path) => !OTHERS.includes(path))
 const whyNoPython = whyMissing('python3')
 
 test('there are guides', () => expect(guides.length).toBeGreaterThan(4))
