@@ -9,7 +9,7 @@ import { read } from '../repo/sources.ts'
 import { blocks } from './blocks.ts'
 import { project, Shell } from './guide.ts'
 
-const PLACE = 'docs/operate/shops.md: Shops with rights of their own'
+const PLACE = 'docs/operate/shops.md: Per-shop permissions'
 const PATIENCE = { timeout: 60_000 }
 
 /** Runs nginx with the shipped configuration, for the name `localhost`. Resolves to the file of its certificate. */

@@ -43,7 +43,7 @@ export const eventOptions = group('Events', {
       'a duration in days, weeks or hours, such as P400D, P52W or PT36H',
       /^P([1-9][0-9]{0,4}[DW]|T[1-9][0-9]{0,5}H)$/,
     ),
-    text: 'Age from which [events are dropped](features/events.md#old-events), such as `P400D`, `P52W` or `PT36H`.',
+    text: 'Age from which [events are dropped](features/events.md#retention), such as `P400D`, `P52W` or `PT36H`.',
     into: 'events.retention',
     unset: 'never',
   },

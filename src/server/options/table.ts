@@ -113,7 +113,7 @@ const links = group('Other nodes', {
   },
   pullKey: {
     kind: list(pattern),
-    text: 'Key that only comes from the leader, and is read-only here. [The manual](in-step.md#keys-that-go-one-way) has the rules.',
+    text: 'Key that only comes from the leader, and is read-only here. [The manual](in-step.md#one-way-replication) has the rules.',
   },
   pushKey: {
     kind: list(pattern),
@@ -148,7 +148,7 @@ const links = group('Other nodes', {
   },
   leaderWins: {
     kind: list(pattern),
-    text: 'Path or glob where deletes of this leader hold for nodes that were [away for long](in-step.md#who-decides).',
+    text: 'Path or glob where deletes of this leader hold for nodes that were [away for long](in-step.md#let-the-leaders-deletes-win).',
     default: [],
   },
   metered: {
@@ -158,7 +158,7 @@ const links = group('Other nodes', {
   },
   first: {
     kind: list(pattern, MAX_FIRST_KEYS),
-    text: 'Path or glob whose changes [go before all others](reference/links.md#important-keys-first), both ways. Several go in their order.',
+    text: 'Path or glob whose changes [go before all others](reference/links.md#priority-patterns), both ways. Several go in their order.',
     default: [],
   },
   compress: {
@@ -176,7 +176,7 @@ const links = group('Other nodes', {
       'a function',
       (given) => typeof given === 'function',
     ),
-    text: 'Called for each [conflict](in-step.md#which-write-wins) that this node finds. Its errors are logged.',
+    text: 'Called for each [conflict](in-step.md#conflict-resolution) that this node finds. Its errors are logged.',
   },
 })
 

@@ -22,7 +22,7 @@ export const indexOptions = group('Data', {
   },
   unique: {
     kind: membersByGlob,
-    text: 'Member whose value must be [unique](queries.md#unique-members) among the entries of a glob, such as `users/*=email`.',
+    text: 'Member whose value must be [unique](queries.md#unique-fields) among the entries of a glob, such as `users/*=email`.',
     default: {},
   },
 })
