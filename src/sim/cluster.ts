@@ -199,7 +199,7 @@ export class Cluster {
       ...(partsFrom !== undefined && { partsFrom }),
       onEvent: (event) => {
         if (event.type !== 'unlinked' || event.reason.code !== 'SKERRY_LINK_PROTOCOL') return
-        // Excuse earlier releases: 7deacef can skip parts of a value that it sends twice.
+        // Excuse earlier releases: a build before 0.2.0 can skip parts of a value that it sends twice.
         if (this.plan.build?.(Number(event.peer.slice(1))) === undefined)
           this.world.fail('protocol', `${event.peer}: ${event.reason.message}`)
       },

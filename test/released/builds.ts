@@ -38,12 +38,12 @@ export async function releasedRedis(commit: (typeof RELEASES)[number]) {
   return (await import(`${folder}/redis-${commit}.mjs`)) as typeof redis
 }
 
-/** Loads `skerry/postgres` of commit d35538e8, the first release that has it. */
+/** Loads `skerry/postgres` of 0.2.0, the first release that has it. */
 export async function releasedPostgres() {
   return (await import(`${folder}/postgres-d35538e8.mjs`)) as typeof postgres
 }
 
-/** Loads `skerry/cluster` of commit d35538e8. */
+/** Loads `skerry/cluster` of 0.2.0. */
 export async function releasedCluster() {
   return (await import(`${folder}/cluster-d35538e8.mjs`)) as typeof cluster
 }

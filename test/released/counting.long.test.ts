@@ -9,7 +9,7 @@ import { scratchDir } from '../cli/command.ts'
 import { releasedBuild, releasedClient } from './builds.ts'
 import { countingDirectory, expected } from './directory.ts'
 
-// Opens what commit af1b43ed stored, the first one with counts.
+// Opens what the first build with counters stored, in format 4.
 
 async function restored(): Promise<string> {
   const data = join(scratchDir(), 'data')

@@ -21,7 +21,7 @@ export async function releasedDirectory(): Promise<string> {
   return join(parent, 'format-2')
 }
 
-/** A copy of the one that commit 7deacef left, in the same format, with checksums. */
+/** A copy of the one that a later build left, in the same format, with checksums. */
 export async function laterDirectory(): Promise<string> {
   const parent = scratchDir()
   await promisify(execFile)('tar', ['xzf', fixture('7deacef/data.tar.gz'), '-C', parent])
@@ -33,7 +33,7 @@ export function expected(name: string, folder = ''): Promise<string> {
   return readFile(fixture(`${folder}expected${name}`), 'utf8')
 }
 
-/** A copy of a data directory, its backup, or an offline client's storage: by af1b43ed in format 4, by d35538e8 in 5. */
+/** A copy of a data directory, its backup, or an offline client's storage: by default in format 4, or from 0.2.0 in format 5. */
 export async function countingDirectory(
   name: 'data' | 'backup' | 'till',
   commit: 'af1b43ed' | 'd35538e8' = 'af1b43ed',

@@ -15,7 +15,7 @@ import { freePort } from '../free-port.ts'
 import { releasedBuild, releasedClient, releasedPostgres } from './builds.ts'
 import { countingDirectory, expected, unzipped } from './directory.ts'
 
-// Opens what commit d35538e8 stored, the first one with SQLite, files and PostgreSQL.
+// Opens what 0.2.0 stored, the first release with SQLite, files and PostgreSQL.
 
 const COMMIT = 'd35538e8'
 const COMMON = { port: 0, tombstoneTtlMs: 3_155_760_000_000, history: { 'docs/*': 10 } }

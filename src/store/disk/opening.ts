@@ -78,7 +78,7 @@ export function readClock(bytes: Uint8Array | undefined): Clock {
   if (bytes === undefined) return { seq: 0, mark: 0n, purgedSeq: 0 }
   // An earlier release, also one that shares this store, does not record its purges. So any tombstone may be gone.
   const [seq, mark, purged = seq] = readTuple(unpack(bytes), 'clock')
-  // Commit 7deacef has a truth value in that place.
+  // A build before 0.2.0 stores a boolean in that place.
   const purgedSeq = readCount(typeof purged === 'boolean' ? seq : purged, 'purged sequence')
   return { seq: readCount(seq, 'sequence'), mark: readStamp(mark, 'mark'), purgedSeq }
 }
