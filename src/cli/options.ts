@@ -19,7 +19,7 @@ const stop = group('Limits', {
   },
 })
 
-const network = group('Other nodes', {
+const network = group('Replication', {
   useEnvProxy: {
     kind: toggle,
     text: 'Reach other nodes through the proxy that `HTTPS_PROXY` or `HTTP_PROXY` names. `NODE_USE_ENV_PROXY=1` does the same, also for programs. See [Through a web proxy](operate/proxies.md#through-a-web-proxy).',

@@ -23,7 +23,9 @@ export async function runCommand(typed: readonly string[], main: string): Promis
 async function commandLine(args: readonly string[], main: string): Promise<Command> {
   const { version } = createRequire(import.meta.url)('skerry/package.json') as { version: string }
   const program = new Command('skerry')
-    .description('Keeps JSON state alive and in step across machines that come and go.')
+    .description(
+      'An offline-first JSON database with sync, work distribution and a replicated event log.',
+    )
     .version(version, '-v, --version')
     .exitOverride()
     .configureOutput({ outputError: () => undefined })

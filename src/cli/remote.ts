@@ -47,7 +47,7 @@ const HOST_AND_PORT = /^(\[[0-9a-f:.]+\]|[^\s/:?#@[\]]+):\d{1,5}(\/.*)?$/i
 
 export function addRemoteFlags(command: Command): Command {
   const url = new Option('--url <url>', 'the node to ask').env('SKERRY_URL')
-  const token = new Option('--token <token>', 'who asks, where the node wants to know')
+  const token = new Option('--token <token>', 'bearer token, if the node requires authentication')
   command.addOption(url.default('http://127.0.0.1:8800')).addOption(token.env('SKERRY_TOKEN'))
   command.option('--use-env-proxy', 'go through the proxy that HTTPS_PROXY or HTTP_PROXY names')
   command.on('option:use-env-proxy', useEnvProxy)
@@ -55,7 +55,7 @@ export function addRemoteFlags(command: Command): Command {
 }
 
 export function timeoutFlag(): Option {
-  const about = 'how long to wait for an answer; by default 30000'
+  const about = 'how long to wait for a response; by default 30000'
   return new Option('--timeout-ms <ms>', about).argParser(millisecondsOf)
 }
 

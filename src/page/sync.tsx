@@ -25,8 +25,8 @@ export function Sync({ status }: { status: Status }) {
 /** A panel listing the entries that no other node receives, because their paths are not replicated. */
 function Unshared({ unshared }: { unshared: NonNullable<Status['unshared']> }) {
   return (
-    <Panel title="Outside of the shared keys">
-      <Table label="Outside of the shared keys" heads={['Below', 'Entries', 'Such as', 'Meant']}>
+    <Panel title="Outside the shared patterns">
+      <Table label="Outside the shared patterns" heads={['Below', 'Entries', 'Such as', 'Meant']}>
         {unshared.map(({ below, count, path, nearest }) => (
           <tr key={below}>
             <th scope="row">{below === '' ? 'others' : visible(below)}</th>
@@ -59,7 +59,7 @@ function Refused({ refused: { count, named } }: { refused: NonNullable<Status['r
           </tr>
         ))}
       </Table>
-      <p>They are delivered by themselves once rights, filters or schemas let them through.</p>
+      <p>They are delivered automatically once permissions, filters or schemas let them through.</p>
     </Panel>
   )
 }
@@ -141,7 +141,7 @@ function Decisions({ sync }: { sync: SyncStatus }) {
     <Panel title="Deletes and decisions">
       <Facts
         facts={[
-          ['Shared keys', <Keys keys={keys} />],
+          ['Shared patterns', <Keys keys={keys} />],
           ['Tombstones collected', collection.collected.toLocaleString()],
           ['Withheld versions', withheld.toLocaleString()],
           ['Conflicts', <a href="#data?show=conflicts">See both values of each</a>],
@@ -212,9 +212,9 @@ function LinkState({ link }: { link: LinkStatus }) {
       {doubted.length > 0 && (
         <div
           class="quiet"
-          title="The peer holds back what this node has from before the link: it may undo deletes."
+          title="The peer withholds what this node has from before the link: it may undo deletes."
         >
-          in doubt there: <Keys keys={doubted} />
+          treated as stale there: <Keys keys={doubted} />
         </div>
       )}
     </>

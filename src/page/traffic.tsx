@@ -4,7 +4,7 @@ import { Panel, Table } from './parts.tsx'
 import type { SyncStatus } from './status.ts'
 import { bytes } from './time.ts'
 
-const HEADS = ['Node and key', 'Sent today', 'Received today', 'Yesterday', '7 days', '31 days']
+const HEADS = ['Node and pattern', 'Sent today', 'Received today', 'Yesterday', '7 days', '31 days']
 
 export function Traffic({ traffic = [] }: { traffic: SyncStatus['traffic'] }) {
   if (traffic.length === 0) return null

@@ -316,7 +316,7 @@ test('in Chromium: a change is undone in one click, and a restore asks before it
   await expect.poll(data).toEqual({ price: 18, left: 91 })
   await expect.poll(() => dashboard.button('Undo this change').count()).toBe(2)
   await dashboard.button('Restore').last().click()
-  await dashboard.shows('This sets back the count left')
+  await dashboard.shows('This sets back the counter left')
   expect(await data()).toEqual({ price: 18, left: 91 })
   await dashboard.button('Set back').click()
   await expect.poll(data).toEqual({ price: 18, left: 100 })

@@ -49,7 +49,7 @@ test(
     const stranraer = await serve('--id=stranraer', `--data=${join(disk, 'data')}`, leader)
     const dashboard = await visitor.visit(office.url)
     const { page } = dashboard
-    await dashboard.shows('All 6 nodes are linked and in step.')
+    await dashboard.shows('All 6 nodes are linked and in sync.')
     await dashboard.shows('peterhead has a clock that is 1 h ahead.')
 
     oban.command.kill('SIGKILL')
@@ -63,7 +63,7 @@ test(
     await dashboard.shows('wick-old was replaced by wick, and deletes still wait for it.')
     await dashboard.shows('stranraer has no space left on its disk: it refuses writes since')
     await dashboard.shows('1 thing needs you now, 2 can wait')
-    await dashboard.shows('4 of 7 nodes are in step, 3 away.')
+    await dashboard.shows('4 of 7 nodes are in sync, 3 away.')
     // It can't keep this, and ends its link: what is wrong is said all the same.
     await write(office.url, 'news', '1')
     await dashboard.shows('stranraer went out of reach.')

@@ -86,7 +86,7 @@ test('in Chromium: a count in doubt is marked, and confirming it is a stocktake'
     await route.fulfill({ body: answer.replace('"isInDoubt":false', '"isInDoubt":true') })
   })
   const dashboard = await visitor.visit(url, 'data?open=stock/lamp')
-  await dashboard.shows('sizes.m in doubt')
+  await dashboard.shows('sizes.m uncertain')
   await dashboard.button('It is right…').click()
   const sent = dashboard.page.waitForResponse((answer) => answer.request().method() === 'PATCH')
   await dashboard.button('Yes').click()
@@ -111,8 +111,8 @@ test('in Chromium: a file is uploaded into a new member, and replaced', async (c
     return body
   }
   await dashboard.button('Edit').click()
-  await dashboard.button('Add a member…').click()
-  await field(dashboard, 'Name of the new member').fill('report')
+  await dashboard.button('Add a field…').click()
+  await field(dashboard, 'Name of the new field').fill('report')
   await field(dashboard, 'Kind').selectOption('File')
   await dashboard.button('Add').click()
   await upload('first.txt', 'one')

@@ -73,7 +73,7 @@ async function play(left: Page, right: Page): Promise<Frame[]> {
   }
   await frame('1. A shop and its office have the same price.', 2000, 'Created by office')
   link.cut()
-  await frame('2. The link breaks.', 1500, 'Cut off from', 'may have changed this')
+  await frame('2. The link breaks.', 1500, 'Disconnected from', 'may have changed this')
   await edit(left, '5.25')
   await edit(right, '8.45')
   await frame(

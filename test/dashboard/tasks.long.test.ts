@@ -61,7 +61,7 @@ const TASKS: Readonly<Record<string, (clerk: Clerk) => Promise<void>>> = {
     await find('coffee dark')
     await sees(/shop3 has been away since .*\d\d:\d\d and lacks this change.*price 8\.12 → 8\.45/)
     await click('link', 'Open it on shop3')
-    await sees(/Cut off from office since .*\d\d:\d\d; 1 change waits here/)
+    await sees(/Disconnected from office since .*\d\d:\d\d; 1 change waits here/)
     await sees('price 8.12 → 5.25')
     await click('link', 'See which')
     await sees('office is missing 1 change of this node.')

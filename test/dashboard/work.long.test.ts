@@ -23,7 +23,7 @@ test('in Chromium: who works is shown, and members are drained and join again by
   await south.getByRole('button', { name: 'Drain…' }).click()
   await south.getByRole('button', { name: 'Drain', exact: true }).click()
   await dashboard.shows('1 of 2 members does the work, without south')
-  await page.getByRole('textbox', { name: 'Key' }).fill('orders/42')
+  await page.getByRole('textbox', { name: 'Job key' }).fill('orders/42')
   await page.keyboard.press('Enter')
   await page.getByText('north works on orders/42.').waitFor()
   await south.getByRole('button', { name: 'Join again' }).click()

@@ -51,7 +51,7 @@ export function addBackup(program: Command): void {
     .action(backup)
   program
     .command('restore')
-    .description('make a data directory from a backup; its peers then send what is newer')
+    .description('restore a backup into a new data directory; its peers then send what is newer')
     .argument('<dir>', 'the backup')
     .option('--data <dir>', 'where to; must be empty or not there', 'skerry-data')
     .option(...JSON_FLAG)

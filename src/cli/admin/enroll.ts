@@ -46,7 +46,7 @@ export function addEnroll(program: Command): void {
       "pushed entries that it drops, such as 'sales/shop-7/*=90d'",
       collect,
     )
-    .option('--place <place>', 'where it is, such as north/depot; people there can sign in at it')
+    .option('--place <place>', 'where it is, such as north/depot; users there can sign in at it')
     .action(enroll)
 }
 

@@ -31,24 +31,24 @@ export function addEvents(program: Command): void {
     addRemoteFlags(group.command(name).description(description)).option('--json', 'print JSON')
   const addRange = (name: string, description: string): Command =>
     add(name, description)
-      .option('--from <key>', 'first key, inclusive')
-      .option('--to <key>', 'key before which to stop')
+      .option('--from <key>', 'first event key, inclusive')
+      .option('--to <key>', 'event key before which to stop')
   const addReading = (command: Command): Command =>
     command.option(
       '--max-unreachable <nodes>',
-      'read what there is while so many nodes are out of reach',
+      'accept a partial result if up to so many nodes are unreachable',
     )
 
-  add('put [json]', 'store an event, given as JSON or on stdin, and print its key')
+  add('put [json]', 'store an event, given as JSON or on stdin, and print its event key')
     .option('--level <level>', 'ONE, QUORUM, ALL, LOCAL_QUORUM or EACH_QUORUM')
-    .option('--key <key>', 'instead of a new one: the same event again changes nothing')
+    .option('--key <key>', 'the event key; repeating an event under its key changes nothing')
     .action(put)
   add('get <key>', 'print an event').action(get)
   addReading(addRange('scan', 'print the events of the cluster in key order, a line each'))
     .option('--subject <subject>', 'only the events of this one, by the index of the nodes')
     .action(scan)
   addReading(add('tail', 'print events as they come, a line each, until Ctrl-C'))
-    .option('--from <key>', 'begin with what there is from this key on')
+    .option('--from <key>', 'begin with the stored events from this event key on')
     .action(tail)
   add('intervals', "list the intervals of the node's log").action(intervals)
   addReading(

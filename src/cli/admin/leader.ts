@@ -18,8 +18,8 @@ export function addLeader(program: Command): void {
     .argument('[address...]', 'look for the leader there from now on, in this order')
     .option('--moves-to <address>', 'tell all nodes that follow this one where it will be')
     .option('--node <id>', 'the id that it will have there, if that is another one')
-    .option('--stays', 'take that back')
-    .option('--json', 'print what the node answers, as it is')
+    .option('--stays', 'cancel an announced move')
+    .option('--json', 'print the JSON response of the node')
     .action(leader)
 }
 

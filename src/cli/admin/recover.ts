@@ -18,13 +18,13 @@ export function addRecover(program: Command): void {
   const done = new Option('--done', 'accept the data as it is, after began-empty or lacks-evicted')
   addRemoteFlags(program.command('recover'))
     .description(
-      'after a restore, take back the pulled entries that a follower has kept; ask its leader',
+      'after a restore, recover the pulled entries that a follower has kept; ask its leader',
     )
     .option('--from <node>', 'the follower, as skerry status names it')
     .option('--dry-run', 'list the changes, and write nothing')
     .option('--drop', "discard the follower's versions instead, and give it the leader's")
     .addOption(done.conflicts(['from', 'dryRun', 'drop']))
-    .option('--json', 'print what the node answers, as it is')
+    .option('--json', 'print the JSON response of the node')
     .addHelpText('after', '\nExits with 1 if entries or files are left that need another step.')
     .action(recover)
 }

@@ -35,19 +35,22 @@ export function addRollout(program: Command): void {
   addRemoteFlags(program.command('applied'))
     .description('report that this node has applied a setting, or refuses it')
     .argument('<path>', 'the entry with the setting', plainPath)
-    .option('--version <version>', "its member 'version', or its time; default: the present one")
+    .option(
+      '--version <version>',
+      "its field 'version', or its timestamp; default: the current one",
+    )
     .option('--error <reason>', 'refuse it')
-    .option('--in-use', 'it is also at work')
+    .option('--in-use', 'report that it is also in use')
     .action(applied)
   addRemoteFlags(program.command('rollout'))
     .description('show which nodes have applied a setting, or try a change on some first')
     .argument('[path]', 'the entry with the setting; default: all that nodes report on', plainPath)
-    .option('--app', 'show which page each node serves')
-    .option('--try <json>', 'give this to some nodes first, then to all; a refusal takes it back')
+    .option('--app', 'show which version of the app each node serves')
+    .option('--try <json>', 'give this to some nodes first, then to all; a refusal rolls it back')
     .option('--on <nodes>', 'the ids of those nodes, with commas between them')
-    .option('--cancel', 'take a running trial back')
+    .option('--cancel', 'roll back a running trial')
     .option('--check', 'exit with 1 unless all nodes have applied it and no trial is running')
-    .option('--json', 'print what the node answers, as it is')
+    .option('--json', 'print the JSON response of the node')
     .action(rollout)
 }
 

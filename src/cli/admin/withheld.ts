@@ -40,14 +40,11 @@ export function addWithheld(program: Command): void {
     .action(forget)
   addRemoteFlags(program.command('withheld'))
     .description('list versions that may undo a forgotten delete, or decide on them')
-    .option(
-      '--release [path...]',
-      'take these paths or globs in: they are there again, on all nodes',
-    )
+    .option('--release [path...]', 'make these paths or globs visible again, on all nodes')
     .option('--drop [path...]', 'delete these paths or globs, on all nodes')
     .option('--all', 'decide on all that is withheld')
     .option('--from <node>', 'only what this node brought')
-    .option('--json', 'print what the node answers, as it is')
+    .option('--json', 'print the JSON response of the node')
     .addHelpText(
       'after',
       '\nA line has path, node, data, when it was written, and up to when deletes are forgotten.',

@@ -12,7 +12,9 @@ export function addBench(program: Command, main: string): void {
     .description('measure a node beside a bare loop on this machine')
     .option('--against <url>', 'a node that runs already; by default one of its own, thrown away')
     .addOption(
-      new Option('--token <token>', 'who asks, where the node wants to know').env('SKERRY_TOKEN'),
+      new Option('--token <token>', 'bearer token, if the node requires authentication').env(
+        'SKERRY_TOKEN',
+      ),
     )
     .addOption(timeoutFlag())
     .addOption(

@@ -40,7 +40,7 @@ export function addCluster(program: Command): void {
 
   add('members', 'list the members').action(act(showMembers))
   add('join [id] [address]', 'add a member at host:port, or rejoin one, by default the node asked')
-    .option('--path <path>', 'where its health is asked, by default /readyz')
+    .option('--path <path>', 'the path of its health check, by default /readyz')
     .option('--zone <zone>', 'the zone of the member')
     .option('--region <region>', 'the region of the member')
     .option('--weight <number>', 'its share of the work compared with others', Number)
@@ -58,14 +58,14 @@ export function addCluster(program: Command): void {
         (flags.cancel ? cancelDecommission : decommission)(control, flags, id!),
       ),
     )
-  add('owner <key>', 'show whose work a key is')
+  add('owner <key>', 'show which member owns a job key')
     .option('--count <number>', 'show so many nodes for it', whole, 1)
     .action(
       act((control, flags: ClusterFlags & { count: number }, key) =>
         showOwner(control, flags, key!),
       ),
     )
-  add('keys <id>', 'list the keys distributed to a member').action(
+  add('keys <id>', 'list the job keys assigned to a member').action(
     act((control, flags, id) => showKeys(control, flags, id!)),
   )
   add('events', 'follow what happens, a line of JSON each').action(

@@ -12,11 +12,11 @@ interface CountFlags extends MatchFlags {
 
 export function addCount(program: Command): void {
   addMatchFlags(addRemoteFlags(program.command('count')))
-    .description('count the entries that a glob matches, or add up a member of them')
+    .description('count the entries that a glob matches, or sum a field of them')
     .argument('<glob>', "such as 'sales/*'", plainPath)
-    .option('--group-by <member>', 'a line for each value of this member')
-    .option('--sum <member>', 'print the sum of this member behind the count')
-    .option('--json', 'print what the node answers, as it is')
+    .option('--group-by <field>', 'a line for each value of this field')
+    .option('--sum <field>', 'print the sum of this field after the count')
+    .option('--json', 'print the JSON response of the node')
     .action(count)
 }
 

@@ -37,7 +37,7 @@ interface WriteAnswer {
 
 type Deleted = [{ readonly deleted: number }]
 
-const JSON_FLAG = ['--json', 'print what the node answers, as it is'] as const
+const JSON_FLAG = ['--json', 'print the JSON response of the node'] as const
 
 export function addData(program: Command): void {
   addRemoteFlags(program.command('get'))
@@ -61,7 +61,10 @@ function addWrites(program: Command): void {
       .option(...JSON_FLAG)
       .option('--commit <level>', 'wait until so many nodes have it: ONE, QUORUM or ALL')
       .option('--commit-timeout-ms <ms>', 'how long to wait for that; by default 5000')
-      .option('--idempotency-key <key>', 'write once, however often it is run with this key')
+      .option(
+        '--idempotency-key <key>',
+        'make retries safe: the node skips a repeat of a write that it remembers',
+      )
   const value = ['<json>', 'the data as JSON; - reads it from stdin'] as const
   command('set', 'create or overwrite an entry', 'such as settings')
     .argument(...value)
@@ -77,10 +80,10 @@ function addWrites(program: Command): void {
     .action(patch)
   command(
     'add',
-    'add to numbers of an entry; what several nodes add, adds up',
+    'add to counters of an entry; the additions of all nodes add up',
     'such as stock/lamp',
   )
-    .argument('<json>', 'the amounts by member, such as {"left":-1}; - for stdin')
+    .argument('<json>', 'the amounts by field, such as {"left":-1}; - for stdin')
     .action(add)
   addWhereFlag(
     command(

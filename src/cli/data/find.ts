@@ -35,9 +35,9 @@ export function addMatchFlags(command: Command): Command {
 
 export function addListFlags(command: Command): Command {
   return addMatchFlags(command)
-    .option('--order-by <member>', 'sort by this member, not by time of creation')
+    .option('--order-by <field>', 'sort by this field, not by time of creation')
     .option('--order <order>', 'asc or desc')
-    .option('--collate <language>', 'sort texts as this language does, such as de; or time')
+    .option('--collate <language>', 'sort strings as this language does, such as de; or time')
     .option('--limit <n>', 'at most so many')
 }
 

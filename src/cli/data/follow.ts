@@ -29,9 +29,9 @@ const STDOUT = 1
 
 export function addFollow(program: Command): void {
   addRemoteFlags(program.command('follow'))
-    .description('print every change of a path or glob as JSON Lines, also those made meanwhile')
+    .description('print the change feed of a path or glob as JSON Lines, from a cursor')
     .argument('<glob>', "such as 'sales/*', or '**' for everything", plainPath)
-    .option('--cursor-file <file>', 'go on from the cursor in this file, and keep it up to date')
+    .option('--cursor-file <file>', 'resume from the cursor in this file, and keep it up to date')
     .option('--after <cursor>', "where to begin without a saved cursor; 'now' skips what is there")
     .option('--once', 'end when all changes are printed, instead of waiting for more')
     .action(follow)

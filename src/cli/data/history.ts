@@ -53,12 +53,12 @@ export function addHistory(program: Command): void {
     .option('--by <name>', 'what the holder of a token wrote, of whatever path')
     .option('--since <time>', 'what was written since, as 24h, 7d or 2026-01-31')
     .option('--limit <n>', 'at most so many versions; by default 100')
-    .option('--before <place>', 'go on where a page ended')
-    .option('--undo <version>', 'take back just the change that made this version')
-    .option('--restore <version>', 'write all data of this version again, its counts too')
+    .option('--before <place>', 'continue after a page of results')
+    .option('--undo <version>', 'undo just the change that made this version')
+    .option('--restore <version>', 'write all data of this version again, its counters too')
     .option(...YES_FLAG)
     .option('--clear', 'delete the earlier versions of the path, or of all that a glob matches')
-    .option('--json', 'print what the node answers, as it is')
+    .option('--json', 'print the JSON response of the node')
     .addHelpText(
       'after',
       '\nWith --origin, --by or --since, a line has path, version, kind, when and by whom it was written, and data.',

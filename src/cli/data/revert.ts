@@ -44,7 +44,7 @@ const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
 
 export function addRevert(program: Command): void {
   addRemoteFlags(program.command('revert'))
-    .description('take back the writes and deletes of a period, and keep all later work')
+    .description('undo the writes and deletes of a period, and keep all later work')
     .argument('<glob>', 'such as prices/*, or one path; the node must keep its history', plainPath)
     .requiredOption('--since <time>', 'when the mistake began, as 2h or 2026-01-31T10:00')
     .option('--until <time>', 'when it ended; by default now')
@@ -54,7 +54,7 @@ export function addRevert(program: Command): void {
     .option('--json', 'print the report as JSON')
     .addHelpText(
       'after',
-      '\nAdditions to counters are never reverted. Exits with 1 if a change could not be taken back.',
+      '\nAdditions to counters are never reverted. Exits with 1 if a change could not be reverted.',
     )
     .action(revert)
 }

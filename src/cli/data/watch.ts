@@ -24,7 +24,7 @@ export function addWatch(program: Command): void {
   addListFlags(addRemoteFlags(program.command('watch')))
     .description('print what a path or glob holds, and every change of it, until Ctrl-C')
     .argument('<path>', "such as users/42 or 'users/*'", plainPath)
-    .option('--json', 'print a JSON object a line, with the exact times')
+    .option('--json', 'print one JSON object per line, with timestamps')
     .action(watch)
 }
 

@@ -5,7 +5,7 @@ export function addDemo(program: Command, main: string): void {
   const port = new Option('--port <number>', "the leader's port; the nodes take the next two")
   program
     .command('demo')
-    .description('show a leader and two nodes come into step again after a cut, with real data')
+    .description('show a leader and two nodes converge after a network partition, with real data')
     .option('--once', 'end when it is shown: exit 0 if they agree and nothing is lost, else 1')
     .addOption(port.env('SKERRY_PORT').default(8800).argParser(portNumber))
     .action(async (flags: DemoFlags) => {

@@ -24,7 +24,7 @@ const NO_PIVOT: PivotStatus = { nodes: [], leaders: [] }
 
 export function addStatus(program: Command): void {
   addRemoteFlags(program.command('status'))
-    .description('show what is wrong in the fleet, how a node is and how its links are')
+    .description('show the problems of the fleet, and the state of a node and its replication')
     .option('--check', 'print only what needs attention, and exit with 1 if there is anything')
     .option('--json', 'print what GET /_skerry/status answers, as it is')
     .action(showStatus)

@@ -28,7 +28,7 @@ interface ExportFlags extends RemoteFlags {
 
 export function addExport(program: Command): void {
   addRemoteFlags(program.command('export'))
-    .description('write entries to a file, one a line, with their exact times')
+    .description('write entries to a file, one per line, with their timestamps')
     .argument(
       '<file>',
       'NDJSON, or a table without times if named .csv or .tsv; .gz compresses; - for stdout',

@@ -50,30 +50,22 @@ export function addImport(program: Command): void {
       "take JSON, CSV, TSV or .xlsx of your own, one entry a record, such as 'users/*'; " +
         "'*' takes a json-server file",
     )
-    .option('--update', 'with --into: change only the members that differ, and leave counts alone')
-    .option('--stocktake <names>', 'with --update: set these counts too', list)
+    .option('--update', 'with --into: change only the fields that differ, and leave counters alone')
+    .option('--stocktake <names>', 'with --update: set these counters too', list)
     .option('--id <field>', 'with --into: the field with the id; by default id, else a fresh index')
     .option(
       '--columns <names>',
       'of a table: take only these fields; price:number is a number',
       list,
     )
-    .option('--number <names>', 'of a table: make numbers of these fields', list)
-    .option('--boolean <names>', 'of a table: make truth values of these fields', list)
-    .addOption(
-      new Option('--decimal <sign>', 'what stands before the decimals of numbers').choices(
-        DECIMAL_SEPARATORS,
-      ),
-    )
+    .option('--number <names>', 'of a table: parse these fields as numbers', list)
+    .option('--boolean <names>', 'of a table: parse these fields as booleans', list)
+    .addOption(new Option('--decimal <sign>', 'the decimal separator').choices(DECIMAL_SEPARATORS))
     .option('--all-rows', 'of a table: also take rows that look like units or totals')
     .option('--skip-lines <lines>', 'of a table: leave out these lines, such as 2,last', list)
-    .option(
-      '--delimiter <sign>',
-      "of CSV: what stands between fields, such as ';' or tab",
-      delimiterNamed,
-    )
+    .option('--delimiter <sign>', "of CSV: the field separator, such as ';' or tab", delimiterNamed)
     .option('--sheet <name>', 'of a workbook: the sheet to take, if several hold something')
-    .option('--encoding <name>', 'how the text is written, such as windows-1250', encodingNamed)
+    .option('--encoding <name>', 'the character encoding, such as windows-1250', encodingNamed)
     .option('--dry-run', 'with --into: check the file and show what it would do, write nothing')
     .option(...YES_FLAG)
     .action(importFrom)

@@ -38,7 +38,7 @@ export const clusterOptions = group('Cluster', {
   },
   slots: {
     kind: whole('<number>', 1, 1_048_576),
-    text: 'Number of slots that keys are grouped into. All members need the same.',
+    text: 'Number of slots that job keys are grouped into. All members need the same.',
     into: 'cluster.slots',
     unset: '4096',
   },
@@ -50,7 +50,7 @@ export const clusterOptions = group('Cluster', {
   },
   leaseMs: {
     kind: duration,
-    text: 'How long a silent leader or worker keeps its right. A shared store has `--store-lease-ms`.',
+    text: 'How long a silent leader or worker keeps its lease. A shared store has `--store-lease-ms`.',
     into: 'cluster.leaseMs',
     unset: '10000',
   },

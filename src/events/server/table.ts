@@ -48,8 +48,8 @@ export const eventOptions = group('Events', {
     unset: 'never',
   },
   eventSubject: {
-    kind: text('<member>', 'the name of a member'),
-    text: 'Member of events [by which they can be read](features/events.md#read), such as `vehicle`.',
+    kind: text('<field>', 'the name of a field'),
+    text: 'Field of events [by which they can be read](features/events.md#read), such as `vehicle`.',
     into: 'events.subject',
   },
   eventExport: {

@@ -291,11 +291,12 @@ function namesOf(nodes: readonly FleetNode[], one: string, many: string): string
   return `${listed(nodes.map(({ id }) => id))} ${nodes.length === 1 ? one : many}`
 }
 
-function tallyOf(nodes: readonly FleetNode[]): string {
+/** Sums up the fleet in a sentence. By default it says "in step", which scripts match in `skerry status`. */
+export function tallyOf(nodes: readonly FleetNode[], inSync = 'in step'): string {
   if (nodes.length === 1) return 'This node is linked with no other.'
   const groups = groupsOf(nodes)
   const step = groups.step.length
-  if (step === nodes.length) return `All ${countOf(step)} nodes are linked and in step.`
+  if (step === nodes.length) return `All ${countOf(step)} nodes are linked and ${inSync}.`
   const rest = [
     [groups.behind.filter(({ findings }) => findings), 'catching up'],
     [groups.behind.filter(({ findings }) => !findings), 'not known'],
@@ -306,7 +307,7 @@ function tallyOf(nodes: readonly FleetNode[]): string {
     .filter(([some]) => some.length > 0)
     .map(([some, are]) => `${countOf(some.length)} ${are}`)
   const are = step === 1 ? 'is' : 'are'
-  return `${countOf(step)} of ${countOf(nodes.length)} nodes ${are} in step, ${others.join(', ')}.`
+  return `${countOf(step)} of ${countOf(nodes.length)} nodes ${are} ${inSync}, ${others.join(', ')}.`
 }
 
 export type Group = 'away' | 'far' | 'behind' | 'step'

@@ -21,7 +21,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/compare': {
     summary:
-      'Takes a batch of `set`, writes nothing, and tells for each the members that it would have `changed` or `removed`, the `counts` of its entry, and when that was last `written` whole; `null` if there is none. A long answer ends early.',
+      'Takes a batch of `set`, writes nothing, and tells for each the fields that it would have `changed` or `removed`, the `counts` of its entry, and when that was last `written` whole; `null` if there is none. A long answer ends early.',
     answers: { 200: listOf({}) },
     errors: [408, 413, 415],
     body: JSON_BODY,

@@ -13,7 +13,7 @@ export function Jobs({ jobs }: { jobs: JobsStatus }) {
         {unlisted > 0 && ` Not listed: ${counted(unlisted, 'job')}.`}
       </p>
       {problems.length > 0 && (
-        <Table label="Failing and overdue jobs" heads={['Key', 'State', 'Attempts', 'Error']}>
+        <Table label="Failing and overdue jobs" heads={['Job key', 'State', 'Attempts', 'Error']}>
           {problems.map(({ key, state, attempts, error }, at) => (
             <tr key={at}>
               <th scope="row">

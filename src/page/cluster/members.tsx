@@ -90,7 +90,7 @@ function Row({ session, member, share, fair, isOpen, toggle }: RowProps) {
 function HandingOver({ session, member }: { session: Session; member: Member }) {
   const { value } = useLoaded(() => keysOf(session, member.id), [session, member])
   if (value === undefined || value.length === 0) return <>drained</>
-  return <>hands over {counted(value.length, 'key')}</>
+  return <>hands over {counted(value.length, 'job key')}</>
 }
 
 function percent(share: number): string {
@@ -165,7 +165,7 @@ function Keys({ session, id }: { session: Session; id: string }) {
       {error && <Failure error={error} />}
       {value && (
         <p>
-          <strong>{id}</strong> has {counted(keys.length, 'key')} to work on.
+          <strong>{id}</strong> has {counted(keys.length, 'job key')} to work on.
         </p>
       )}
       <p class="keys">

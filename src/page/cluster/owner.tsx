@@ -22,7 +22,7 @@ export function Owner({ session }: { session: Session }) {
   const [owner, ...next] = found?.nodes ?? []
   return (
     <section class="panel" aria-labelledby="owner-title">
-      <h2 id="owner-title">Who works on a key?</h2>
+      <h2 id="owner-title">Who owns a job key?</h2>
       <form
         class="find owner"
         onSubmit={(event) => {
@@ -31,7 +31,7 @@ export function Owner({ session }: { session: Session }) {
         }}
       >
         <input
-          aria-label="Key"
+          aria-label="Job key"
           placeholder="orders/42"
           required
           value={key}

@@ -17,7 +17,7 @@ export function CountMarks({ count, name = '' }: { count: Count; name?: string }
   return (
     <>
       {count.isBelowZero && <Pill tone="bad">{name} below 0</Pill>}
-      {count.isInDoubt && <Pill tone="warn">{name} in doubt</Pill>}
+      {count.isInDoubt && <Pill tone="warn">{name} uncertain</Pill>}
     </>
   )
 }

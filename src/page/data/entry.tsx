@@ -101,8 +101,8 @@ function useHistory(
 function Live({ held: { live, entry, isBehindLeader } }: { held: WatchedEntry }) {
   const isCutOff = useFleet().cutOffFrom.length > 0
   if (entry === undefined) return null
-  if (live && isCutOff) return <Pill tone="warn">cut off</Pill>
-  if (live && isBehindLeader) return <Pill tone="warn">not in step</Pill>
+  if (live && isCutOff) return <Pill tone="warn">disconnected</Pill>
+  if (live && isBehindLeader) return <Pill tone="warn">not in sync</Pill>
   return live ? (
     <Pill tone="good">live</Pill>
   ) : (

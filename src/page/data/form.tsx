@@ -146,7 +146,7 @@ function Field({ isRequired, addedAs, remove, ...props }: FieldProps) {
       {schema.description && <p class="quiet hint">{schema.description}</p>}
       {count && (
         <p class="quiet hint">
-          A count{now !== undefined && `, now ${now}`}. Typing a number here is a stocktake.
+          A counter{now !== undefined && `, now ${now}`}. Typing a number here is a stocktake.
         </p>
       )}
     </div>
@@ -190,7 +190,7 @@ function Adder({ taken, likely, add }: AdderProps) {
     const kind = likely in NEW ? (likely as NewKind) : 'text'
     return (
       <button type="button" class="plain link add" onClick={() => setAsked({ name: '', kind })}>
-        {taken ? 'Add a member…' : 'Add an item…'}
+        {taken ? 'Add a field…' : 'Add an item…'}
       </button>
     )
   }
@@ -218,7 +218,7 @@ function Adder({ taken, likely, add }: AdderProps) {
       {taken && (
         <input
           ref={focus}
-          aria-label="Name of the new member"
+          aria-label="Name of the new field"
           placeholder="Name"
           autocapitalize="off"
           value={name}
@@ -243,7 +243,7 @@ function Adder({ taken, likely, add }: AdderProps) {
       <button type="button" onClick={() => setAsked(undefined)}>
         Cancel
       </button>
-      {isTaken && <p class="fault">That member has a field already.</p>}
+      {isTaken && <p class="fault">That field exists already.</p>}
     </div>
   )
 }

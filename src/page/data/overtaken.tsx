@@ -40,7 +40,7 @@ export function Overtaken(props: OvertakenProps) {
     <section class="overtaken" role="alert">
       <h3>{headlineOf(props)}</h3>
       {mine === undefined && <p>Yours is no JSON yet: mend it to compare the two.</p>}
-      {needsChoice && <p>Choose a value for each member that you both changed.</p>}
+      {needsChoice && <p>Choose a value for each field that you both changed.</p>}
       {found && (
         <Differences {...{ differences, choices }} choose={needsChoice ? choose : undefined} />
       )}
@@ -90,7 +90,7 @@ function Differences({
       <table>
         <thead>
           <tr>
-            {['Member', 'Before', 'Theirs', 'Mine'].map((head) => (
+            {['Field', 'Before', 'Theirs', 'Mine'].map((head) => (
               <th key={head} scope="col">
                 {head}
               </th>

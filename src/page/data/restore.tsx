@@ -54,8 +54,8 @@ export function Restore({ path, label, title = 'Restore', restore, counts }: Res
       </button>
       {asked.length > 0 && (
         <span class="confirm" role="group" aria-label="Confirm">
-          This sets back the {asked.length === 1 ? 'count' : 'counts'} {visible(asked.join(', '))},
-          and drops the additions since.{' '}
+          This sets back the {asked.length === 1 ? 'counter' : 'counters'}{' '}
+          {visible(asked.join(', '))}, and drops the additions since.{' '}
           <button type="button" class="danger" onClick={() => run(restore)}>
             Set back
           </button>{' '}

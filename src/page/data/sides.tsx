@@ -31,10 +31,10 @@ export function Sides({ sides }: { sides: readonly [winner: Side, loser: Side] }
         ))}
       </tbody>
       {changes.length === 0 && (
-        <caption>No differing member is kept here: see the history of the entry.</caption>
+        <caption>No differing field is kept here: see the history of the entry.</caption>
       )}
       {changes.length > MAX_MEMBERS && (
-        <caption>and {changes.length - MAX_MEMBERS} more members</caption>
+        <caption>and {changes.length - MAX_MEMBERS} more fields</caption>
       )}
     </table>
   )

@@ -20,7 +20,7 @@ interface ValueTabsProps extends JsonAreaProps {
 /** Edits a value in a form or as JSON. Both work on its text, so that no number is rounded on the way. */
 export function ValueTabs({ session, members, stored, takesFocus, ...json }: ValueTabsProps) {
   const { text, fault, changed } = json
-  const obstacle = fault ? 'Mend the JSON first.' : obstacleIn(text)
+  const obstacle = fault ? 'Fix the JSON first.' : obstacleIn(text)
   const [isForm, setIsForm] = useState(obstacle === undefined)
   const box = useRef<HTMLDivElement>(null)
   useEffect(() => void (takesFocus && focusField(box.current)), [])
@@ -64,7 +64,7 @@ export function ValueTabs({ session, members, stored, takesFocus, ...json }: Val
 
 /** Says why valid JSON gets no form; undefined if it gets one. */
 function obstacleIn(text: string): string | undefined {
-  if (!text.trimStart().startsWith('{')) return 'Only an object has members for a form.'
+  if (!text.trimStart().startsWith('{')) return 'Only an object has fields for a form.'
   const isLarge = text.length > MAX_CHARACTERS || indented(text).text.split('\n').length > MAX_LINES
   return isLarge ? 'This is too large for a form.' : undefined
 }

@@ -15,7 +15,7 @@ export function CutOff() {
   return (
     <div class="banner warn" role="status">
       <strong>
-        Cut off from {listed(cutOffFrom.map((node) => node.id))}
+        Disconnected from {listed(cutOffFrom.map((node) => node.id))}
         {sinceMs !== undefined && ` since ${dayAndTime(sinceMs)}`}
       </strong>
       {missing > 0 &&

@@ -39,7 +39,7 @@ export function Details({ node, verdict: { items, overview }, session }: Details
     ['Clock', clockOf(node), 'phone'],
     ['Version', version ?? 'not known', 'phone'],
     ['App', node.app],
-    ['People as of', list && (list.asOfMs === undefined ? 'never' : dayAndTime(list.asOfMs))],
+    ['Users as of', list && (list.asOfMs === undefined ? 'never' : dayAndTime(list.asOfMs))],
     ['Disk used', used, 'phone'],
   ]
   return (
@@ -80,7 +80,7 @@ function Links({ node }: { node: FleetNode }) {
       )}
       {page && (
         <a class="button" href={page}>
-          Open its own page
+          Open its dashboard
         </a>
       )}
     </>

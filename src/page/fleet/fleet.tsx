@@ -1,7 +1,7 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
 import type { JournalPage } from '../../features/dashboard/journal.ts'
 import type { Item } from '../../features/status/verdict.ts'
-import type { Verdict } from '../../features/status/verdict.ts'
+import { tallyOf, type Verdict } from '../../features/status/verdict.ts'
 import { logLinesOf } from '../past/log-lines.ts'
 import { useJournal } from '../past/journal.ts'
 import { Log } from '../past/log.tsx'
@@ -54,7 +54,7 @@ export function Fleet({ session, place, verdict }: FleetProps) {
               {verdict.isWell && <Icon mark="well" />}
               {verdict.headline}
             </h2>
-            <p class="quiet">{verdict.tally}</p>
+            <p class="quiet">{tallyOf(verdict.overview.nodes, 'in sync')}</p>
           </div>
           <Items items={items} session={session} show={show} />
           {isListedAbove && lastDay.value && <Lately journal={lastDay.value} />}

@@ -11,7 +11,7 @@ import type { FleetNode } from '../../features/status/overview.ts'
 export type Mark = 'ok' | 'behind' | 'look' | 'away' | 'far' | 'well'
 
 export const MARK_WORDS: Readonly<Record<Exclude<Mark, 'well'>, string>> = {
-  ok: 'in step',
+  ok: 'in sync',
   behind: 'catching up',
   look: 'look into',
   away: 'away',

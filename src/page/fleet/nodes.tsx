@@ -29,7 +29,7 @@ const GROUPS: Readonly<Record<Group | 'all', string>> = {
   away: 'Away',
   far: 'Out of sight',
   behind: 'Catching up',
-  step: 'In step',
+  step: 'In sync',
 }
 
 const GROUP_RANKS: readonly Group[] = ['away', 'far', 'behind', 'step']
@@ -208,7 +208,7 @@ function Row({ node, item, isOpen, verdict, toggle }: RowProps) {
         {role !== '' && <span class="role">{role}</span>}
       </th>
       <td class={`state ${state === 'away' ? urgent : 'fine'}`}>
-        {isCutOff ? 'cut off' : STATES[state]}
+        {isCutOff ? 'disconnected' : STATES[state]}
       </td>
       <td class="since">{sinceMs === undefined || state === 'far' ? '' : dayAndTime(sinceMs)}</td>
       <td class={`num ${missing ? '' : 'fine'}`} data-head="missing">

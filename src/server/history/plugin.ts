@@ -11,7 +11,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/history/*': {
     summary:
-      'Takes `{"undo":"<version>"}` and takes back that change, or `{"restore":"<version>"}` and writes that data again. Answers `{"index"}`, with the `counts` that a restore sets back, or the `numbers` that an undo sets.',
+      'Takes `{"undo":"<version>"}` and undoes that change, or `{"restore":"<version>"}` and writes that data again. Answers `{"index"}`, with the `counts` that a restore sets back, or the `numbers` that an undo sets.',
     answers: { 200: ref('Reverted'), 202: ref('Short') },
     errors: [404, 408, 409, 412, 413, 415, 422, 501],
     query: ['commit', 'timeoutMs', 'dryRun'],
@@ -25,7 +25,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/revert': {
     summary:
-      'Takes `{"key","since","until","by"}` with times in RFC 3339, and takes back the writes and deletes of that period. Answers `{"paths":[…],"evicted","until","next"}`. Send `next` as `after` for the next page.',
+      'Takes `{"key","since","until","by"}` with times in RFC 3339, and reverts the writes and deletes of that period. Answers `{"paths":[…],"evicted","until","next"}`. Send `next` as `after` for the next page.',
     answers: { 200: ref('RevertPage') },
     errors: [413, 415, 501],
     query: ['dryRun'],
@@ -33,7 +33,7 @@ export const operations: Record<string, Operation> = {
   },
   'GET /_skerry/changes': {
     summary:
-      'Lists the writes and deletes of a node (`origin`) or person (`by`) since a time in nanoseconds, as `{"changes":[…],"next"}`. Pass `next` as `after` for the next page.',
+      'Lists the writes and deletes of a node (`origin`) or user (`by`) since a time in nanoseconds, as `{"changes":[…],"next"}`. Pass `next` as `after` for the next page.',
     answers: { 200: ref('Changes') },
     errors: [501],
     query: ['key', 'origin', 'by', 'since', 'after'],

@@ -14,7 +14,7 @@ const bound = whole('<number>', 1, 10_000_000)
 export const access = group('Access', {
   allowedOrigins: {
     kind: list(origin),
-    text: 'Other web origin whose pages may use this node; `*` for any.',
+    text: 'Other web origin whose apps may use this node; `*` for any.',
     flag: 'allowedOrigin',
     default: [],
     unset: 'its own only',
@@ -28,7 +28,7 @@ export const access = group('Access', {
   },
   secretFile: {
     kind: file,
-    text: '[Secret](access.md#authentication-between-nodes) that the nodes of a cluster share. Links are sealed and requests signed with it.',
+    text: '[Secret](access.md#authentication-between-nodes) that the nodes of a cluster share. Links are encrypted and requests signed with it.',
   },
   peerTokenFile: { kind: file, text: 'Token to show to leader and peers.' },
   leaderHosts: {

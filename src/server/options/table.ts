@@ -80,7 +80,7 @@ const basics = group('Basics', {
   },
 })
 
-const links = group('Other nodes', {
+const links = group('Replication', {
   leader: {
     kind: list(nodeUrl),
     text: 'Node to follow: `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Its clock is the reference. Give more for [where else it may be](reference/links.md#a-leader-that-moves).',
@@ -93,31 +93,31 @@ const links = group('Other nodes', {
   },
   peers: {
     kind: list(nodeUrl),
-    text: 'Node to keep in step with as an equal, written like the leader.',
+    text: 'Node to sync with as an equal, written like the leader.',
     flag: 'peer',
     default: [],
   },
   keys: {
     kind: list(key),
-    text: 'Path or glob to share, such as `settings` or `users/*`. Files and programs may give objects with `path`, `local`, `clusterUrl` and `direction`.',
+    text: 'Shared pattern: a path or glob to replicate, such as `settings` or `users/*`. Files and programs may give objects with `path`, `local`, `clusterUrl` and `direction`.',
     flag: 'key',
     unset: 'every path, at any depth',
   },
   localKey: {
     kind: list(pattern),
-    text: 'Key that this node leads itself, although it has a leader. It need not be named by `--key` too. If keys are named only here, no others are shared.',
+    text: 'Shared pattern that this node leads itself, although it has a leader. It need not be named by `--key` too. If patterns are named only here, no others are shared.',
   },
   keyLeader: {
     kind: byPath('<path=url>', keyLeaderUrl),
-    text: 'Key with a leader of its own, such as `log/*=http://10.0.0.2:8800`. All other keys need a `--leader`.',
+    text: 'Shared pattern with a leader of its own, such as `log/*=http://10.0.0.2:8800`. All others need a `--leader`.',
   },
   pullKey: {
     kind: list(pattern),
-    text: 'Key that only comes from the leader, and is read-only here. [The manual](in-step.md#one-way-replication) has the rules.',
+    text: 'Shared pattern that only comes from the leader, and is read-only here. [The manual](in-step.md#one-way-replication) has the rules.',
   },
   pushKey: {
     kind: list(pattern),
-    text: 'Key that only goes to the leader. What is deleted there stays here.',
+    text: 'Shared pattern that only goes to the leader. What is deleted there stays here.',
   },
   evict: {
     kind: ages,
@@ -131,13 +131,13 @@ const links = group('Other nodes', {
   },
   maxClockDriftMs: {
     kind: whole('<ms>', 0),
-    text: "How far ahead of this node's clock a peer's write may be stamped before it is [deferred](in-step.md#clocks).",
+    text: "How far ahead of this node's clock a peer's timestamp may be before it is [deferred](in-step.md#clocks).",
     default: DEFAULT_MAX_CLOCK_DRIFT_MS,
     unset: 'a minute',
   },
   tombstoneTtlMs: {
     kind: whole('<ms>', MIN_TOMBSTONE_TTL_MS),
-    text: 'How long a [tombstone](reference/links.md#when-a-tombstone-is-removed) is kept for a known node that is away, at least a minute.',
+    text: 'How long a [tombstone](reference/links.md#when-a-tombstone-is-removed) is kept for a known node that is offline, at least a minute.',
     default: DEFAULT_TOMBSTONE_TTL_MS,
     unset: '30 days',
   },
@@ -148,7 +148,7 @@ const links = group('Other nodes', {
   },
   leaderWins: {
     kind: list(pattern),
-    text: 'Path or glob where deletes of this leader hold for nodes that were [away for long](in-step.md#let-the-leaders-deletes-win).',
+    text: 'Path or glob where deletes of this leader hold for nodes that were [offline for long](in-step.md#let-the-leaders-deletes-win).',
     default: [],
   },
   metered: {
@@ -193,7 +193,7 @@ const data = group('Data', {
   },
   feedKeepMs: {
     kind: whole('<ms>', 0),
-    text: 'How long a delete waits for programs that [follow the feed](guides/feed.md), within `--tombstone-ttl-ms`. One that is away for longer may have to start over.',
+    text: 'How long a delete waits for consumers of the [change feed](guides/feed.md), within `--tombstone-ttl-ms`. One that is offline for longer may have to start over.',
     default: DEFAULT_FEED_KEEP_MS,
     unset: 'a day',
   },

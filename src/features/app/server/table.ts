@@ -4,7 +4,7 @@ import { group } from '../../../server/options/option.ts'
 export const appOptions = group('Basics', {
   app: {
     kind: directory,
-    text: 'Folder with your page, served to everybody at `/`. It opens offline too. The dashboard is then at `/_skerry/dashboard/`.',
+    text: 'Folder with your web app, served to everybody at `/`. It opens offline too. The dashboard is then at `/_skerry/dashboard/`.',
   },
   appFallback: {
     kind: toggle,

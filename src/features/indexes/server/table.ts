@@ -2,12 +2,12 @@ import { isMember, QUOTED } from '../../../core/query/member.ts'
 import { byPath, list, text } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
 
-const member = text('<member>', 'a member of the data, such as price or address.city', isMember)
+const member = text('<field>', 'a field of the data, such as price or address.city', isMember)
 const LISTED = new RegExp(`(?<=^|,)(?:${QUOTED}|[^,])*`, 'g')
 const members = list(member)
 
 /** Parser and schema for options that map a glob to JSON field names. A CLI flag separates the names by commas. */
-const membersByGlob = byPath<string | readonly string[], readonly string[]>('<glob=member>', {
+const membersByGlob = byPath<string | readonly string[], readonly string[]>('<glob=field>', {
   repeats: true,
   parse: (given) => given.match(LISTED),
   schema: { anyOf: [member.schema, members.schema] },
@@ -17,12 +17,12 @@ const membersByGlob = byPath<string | readonly string[], readonly string[]>('<gl
 export const indexOptions = group('Data', {
   index: {
     kind: membersByGlob,
-    text: 'Member of the data to [index](queries.md#indexes) for the entries of a glob, such as `articles/*=barcode`.',
+    text: 'Field to [index](queries.md#indexes) for the entries of a glob, such as `articles/*=barcode`.',
     default: {},
   },
   unique: {
     kind: membersByGlob,
-    text: 'Member whose value must be [unique](queries.md#unique-fields) among the entries of a glob, such as `users/*=email`.',
+    text: 'Field whose value must be [unique](queries.md#unique-fields) among the entries of a glob, such as `users/*=email`.',
     default: {},
   },
 })
