@@ -150,7 +150,7 @@ function Decisions({ sync }: { sync: SyncStatus }) {
       />
       {withheld > 0 && (
         <p>
-          Withheld versions may undo deletes:{' '}
+          Withheld versions may undo deletes or replace evicted entries:{' '}
           <a href={hashOf({ tab: 'data', show: 'withheld' })}>decide what stays</a>.
         </p>
       )}

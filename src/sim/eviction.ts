@@ -77,6 +77,7 @@ class Eviction {
     for (const shop of this.#shops) if (shop.isCutOff) shop.reconnect()
     await this.#passDay()
     this.#checkOffice()
+    await this.#finish(this.#office.store.resolveWithheld(this.#sales, 'drop'))
     while (this.#day < days + ageDays + 4) await this.#passDay()
     for (const shop of this.#shops) this.#checkEmptied(shop)
     for (const machine of [this.#office, ...this.#shops]) machine.stop()
@@ -98,6 +99,17 @@ class Eviction {
       await this.#finish(shop.state.set(path, `{"day":${this.#day}}`))
       this.#sales.push(path)
     }
+    if (this.#plan.hasMishaps && random.chance(0.4)) await this.#reusePath(shop)
+  }
+
+  /** Creates an entry at the path of an evicted sale, and sometimes voids it. */
+  async #reusePath(shop: SeasonMachine): Promise<void> {
+    const { random } = this.#world
+    const path = random.pick(this.#sales)
+    if (!this.#evicted.has(path) || path.split('/')[1] !== shop.name) return
+    if (this.#office.disk.shown(path) === undefined || shop.disk.record(path)) return
+    await this.#finish(shop.state.set(path, '{"isReused":true}'))
+    if (random.chance(0.3)) await this.#finish(shop.state.delete(path))
   }
 
   async #runOffice(): Promise<void> {
@@ -134,7 +146,11 @@ class Eviction {
   }
 
   #noteArrivals({ changes }: Commit): void {
-    for (const { entry, before } of changes) if (!before) this.#arrivals.set(entry.path, this.#day)
+    for (const { entry, before, from } of changes) {
+      if (!before) this.#arrivals.set(entry.path, this.#day)
+      else if (from !== '' && before.data!.includes('"day"') && !entry.data?.includes('"day"'))
+        this.#world.fail('eviction', `${from} has overwritten ${entry.path} after evicting it`)
+    }
   }
 
   #checkEvictions({ name }: SeasonMachine, { changes }: Commit): void {
@@ -177,7 +193,7 @@ class Eviction {
 
   /** In the end, a shop keeps only what the office has deleted, and reports that. */
   #checkEmptied(shop: SeasonMachine): void {
-    const kept = shop.disk.copy().all.map(({ entry }) => entry.path)
+    const kept = shop.disk.copy().all.flatMap(({ entry }) => (entry.data ? entry.path : []))
     const evictable = kept.find((path) => this.#office.disk.shown(path) !== undefined)
     if (evictable) this.#world.fail('eviction', `${shop.name} never evicts ${evictable}`)
     const kinds: FindingKind[] = diagnoseSync(shop.sync.status()).findings!.map(({ kind }) => kind)

@@ -324,9 +324,9 @@ export class LocalStore implements port.Store {
     return collected
   }
 
-  evict(versions: readonly port.SequencedEntry[], { name, ...note }: port.Note): Promise<number> {
+  evict(versions: readonly port.SequencedEntry[], notes: readonly port.Note[]): Promise<number> {
     return this.#submit((group) => {
-      group.keep({ key: layout.noteKey(name), ...note })
+      for (const { name, ...note } of notes) group.keep({ key: layout.noteKey(name), ...note })
       return versions.filter(({ entry, seq }) => group.evict(entry.path, seq)).length
     })
   }

@@ -1,5 +1,7 @@
 import type { EntryStore, FeedPage } from './entry-store.ts'
-import type { Store } from './store.ts'
+import { MAX_PAGE_CHARACTERS, type Store, type Withheld } from './store.ts'
+
+const WITHHELD_PAGE = 1000
 
 /** Yields change-feed pages after sequence number `after`. Covers all changes made before the iteration began. */
 export async function* feedPages(
@@ -21,4 +23,14 @@ export async function readNote(
   name: string,
 ): Promise<Uint8Array | undefined> {
   return (await store.notes(name)).find((note) => note.name === name)?.value
+}
+
+/** Yields all withheld versions, in the order of their paths. */
+export async function* withheldVersions(store: Pick<Store, 'withheld'>): AsyncGenerator<Withheld> {
+  let after: string | undefined
+  do {
+    const page = await store.withheld(WITHHELD_PAGE, after, MAX_PAGE_CHARACTERS)
+    yield* page
+    after = page.at(-1)?.entry.path
+  } while (after !== undefined)
 }

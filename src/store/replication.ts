@@ -67,6 +67,14 @@ export interface MergeSource {
   readonly deleted?: ReadonlySet<string>
   /** True if the entries come from anti-entropy repair. They never release versions held back for an operator. */
   readonly repair?: boolean
+  /** The entries that the peer may have evicted. A version that would replace one of them is withheld. */
+  readonly evicted?: readonly Cutoff[]
+}
+
+/** Stands for the versions under a glob up to a timestamp. */
+export interface Cutoff {
+  readonly glob: string
+  readonly stamp: bigint
 }
 
 /** A conflict between a locally written version and a peer's version of the same path. */
@@ -112,6 +120,8 @@ export interface Horizon {
 export interface Withheld {
   readonly entry: Entry
   readonly peer: string
+  /** True if the reason is instead that it would replace an entry which the peer has evicted. It may be a tombstone. */
+  readonly replacesEvicted?: true
 }
 
 /** A path's newest version, with the hash of the path. */

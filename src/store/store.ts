@@ -69,10 +69,10 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   /** Saves metadata records atomically; the last of each name wins. A shared store needs its lease, or `by`. */
   saveNotes(notes: readonly Note[], by?: 'any server'): Promise<void>
   /**
-   * Removes these versions and their history from this store alone, without tombstones, and saves the note with that.
+   * Removes these versions and their history from this store alone, without tombstones, and saves the notes with that.
    * Skips those that were replaced meanwhile. Resolves to the number of removed entries. Absent on Redis.
    */
-  evict?(versions: readonly SequencedEntry[], note: Note): Promise<number>
+  evict?(versions: readonly SequencedEntry[], notes: readonly Note[]): Promise<number>
   /** Sets the one annotator of the store. */
   annotate?(annotator: Annotator): void
   /** Streams a snapshot of the store as a backup. Absent if the backend, such as Redis, has its own backups. */

@@ -149,7 +149,7 @@ function eviction({ nodeId: node, eviction = [] }: SyncStatus): Finding[] {
     }
     if (unconfirmed === undefined) return []
     const { count, path } = unconfirmed
-    const says = `keeps ${counted(count, 'old entry', 'old entries')} that its leader has deleted, or whose files it lacks, such as ${path}.`
+    const says = `keeps ${counted(count, 'old entry', 'old entries')} that its leader has deleted or withholds, or whose files it lacks, such as ${path}.`
     const advice = `These may be the only copies. Export them at ${node} and import them at the leader. If they were deleted on purpose, delete them at ${node} too.`
     return [{ ...about, says, advice, paths: [path] }]
   })
@@ -179,10 +179,10 @@ function withheld({ peers, links, withheld: total }: SyncStatus): Finding[] {
   const toDecide = {
     ...{ ...about, action: 'Decide…', command: 'skerry withheld' },
     advice:
-      'A node was restored, or away for longer than deletes are kept, and still has what others deleted. Drop a version only if it was deleted on purpose, and release the rest.',
+      'A node was restored, or away for longer than deletes are kept, and still has what others deleted. Drop a version only if it was deleted on purpose, and release the rest. The list marks those that would instead replace an entry which their node has evicted.',
   }
   const versions = (count: number): string =>
-    `${counted(count, 'version')} that may undo deletes: ${count === 1 ? 'it is' : 'they are'} withheld.`
+    `${counted(count, 'version')} that may undo deletes or replace evicted entries: ${count === 1 ? 'it is' : 'they are'} withheld.`
   const bringers = peers.filter(({ withheld }) => withheld > 0)
   const found: Finding[] = bringers.map(({ peer, withheld }) => {
     return { ...toDecide, node: peer, says: `brought ${versions(withheld)}` }
@@ -192,7 +192,7 @@ function withheld({ peers, links, withheld: total }: SyncStatus): Finding[] {
   for (const { peer, unaccepted } of links) {
     if (peer === undefined || unaccepted.count === 0) continue
     const they = unaccepted.count === 1 ? 'it' : 'they'
-    const says = `withholds ${counted(unaccepted.count, 'version')} of this node, as ${they} may undo deletes.`
+    const says = `withholds ${counted(unaccepted.count, 'version')} of this node, as ${they} may undo deletes or replace evicted entries.`
     const advice = `Decide what stays on the page of ${peer}, or with skerry withheld there.`
     found.push({ ...about, node: peer, says, advice })
   }

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { evictionScenario } from '../../src/sim/eviction.ts'
 import { Confirmations } from '../../src/sync/eviction/confirmations.ts'
 import { LocalEvictor } from '../../src/sync/eviction/evictor.ts'
+import { EvictedRanges } from '../../src/sync/eviction/ranges.ts'
 import { expectFoundOut, failures } from './seeds.ts'
 
 test("in a year of sales with outages, a shop's data stays flat after day 90, and the office has every sale", async () => {
@@ -26,3 +27,6 @@ test('a leader that does not look for evicted entries: found out', () =>
 
 test('entries that keep their age when they are sent again: found out', () =>
   foundOut(vi.spyOn(LocalEvictor.prototype, 'resending').mockResolvedValue()))
+
+test('a shop that does not say how far it has evicted: found out', () =>
+  foundOut(vi.spyOn(EvictedRanges.prototype, 'announce').mockReturnValue()))

@@ -107,6 +107,7 @@ const messages: Message[] = [
   { kind: 'confirm', id: 2, versions: [{ path: 'sales/1', stamp: entry.created }] },
   { kind: 'confirmed', id: 2, held: [0] },
   { kind: 'evicted', versions: [{ path: 'sales/1', stamp: entry.created }] },
+  { kind: 'evicted-up-to', cutoffs: [{ glob: 'sales/*', stamp: entry.created }] },
 ]
 
 /** The message with its bytes as they stand by themselves: decoded ones are views of the frame. */

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { naming } from '../../core/errors/excerpt.ts'
 import { skerryError } from '../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { EVERYTHING, isGlob, matches } from '../../core/path.ts'
@@ -25,6 +26,7 @@ interface Version {
   readonly peer: string
   readonly data: string
   readonly written: bigint
+  readonly replacesEvicted: boolean
 }
 
 interface Page {
@@ -61,6 +63,7 @@ async function withheld(flags: WithheldFlags): Promise<void> {
   const remote = new Remote(flags)
   if (flags.release !== undefined || flags.drop !== undefined) return decide(remote, flags)
   let count = 0
+  const replacing: string[] = []
   for await (const answer of remote.pages(ROUTE)) {
     if (flags.json === true) {
       process.stdout.write(`${answer}\n`)
@@ -70,6 +73,12 @@ async function withheld(flags: WithheldFlags): Promise<void> {
     const mine = page.versions.filter(({ peer }) => (flags.from ?? peer) === peer)
     process.stdout.write(mine.map((version) => lineOf(version, page)).join(''))
     count += mine.length
+    replacing.push(...mine.flatMap(({ path, replacesEvicted }) => (replacesEvicted ? path : [])))
+  }
+  if (replacing.length > 0) {
+    process.stderr.write(
+      `${naming(replacing)} would replace what the sender has evicted, and only this node still has. Compare with skerry get. --release overwrites this node's entry, --drop keeps it, and skerry set replaces both.\n`,
+    )
   }
   if (count > 0 || flags.json === true) return
   const others = flags.from === undefined ? await withheldUnderGoLeaders(remote) : 0
@@ -111,7 +120,13 @@ function readVersion(text: string): Version {
   const [path, peer] = ['path', 'peer'].map((name) => JSON.parse(members.get(name)!) as string)
   const [created, updated] = ['created', 'updated'].map((name) => BigInt(members.get(name)!))
   const written = created! > updated! ? created! : updated!
-  return { path: path!, peer: peer!, data: members.get('data')!, written }
+  return {
+    path: path!,
+    peer: peer!,
+    data: members.get('data')!,
+    written,
+    replacesEvicted: members.has('replacesEvicted'),
+  }
 }
 
 function lineOf({ path, peer, data, written }: Version, { horizons }: Page): string {

@@ -16,7 +16,20 @@ interface WithheldVersion {
   readonly written: bigint
   /** The value as JSON text. */
   readonly data: string
+  readonly replacesEvicted: boolean
 }
+
+/** The label and the consequence of each decision. */
+const CHOICES = {
+  deleted: [
+    ['release', 'Restore', 'It is there again, on all nodes.'],
+    ['drop', 'Delete', 'It is deleted on all nodes.'],
+  ],
+  evicted: [
+    ['release', 'Overwrite', 'The stored entry is lost.'],
+    ['drop', 'Discard', 'This version is lost, and the stored entry stays.'],
+  ],
+} as const
 
 type Decide = (how: 'release' | 'drop', paths: readonly string[]) => Promise<void>
 
@@ -34,16 +47,19 @@ export function Withheld({ session, change }: WithheldProps) {
     await session.request('_skerry/withheld', { method: 'POST', body })
     setTurn((last) => last + 1)
   }
+  const returned = value?.filter(({ replacesEvicted }) => !replacesEvicted) ?? []
   return (
     <section class="panel finder" aria-labelledby="withheld-title">
       <h2 id="withheld-title">Withheld</h2>
-      <p class="quiet">
-        A node was away for longer than deletes are remembered, and brought these back. They may
-        have been deleted meanwhile, so only that node shows them until you decide.
-      </p>
+      {returned.length > 0 && (
+        <p class="quiet">
+          A node was away for longer than deletes are remembered, and brought these back. They may
+          have been deleted meanwhile, so only that node shows them until you decide.
+        </p>
+      )}
       {error && <Failure error={error} />}
       {value?.length === 0 && <p>Nothing waits for a decision.</p>}
-      {value !== undefined && value.length > 1 && <DecideAll all={value} decide={decide} />}
+      {returned.length > 1 && <DecideAll all={returned} decide={decide} />}
       <ul class="withheld">
         {value?.map((one) => (
           <WithheldItem key={one.path} one={one} decide={decide} />
@@ -77,7 +93,7 @@ function DecideAll({ all, decide }: { all: readonly WithheldVersion[]; decide: D
 }
 
 function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide }) {
-  const { path, peer, written, data } = one
+  const { path, peer, written, data, replacesEvicted } = one
   return (
     <li>
       <p>
@@ -87,21 +103,23 @@ function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide })
         </span>
       </p>
       <p class="glimpse">{cut(data, PREVIEW_CHARACTERS)}</p>
+      {replacesEvicted && (
+        <p>
+          {peer} had evicted the entry at this path, and used the path again. This node has the only
+          copy of that entry, which this version would {data === 'null' ? 'delete' : 'overwrite'}.
+        </p>
+      )}
       <div class="actions">
-        <Ask
-          title="Restore…"
-          question="It is there again, on all nodes."
-          yes="Restore"
-          no="Not now"
-          act={() => decide('release', [path])}
-        />
-        <Ask
-          title="Delete…"
-          question="It is deleted on all nodes."
-          yes="Delete"
-          no="Not now"
-          act={() => decide('drop', [path])}
-        />
+        {CHOICES[replacesEvicted ? 'evicted' : 'deleted'].map(([how, label, question]) => (
+          <Ask
+            key={how}
+            title={`${label}…`}
+            question={question}
+            yes={label}
+            no="Not now"
+            act={() => decide(how, [path])}
+          />
+        ))}
       </div>
     </li>
   )
@@ -118,6 +136,7 @@ async function withheldOf(session: Session): Promise<WithheldVersion[]> {
       peer: textOf('peer'),
       written: created! > updated! ? created! : updated!,
       data: members.get('data') ?? 'null',
+      replacesEvicted: members.has('replacesEvicted'),
     }
   })
 }

@@ -50,9 +50,9 @@ const NOT_FOLLOWED =
   'the node does not follow this leader to its new address: give it that address by --leader'
 const DRIFTED = 'the clocks of this node and the peer are too far apart: set them right'
 const WITHHELD =
-  'what the peer offers may undo forgotten deletes and is withheld: see skerry withheld'
+  'what the peer offers may undo forgotten deletes or replace evicted entries, and is withheld: see skerry withheld'
 const UNACCEPTED =
-  'the peer withholds old entries of this node, since they may undo deletes: decide there with skerry withheld'
+  'the peer withholds old entries of this node, since they may undo deletes or replace evicted ones: decide there with skerry withheld'
 const CLONED =
   "a second node uses this peer's id, maybe from a copied data directory, and is kept out: start one of them with another --id"
 

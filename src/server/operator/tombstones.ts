@@ -71,11 +71,12 @@ function horizonsJson(store: Store, paths: readonly string[]): string {
 }
 
 /** Serialises a version that awaits an operator's decision. The data is not parsed, to keep numbers exact. */
-function withheldJson({ entry, peer }: Withheld): string {
+function withheldJson({ entry, peer, replacesEvicted }: Withheld): string {
   const { path, created, updated, origin, data }: Entry = entry
+  const reason = replacesEvicted ? ',"replacesEvicted":true' : ''
   return (
     `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}",` +
-    `"peer":"${peer}"${authorMembers(entry)},"data":${data}}`
+    `"peer":"${peer}"${reason}${authorMembers(entry)},"data":${data}}`
   )
 }
 

@@ -21,6 +21,7 @@ import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replace
 import type { StoreStep } from '../store-engine.ts'
 import { noteKey } from '../layout.ts'
 import { Staging } from './staging.ts'
+import { replacesEvicted } from '../withheld/evicted.ts'
 import { decideInCommit, withholdingOps } from '../withheld/withholding.ts'
 
 /** Estimated memory of a record beyond its path and data, in characters. Doubled if the path keeps a history. */
@@ -359,8 +360,12 @@ export class Group extends Staging {
     return { changed, aside, contests, beaten }
   }
 
-  /** Hides a peer's version that may undo a delete, or deletes it again. Returns false if it is safe to merge. */
+  /** Hides a peer's version that may destroy data, or repeats the delete that it would undo. False if it can merge. */
   #withhold(entry: Entry, held: StoredVersion | undefined, source: MergeSource): boolean {
+    if (held !== undefined && replacesEvicted(entry, held, source)) {
+      this.withheld.push({ entry, peer: source.peer, replacesEvicted: true })
+      return true
+    }
     const decision = decideInCommit({ entry, held: held?.entry, source }, this.#context, (path) =>
       this.#horizon(path),
     )
@@ -416,8 +421,15 @@ export class Group extends Staging {
     const { entry } = kept
     // Count the version as read, so that a decision on many long ones takes several commits.
     this.loaded += sizeOf(entry)
-    const decided = how === 'release' ? entry : tombstoneOf(entry)
     const held = this.held(path)
+    if (how === 'drop' && kept.replacesEvicted && held?.entry.data) {
+      // Write the stored entry again, as a correction of the dropped version. The follower may then evict that.
+      const { data, by } = held.entry
+      const newest = stampOf(entry) > ceilingOf(held) ? stampOf(entry) : ceilingOf(held)
+      this.#take(this.#version(held, { path, data, by, next: newest + 1n }), '', held)
+      return true
+    }
+    const decided = how === 'release' ? entry : tombstoneOf(entry)
     const winner = this.#winner(held, decided)
     if (winner !== held?.entry) this.#take(winner, winner.members ? JOINED : '', held)
     return true

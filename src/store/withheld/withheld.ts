@@ -59,11 +59,16 @@ export async function withheldPage(
   return page
 }
 
-export function withheldOp({ entry, peer }: Withheld): EngineOp {
-  return { key: withheldKey(entry.path), value: pack([new SharedTuples().of(entry), peer]) }
+export function withheldOp({ entry, peer, replacesEvicted }: Withheld): EngineOp {
+  const tuple = [new SharedTuples().of(entry), peer, ...(replacesEvicted ? [true] : [])]
+  return { key: withheldKey(entry.path), value: pack(tuple) }
 }
 
 export function unpackWithheld(bytes: Uint8Array): Withheld {
-  const [entry, peer] = readTuple(unpack(bytes), 'withheld version')
-  return { entry: readEntry(entry), peer: readText(peer, 'peer') }
+  const [entry, peer, replacesEvicted] = readTuple(unpack(bytes), 'withheld version')
+  return {
+    entry: readEntry(entry),
+    peer: readText(peer, 'peer'),
+    ...(replacesEvicted === true && { replacesEvicted }),
+  }
 }

@@ -28,7 +28,7 @@ export function decideInCommit(
   const wasHere = deleted?.has(path) === true
   const isSenderStale = wasHere || doubted?.has(path) === true
   if (kept === undefined && !isSenderStale) return 'merge'
-  const waits = kept !== undefined && !supersedes(held, kept.entry, context)
+  const waits = kept !== undefined && !supersedes(held, kept, context)
   const order = waits ? compareVersions(entry, kept.entry, context.hash) : 0
   // A peer resends its version when it gets an older delete. Accept a resent version only if a live entry is stored.
   const isRepeated = kept?.peer === peer && (held === undefined || held.data === null)
@@ -58,17 +58,19 @@ export function withholdingOps(
     const { path } = withheld.entry
     const other = newest.get(path) ?? context.withheld(path)
     const older = other && compareVersions(withheld.entry, other.entry, context.hash) < 0
-    if (older || supersedes(records.get(path)?.entry, withheld.entry, context)) continue
+    if (older || supersedes(records.get(path)?.entry, withheld, context)) continue
     newest.set(path, withheld)
   }
   const ops = [...newest.values()].map(withheldOp)
   for (const [path, { entry }] of records) {
     const kept = newest.has(path) ? undefined : context.withheld(path)
-    if (kept && supersedes(entry, kept.entry, context)) ops.push({ key: withheldKey(path) })
+    if (kept && supersedes(entry, kept, context)) ops.push({ key: withheldKey(path) })
   }
   return ops
 }
 
-function supersedes(held: Entry | undefined, withheld: Entry, { hash }: WithholdingContext) {
-  return held !== undefined && compareVersions(held, withheld, hash) >= 0
+function supersedes(held: Entry | undefined, withheld: Withheld, { hash }: WithholdingContext) {
+  if (held === undefined || compareVersions(held, withheld.entry, hash) < 0) return false
+  // A patch of the evicted entry decides nothing about the other entry at its path.
+  return !withheld.replacesEvicted || wholeStamp(held) >= wholeStamp(withheld.entry)
 }

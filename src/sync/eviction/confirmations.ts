@@ -3,6 +3,7 @@ import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { untilDone } from '../../core/once.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
+import { withheldVersions } from '../../store/reading.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 import { flag, record, stamp, text } from '../protocol/fields.ts'
@@ -57,11 +58,14 @@ export class Confirmations {
     assertFew(versions)
     await store.catchUp?.()
     const [held, slice] = [[] as number[], new TimeSlice(env)]
-    const damaged = new Set(store.disk?.damage.paths())
+    const unsure = new Set(store.disk?.damage.paths())
+    // A later version at such a path is no correction of the withheld one.
+    if (store.withheldCount > 0)
+      for await (const { entry } of withheldVersions(store)) unsure.add(entry.path)
     for (const [at, version] of versions.entries()) {
       if (slice.isOver) await slice.next()
       const entry = await this.#notOlder(link, version)
-      if (entry?.data && !damaged.has(entry.path) && (await this.#hasFiles(entry))) held.push(at)
+      if (entry?.data && !unsure.has(entry.path) && (await this.#hasFiles(entry))) held.push(at)
     }
     link.wire.send({ kind: 'confirmed', id, held })
   }

@@ -20,6 +20,7 @@ import {
 } from '../protocol/messages.ts'
 import { DurableMap } from '../protocol/records.ts'
 import { ACK_TIMES, type AckTimes, lowered, sampled, settledUpTo } from './ack-times.ts'
+import { EvictedRanges } from './ranges.ts'
 
 /** The pause between two rounds: a twentieth of the shortest age, within these limits. */
 const INTERVAL_MS = { least: 500, most: 600_000 }
@@ -77,6 +78,7 @@ interface EvictorHost {
  * leader, so it only tells the age. Each entry goes only after the leader has just confirmed that it holds it.
  */
 export class LocalEvictor {
+  readonly ranges: EvictedRanges
   readonly #context: SyncContext
   readonly #host: EvictorHost
   readonly #rules: Rule[]
@@ -92,6 +94,7 @@ export class LocalEvictor {
   constructor(context: SyncContext, host: EvictorHost) {
     this.#context = context
     this.#host = host
+    this.ranges = new EvictedRanges(context.store)
     this.#rules = Array.from(host.ages, ([glob, ageMs]) => ({ glob, ageMs, evicted: 0 }))
     this.#times = new DurableMap(context.store, 'acknowledged/', ACK_TIMES)
     this.#witnesses = new DurableMap(context.store, WITNESS_PREFIX, VERSIONS)
@@ -102,7 +105,7 @@ export class LocalEvictor {
   readonly load = untilDone(async () => {
     // Times from before a pause in eviction would miss the entries that were sent again meanwhile.
     await this.#times.load((name) => this.#rules.some((rule) => this.#nameOf(rule) === name))
-    await this.#witnesses.load()
+    await Promise.all([this.#witnesses.load(), this.ranges.load()])
   })
 
   get status(): EvictionStatus[] {
@@ -237,7 +240,7 @@ export class LocalEvictor {
       const old = own.filter(({ entry }) => stampOf(entry) <= cutoff)
       const held = old.length > 0 ? await this.#ask(pass.link, old) : []
       if (held === undefined || !pass.link.open) return false
-      if (held.length > 0) await this.#remove(rule, held)
+      if (held.length > 0) await this.#remove(rule, held, pass.link)
       const [kept] = old.filter((each) => !held.includes(each))
       if (kept !== undefined) {
         const { count = 0, path = kept.entry.path } = pass.unconfirmed ?? {}
@@ -265,14 +268,16 @@ export class LocalEvictor {
     return held && entries.filter((_, at) => held.includes(at))
   }
 
-  async #remove(rule: Rule, entries: readonly SequencedEntry[]): Promise<void> {
+  async #remove(rule: Rule, entries: readonly SequencedEntry[], link: Link): Promise<void> {
     const name = this.#nameOf(rule)
     const all = [...(this.#witnesses.get(name) ?? []), ...entries.map(versionOf)]
     // A restore first loses what the leader got last: the newest entry, or one that it had lacked until now.
     const newest = all.reduce((one, other) => (other.stamp > one.stamp ? other : one))
     const witnesses = [...new Set([newest, ...all.slice(1 - WITNESSES)])]
     const note = { name: WITNESS_PREFIX + name, value: pack(VERSIONS.write(witnesses)) }
-    rule.evicted += await this.#context.store.evict!(entries, note)
+    const ranges = this.ranges.raise([{ glob: rule.glob, stamp: newest.stamp }])
+    this.ranges.announce(link.session!)
+    rule.evicted += await this.#context.store.evict!(entries, [note, ranges])
     this.#witnesses.set(name, witnesses)
   }
 

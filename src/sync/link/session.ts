@@ -32,6 +32,7 @@ import { type HasSeen, Outgoing, type OutgoingLink } from '../stream/outgoing.ts
 import { omittedIn, TailSender } from '../stream/tails.ts'
 import type { Waker } from '../stream/waker.ts'
 import { Handover } from '../tombstones/handover.ts'
+import type { EvictedRanges } from '../eviction/ranges.ts'
 import { NOTHING_WITHHELD, type WithheldCounts } from '../tombstones/withheld-counts.ts'
 import type { PushedKeyRecovery } from './recovery.ts'
 import type { Wire } from './wire.ts'
@@ -49,6 +50,8 @@ export interface SessionHost extends IntakeHost {
   /** Absent if the node evicts nothing. */
   readonly evictor?:
     (Pick<RepairLink, 'resending'> & { readonly cutoffs: readonly Cutoff[] }) | undefined
+  /** Present also without `evictor`, since the node may have evicted entries before. */
+  readonly evictedRanges: EvictedRanges
   emit(event: SyncEvent): void
   acknowledged(nodeId: string): void
   /** Called if the peer knows this node's id with other data, before any of the peer's changes are merged. */
@@ -97,6 +100,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly repairs: Repairs
   /** The peer's latest report of the writes from this node that it quarantined, as they might undo a delete. */
   unaccepted = NOTHING_WITHHELD
+  evictedByPeer: readonly Cutoff[] = []
+  readonly cutoffs: readonly Cutoff[] | undefined
   /** The count and sample paths of the peer's writes in quarantine on this node, as last reported to the peer. */
   #withheld = NOTHING_WITHHELD
   readonly #handshake: Handshake
@@ -123,6 +128,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.ownEpoch = host.store.epoch
     this.sharing = sharing
     this.keys = sharing.keys
+    this.cutoffs = handshake.recovery?.isTaking ? host.evictor?.cutoffs : undefined
     this.first = wire.terms.first
     this.carrier = new EntryCarrier(wire.uploads, peer)
     this.handover = new Handover(this.store, this.keys)
@@ -164,10 +170,6 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   /** True once the outgoing and the incoming stream of changes have both started. */
   get open(): boolean {
     return this.#outgoing !== undefined && this.#incoming !== undefined
-  }
-
-  get cutoffs(): readonly Cutoff[] | undefined {
-    return this.#handshake.recovery?.isTaking ? this.host.evictor?.cutoffs : undefined
   }
 
   /** Leaves out the pushed keys with evicted entries, whose hash trees always differ from the leader's. */
@@ -229,6 +231,9 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       case 'withheld':
         this.unaccepted = { count: message.count, named: message.named }
         return this.host.emit({ type: 'unaccepted', peer: this.peer.nodeId, count: message.count })
+      case 'evicted-up-to':
+        this.evictedByPeer = message.cutoffs
+        return
       case 'progress':
         this.repairs.progress = {
           key: this.#keyOf(message),
@@ -310,6 +315,10 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (resume.isSuccessor) await this.host.metAsSuccessor(this.peer)
     const recovering = this.#handshake.recovery?.begin(this, resume)
     if (recovering !== undefined) await recovering
+    // The old entries that a new machine does not fetch are as good as evicted.
+    if (this.cutoffs !== undefined)
+      await store.saveNotes([this.host.evictedRanges.raise(this.cutoffs)])
+    this.host.evictedRanges.announce(this)
     const mirroring = this.mirror.begin()
     if (mirroring !== undefined) await mirroring
     const arrival = new Arrival(this, resume, this.#handshake.forgotten)

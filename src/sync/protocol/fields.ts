@@ -107,3 +107,5 @@ export function record<T>(fields: Fields<T>): Field<T> {
 }
 
 export const namedVersion = record<{ path: string; stamp: bigint }>({ path: text, stamp })
+
+export const cutoff = record<{ glob: string; stamp: bigint }>({ glob: text, stamp })

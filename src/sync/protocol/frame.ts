@@ -5,6 +5,7 @@ import {
   bytes,
   count,
   counts,
+  cutoff,
   entry,
   type Field,
   type Fields,
@@ -20,7 +21,7 @@ import {
   text,
   texts,
 } from './fields.ts'
-import type { Compared, Cutoff, Forget, Message, Tail } from './messages.ts'
+import type { Compared, Forget, Message, Tail } from './messages.ts'
 import { bothWays, type Offer } from './sharing.ts'
 
 type Kind = Message['kind']
@@ -41,7 +42,7 @@ function format<T>(rights: Format<T>['rights'], fields: NoInfer<Fields<T>>): For
 }
 
 const entries = list(entry)
-const cutoffs = optional(list(record<Cutoff>({ glob: text, stamp })))
+const cutoffs = optional(list(cutoff))
 const position = nullable(record<Position>({ epoch: text, run: text, seq: count }))
 
 const differing: Field<Compared['differing']> = {
@@ -203,6 +204,7 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   confirm: format('shared', { id: count, versions: list(namedVersion) }),
   confirmed: format('shared', { id: count, held: counts }),
   evicted: format('shared', { versions: list(namedVersion) }),
+  'evicted-up-to': format('shared', { cutoffs: list(cutoff) }),
 }
 
 const KINDS = Object.keys(FORMATS) as Kind[]

@@ -1,4 +1,5 @@
 import type { Packable } from '../../core/codec.ts'
+import type { Cutoff } from '../../store/replication.ts'
 import type { Entry } from '../../core/entry.ts'
 import type { Position } from '../../store/store.ts'
 import type { Offer } from './sharing.ts'
@@ -220,11 +221,7 @@ export interface Items {
   readonly cutoffs?: readonly Cutoff[] | undefined
 }
 
-/** Stands for the versions under a glob up to a timestamp. */
-export interface Cutoff {
-  readonly glob: string
-  readonly stamp: bigint
-}
+export type { Cutoff }
 
 /** Like {@link Items}, from a leader, for the versions of a pulled key that are ahead of its own. Requires `recover`. */
 export interface Recover extends Omit<Items, 'kind' | 'cutoffs'> {
@@ -464,6 +461,12 @@ export interface Evicted {
   readonly versions: readonly NamedVersion[]
 }
 
+/** Tells a leader which entries its follower may have evicted, before any write to their paths. Requires `evict`. */
+export interface EvictedUpTo {
+  readonly kind: 'evicted-up-to'
+  readonly cutoffs: readonly Cutoff[]
+}
+
 /** A message that a feature handles. */
 export type FeatureMessage = ReceiptList | FileMessage | PeopleHeld | PeopleOffer
 
@@ -541,3 +544,4 @@ export type Message =
   | LongerTail
   | Recover
   | Recovered
+  | EvictedUpTo

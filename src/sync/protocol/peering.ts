@@ -1,7 +1,7 @@
 import type { Env } from '../../core/env.ts'
 import type { Store } from '../../store/store.ts'
 import type { EntryCarrier } from './carrier.ts'
-import type { Hello, Message } from './messages.ts'
+import type { Cutoff, Hello, Message } from './messages.ts'
 import type { Sharing } from './sharing.ts'
 
 /** The state and methods of an open peer connection, as needed by change streaming and anti-entropy repair. */
@@ -15,6 +15,8 @@ export interface Peering {
   /** The paths and globs that are replicated before all others, highest priority first. */
   readonly first: readonly string[]
   readonly carrier: EntryCarrier
+  /** The entries that the peer may have evicted. */
+  readonly evictedByPeer: readonly Cutoff[]
   /** Sends a message; returns its size in bytes. */
   send(message: Message): number
   readonly fail: (error: unknown) => void

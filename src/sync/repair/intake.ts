@@ -118,6 +118,7 @@ export class Intake {
       repair: true,
       doubted,
       deleted,
+      evicted: this.#link.evictedByPeer,
     })
     this.#merges.add(merge)
     const merged = await merge

@@ -92,10 +92,10 @@ export class Incoming {
     const doubted = new Set(checks.flatMap((paths) => paths()))
     const checkpoints = this.#checkpoints(upTo)
     // Save the checkpoint before acknowledging: a checkpoint below an acknowledgement means a rollback.
-    const { store, peer } = this.#link
+    const { store, peer, evictedByPeer: evicted } = this.#link
     const merged =
       entries.length > 0
-        ? await store.merge(entries, { peer: peer.nodeId, checkpoints, doubted })
+        ? await store.merge(entries, { peer: peer.nodeId, checkpoints, doubted, evicted })
         : await store.saveCheckpoints(checkpoints).then(() => undefined)
     this.merged = upTo
     return merged

@@ -1,9 +1,8 @@
 import type { Env } from '../../core/env.ts'
-import { MAX_PAGE_CHARACTERS, type Store } from '../../store/store.ts'
+import { withheldVersions } from '../../store/reading.ts'
+import type { Store } from '../../store/store.ts'
 
 const MAX_NAMED = 100
-
-const PAGE = 1000
 
 /** Interval for recounting each peer's withheld versions. Their counts may change while the total stays the same. */
 const RECOUNT_MS = 60_000
@@ -50,16 +49,11 @@ export class WithheldCounts {
   async #count(): Promise<void> {
     const { withheldCount } = this.#store
     const peers = new Map<string, { count: number; named: string[] }>()
-    for (let after: string | undefined; ;) {
-      const page = await this.#store.withheld(PAGE, after, MAX_PAGE_CHARACTERS)
-      for (const { entry, peer } of page) {
-        const of = peers.get(peer) ?? { count: 0, named: [] }
-        of.count++
-        if (of.named.length < MAX_NAMED) of.named.push(entry.path)
-        peers.set(peer, of)
-      }
-      after = page.at(-1)?.entry.path
-      if (after === undefined) break
+    for await (const { entry, peer } of withheldVersions(this.#store)) {
+      const of = peers.get(peer) ?? { count: 0, named: [] }
+      of.count++
+      if (of.named.length < MAX_NAMED) of.named.push(entry.path)
+      peers.set(peer, of)
     }
     this.#peers = peers
     this.#totalAtLastCount = withheldCount

@@ -202,7 +202,9 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
   [
     'withheld versions',
     withSync({ withheld: 14 }),
-    ['later withheld:  There are 14 versions that may undo deletes: they are withheld. [Decide…]'],
+    [
+      'later withheld:  There are 14 versions that may undo deletes or replace evicted entries: they are withheld. [Decide…]',
+    ],
   ],
   [
     'a withheld version of one node',
@@ -210,13 +212,15 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
       withheld: 1,
       peers: [{ peer: 'ayr', linked: true, forgotten: false, sinceMs: 1, withheld: 1 }],
     }),
-    ['later withheld: ayr brought 1 version that may undo deletes: it is withheld. [Decide…]'],
+    [
+      'later withheld: ayr brought 1 version that may undo deletes or replace evicted entries: it is withheld. [Decide…]',
+    ],
   ],
   [
     'versions of this node that another one withholds',
     withSync({ links: [{ peer: 'ayr', unaccepted: { count: 2 } }] }),
     [
-      'later withheld: ayr withholds 2 versions of this node, as they may undo deletes. [What to do]',
+      'later withheld: ayr withholds 2 versions of this node, as they may undo deletes or replace evicted entries. [What to do]',
     ],
   ],
   [

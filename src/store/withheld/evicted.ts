@@ -1,0 +1,31 @@
+import { type Entry, stampOf } from '../../core/entry.ts'
+import { wholeStamp } from '../../core/members/members.ts'
+import { matches } from '../../core/path.ts'
+import type { MergeSource } from '../replication.ts'
+import type { StoredVersion } from '../stored-version.ts'
+
+/**
+ * True if a follower's version would replace an entry that the follower has evicted. Its writer found the path empty,
+ * as in "create if missing", and this node has the only copy. A tombstone counts too: it may be all that is left of an
+ * entry that was created and deleted there.
+ */
+export function replacesEvicted(
+  offered: Entry,
+  { entry: held, from }: StoredVersion,
+  { peer, evicted }: MergeSource,
+): boolean {
+  // An overwrite keeps the creation time of the entry that its writer saw.
+  if (!evicted?.length || held.data === null || offered.created === held.created) return false
+  // After a correction here, the timestamp of the follower's version is no longer known.
+  const written = from === peer ? stampOf(held) : held.created
+  return (
+    evicted.some(({ glob, stamp }) => written <= stamp && matches(glob, held.path)) &&
+    wholeStamp(offered) > wholeStamp(held) &&
+    !isExpiryOf(held, offered)
+  )
+}
+
+/** An automatic delete has the timestamp of the version that it removes, so its node still had that version. */
+function isExpiryOf(held: Entry, offered: Entry): boolean {
+  return offered.data === null && stampOf(offered) === stampOf(held)
+}

@@ -1,0 +1,106 @@
+import { expect, test } from 'vitest'
+import type { ServerOptions } from '../../src/index.ts'
+import { run } from '../cli/in-process.ts'
+import { tablet } from '../client/offline/tablet.ts'
+import { freePort } from '../free-port.ts'
+import { directory } from '../server/directory.ts'
+import { runningNode } from '../server/running.ts'
+
+const PATH = 'sales/total'
+const EVICTING = { evict: { 'sales/*': '1s' } }
+
+/** An office with a counter of 1,000, which its shop has evicted. */
+async function evicted() {
+  const [port, officeData, data] = [await freePort(), await directory(), await directory()]
+  const startOffice = () => runningNode({ id: 'office', memory: false, data: officeData, port })
+  const office = await startOffice()
+  const settings = { id: 'shop', memory: false, data, leader: office.url, pushKey: ['sales/*'] }
+  const startShop = (options: ServerOptions = {}) => runningNode({ ...settings, ...options })
+  const shop = await startShop(EVICTING)
+  await shop.state.set(PATH, { n: 0 })
+  await shop.state.add(PATH, { n: 1000 })
+  await expect.poll(() => shop.state.keys('sales/*')).toEqual([])
+  const total = async ({ state } = office) => (await state.get(PATH))?.data
+  const withheld = async ({ store } = office) =>
+    (await store.withheld(10)).map(({ entry }) => JSON.parse(entry.data ?? 'null') as unknown)
+  const command = (...args: string[]) => run([...args, '--url', office.url])
+  return { office, shop, startOffice, startShop, total, withheld, command }
+}
+
+test('"create if missing" does not reset an evicted counter, and the office is told', async () => {
+  const { office, shop, total, withheld, command } = await evicted()
+  await shop.state.set(PATH, { n: 0 }, { ifNoneMatch: '*' })
+  await shop.state.add(PATH, { n: 5 })
+  await expect.poll(withheld).toEqual([{ n: 5 }])
+  expect(await total()).toEqual({ n: 1000 })
+  expect((await command('status')).stdout).toContain('replace evicted entries')
+  const { stdout, stderr } = await command('withheld')
+  expect(stdout).toMatch(/^sales\/total\tshop\t\{"n":5\}/)
+  expect(stderr).toContain('sales/total would replace')
+
+  await office.state.set(PATH, { n: 1005 })
+  expect(await withheld()).toEqual([])
+})
+
+test('after the office has set the sum, further additions of the shop count', async () => {
+  const { office, shop, startShop, total, withheld } = await evicted()
+  await shop.close()
+  const { state } = await startShop()
+  await state.set(PATH, { n: 0 })
+  await state.add(PATH, { n: 5 })
+  await expect.poll(withheld).toEqual([{ n: 5 }])
+  await office.state.set(PATH, { n: 1005 })
+  await state.add(PATH, { n: 2 })
+  await expect.poll(total).toEqual({ n: 1007 })
+})
+
+test.each([
+  ['--release', { n: 1, isBooked: true }],
+  ['--drop', { n: 1000, isBooked: true }],
+])('the write of a device waits through a patch at the office, until %s', async (flag, result) => {
+  const { office, shop, total, withheld, command } = await evicted()
+  await (await tablet().visit(shop)).set(PATH, { n: 1 })
+  await expect.poll(withheld).toEqual([{ n: 1 }])
+  await office.state.patch(PATH, { isBooked: true })
+  await shop.state.set('sales/later', 1)
+  await expect.poll(() => shop.state.keys('sales/*')).toEqual([PATH])
+  expect((await command('withheld', flag, PATH)).code).toBe(0)
+  expect([await total(), await withheld()]).toEqual([result, []])
+  await expect.poll(() => shop.state.keys('sales/*')).toEqual([])
+})
+
+test('an entry that is created and deleted offline does not delete the corrected, evicted one', async () => {
+  const { office, shop, startOffice, total, withheld } = await evicted()
+  await office.state.set(PATH, { n: 999 })
+  await office.close()
+  await shop.state.set(PATH, { n: 1 })
+  await shop.state.delete(PATH)
+  const back = await startOffice()
+  await expect.poll(() => withheld(back)).toEqual([null])
+  expect(await total(back)).toEqual({ n: 999 })
+})
+
+test('a new machine does not overwrite the old entries that it has not fetched', async () => {
+  const { shop, startShop, total, withheld } = await evicted()
+  await shop.close()
+  await (await startShop({ ...EVICTING, data: await directory() })).state.set(PATH, { n: 0 })
+  await expect.poll(withheld).toEqual([{ n: 0 }])
+  expect(await total()).toEqual({ n: 1000 })
+})
+
+test('an entry that the shop still has can be deleted and created again', async () => {
+  const { office, shop, startShop, withheld } = await evicted()
+  await shop.close()
+  const { state } = await startShop({ evict: { 'sales/*': '1d' } })
+  const held = async () => (await office.state.get('sales/2'))?.data
+  await state.set('sales/2', 1)
+  await expect.poll(held).toBe(1)
+  await state.batch([
+    { op: 'delete', path: 'sales/2' },
+    { op: 'set', path: 'sales/2', data: 2 },
+  ])
+  await expect.poll(held).toBe(2)
+  await state.delete('sales/2')
+  await expect.poll(held).toBeUndefined()
+  expect(await withheld()).toEqual([])
+})
