@@ -66,7 +66,7 @@ test('none is removed while the node reports that it began empty', async () => {
   expect(await readdir(parent)).toEqual([name])
 })
 
-test('none is removed if the new backup fails or names damage, and a wrong clock never costs the new one', async () => {
+test('none is removed if the new backup fails or names damage, nor one with a later date', async () => {
   const [node, parent] = [await onDisk(), scratchDir()]
   const { name } = await backUp(node, parent, '1')
   expect((await backUp({ url: '127.0.0.1:1' }, parent, '1')).code).toBe(1)
@@ -77,11 +77,12 @@ test('none is removed if the new backup fails or names damage, and a wrong clock
   ) as BackupManifest
   const early = 'skerry-2001-01-01T000000.000Z'
   await node.backupTo(`${parent}/${early}`)
-  const removedBy = async (faults: object) =>
-    (await rotate(parent, { name: early, manifest: { ...whole, ...faults } }, 1)).removed
+  const removedBy = async (faults: object, made = name) =>
+    (await rotate(parent, { name: made, manifest: { ...whole, ...faults } }, 1)).removed
   expect(await removedBy({ damaged: ['prices/tea'] })).toEqual([])
   expect(await removedBy({ faultyFiles: [{ file: 'ab' }] })).toEqual([])
-  expect([await removedBy({}), await readdir(parent)]).toEqual([[name], [early]])
+  expect(await Promise.all([removedBy({}, early), removedBy({})])).toEqual([[], [early]])
+  expect(await readdir(parent)).toEqual([name])
 })
 
 test('none is removed for a backup of a stopped node that has lost records, or one for 0.1.0', async () => {

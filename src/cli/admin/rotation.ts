@@ -35,7 +35,9 @@ export async function rotate(
   }
   const keptBecause = hasLoss ? 'the disk has lost records' : faultOf(manifest)
   if (keptBecause !== undefined) return { removed: [], spared, keptBecause }
-  const removed = own.slice(0, Math.max(0, own.length + 1 - keep))
+  // Later ones stay, or two simultaneous runs would remove each other's backup.
+  const older = own.filter((other) => other < name)
+  const removed = older.slice(0, Math.max(0, older.length + 1 - keep))
   for (const old of removed) await remove(join(parent, old))
   return { removed, spared }
 }
