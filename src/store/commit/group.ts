@@ -6,6 +6,7 @@ import { joinEntries, lossOf, restampedMembers } from '../../core/members/member
 import { conflictsOf } from '../archive/conflict.ts'
 import { deliveredEntry, editedEntry, reassertedEntry, restoredEntry } from './edits.ts'
 import { foldOps, recountedEntry } from './folds.ts'
+import { formerCounterOps } from './former-counters.ts'
 import type { GroupContext } from './group-context.ts'
 import { IdempotencyKeys } from './idempotency.ts'
 import { lostVersion } from './lost-write.ts'
@@ -498,6 +499,7 @@ export class Group extends Staging {
     const steps: StoreStep[] = [...this.metadata.values(), ...withholding, ...history]
     const edits = this.changes.filter(({ entry }) => entry.members)
     if (edits.length > 0) steps.push(...(await foldOps(edits, this.#context)))
+    steps.push(...formerCounterOps(this.changes, this.#context.hash))
     for (const [path, old] of this.collected) steps.push({ path, old })
     for (const [path, held] of this.records) {
       steps.push({ path, held, old: this.replaced(path) })

@@ -230,7 +230,7 @@ test.each([
 })
 
 test.each(['patch', 'set'] as const)('a counter stays one after a stocktake by %s', async (op) => {
-  const { state, command } = await shop(op === 'set' ? { history: { '**': 5 } } : {})
+  const { state, command } = await shop()
   for (const left of [8, 7]) await state[op]('articles/1', { left })
   const { stderr } = await run(command('[{"id":1,"left":9}]', '--update'))
   expect(stderr).toContain('leaves alone the count "left"')
@@ -256,13 +256,55 @@ test.each([
   else await run(command(JSON.stringify([counted])))
   await state.patch('articles/1', { note: 'counted' })
   const { code, stderr } = await run(command(text, '--update'))
-  expect(stderr).toMatch(/"left" in 1 entry, "sizes.m" in 1 entry written whole .* by --stocktake/)
+  expect(stderr).toMatch(/number "sizes.m" in 1 entry written whole .* by --stocktake/)
   expect([code, await held()]).toEqual([2, [{ ...counted, note: 'counted' }, MUG]])
   await run(command(text, '--update', '--stocktake', 'left,sizes.m'))
   expect(await held()).toEqual([
     { ...LAMP, note: 'counted' },
     { ...MUG, name: 'Cup' },
   ])
+})
+
+test.each(['set', 'import', 'peer', 'device'])(
+  'a script that imports a table without times keeps a whole stocktake by %s',
+  async (way) => {
+    const { url, state, store, command, held } = await shop()
+    await state.add('articles/1', { sizes: { m: -1 } })
+    const table = `${scratchDir()}/articles.csv`
+    await run(['export', table, '--key', 'articles/*', '--url', url])
+    const counted = { ...LAMP, left: 7, sizes: { m: 1, l: 4 } }
+    const [path, data] = ['articles/1', JSON.stringify(counted)]
+    if (way === 'set') await state.set(path, counted)
+    if (way === 'import') await run(command(`[${data}]`))
+    if (way === 'peer') {
+      const peer = await runningNode({ leader: url })
+      await expect.poll(() => peer.state.get(path)).toBeTruthy()
+      await peer.state.set(path, counted)
+    }
+    if (way === 'device') {
+      const stamp = store.nextStamp!()
+      await state.patch(path, { name: 'Lamp' })
+      await state.text.deliver('c'.repeat(32), [{ kind: 'set', path, data, stamp }])
+    }
+    await expect.poll(held).toEqual([counted, MUG])
+    await state.set('articles/2', { ...MUG, left: 28 })
+    const edited = readFileSync(table, 'utf8').replace('Mug,4', 'Cup,5')
+    const { code, stderr } = await run(command(edited, '--update'))
+    expect(stderr).toMatch(/"left" in 2 entries, "sizes.m" in 1 entry; --stocktake/)
+    expect([code, await held()]).toEqual([
+      0,
+      [counted, { ...MUG, name: 'Cup', price: 5, left: 28 }],
+    ])
+  },
+)
+
+test('a field is no counter in entries that are created after its last one was overwritten', async () => {
+  const { state, command, held } = await shop()
+  await state.set('articles/1', LAMP)
+  await state.delete('articles/*')
+  await state.set('articles/1', LAMP)
+  await run(command('[{"id":1,"left":3}]', '--update'))
+  expect(await held()).toEqual([{ ...LAMP, left: 3 }])
 })
 
 test('a column that is out of date can be left out', async () => {
@@ -295,12 +337,12 @@ test('an export from after a whole write changes numbers, also with rounded stam
 
 test('an exported table without times names the numbers that it overwrites, and asks', async () => {
   const { state, command, held } = await shop()
-  await state.set('articles/1', { ...LAMP, left: 7 })
-  const args = command('$path,left:number\narticles/1,9\n', '--update')
-  expect((await runAnswering('no', args)).stderr).toMatch(/"left" in 1 entry; .* a stocktake/)
-  expect((await held())[0]).toMatchObject({ left: 7 })
+  await state.set('articles/1', { ...LAMP, price: 7 })
+  const args = command('$path,price:number\narticles/1,9\n', '--update')
+  expect((await runAnswering('no', args)).stderr).toMatch(/"price" in 1 entry; .* a stocktake/)
+  expect((await held())[0]).toMatchObject({ price: 7 })
   await runAnswering('yes', args)
-  expect((await held())[0]).toMatchObject({ left: 9 })
+  expect((await held())[0]).toMatchObject({ price: 9 })
 })
 
 test('a dry run and a long import check schemas and unique fields before any write', async () => {

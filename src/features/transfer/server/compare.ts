@@ -16,6 +16,7 @@ import { assertMay } from '../../../server/access/access.ts'
 import { allowedBatch } from '../../../server/rest/batch.ts'
 import { bodyText, JSON_TYPE } from '../../../server/rest/body.ts'
 import type { State } from '../../../state/state.ts'
+import { FormerCounters } from '../../../store/commit/former-counters.ts'
 import type { Comparison } from '../comparison.ts'
 
 /** The length from which an answer takes no further record. The caller asks again for the rest. */
@@ -35,11 +36,12 @@ export function compareRoute(app: FastifyInstance, state: State): void {
         return write
       })
       const slice = new TimeSlice(state.parts.env)
+      const former = new FormerCounters(state.parts.store, state.parts.env.hash)
       const texts: string[] = []
       let characters = 0
       for (const { path, data } of records) {
         if (slice.isOver) await slice.next()
-        texts.push(JSON.stringify(await compared(state, path, data)))
+        texts.push(JSON.stringify(await compared(state, former, path, data)))
         if ((characters += texts.at(-1)!.length) >= FULL_CHARACTERS) break
       }
       await app.capacity.hold(reply, characters)
@@ -49,16 +51,26 @@ export function compareRoute(app: FastifyInstance, state: State): void {
 }
 
 /** Compares data with an entry as read filters show it; null if there is none. */
-async function compared(state: State, path: string, data: string): Promise<Comparison | null> {
+async function compared(
+  state: State,
+  former: FormerCounters,
+  path: string,
+  data: string,
+): Promise<Comparison | null> {
   scanData(data)
   const entry = await state.get(path)
   if (entry === undefined) return null
   const differences = differencesOf(entry.data!, data).map(({ key, ...texts }) => ({
+    key,
     names: key === undefined ? [] : namesOf(key),
     ...texts,
   }))
   const shown = new MemberTree(entry.data)
   const { counters, written } = await writesAt(state, path)
+  for (const { key, before } of differences) {
+    if (key === undefined || before === undefined || jsonKind(before) !== 'number') continue
+    if (!counters.includes(key) && (await former.has(entry, key))) counters.push(key)
+  }
   return {
     changed: differences.flatMap(({ names, before, after }) =>
       after === undefined

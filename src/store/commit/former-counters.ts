@@ -1,0 +1,70 @@
+import { pack, readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
+import { counterKeys, versionIn, wholeStamp } from '../../core/members/members.ts'
+import type { EngineOp } from '../engine.ts'
+import { noteKey } from '../layout.ts'
+import type { Change, Store } from '../store.ts'
+
+// A write of a whole entry leaves no trace of its counters, but an import must not undo a stocktake that was made so.
+// Each node therefore notes such fields, once for all entries of a folder. The notes are the slots of a hash table in
+// which a collision overwrites, so they need no reading in a commit and no sweep.
+
+/** The hex digits of a slot's number, for 65,536 slots. */
+const SLOT_DIGITS = 4
+
+/** Bounds the work of a commit whose entries have very many counters. */
+const MAX_NOTED_PER_COMMIT = 1000
+
+/** Returns the operations that note the counters which the changes of a commit have overwritten whole. */
+export function formerCounterOps(changes: readonly Change[], hash: Hash): EngineOp[] {
+  const fields = new Map<string, bigint>()
+  for (const { entry, before } of changes) {
+    if (before?.members === undefined || entry.data === null) continue
+    const version = versionIn(before)
+    const counters = counterKeys(version)
+    if (counters.length === 0 || wholeStamp(entry) === version.whole.stamp) continue
+    for (const key of counters)
+      if (fields.size < MAX_NOTED_PER_COMMIT) fields.set(fieldOf(entry, key), stampOf(entry))
+  }
+  const slots = new Map<string, Uint8Array>()
+  for (const [field, stamp] of fields) {
+    const { name, id } = slotOf(field, hash)
+    slots.set(noteKey(name), pack([id, stamp]))
+  }
+  return Array.from(slots, ([key, value]) => ({ key, value }))
+}
+
+/** Reads the notes of former counters, each only once. Make one for each request. */
+export class FormerCounters {
+  readonly #store: Partial<Pick<Store, 'notes'>>
+  readonly #hash: Hash
+  readonly #overwritten = new Map<string, bigint>()
+
+  constructor(store: Partial<Pick<Store, 'notes'>>, hash: Hash) {
+    this.#store = store
+    this.#hash = hash
+  }
+
+  /** True if this field was a counter in the entry's folder, and was overwritten since the entry was created. */
+  async has(entry: Entry, key: string): Promise<boolean> {
+    const field = fieldOf(entry, key)
+    if (!this.#overwritten.has(field)) this.#overwritten.set(field, await this.#read(field))
+    return entry.created <= this.#overwritten.get(field)!
+  }
+
+  async #read(field: string): Promise<bigint> {
+    const { name, id } = slotOf(field, this.#hash)
+    const [note] = (await this.#store.notes?.(name)) ?? []
+    const [noted, stamp] = note ? readTuple(unpack(note.value), 'counter') : []
+    return noted === id ? readStamp(stamp, 'stamp') : -1n
+  }
+}
+
+function fieldOf({ path }: Entry, key: string): string {
+  return `${path.slice(0, path.lastIndexOf('/') + 1)}\n${key}`
+}
+
+function slotOf(field: string, hash: Hash): { name: string; id: string } {
+  const id = hash(field).slice(0, 16)
+  return { name: `counter ${id.slice(0, SLOT_DIGITS)}`, id }
+}
