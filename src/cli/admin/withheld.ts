@@ -41,7 +41,9 @@ export function addWithheld(program: Command): void {
     .argument('<node>', 'its id, as skerry status lists it')
     .action(forget)
   addRemoteFlags(program.command('withheld'))
-    .description('list versions that may undo a forgotten delete, or decide on them')
+    .description(
+      'list versions that may undo a delete or replace an evicted entry, or decide on them',
+    )
     .option('--release [path...]', 'make these paths or globs visible again, on all nodes')
     .option('--drop [path...]', 'delete these paths or globs, on all nodes')
     .option('--all', 'decide on all that is withheld')
