@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { faultOf } from '../../src/page/data/fault.ts'
+import { faultOf } from '../../src/core/json-syntax.ts'
 import { compare, jsonPatchOf, mergePatchOf, withCurrentCounts } from '../../src/page/data/merge.ts'
 
 test.each([

@@ -1,5 +1,5 @@
 import type { RefObject } from 'preact'
-import type { Fault } from './fault.ts'
+import type { Fault } from '../../core/json-syntax.ts'
 
 export interface JsonAreaProps {
   readonly label: string

@@ -5,7 +5,7 @@ import { compact, membersOf, visible } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { bytes } from '../time.ts'
-import { faultOf } from './fault.ts'
+import { faultOf } from '../../core/json-syntax.ts'
 
 /** A text longer than this gets several lines. */
 const LINE_CHARACTERS = 60
