@@ -1,20 +1,24 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { reaches } from '../../features/people/places.ts'
+import type { Accounts } from '../../features/people/server/accounts/accounts.ts'
 import { hashPassword, isPinHash } from '../../server/tokens/password.ts'
-import type { PersonRecord, TokenFile } from '../../server/tokens/schema.ts'
+import type { PersonRecord } from '../../server/tokens/schema.ts'
 import { table } from '../table.ts'
 import { readPassword } from './password.ts'
 import {
   assertThere,
+  changeAccounts,
   collect,
-  editTokenFile,
   fileCommand,
   type FileFlags,
+  placeWarning,
   readTokenFile,
 } from './token-file.ts'
 
 interface PersonFlags extends FileFlags {
+  readonly id?: string
+  readonly name?: string
   readonly role?: string[]
   readonly at?: string[]
   readonly passwordStdin?: true
@@ -32,15 +36,17 @@ export function addPerson(program: Command): void {
     .requiredOption(...ROLE)
     .option(...AT, collect)
     .option(...STDIN)
+    .option('--id <id>', 'the user id, such as the former one of somebody who returns')
     .action(add)
   fileCommand(person, 'password', "set a new password, which also ends the person's tokens")
     .argument(...NAME)
     .option(...STDIN)
     .action(setPassword)
-  fileCommand(person, 'change', "replace a person's roles or places")
+  fileCommand(person, 'change', "replace a person's roles, places or name")
     .argument(...NAME)
     .option(...ROLE)
     .option(...AT, collect)
+    .option('--name <name>', 'a new name; the user id stays')
     .action(change)
   fileCommand(person, 'remove', 'remove a person')
     .argument(...NAME)
@@ -51,63 +57,76 @@ export function addPerson(program: Command): void {
 }
 
 async function add(name: string, flags: PersonFlags): Promise<void> {
-  const { tokenFile, role: roles = [], at } = flags
-  const person = { name, roles, at, password: await newHash(flags) }
-  await editTokenFile(tokenFile, (file) => ({ ...file, people: [...(file.people ?? []), person] }))
+  const { tokenFile, id, role: roles = [], at } = flags
+  const record = { name, id, roles, at, password: await newHash(flags) }
+  const { person, warning } = await changeAccounts(tokenFile, (accounts) => ({
+    person: accounts.add(record),
+    warning: placeWarning(accounts.file, at),
+  }))
   const where = at ? `at ${at.join(', ')}` : 'only at the node that reads this file'
-  process.stderr.write(`Added to ${tokenFile}. '${name}' can sign in ${where}.\n`)
+  process.stderr.write(`Added to ${tokenFile}. ${warning || `'${name}' can sign in ${where}.\n`}`)
+  if (id === undefined && person.id !== undefined)
+    process.stderr.write(`The name was used before, so this user has the id '${person.id}'.\n`)
 }
 
 async function setPassword(name: string, flags: PersonFlags): Promise<void> {
   const password = await newHash(flags)
-  await edit(flags.tokenFile, name, (person) => [{ ...person, password }])
+  await edit(flags.tokenFile, name, (accounts, person) => accounts.change(person, { password }))
   process.stderr.write(`Changed in ${flags.tokenFile}.\n`)
 }
 
-async function change(name: string, { tokenFile, role: roles, at }: PersonFlags): Promise<void> {
-  if (!(roles ?? at)) throw skerryError('OPTION_INVALID', 'name', name, 'give --role or --at')
-  await edit(tokenFile, name, (person) => [
-    { ...person, ...(roles && { roles }), ...(at && { at }) },
-  ])
-  process.stderr.write(`Changed in ${tokenFile}.\n`)
+async function change(current: string, flags: PersonFlags): Promise<void> {
+  const { tokenFile, name, role: roles, at } = flags
+  if ((roles ?? at ?? name) === undefined)
+    throw skerryError('OPTION_INVALID', 'name', current, 'give --role or --at, or a new --name')
+  const fields = { ...(name !== undefined && { name }), ...(roles && { roles }), ...(at && { at }) }
+  const file = await edit(tokenFile, current, (accounts, person) => {
+    accounts.change(person, fields)
+    return accounts.file
+  })
+  process.stderr.write(`Changed in ${tokenFile}.\n${placeWarning(file, at)}`)
 }
 
 async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
-  const { tokens = [] } = await edit(tokenFile, name, () => [])
+  const token = await edit(tokenFile, name, (accounts, person) => {
+    accounts.remove(person)
+    return accounts.file.tokens?.find((each) => [person.name, person.id].includes(each.name))
+  })
   process.stderr.write(`Removed from ${tokenFile}. 'skerry status' names shops that lack this.\n`)
-  if (tokens.some((token) => token.name === name))
-    process.stderr.write(`'${name}' also has a token, which stays; see 'skerry token remove'.\n`)
+  if (token !== undefined)
+    process.stderr.write(
+      `'${token.name}' also has a token, which stays; see 'skerry token remove'.\n`,
+    )
 }
 
 async function list({ tokenFile, at: place }: FileFlags & { at?: string }): Promise<void> {
   const { people = [] } = await readTokenFile(tokenFile)
+  const hasIds = people.some(({ id }) => id !== undefined)
   const rows = people
     .filter(({ at }) => place === undefined || at?.some((pattern) => reaches(pattern, place)))
-    .map(({ name, roles, at = ['here'], password }) => {
-      return [name, roles.join(), at.join(), isPinHash(password) ? 'PIN' : 'password']
+    .map(({ name, id = name, roles, at = ['here'], password }) => {
+      const has = isPinHash(password) ? 'PIN' : 'password'
+      return [name, roles.join(), at.join(), has, ...(hasIds ? [id] : [])]
     })
-  process.stdout.write(`${table([['NAME', 'ROLES', 'AT', 'HAS'], ...rows]).join('\n')}\n`)
+  const heads = ['NAME', 'ROLES', 'AT', 'HAS', ...(hasIds ? ['ID'] : [])]
+  process.stdout.write(`${table([heads, ...rows]).join('\n')}\n`)
 }
 
 async function newHash({ passwordStdin }: PersonFlags): Promise<string> {
   return hashPassword(await readPassword(passwordStdin === true))
 }
 
-/** Replaces a person by what `replace` returns. */
-async function edit(
+/** Edits the user of this name, and resolves to what `apply` returns. */
+function edit<T>(
   tokenFile: string,
   name: string,
-  replace: (person: PersonRecord) => PersonRecord[],
-): Promise<TokenFile> {
-  const { foldedName } = await import('../../server/tokens/token-file.ts')
+  apply: (accounts: Accounts, person: PersonRecord) => T,
+): Promise<T> {
   assertThere(tokenFile)
-  return editTokenFile(tokenFile, (file) => {
-    const { people = [] } = file
-    const found = people.find((person) => foldedName(person.name) === foldedName(name))
-    if (found === undefined) {
-      const why = `it has no person '${name}'; 'skerry person list' shows the names`
-      throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
-    }
-    return { ...file, people: people.flatMap((each) => (each === found ? replace(each) : each)) }
+  return changeAccounts(tokenFile, (accounts) => {
+    const person = accounts.named(name)
+    if (person !== undefined) return apply(accounts, person)
+    const why = `it has no person '${name}'; 'skerry person list' shows the names`
+    throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
   })
 }

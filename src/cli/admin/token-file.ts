@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander'
 import { hash, randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { open, realpath, rename, rm, stat } from 'node:fs/promises'
-import { dirname } from 'node:path'
-import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { syncUpwards } from '../../runtime/fsync.ts'
+import { skerryError } from '../../core/errors.ts'
+import { listed } from '../../core/fleet/words.ts'
+import { placesOf, unmatched } from '../../features/people/places.ts'
+import type { Accounts } from '../../features/people/server/accounts/accounts.ts'
 import type { TokenFile } from '../../server/tokens/schema.ts'
 import { fileFailure } from '../file.ts'
 
@@ -56,46 +56,47 @@ export async function readTokenFile(file: string): Promise<TokenFile> {
  * Changes a token file, or creates it. It stays as it was if it has a mistake before or after the change.
  * @returns its content before the change
  */
-export async function editTokenFile(
+export function editTokenFile(
   file: string,
   change: (content: TokenFile) => TokenFile,
 ): Promise<TokenFile> {
-  const { checkTokenFile } = await import('../../server/tokens/token-file.ts')
-  let before: TokenFile = { tokens: [] }
-  await replace(file, async () => {
-    if (existsSync(file)) before = await readTokenFile(file)
-    const after = change(before)
-    try {
-      checkTokenFile(after)
-    } catch (error) {
-      throw skerryErrorFrom(error, 'TOKEN_FILE_UNCHANGED', file, messageOf(error))
-    }
-    return `${JSON.stringify(after, null, 2)}\n`
-  }).catch((error: unknown) => {
-    throw fileFailure(file, error)
+  return changeAccounts(file, (accounts) => {
+    const before = accounts.file
+    accounts.file = change(before)
+    return before
   })
-  return before
 }
 
-/** Replaces a file atomically, keeping owner and mode. The temporary file also locks out concurrent commands. */
-async function replace(file: string, text: () => Promise<string>): Promise<void> {
-  const target = existsSync(file) ? await realpath(file) : file
-  const draft = `${target}.lock`
-  const handle = await open(draft, 'wx', 0o600)
-  try {
-    await handle.writeFile(await text())
-    if (existsSync(target)) {
-      const { uid, gid, mode } = await stat(target)
-      await handle.chown(uid, gid)
-      await handle.chmod(mode)
-    }
-    await handle.sync()
-    await handle.close()
-    await rename(draft, target)
-  } catch (error) {
-    await handle.close()
-    await rm(draft)
-    throw error
-  }
-  await syncUpwards(dirname(target))
+/** Like {@link editTokenFile}, for changes of users. Resolves to what `change` returns. */
+export async function changeAccounts<T>(
+  file: string,
+  change: (accounts: Accounts) => T,
+): Promise<T> {
+  const { editAccounts } = await import('../../features/people/server/accounts/files.ts')
+  const { result, after } = await editAccounts(file, (accounts) => {
+    const result = change(accounts)
+    return { result, after: accounts.file }
+  })
+  if (mayBeRejected(after))
+    process.stderr.write(
+      `Note: ${file} needs release 0.4.0. A node on 0.3.0 ignores all changes to it, removals too.\n`,
+    )
+  return result
+}
+
+/** True if the file has a field that release 0.3.0 does not know. */
+function mayBeRejected({ people = [] }: TokenFile): boolean {
+  return people.some(({ id }) => id !== undefined)
+}
+
+/** Warns of patterns of `--at` that match no node. That is no error, since the node may be enrolled later. */
+export function placeWarning({ tokens }: TokenFile, at: readonly string[] = []): string {
+  const places = placesOf(tokens)
+  const unknown = unmatched(at, places)
+  if (unknown.length === 0) return ''
+  const known = places.length > 0 ? `Its places are ${listed(places)}.` : 'It has no places yet.'
+  return (
+    `Warning: no node in this file has a place that matches ${unknown.join(', ')}. ${known}\n` +
+    "Correct --at, or give the node its place by --place of 'skerry enroll' or 'skerry token add'.\n"
+  )
 }

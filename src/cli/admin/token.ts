@@ -12,6 +12,7 @@ import {
   fileCommand,
   type FileFlags,
   newToken,
+  placeWarning,
   readTokenFile,
 } from './token-file.ts'
 
@@ -67,9 +68,13 @@ async function add(name: string, flags: TokenFlags): Promise<void> {
   }
   const { token, sha256 } = newToken()
   const record = { name, sha256, expires, nodes, place, at, roles, rights }
-  await editTokenFile(tokenFile, (file) => ({ ...file, tokens: [...(file.tokens ?? []), record] }))
+  const before = await editTokenFile(tokenFile, (file) => ({
+    ...file,
+    tokens: [...(file.tokens ?? []), record],
+  }))
   process.stdout.write(`${token}\n`)
   process.stderr.write(`Added to ${tokenFile}. Keep the token now: the file has only its hash.\n`)
+  process.stderr.write(placeWarning(before, at))
 }
 
 async function list({ tokenFile }: FileFlags): Promise<void> {

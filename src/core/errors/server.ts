@@ -74,6 +74,10 @@ export const serverErrors = {
     status: 400,
     message: (file: string, why: string) => `'${excerpt(file)}' was not changed: ${why}`,
   },
+  TOKEN_FILE_BUSY: {
+    status: 503,
+    message: (why: string) => `the token file was not changed: ${why}; try again`,
+  },
   KEYS_UNAVAILABLE: {
     status: 503,
     message: (why: string) =>

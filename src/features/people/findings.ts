@@ -12,6 +12,7 @@ export function diagnosePeople(node: string, status: PeopleStatus, nowMs: number
     list && ownList(node, list, nowMs),
     ...stale.map((follower) => staleList(follower, nowMs)),
     ...followers.filter(({ lacksRights }) => lacksRights).map(oldRelease),
+    ...followers.filter(({ lacksPeople }) => lacksPeople).map(withoutIds),
     locked.length > 0 && lockedOut(node, locked),
     fileDiffers && otherFile(node),
   ].filter((finding) => typeof finding === 'object')
@@ -47,6 +48,14 @@ function oldRelease({ node }: FollowerList): Finding {
     says: "gets no right with 'where' or 'fields', since it runs release 0.3.0.",
     advice:
       'Its people, and those of the nodes below it, have only their other rights. Upgrade it.',
+  }
+}
+
+function withoutIds({ node }: FollowerList): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: "gets no user who was renamed or has a former user's name, since it runs release 0.3.0.",
+    advice: "They can't sign in there, or at the nodes below it. Upgrade it.",
   }
 }
 

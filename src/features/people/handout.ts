@@ -41,6 +41,8 @@ export interface FollowerList {
   readonly outdated: boolean
   /** Set if it gets its people without their conditional rights, since its release does not know those. */
   readonly lacksRights?: true
+  /** Set if it does not get the users whose id differs from their name, for the same reason. */
+  readonly lacksPeople?: true
   /** The reason why it gets or takes no list. */
   readonly fault: string | undefined
 }
@@ -93,6 +95,7 @@ export class Handout implements SyncExtension {
           asOfMs,
           outdated,
           ...(parts?.omitsRights(follower) && { lacksRights: true }),
+          ...(parts?.omitsPeople(follower) && { lacksPeople: true }),
           fault: fault ?? asker?.fault,
         }
       })
@@ -194,5 +197,9 @@ export class Handout implements SyncExtension {
 }
 
 function recipientOf({ place, peer }: Link): Recipient {
-  return { place, lacksConditions: !supports(peer!, 'conditions') }
+  return {
+    place,
+    lacksConditions: !supports(peer!, 'conditions'),
+    lacksIds: !supports(peer!, 'user-ids'),
+  }
 }

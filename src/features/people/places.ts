@@ -1,8 +1,10 @@
 import type { Env } from '../../core/env.ts'
-import { EVERYTHING, intersect, matches } from '../../core/path.ts'
+import { covers, EVERYTHING, intersect, matches } from '../../core/path.ts'
 
 /** A person or a token. Only those with `at` travel. */
 interface Placed {
+  readonly name?: string
+  readonly id?: string | undefined
   readonly at?: readonly string[] | undefined
   readonly roles?: readonly string[] | undefined
   readonly rights?: readonly object[] | undefined
@@ -13,6 +15,8 @@ export interface Recipient {
   readonly place: string | undefined
   /** True for a release that would refuse a whole list with a conditional right, and go on with its old one. */
   readonly lacksConditions?: boolean | undefined
+  /** True for a release that would do the same with a user id. */
+  readonly lacksIds?: boolean | undefined
 }
 
 /** The people and tokens that a node can hand to its followers, in the form of a token file. */
@@ -31,11 +35,24 @@ export function reaches(pattern: string, place: string): boolean {
   return matches(pattern, place) || intersect(pattern, `${place}/**`) !== undefined
 }
 
+/** The places that these tokens give to nodes, sorted. */
+export function placesOf(tokens: readonly { place?: string | undefined }[] = []): string[] {
+  return [...new Set(tokens.flatMap(({ place }) => place ?? []))].sort()
+}
+
+/** The patterns that match none of the places. `**` also counts at nodes without a place. */
+export function unmatched(patterns: readonly string[], places: readonly string[]): string[] {
+  return patterns.filter(
+    (pattern) => pattern !== EVERYTHING && !places.some((place) => covers(pattern, place)),
+  )
+}
+
 /** Cuts a list into the parts for each place. */
 export class Parts {
   readonly #list: PeopleList
   readonly #hash: Env['hash']
   readonly #digests = new Map<string, string>()
+  #withOwnId: readonly Placed[] | undefined
 
   constructor(list: PeopleList, hash: Env['hash']) {
     this.#list = list
@@ -43,7 +60,7 @@ export class Parts {
   }
 
   /** The part as JSON. It holds nothing of other places, so it does not change with them. No place gets nobody. */
-  textOf({ place, lacksConditions }: Recipient): string {
+  textOf({ place, lacksConditions, lacksIds }: Recipient): string {
     const usable = (rights: readonly object[] | undefined) =>
       rights?.filter((right) => !(lacksConditions && ('where' in right || 'fields' in right)))
     const known = new Map<string, boolean>()
@@ -59,7 +76,8 @@ export class Parts {
           at: record.at!.filter(isReached),
           rights: usable(record.rights),
         }))
-    const [people, tokens] = [within(this.#list.people), within(this.#list.tokens)]
+    const [placed, tokens] = [within(this.#list.people), within(this.#list.tokens)]
+    const people = lacksIds ? placed.flatMap(withoutId) : placed
     const used = new Set([...people, ...tokens].flatMap(({ roles = [] }) => roles))
     const roles = Object.fromEntries(
       [...used].map((name) => [name, usable(this.#list.roles![name])]),
@@ -68,13 +86,30 @@ export class Parts {
   }
 
   digestOf(recipient: Recipient): string {
-    const key = JSON.stringify([recipient.place, recipient.lacksConditions === true])
+    const { place, lacksConditions = false, lacksIds = false } = recipient
+    const key = JSON.stringify([place, lacksConditions, lacksIds])
     if (!this.#digests.has(key)) this.#digests.set(key, this.#hash(this.textOf(recipient)))
     return this.#digests.get(key)!
   }
 
   /** True if the recipient's part lacks rights that a newer release would get. */
   omitsRights(recipient: Recipient): boolean {
-    return this.digestOf(recipient) !== this.digestOf({ place: recipient.place })
+    return this.digestOf(recipient) !== this.digestOf({ ...recipient, lacksConditions: false })
   }
+
+  /** True if the recipient's part lacks users that a newer release would get. */
+  omitsPeople({ place, lacksIds }: Recipient): boolean {
+    if (!lacksIds || place === undefined) return false
+    this.#withOwnId ??= this.#list.people?.filter(hasOwnId) ?? []
+    return this.#withOwnId.some(({ at }) => at?.some((pattern) => reaches(pattern, place)))
+  }
+}
+
+function hasOwnId({ name, id = name }: Placed): boolean {
+  return id !== name
+}
+
+/** Release 0.3.0 takes the name for the id, so it would give a user with another id somebody else's data. */
+function withoutId(person: Placed): Placed[] {
+  return hasOwnId(person) ? [] : [{ ...person, id: undefined }]
 }

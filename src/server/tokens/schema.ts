@@ -11,6 +11,9 @@ const MAX_LISTED = 256
 /** Minimum length of an access token, since shorter ones could be guessed. */
 export const MIN_TOKEN_LENGTH = 16
 
+/** Room for the longest name and a suffix such as `-2`. */
+const MAX_ID_LENGTH = 140
+
 const name = { type: 'string', minLength: 1, maxLength: 128 }
 const texts = { type: 'array', minItems: 1, maxItems: MAX_LISTED, items: { type: 'string' } }
 const roles = { description: 'names of the roles whose rights it has', ...texts }
@@ -84,6 +87,12 @@ export const tokenFileSchema = {
         required: ['name', 'roles', 'password'],
         properties: {
           name,
+          id: {
+            description:
+              'the user id, which never changes and is never reused; by default the name',
+            ...name,
+            maxLength: MAX_ID_LENGTH,
+          },
           roles,
           at,
           password: {
@@ -115,6 +124,7 @@ export interface TokenRecord {
 
 export interface PersonRecord {
   readonly name: string
+  readonly id?: string | undefined
   readonly roles: readonly string[]
   readonly at?: readonly string[] | undefined
   /** The hash of the password. */
@@ -126,4 +136,9 @@ export interface TokenFile {
   readonly tokens?: readonly TokenRecord[]
   readonly people?: readonly PersonRecord[]
   readonly anonymous?: readonly Right[]
+}
+
+/** The id that stands for a user in tokens, in `{sub}`, in the history and on devices. */
+export function idOf({ id, name }: PersonRecord): string {
+  return id ?? name
 }

@@ -1,11 +1,13 @@
 import { Ajv, type ErrorObject } from 'ajv'
 import { hash } from 'node:crypto'
 import { messageOf } from '../../core/errors.ts'
+import { faultOf } from '../../core/json-syntax.ts'
 import { momentIn } from '../../core/moment.ts'
 import { assertKey, isGlob } from '../../core/path.ts'
 import { isPinHash } from './password.ts'
 import { assertPlace, Holder, type Right } from './rights.ts'
 import {
+  idOf,
   MIN_TOKEN_LENGTH,
   type PersonRecord,
   type TokenFile,
@@ -19,17 +21,22 @@ const fitsSchema = new Ajv().compile<TokenFile>(tokenFileSchema)
 
 /** @throws Error that describes the first mistake */
 export function parseTokenFile(text: string): TokenFile {
-  let file: unknown
+  return checkTokenFile(parseSecretJson(text))
+}
+
+/** Like `JSON.parse`, whose own errors may quote the text, or lack a position. */
+export function parseSecretJson(text: string): unknown {
   try {
-    file = JSON.parse(text)
-  } catch (error) {
-    // The message of JSON.parse may quote the text, so take only the position from it.
-    const [, at] = / at position (\d+)( \(line \d+ column \d+\))?$/.exec(messageOf(error)) ?? []
-    const line =
-      at === undefined ? '' : `: see line ${text.slice(0, Number(at)).split('\n').length}`
-    throw new Error(`it is not JSON${line}`)
+    return JSON.parse(text)
+  } catch {
+    const { at, line, says } = faultOf(text)!
+    const before = text.slice(0, at).trimEnd()
+    const isStrayComma = before.endsWith(',') && /[\]}]/.test(text.charAt(at))
+    const where = isStrayComma
+      ? `${before.split('\n').length}, which has a comma too many`
+      : `${line}: ${says}`
+    throw new Error(`it is not JSON: see line ${where}`)
   }
-  return checkTokenFile(file)
 }
 
 /** @throws Error that describes the first mistake */
@@ -40,7 +47,7 @@ export function checkTokenFile(file: unknown): TokenFile {
   about("'anonymous'", () => assertRights(anonymous))
   for (const [name, rights] of Object.entries(roles))
     about(`the role '${name}'`, () => assertRights(rights))
-  const [digests, names] = [new Set<string>(), new Set<string>()]
+  const [digests, names, ids] = [new Set<string>(), new Set<string>(), new Set<string>()]
   for (const [index, token] of tokens.entries()) {
     about(`the token '${token.name}' (/tokens/${index})`, () => {
       assertToken(token, file)
@@ -51,6 +58,7 @@ export function checkTokenFile(file: unknown): TokenFile {
     about(`the person '${person.name}' (/people/${index})`, () => {
       assertPerson(person, file)
       assertNew(names, foldedName(person.name), 'a person of that name is there already')
+      assertNew(ids, idOf(person), `another person has the id '${idOf(person)}'`)
     })
   }
   return file
@@ -107,9 +115,10 @@ function assertToken(record: TokenRecord, file: TokenFile): void {
 }
 
 function assertPerson(person: PersonRecord, file: TokenFile): void {
-  const { name, at = [], password } = person
-  if (name.includes('/') || /[*{}\p{Cc}]|^\s|\s$/u.test(name))
-    throw new Error('a name has none of / * { }, and no space at its ends')
+  const { name, id = '', at = [], password } = person
+  for (const [what, text] of Object.entries({ 'a name': name, 'an id': id }))
+    if (/[/*{}\p{Cc}]|^\s|\s$/u.test(text))
+      throw new Error(`${what} has none of / * { }, and no space at its ends`)
   assertRolesAndPlaces(person, file)
   if (!isPinHash(password)) return
   // Whoever steals a machine finds the PINs from their hashes within hours.

@@ -1,7 +1,7 @@
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Principal, Verb } from '../access/access.ts'
 import { Holder, type Right } from './rights.ts'
-import type { TokenFile, TokenRecord } from './schema.ts'
+import { idOf, type TokenFile, type TokenRecord } from './schema.ts'
 import { digestOf, expiryMs, foldedName, parseTokenFile, rightsOf } from './token-file.ts'
 
 /** What a token allows. The object lasts through reloads, for as long as its record is unchanged. */
@@ -12,8 +12,9 @@ interface TokenGrant {
   isWithdrawn: boolean
 }
 
-/** A person who can sign in. The object lasts through reloads, for as long as password and rights are unchanged. */
+/** A person who can sign in. The object lasts through reloads, for as long as its fields are unchanged. */
 export interface Person {
+  readonly id: string
   readonly name: string
   /** The hash of the password. */
   readonly password: string
@@ -29,6 +30,7 @@ export class Tokens {
   readonly file: TokenFile
   readonly #tokens = new Map<string, TokenGrant>()
   readonly #people = new Map<string, Person>()
+  readonly #peopleById = new Map<string, Person>()
 
   /**
    * @param source the text of a token file, or a checked one
@@ -56,10 +58,11 @@ export class Tokens {
     }
     for (const record of file.people?.filter(counts) ?? []) {
       const { name, password } = record
-      const person = { name, password, rights: rightsOf(record, file) }
+      const person = { id: idOf(record), name, password, rights: rightsOf(record, file) }
       const known = people?.get(foldedName(name))
       const isSame = known !== undefined && JSON.stringify(known) === JSON.stringify(person)
       this.#people.set(foldedName(name), isSame ? known : person)
+      this.#peopleById.set(person.id, isSame ? known : person)
     }
     for (const [key, grant] of tokens ?? []) grant.isWithdrawn = this.#tokens.get(key) !== grant
   }
@@ -72,6 +75,10 @@ export class Tokens {
   /** The people by their {@link foldedName}. */
   get people(): ReadonlyMap<string, Person> {
     return this.#people
+  }
+
+  get peopleById(): ReadonlyMap<string, Person> {
+    return this.#peopleById
   }
 
   /** The names of tokens that have the `admin` right, but lack read or write access to some paths. */

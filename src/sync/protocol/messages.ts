@@ -25,6 +25,7 @@ export const OLDEST_PROTOCOL = 1
  * - `recover`: a leader can ask a follower for the pulled versions that are ahead of its own
  * - `conditions`: a list of people may have rights with `where` and `fields`
  * - `evict`: a leader confirms that it holds entries, before a follower evicts them
+ * - `user-ids`: the people of a list may have the fields `id` and `unlocks`
  */
 export const FEATURES = [
   'withheld',
@@ -41,6 +42,7 @@ export const FEATURES = [
   'recover',
   'conditions',
   'evict',
+  'user-ids',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */

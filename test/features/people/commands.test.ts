@@ -51,6 +51,15 @@ test('token remove names the people whose hashes that place has', async () => {
 })
 
 test.each([
+  ['person change ada --at north', true],
+  ['token add till --read a --at north', true],
+  ['person change ada --at north/* --at **', false],
+])('%s warns of a place that no node has: %s', async (words, warns) => {
+  const { stderr } = await (await opened()).skerry(words)
+  expect(stderr.includes('matches north. Its places are north/depot.')).toBe(warns)
+})
+
+test.each([
   ['token add till --read a --expires 2020-01-31', 'has passed already'],
   ['token add till --read a --expires tomorrow', 'must be a date such as 2027-01-31'],
   ['token add till --role pilot', "there is no role 'pilot'"],

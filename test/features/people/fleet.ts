@@ -47,7 +47,11 @@ export async function tokenFileWith(first: TokenFile) {
 
 export async function officeWith(content: TokenFile, options: ServerOptions = {}, env?: Env) {
   const { path, change } = await tokenFileWith(content)
-  return { office: await runningNode({ id: 'office', tokenFile: path, ...options }, env), change }
+  return {
+    office: await runningNode({ id: 'office', tokenFile: path, ...options }, env),
+    change,
+    path,
+  }
 }
 
 /** The options of a follower that takes people, and the line to its leader. */

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { run } from '../../cli/in-process.ts'
 import { releasedBuild } from '../../released/builds.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
@@ -16,9 +17,8 @@ import {
   tokenOf,
 } from './fleet.ts'
 
-const { createServer } = await releasedBuild('d35538e8')
-
-async function oldNode(options: object) {
+async function oldNode(options: object, commit: 'd35538e8' | '26987e77' = 'd35538e8') {
+  const { createServer } = await releasedBuild(commit)
   const node = await createServer({ port: 0, memory: true, ...options })
   onTestFinished(() => node.close())
   await node.listen()
@@ -84,4 +84,32 @@ test('a shop of 0.3.0 gets no conditional right, and still hears of removed peop
       ['new', false, undefined],
       ['old', false, true],
     ])
+})
+
+test('a running office of 0.3.0 applies a removal by the new command', async () => {
+  const { path } = await tokenFileWith({ people: [await person('ada'), await person('eve')] })
+  const office = await oldNode({ tokenFile: path }, '26987e77')
+  await run(['person', 'remove', 'eve', '--token-file', path])
+  await expect.poll(() => admitted(office as never, ['ada', 'eve'])).toEqual(['ada'])
+})
+
+test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies removals', async () => {
+  const names = ['ada', 'eve', 'sam']
+  const people = await Promise.all(names.map((name) => person(name, '**')))
+  const { office, change } = await officeWith({ people, tokens: [linkToken('old', 'north/old')] })
+  const old = await oldNode((await followerOf(office, 'old')).options, '26987e77')
+  const follower = () => office.status().people?.followers[0]
+  await expect.poll(follower).toMatchObject({ outdated: false })
+  expect(await admitted(old as never, names)).toEqual(names)
+  await change({
+    people: [
+      { ...people[0]!, id: 'ada' },
+      { ...people[2]!, id: 'sam-2' },
+    ],
+  })
+  await expect.poll(follower).toMatchObject({ outdated: false, lacksPeople: true })
+  expect([await admitted(old as never, names), follower()!.lacksRights]).toEqual([
+    ['ada'],
+    undefined,
+  ])
 })

@@ -35,7 +35,7 @@ test('token add leaves the file to a command that is changing it', async () => {
   await writeFile(`${file}.lock`, 'draft')
   expect(await add(file, 'ada --admin')).toMatchObject({
     stdout: '',
-    stderr: expect.stringContaining('tokens.json') as string,
+    stderr: expect.stringContaining('another command or server is editing it') as string,
   })
   expect(await readFile(`${file}.lock`, 'utf8')).toBe('draft')
 })

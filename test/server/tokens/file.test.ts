@@ -11,6 +11,8 @@ const withPerson = (change: object) => ({ roles, people: [{ ...ada, ...change }]
 
 test.each<[unknown, string]>([
   ['{\n"tokens": [\n{"token": "secret-0123456789",}]}', 'it is not JSON: see line 3'],
+  ['{\n"tokens": [\n{"token": "secret-0123456789"},\n]}', 'line 3, which has a comma too many'],
+  ['{\n"tokens": [\n{"token": secret}]}', 'see line 3: '],
   [[], 'it must be an object in { }'],
   [{}, "it lacks 'tokens' or 'people'"],
   [{ tokens: [], 'secret-0123456789': 1 }, 'it has an unknown member'],

@@ -29,9 +29,16 @@ export class People {
   }
 
   get count(): number {
-    const [own, received] = [this.#authentication.file?.people, this.#received?.people]
-    const twice = received ? [...(own?.keys() ?? [])].filter((name) => received.has(name)) : []
-    return (own?.size ?? 0) + (received?.size ?? 0) - twice.length
+    const [own, received] = [this.#own?.people, this.#received]
+    if (received === undefined) return own?.size ?? 0
+    const shadowed = [...(own ?? [])].flatMap(([name, { id }]) =>
+      [received.people.get(name), received.peopleById.get(id)].filter(Boolean),
+    )
+    return (own?.size ?? 0) + received.people.size - new Set(shadowed).size
+  }
+
+  get #own(): Tokens | undefined {
+    return this.#authentication.file
   }
 
   /** True if the node takes people from its leader, and has no list yet. */
@@ -42,14 +49,27 @@ export class People {
   /** Any one of the people; undefined if there are none. */
   get somebody(): Person | undefined {
     const [received] = this.#received?.people.values() ?? []
-    const [own] = this.#authentication.file?.people.values() ?? []
+    const [own] = this.#own?.people.values() ?? []
     return received ?? own
   }
 
   /** Finds a person. The node's own file comes first. */
   named(name: string): Person | undefined {
     const key = foldedName(name)
-    return this.#authentication.file?.people.get(key) ?? this.#received?.people.get(key)
+    return this.#own?.people.get(key) ?? this.#unlessShadowed(this.#received?.people.get(key))
+  }
+
+  withId(id: string): Person | undefined {
+    return this.#own?.peopleById.get(id) ?? this.#unlessShadowed(this.#received?.peopleById.get(id))
+  }
+
+  /** Hides a person of the leader's list whose name or id is in the node's own file. */
+  #unlessShadowed(person: Person | undefined): Person | undefined {
+    const own = this.#own
+    if (person === undefined || own === undefined) return person
+    return own.peopleById.has(person.id) || own.people.has(foldedName(person.name))
+      ? undefined
+      : person
   }
 
   /** Looks up a token in the leader's list. */
@@ -72,7 +92,7 @@ export class People {
 
   /** What this node hands to its followers: its leader's list if it takes one, and otherwise its own file. */
   get parts(): Parts | undefined {
-    const of = this.#isFollower ? this.#received : this.#authentication.file
+    const of = this.#isFollower ? this.#received : this.#own
     if (of === undefined) return undefined
     if (this.#parts?.of !== of)
       this.#parts = { of, parts: new Parts(forTravel(of.file), this.#hash) }

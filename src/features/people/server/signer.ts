@@ -51,7 +51,7 @@ export class Signer {
     return (this.#loading ??= read().finally(() => (this.#loading = undefined)))
   }
 
-  async sign({ name, password }: Person): Promise<{ token: string; expires: string }> {
+  async sign({ id, password }: Person): Promise<{ token: string; expires: string }> {
     const { env, store } = this.#context
     if (this.#keys.size === 0)
       this.#keys.set(randomBytes(6).toString('hex'), randomBytes(32).toString('hex'))
@@ -59,7 +59,7 @@ export class Signer {
     // People must get in on a full disk too. They then sign in again after a restart.
     await this.#save(kid).catch(this.#failed)
     const exp = Math.floor(Number(env.now() / NS_PER_MS) / 1000) + LIFETIME_SECONDS
-    const token = await new SignJWT({ sub: name, aud: store.nodeId, exp })
+    const token = await new SignJWT({ sub: id, aud: store.nodeId, exp })
       .setProtectedHeader({ alg: ALGORITHM, kid })
       .sign(this.#keyOf(kid, password))
     return { token, expires: new Date(exp * 1000).toISOString() }
@@ -92,7 +92,7 @@ export class Signer {
     const unknown = () =>
       skerryError('UNAUTHENTICATED', 'the one it brings was withdrawn, or is of another node')
     if (!this.#keys.has(kid)) throw unknown()
-    const password = this.#people.named(sub)?.password
+    const password = this.#people.withId(sub)?.password
     const { payload } = await jwtVerify(token, this.#keyOf(kid, password ?? ''), {
       algorithms: [ALGORITHM],
       audience: store.nodeId,
@@ -104,7 +104,7 @@ export class Signer {
       throw error instanceof errors.JOSEError ? unknown() : error
     })
     // The list may have changed during the check.
-    const person = this.#people.named(sub)
+    const person = this.#people.withId(sub)
     if (person === undefined || person.password !== password) throw unknown()
     const expiresMs = payload.exp! * 1000
     // A token from a clock that was a year fast would last for that year, once the clock is set right.
@@ -114,10 +114,10 @@ export class Signer {
         'UNAUTHENTICATED',
         'the one it brings is from before its clock was set back',
       )
-    return new Holder(person.name, person.rights, {
+    return new Holder(person.id, person.rights, {
       expiresMs,
-      subject: person.name,
-      isWithdrawn: () => this.#people.named(sub) !== person || isFromFuture(),
+      subject: person.id,
+      isWithdrawn: () => this.#people.withId(sub) !== person || isFromFuture(),
     })
   }
 }

@@ -1,0 +1,42 @@
+import { Ajv } from 'ajv'
+import { existsSync, realpathSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
+import { parseSecretJson } from '../../../../server/tokens/token-file.ts'
+
+/**
+ * What is kept in a second file beside the token file. Release 0.3.0 rejects a token file with an unknown field and
+ * keeps its old users, so a removal must not add one.
+ */
+export interface AccountState {
+  /** Every user id that an edit has seen. Current ones count too, since a user may be removed by hand. */
+  readonly usedIds: readonly string[]
+}
+
+const text = { type: 'string' }
+
+const isState = new Ajv().compile<AccountState>({
+  type: 'object',
+  required: ['usedIds'],
+  properties: {
+    usedIds: { type: 'array', items: text },
+  },
+})
+
+export function stateFileOf(tokenFile: string): string {
+  return `${existsSync(tokenFile) ? realpathSync(tokenFile) : tokenFile}.state`
+}
+
+/** @throws SKERRY_FILE_FAILED if the file is damaged; taking it for empty would reuse ids */
+export async function readState(tokenFile: string): Promise<AccountState> {
+  const file = stateFileOf(tokenFile)
+  if (!existsSync(file)) return { usedIds: [] }
+  try {
+    const state = parseSecretJson(await readFile(file, 'utf8'))
+    if (isState(state)) return state
+    throw new Error('it is not the state of a token file')
+  } catch (error) {
+    const why = `${messageOf(error)}; repair it, or restore it from a backup`
+    throw skerryErrorFrom(error, 'FILE_FAILED', file, why)
+  }
+}
