@@ -20,7 +20,7 @@ import {
 } from '../protocol/messages.ts'
 import { DurableMap } from '../protocol/records.ts'
 import { ACK_TIMES, type AckTimes, lowered, sampled, settledUpTo } from './ack-times.ts'
-import { EvictedRanges } from './ranges.ts'
+import { EvictedRanges } from '../link/evicted-ranges.ts'
 
 /** The pause between two rounds: a twentieth of the shortest age, within these limits. */
 const INTERVAL_MS = { least: 500, most: 600_000 }

@@ -32,7 +32,7 @@ import { type HasSeen, Outgoing, type OutgoingLink } from '../stream/outgoing.ts
 import { omittedIn, TailSender } from '../stream/tails.ts'
 import type { Waker } from '../stream/waker.ts'
 import { Handover } from '../tombstones/handover.ts'
-import type { EvictedRanges } from '../eviction/ranges.ts'
+import type { EvictedRanges } from './evicted-ranges.ts'
 import { NOTHING_WITHHELD, type WithheldCounts } from '../tombstones/withheld-counts.ts'
 import type { PushedKeyRecovery } from './recovery.ts'
 import type { Wire } from './wire.ts'
