@@ -16,3 +16,5 @@ declare class TextDecoder {
   constructor(encoding: string, options: { fatal: boolean })
   decode(bytes: Uint8Array, options: { stream: boolean }): string
 }
+
+declare function atob(text: string): string

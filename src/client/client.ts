@@ -132,9 +132,9 @@ export class Client {
    */
   async signIn(credentials: Credentials): Promise<SignedIn> {
     this.#assertOpen()
-    const [signedIn, tokens] = await signInAtAll(this.#platform, this.#urls, credentials)
+    const [signedIn, tokens, answers] = await signInAtAll(this.#platform, this.#urls, credentials)
     this.#assertOpen()
-    this.#connection.use(tokens)
+    this.#connection.use(tokens, answers)
     while (!this.#closed && !this.sync.state.online && !this.sync.state.lastError)
       await nextChange(this.sync)
     return signedIn
@@ -337,6 +337,7 @@ export class Client {
    */
   async close(): Promise<number> {
     this.#closed = true
+    this.#connection.stopRenewal()
     for (const shared of this.#watches.values()) shared.end()
     this.#watches.clear()
     this.#watchesById.clear()

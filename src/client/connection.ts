@@ -7,6 +7,8 @@ import type { LeaderStanding } from '../core/fleet/report.ts'
 import type { Endpoint } from './files/transport.ts'
 import type { Rights } from './status.ts'
 import type { EventSource, Platform, SocketLike } from './platform.ts'
+import { Renewal } from './renewal.ts'
+import type { SignedIn } from './sign-in.ts'
 import { findRefusal } from './token-check.ts'
 import { httpUrlOf } from './url.ts'
 
@@ -77,6 +79,8 @@ export interface ConnectionHost {
 
 export interface Target extends DialTarget {
   readonly tokens: () => Tokens | Promise<Tokens>
+  /** Hands the app a new token of the node with this live socket. */
+  readonly onToken: (signedIn: SignedIn, url: string) => void
   /** True if the token identifies the device rather than a person. */
   readonly device?: boolean
 }
@@ -92,6 +96,10 @@ export class Connection {
   readonly #unwatchPage: () => void
   /** The token with which each node was last connected. */
   readonly #acceptedTokens = new Map<string, string | undefined>()
+  readonly #renewal: Renewal
+  /** Puts the newest token of its sign-in into effect on the open socket. */
+  #updateToken: (() => void) | undefined
+  #renews = true
   #socket: SocketLike | undefined
   /** Ends the running try to reach a node, or the wait for a return to a preferred one. */
   #cancelDial: (() => void) | undefined
@@ -111,6 +119,11 @@ export class Connection {
     this.#target = target
     this.#platform = target.platform
     this.#host = host
+    this.#renewal = new Renewal(target.platform, target.urls, {
+      reload: () => this.#tokens(),
+      changed: () => this.#updateToken?.(),
+      renewed: target.onToken,
+    })
     this.#unwatchPage = watchLifecycle(
       target.platform,
       () => this.#freeze(),
@@ -135,10 +148,23 @@ export class Connection {
     if (this.#socket) this.#reconnectLater()
   }
 
-  /** Connects anew with these tokens, in the place of those of the options. */
-  use(tokens: Tokens): void {
+  /**
+   * Connects anew with the tokens of a sign-in, in the place of those of the options.
+   * @param answers those of all nodes, in their order; some may still be under way
+   */
+  use(tokens: Tokens, answers: readonly Promise<SignedIn>[]): void {
     this.#joiner?.flush()
-    this.#target = { ...this.#target, tokens: () => tokens }
+    const target = (this.#target = { ...this.#target, tokens: () => tokens })
+    this.#renewal.track(tokens)
+    for (const [at, answer] of answers.entries()) {
+      const arrived = (signedIn: SignedIn): void => {
+        if (target !== this.#target || !this.#renews) return
+        this.#renewal.track(tokens)
+        target.onToken(signedIn, target.urls[at]!)
+      }
+      // One node's token is enough.
+      answer.then(arrived, () => undefined)
+    }
     this.#refusal = undefined
     this.#dialing = false
     this.#retries = 0
@@ -149,11 +175,26 @@ export class Connection {
     void this.#dial()
   }
 
+  /** Hands the app no further token. */
+  stopRenewal(): void {
+    this.#renews = false
+    this.#renewal.stop()
+  }
+
   close(): void {
+    this.stopRenewal()
     this.#joiner?.flush()
     this.#closed = true
     this.#unwatchPage()
     this.#drop()
+  }
+
+  /** Asks the app for its tokens, and replaces those that were renewed since. */
+  async #tokens(): Promise<Tokens> {
+    const target = this.#target
+    const given = await target.tokens()
+    if (target === this.#target) this.#renewal.track(given)
+    return (url) => this.#renewal.newest(given(url))
   }
 
   async #dial(): Promise<void> {
@@ -166,7 +207,7 @@ export class Connection {
       if (this.#target.device) this.#host.identified(undefined)
     })
     try {
-      const tokens = await target.tokens()
+      const tokens = await this.#tokens()
       // Somebody may have signed in meanwhile.
       if (target !== this.#target) return
       this.#host.identified(tokens(target.urls[0]!) ?? '')
@@ -187,15 +228,15 @@ export class Connection {
     }
   }
 
-  #use({ socket, url, greeting }: Dialed, tokens: Tokens): void {
+  #use({ socket, url, token, greeting }: Dialed, tokens: Tokens): void {
     const members = membersIn(greeting.slice(2))
     const hello = JSON.parse(members.get('hello')!) as Omit<Hello, 'time'>
     this.#socket = socket
-    this.#acceptedTokens.set(url, tokens(url))
+    this.#acceptedTokens.set(url, token)
     this.#ended = new AbortController()
     let renewal: Promise<void> | undefined
     const renew = async (): Promise<void> => {
-      endpoint.token = (await this.#target.tokens())(url)
+      endpoint.token = (await this.#tokens())(url)
     }
     const endpoint = {
       url: httpUrlOf(url),
@@ -205,6 +246,16 @@ export class Connection {
       renewToken: () => (renewal ??= renew().finally(() => (renewal = undefined))),
     }
     this.endpoint = endpoint
+    this.#updateToken = () => {
+      const shown = this.#acceptedTokens.get(url)
+      const newest = this.#renewal.newest(shown)
+      if (newest === shown || socket.readyState !== OPEN) return
+      this.#acceptedTokens.set(url, (endpoint.token = newest))
+      socket.send(`bearer ${newest}`)
+    }
+    // The token may have been renewed during the handshake.
+    this.#updateToken()
+    this.#renewal.retry()
     this.#joiner = hello.joins ? new Joining((text) => socket.send(text)) : undefined
     this.#refusal = undefined
     this.#retries = 0
@@ -315,7 +366,7 @@ export class Connection {
 
   #drop(): void {
     const socket = this.#socket
-    this.#socket = this.endpoint = undefined
+    this.#socket = this.endpoint = this.#updateToken = undefined
     this.#ended?.abort()
     this.#cancelDial?.()
     this.#cancelReceipt?.()

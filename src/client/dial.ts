@@ -21,6 +21,7 @@ export interface DialTarget {
 export interface Dialed {
   readonly socket: SocketLike
   readonly url: string
+  readonly token: string | undefined
   /** The node's first message. */
   readonly greeting: string
 }
@@ -50,7 +51,8 @@ export function dial(
     cancelNext?.()
     const url = waiting.shift()
     if (url === undefined) return timeouts.size === 0 ? done(undefined) : undefined
-    const socket = open(target, url, tokens(url))
+    const token = tokens(url)
+    const socket = open(target, url, token)
     if (!socket || waiting.length > 0) cancelNext = after(socket ? HEAD_START_MS : 0, next)
     if (!socket) return
     const failed = (): void => {
@@ -67,7 +69,7 @@ export function dial(
       if (!greeting.startsWith('0\n{"hello":')) return failed()
       release(socket)
       giveUp()
-      done({ socket, url, greeting })
+      done({ socket, url, token, greeting })
     })
   }
   next()

@@ -4,6 +4,8 @@ import { clientError } from './error.ts'
 import { targetFor } from './find.ts'
 import type { OpenEngine } from './offline/storage/engine.ts'
 import type { Platform, SocketClass } from './platform.ts'
+import type { SignedIn } from './sign-in.ts'
+import { notify } from './system.ts'
 import { liveUrl } from './url.ts'
 
 /** The address of a node, or those of several linked nodes with the preferred one first. */
@@ -19,6 +21,13 @@ export interface KeptList<Glob extends string = string> {
 export interface ClientOptions<Kept extends string | KeptList = string> {
   /** A token, or a function that supplies one for each connection, and when a file's transfer meets an expired one. */
   readonly token?: string | ((node: string) => string | Promise<string>)
+  /**
+   * Called with each token that the client gets by `signIn` or by renewing a sign-in, and with the address of its node.
+   * Save it for the next start. Never called after `close()`.
+   * @example
+   * connect(url, { token: () => localStorage.token, onToken: ({ token }) => (localStorage.token = token) })
+   */
+  readonly onToken?: (signedIn: SignedIn, node: string) => unknown
   /** The WebSocket class; in Node below 22, pass that of the package `ws`. Default the global one. */
   readonly WebSocket?: SocketClass
   /**
@@ -58,6 +67,7 @@ interface ResolvedClientOptions extends Target {
 
 const NAMES: readonly string[] = [
   'token',
+  'onToken',
   'WebSocket',
   'offline',
   'directory',
@@ -75,7 +85,9 @@ export function resolveClientOptions(
   for (const name of Object.keys(options)) {
     if (!NAMES.includes(name)) throw clientError('CLIENT_OPTION_INVALID', name, 'it is unknown')
   }
-  const { token, offline = false, directory = 'skerry-client' } = options
+  const { token, onToken, offline = false, directory = 'skerry-client' } = options
+  if (onToken !== undefined && typeof onToken !== 'function')
+    throw clientError('CLIENT_OPTION_INVALID', 'onToken', 'it is no function')
   const { WebSocket = platform.globals.WebSocket } = options
   if (WebSocket === undefined) {
     throw clientError(
@@ -84,11 +96,14 @@ export function resolveClientOptions(
       "pass that of the package 'ws'; there is no global one",
     )
   }
-  const urls = [url].flat().map((address) => liveUrl(address, platform.globals))
+  const addresses = [url].flat()
+  const urls = addresses.map((address) => liveUrl(address, platform.globals))
   if (urls.length === 0) throw clientError('CLIENT_OPTION_INVALID', 'url', 'the list is empty')
   return Object.freeze({
     urls,
-    tokens: tokensOf(token, [url].flat(), urls),
+    tokens: tokensOf(token, addresses, urls),
+    onToken: (signedIn: SignedIn, live: string) =>
+      notify(onToken ? [onToken] : [], signedIn, addresses[urls.indexOf(live)]!),
     WebSocket,
     platform,
     directory,

@@ -1,6 +1,6 @@
 import type { Tokens } from './dial.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
-import type { Platform } from './platform.ts'
+import type { HttpRequest, Platform } from './platform.ts'
 import { system } from './system.ts'
 import { httpUrlOf, liveUrl } from './url.ts'
 
@@ -17,6 +17,8 @@ export interface SignedIn {
   readonly token: string
   /** The end of the token, as an ISO time. */
   readonly expires: string
+  /** The user's name as the node spells it, however it was typed. Nodes of release 0.3.0 omit it. */
+  readonly name?: string
 }
 
 /**
@@ -37,11 +39,28 @@ async function signInAt(
   { name, password }: Credentials,
 ): Promise<SignedIn> {
   const node = httpUrlOf(liveUrl(url, platform.globals))
+  return requestToken(platform, node, 'sign-in', {
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ name, password }),
+  })
+}
+
+/** Exchanges a valid token for a new one, at the node with this live socket. */
+export function refreshAt(platform: Platform, url: string, token: string): Promise<SignedIn> {
+  const headers = { authorization: `Bearer ${token}` }
+  return requestToken(platform, httpUrlOf(url), 'refresh', { headers })
+}
+
+async function requestToken(
+  platform: Platform,
+  node: string,
+  route: 'sign-in' | 'refresh',
+  request: Pick<HttpRequest, 'headers' | 'body'>,
+): Promise<SignedIn> {
   const answer = await platform
-    .fetch(`${node}/_skerry/sign-in`, {
+    .fetch(`${node}/_skerry/${route}`, {
+      ...request,
       method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ name, password }),
       // A redirect would take the password elsewhere.
       redirect: 'error',
       signal: platform.timeout(SIGN_IN_TIMEOUT_MS),
@@ -59,7 +78,7 @@ export async function signInAtAll(
   platform: Platform,
   urls: readonly string[],
   credentials: Credentials,
-): Promise<[SignedIn, Tokens]> {
+): Promise<[first: SignedIn, tokens: Tokens, answers: Promise<SignedIn>[]]> {
   const tokens = new Map<string, string>()
   const tries = urls.map(async (url) => {
     const signedIn = await signInAt(platform, httpUrlOf(url), credentials)
@@ -71,5 +90,5 @@ export async function signInAtAll(
     throw errors.find(({ status }) => status < 500) ?? errors[0]!
   })
   // A token of another node is refused, but tells the offline storage who is there.
-  return [first, (url) => tokens.get(url) ?? first.token]
+  return [first, (url) => tokens.get(url) ?? first.token, tries]
 }

@@ -1,6 +1,7 @@
 import { CONNECT_TIMEOUT_MS, type DialTarget, type Tokens } from './dial.ts'
 import { ClientError } from './error.ts'
 import type { HttpResponse } from './platform.ts'
+import { sessionToken } from '../core/session.ts'
 
 /**
  * Asks over HTTP whether the nodes refuse the client's tokens, since WebSockets hide the reason of a failure.
@@ -26,21 +27,11 @@ export async function findRefusal(
     const [token, refusal] = [tokens(url), await refusalIn(answers[at])]
     // A sign-in holds only at the node that gave it. So this refusal is no news if another node may be that one.
     const isForeign = token
-      ? isOfSignIn(token) && otherTokens.includes(token) && accepted.get(url) !== token
+      ? sessionToken(token) && otherTokens.includes(token) && accepted.get(url) !== token
       : otherTokens.some(Boolean)
     if (!isForeign || refusal.message.includes('expired')) return { refusal }
   }
   return { refusal: undefined }
-}
-
-/** Nodes sign the tokens of a sign-in with a shared key, which identity providers never do. */
-function isOfSignIn(token: string): boolean {
-  try {
-    const header = atob(token.split('.')[0]!.replaceAll('-', '+').replaceAll('_', '/'))
-    return (JSON.parse(header) as { alg?: string }).alg === 'HS256'
-  } catch {
-    return false
-  }
 }
 
 async function refusalIn(answer: HttpResponse): Promise<ClientError> {

@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks'
 import { signIn } from '../client.ts'
+import { sessionToken } from '../core/session.ts'
 import { dropDrafts } from './data/drafts.ts'
 import { focus } from './parts.tsx'
 import { useRights } from './rights.ts'
-import { keepToken, NODE_URL, requestErrorOf } from './session.ts'
+import { keepToken, keptToken, NODE_URL, requestErrorOf } from './session.ts'
 import { shortMoment } from './time.ts'
 
 export interface AccessProps {
@@ -40,7 +41,9 @@ export function Access({ held, refusal, changed }: AccessProps) {
     changed()
   }
   const { answer } = rights
-  const until = answer?.expiresMs === undefined ? '' : `, until ${shortMoment(answer.expiresMs)}`
+  // The token of a sign-in is renewed, so its expiry is not the end of the session.
+  const endMs = sessionToken(keptToken()) ? undefined : answer?.expiresMs
+  const until = endMs === undefined ? '' : `, until ${shortMoment(endMs)}`
   return (
     <p class="access">
       {answer && (

@@ -38,7 +38,10 @@ export function App() {
 function SessionPage({ changed }: { readonly changed: () => void }) {
   const [refusals, setRefusals] = useState(0)
   const session = useMemo(() => new Session(keptToken(), () => setRefusals((n) => n + 1)), [])
-  useEffect(() => () => session.close(), [session])
+  useEffect(() => {
+    session.keepAlive()
+    return () => session.close()
+  }, [session])
   const loaded = usePolled(useStatusLoader(session), STATUS_INTERVAL_MS)
   const place = useRoute()
   const { rights, refusal } = useRightsOf(session, refusals)

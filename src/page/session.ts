@@ -1,4 +1,5 @@
 import { type Client, connect } from '../client.ts'
+import { sessionToken } from '../core/session.ts'
 
 /** The node's base URL. It is derived from this script's URL, since the dashboard page is served at several URLs. */
 export const NODE_URL = new URL('../../', import.meta.url).href
@@ -32,7 +33,7 @@ export interface RequestOptions extends RequestInit {
 
 /** Sends the page's requests and opens its WebSocket, with the visitor's token if there is one. */
 export class Session {
-  readonly token: string | undefined
+  token: string | undefined
   #client: Client | undefined
   readonly #unauthenticated: () => void
 
@@ -43,9 +44,24 @@ export class Session {
   }
 
   get client(): Client {
-    const { token } = this
-    this.#client ??= connect(NODE_URL, token === undefined ? {} : { token })
-    return this.#client
+    return (this.#client ??= this.#connect())
+  }
+
+  /** Renews the token of a sign-in until the session is closed. The client does that, so this starts it. */
+  keepAlive(): void {
+    if (sessionToken(this.token)) this.#client ??= this.#connect()
+  }
+
+  #connect(): Client {
+    if (this.token === undefined) return connect(NODE_URL)
+    return connect(NODE_URL, {
+      token: this.token,
+      onToken: ({ token }) => {
+        // A sign-out removes the token a moment before it closes the session.
+        if (keptToken() === this.token) keepToken(token)
+        this.token = token
+      },
+    })
   }
 
   /**

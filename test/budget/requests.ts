@@ -117,6 +117,7 @@ export class Requests {
       '{"key":"**","since":"2001-01-01T00:00Z"}',
     ],
     'POST /_skerry/sign-in': () => this.signIns(),
+    'POST /_skerry/refresh': () => ['POST', '_skerry/refresh', ' '.repeat(this.#upTo(8192))],
     'GET /_skerry/changes': () => ['GET', '_skerry/changes?key=box/*'],
     'GET /_skerry/feed/{path}': () => ['GET', `_skerry/feed/${this.#pick([...GLOBS, '**'])}`],
     'GET /_skerry/export': () => ['GET', `_skerry/export?key=${this.#pick([...GLOBS, '**'])}`],

@@ -57,7 +57,10 @@ async function discouraged(): Promise<Connection> {
     mayMove: () => true,
   }
   const WebSocket = Waiting as unknown as SocketClass
-  const connection = new Connection({ ...target, WebSocket, platform: system }, user)
+  const connection = new Connection(
+    { ...target, WebSocket, onToken: ignore, platform: system },
+    user,
+  )
   await vi.advanceTimersByTimeAsync(0)
   for (let waitMs = 250; waitMs <= 16_000; waitMs *= 2) {
     Waiting.dialed.at(-1)!.fail()

@@ -3,7 +3,7 @@ import { system } from '../../src/client/system.ts'
 import { findRefusal } from '../../src/client/token-check.ts'
 import { ScriptedSocket } from './scripted.ts'
 
-const SIGN_IN = `${btoa('{"alg":"HS256"}')}.e30.signature`
+const SIGN_IN = `${btoa('{"alg":"HS256"}')}.${btoa('{"exp":1800000000}')}.signature`
 const [DEPOT, OFFICE] = ['ws://depot', 'ws://office']
 
 const usual = {

@@ -263,7 +263,7 @@ test(
     await dashboard.page.getByText('the name or the password is wrong').waitFor()
     await password.fill(passwordOf('boss'))
     await password.press('Enter')
-    await dashboard.page.getByText('as boss, until').waitFor()
+    await dashboard.page.getByText('as boss').waitFor()
     await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
     expect(asked.filter((address) => /wrong|password|guest-|admin-/.test(address))).toEqual([])
     expect(asked.some((address) => address.startsWith('ws:'))).toBe(true)

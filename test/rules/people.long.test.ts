@@ -73,11 +73,18 @@ test.each([
 test("a person's token opens nothing at another node, and nothing after the removal", async () => {
   const { office, shop, change, token } = await fleetWith('operator')
   expect(await verdicts(office, token)).toEqual(await verdicts(office, tokenOf('unknown')))
-  expect(await verdicts(shop, token)).toMatchObject({ 'GET /sales/1': 'in' })
+  expect(await verdicts(shop, token)).toMatchObject({
+    'GET /sales/1': 'in',
+    'POST /_skerry/refresh': 'in',
+  })
   await change({ people: [] })
   await expect.poll(() => shop.status().people?.count).toBe(0)
   const found = await verdicts(shop, token)
-  expect(found).toMatchObject({ 'GET /sales/1': '401', 'socket /_skerry/live': '401' })
+  expect(found).toMatchObject({
+    'GET /sales/1': '401',
+    'POST /_skerry/refresh': '401',
+    'socket /_skerry/live': '401',
+  })
   expect(found).toEqual(await verdicts(shop, tokenOf('unknown')))
 })
 

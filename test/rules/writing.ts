@@ -77,7 +77,7 @@ export const WAYS: Readonly<Record<string, Way>> = {
 /** Reads, sign-in, reports on settings, uploads of files, and routes of operators and peers. */
 export const OTHERS = [
   /^GET |^(ping|watch|unwatch|get|list|keep|compare)$/,
-  /^POST \/_skerry\/(files|sign-in|compare|validate)$/,
+  /^POST \/_skerry\/(files|sign-in|refresh|compare|validate)$/,
   /^applied$| \/_skerry\/(applied|rollout)\//,
   /^POST \/_skerry\/(import|forget|leader|recover|revert|withheld|pivot\/\w+)$|^DELETE \/_skerry\/history| \/_pivot\//,
 ]

@@ -38,6 +38,11 @@ async function expectServersToAgree(
   await expect.poll(() => first.status().people?.count).toBe(2)
   const [token, bobs] = [await signedIn(first, 'ada'), await signedIn(second, 'bob')]
   expect([await statusWith(second, token), await statusWith(first, bobs)]).toEqual([200, 200])
+  const renewal = await fetch(`${second.url}/_skerry/refresh`, {
+    method: 'POST',
+    headers: bearer(token),
+  })
+  expect(await statusWith(first, ((await renewal.json()) as { token: string }).token)).toBe(200)
   const watching = await Client.open(second.url, 'sales/*', bearer(token))
   await change({ people: [bob] })
   expect(await watching.closed).toBe(1008)

@@ -43,6 +43,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'GET /_skerry/dashboard/:file': [ALL],
   'GET /_skerry/worker.js': [ALL],
   'POST /_skerry/sign-in': [ALL],
+  'POST /_skerry/refresh': [KNOWN],
   'GET /metrics': [MONITORS],
   'GET /_skerry/status': [MONITORS],
   'GET /*': [READERS],

@@ -3,7 +3,7 @@ import { nothingToReport } from '../../../core/fleet/findings.ts'
 import type { BuiltInFeature } from '../../../server/feature.ts'
 import type { SyncExtension } from '../../../sync/sync.ts'
 import { NO_LIST } from '../handout.ts'
-import { operations, signInRoute } from './route.ts'
+import { operations, sessionRoutes } from './route.ts'
 
 const REFUSING: SyncExtension = {
   opened: async () => undefined,
@@ -13,11 +13,13 @@ const REFUSING: SyncExtension = {
   },
 }
 
+const unavailable = () => Promise.reject(skerryError('SIGN_IN_UNAVAILABLE'))
+
 /** Tells those who sign in at a node without tokens, or ask it for people, that it has none. */
 export const withoutPeople: BuiltInFeature = {
   name: 'people',
   operations,
   diagnose: nothingToReport,
   attach: ({ links }) => void links.extend(() => REFUSING),
-  routes: (app) => signInRoute(app, () => Promise.reject(skerryError('SIGN_IN_UNAVAILABLE'))),
+  routes: (app) => sessionRoutes(app, unavailable, unavailable),
 }

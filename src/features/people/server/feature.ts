@@ -6,7 +6,7 @@ import { Guesses } from '../guesses.ts'
 import type { PeopleStatus } from '../status.ts'
 import { Lists } from './lists.ts'
 import { Passwords } from './passwords.ts'
-import { operations, signInRoute } from './route.ts'
+import { operations, sessionRoutes } from './route.ts'
 import { Signer } from './signer.ts'
 
 /** Adds sign-in, and the lists of people that go from leader to follower, to a node with tokens. */
@@ -34,7 +34,12 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
     name: 'people',
     operations,
     attach: ({ links }) => lists.attach(links),
-    routes: (app) => signInRoute(app, async (asked) => signer.sign(await passwords.check(asked))),
+    routes: (app) =>
+      sessionRoutes(
+        app,
+        async (asked) => signer.sign(await passwords.check(asked)),
+        (token) => signer.refresh(token),
+      ),
     statusFields() {
       const found = status()
       const isUsed = found.count + found.followers.length > 0 || found.list || found.fileDiffers

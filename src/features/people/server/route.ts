@@ -8,18 +8,30 @@ import { bodyText, readBodiesAsJson } from '../../../server/rest/body.ts'
 /** Anybody may call this route, so it reads little. The longest name and password fit, also in escapes. */
 const MAX_BODY_BYTES = 8192
 
+export interface IssuedToken {
+  readonly token: string
+  readonly expires: string
+  readonly name: string
+}
+
+const ISSUED_TOKEN = {
+  type: 'object',
+  required: ['token', 'expires', 'name'],
+  properties: { token: { type: 'string' }, expires: { type: 'string' }, name: { type: 'string' } },
+}
+
 export const operations: NonNullable<BuiltInFeature['operations']> = {
   'POST /_skerry/sign-in': {
     summary: 'Gives a token for this node to the person with this `name` and `password`.',
     body: JSON_BODY,
-    answers: {
-      200: {
-        type: 'object',
-        required: ['token', 'expires'],
-        properties: { token: { type: 'string' }, expires: { type: 'string' } },
-      },
-    },
+    answers: { 200: ISSUED_TOKEN },
     errors: [401, 404, 408, 413, 415, 423, 429],
+  },
+  'POST /_skerry/refresh': {
+    summary:
+      'Exchanges the valid token of a sign-in for a new one, until `sessionMaxMs` after that sign-in. A body of up to 8 KiB is ignored.',
+    answers: { 200: ISSUED_TOKEN },
+    errors: [404, 408, 413, 415],
   },
 }
 
@@ -32,9 +44,10 @@ export interface SignInRequest {
   retryAfter(seconds: number): void
 }
 
-export function signInRoute(
+export function sessionRoutes(
   app: FastifyInstance,
-  signIn: (request: SignInRequest) => Promise<{ token: string; expires: string }>,
+  signIn: (request: SignInRequest) => Promise<IssuedToken>,
+  refresh: (token: string | undefined) => Promise<IssuedToken>,
 ): void {
   readBodiesAsJson(app, MAX_BODY_BYTES)
   const options = { config: { access: 'nothing' as const }, bodyLimit: MAX_BODY_BYTES }
@@ -46,6 +59,11 @@ export function signInRoute(
       isAbandoned: () => reply.raw.destroyed,
       retryAfter: (seconds) => void reply.header('retry-after', seconds),
     })
+  })
+  const identified = { ...options, config: { access: 'identity' as const } }
+  app.post('/_skerry/refresh', identified, async ({ headers }, reply) => {
+    void reply.header('cache-control', 'no-store')
+    return refresh(headers.authorization?.replace(/^bearer +/i, ''))
   })
 }
 

@@ -2,6 +2,7 @@ import { createHmac, randomBytes } from 'node:crypto'
 import { decodeJwt, decodeProtectedHeader, errors, jwtVerify, SignJWT } from 'jose'
 import { NS_PER_MS } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
+import { type SessionClaims, sessionTimes } from '../../../core/session.ts'
 import type { Principal } from '../../../server/access/access.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import { Holder } from '../../../server/tokens/rights.ts'
@@ -10,16 +11,17 @@ import { VerifiedTokens } from '../../../server/tokens/verified.ts'
 import { SECRET_NOTES } from '../../../store/layout.ts'
 import { noted, notedBelow, noteOf } from '../notes.ts'
 import type { People } from './people.ts'
+import type { IssuedToken } from './route.ts'
 
 const KEYS = `${SECRET_NOTES}people/key/`
 
 /** Tokens of identity providers are never signed with a shared key, so the algorithm tells the two kinds apart. */
 const ALGORITHM = 'HS256'
 
-const LIFETIME_SECONDS = 12 * 3600
+const DEFAULT_MAX_MS = 7 * 86_400_000
 
-/** The most time that a token can have left. The extra hour is for servers of one store whose clocks differ. */
-const MAX_LEFT_MS = (LIFETIME_SECONDS + 3600) * 1000
+/** How far in the future a token may be dated. It allows for servers of one store whose clocks differ. */
+const CLOCK_SKEW_MS = 3_600_000
 
 /**
  * Makes and checks the tokens of people. The key of a token joins a random key of this node with the hash of the
@@ -39,7 +41,10 @@ export class Signer {
     this.#context = context
     this.#people = people
     this.#failed = failed
-    this.#verified = new VerifiedTokens(context.env, (token, nowMs) => this.#verify(token, nowMs))
+    this.#verified = new VerifiedTokens(
+      context.env,
+      async (token, nowMs) => (await this.#verify(token, nowMs)).principal,
+    )
   }
 
   load(): Promise<void> {
@@ -51,18 +56,34 @@ export class Signer {
     return (this.#loading ??= read().finally(() => (this.#loading = undefined)))
   }
 
-  async sign({ id, password }: Person): Promise<{ token: string; expires: string }> {
-    const { env, store } = this.#context
+  /** @param signedInMs when the password was checked; default now */
+  async sign({ id, name, password }: Person, signedInMs?: number): Promise<IssuedToken> {
+    const { options, store } = this.#context
     if (this.#keys.size === 0)
       this.#keys.set(randomBytes(6).toString('hex'), randomBytes(32).toString('hex'))
     const [kid = ''] = this.#keys.keys()
     // People must get in on a full disk too. They then sign in again after a restart.
     await this.#save(kid).catch(this.#failed)
-    const exp = Math.floor(Number(env.now() / NS_PER_MS) / 1000) + LIFETIME_SECONDS
-    const token = await new SignJWT({ sub: id, aud: store.nodeId, exp })
+    const nowMs = this.#nowMs()
+    signedInMs ??= nowMs
+    const expiresMs = Math.min(nowMs + options.sessionMs, this.#endOf(signedInMs))
+    const times = { auth_time: signedInMs / 1000, iat: nowMs / 1000, exp: expiresMs / 1000 }
+    const token = await new SignJWT({ sub: id, aud: store.nodeId, ...times })
       .setProtectedHeader({ alg: ALGORITHM, kid })
       .sign(this.#keyOf(kid, password))
-    return { token, expires: new Date(exp * 1000).toISOString() }
+    return { token, expires: new Date(expiresMs).toISOString(), name }
+  }
+
+  /**
+   * Gives a new token of the same sign-in. The old one stays valid, since other tabs may still use it.
+   * @throws SKERRY_UNAUTHENTICATED, or SKERRY_REQUEST_INVALID for a token of another kind
+   */
+  async refresh(token: string | undefined): Promise<IssuedToken> {
+    if (token === undefined) throw skerryError('UNAUTHENTICATED', 'it brings none')
+    if (!claimsOf(token))
+      throw skerryError('REQUEST_INVALID', 'only the token of a sign-in can be renewed')
+    const { person, signedInMs } = await this.#verify(token, this.#nowMs())
+    return this.sign(person, signedInMs)
   }
 
   /**
@@ -84,41 +105,54 @@ export class Signer {
     return createHmac('sha256', this.#keys.get(kid)!).update(passwordHash).digest()
   }
 
-  async #verify(token: string, nowMs: number): Promise<Principal> {
-    const { env, store } = this.#context
+  #nowMs(): number {
+    return Number(this.#context.env.now() / NS_PER_MS)
+  }
+
+  #endOf(signedInMs: number): number {
+    const { sessionMs, sessionMaxMs = Math.max(sessionMs, DEFAULT_MAX_MS) } = this.#context.options
+    return signedInMs + sessionMaxMs
+  }
+
+  async #verify(token: string, nowMs: number) {
+    const { store } = this.#context
     const { kid, sub } = claimsOf(token)!
     if (!this.#keys.has(kid) && store.lead !== undefined) await this.load()
     // One message for all causes, or made-up tokens would tell which names exist.
     const unknown = () =>
       skerryError('UNAUTHENTICATED', 'the one it brings was withdrawn, or is of another node')
+    const expired = () => skerryError('UNAUTHENTICATED', 'the one it brings has expired')
     if (!this.#keys.has(kid)) throw unknown()
     const password = this.#people.withId(sub)?.password
-    const { payload } = await jwtVerify(token, this.#keyOf(kid, password ?? ''), {
+    const { payload } = await jwtVerify<SessionClaims>(token, this.#keyOf(kid, password ?? ''), {
       algorithms: [ALGORITHM],
       audience: store.nodeId,
       requiredClaims: ['exp'],
       currentDate: new Date(nowMs),
     }).catch((error: unknown) => {
-      if (error instanceof errors.JWTExpired)
-        throw skerryError('UNAUTHENTICATED', 'the one it brings has expired')
+      if (error instanceof errors.JWTExpired) throw expired()
       throw error instanceof errors.JOSEError ? unknown() : error
     })
     // The list may have changed during the check.
     const person = this.#people.withId(sub)
     if (person === undefined || person.password !== password) throw unknown()
-    const expiresMs = payload.exp! * 1000
+    const { signedInMs, issuedMs, expiresMs: statedMs } = sessionTimes(payload)
+    // A lowered maximum also shortens the sessions that have begun.
+    const expiresMs = Math.min(statedMs, this.#endOf(signedInMs))
+    if (expiresMs <= nowMs) throw expired()
     // A token from a clock that was a year fast would last for that year, once the clock is set right.
-    const isFromFuture = () => expiresMs - Number(env.now() / NS_PER_MS) > MAX_LEFT_MS
+    const isFromFuture = () => issuedMs - this.#nowMs() > CLOCK_SKEW_MS
     if (isFromFuture())
       throw skerryError(
         'UNAUTHENTICATED',
         'the one it brings is from before its clock was set back',
       )
-    return new Holder(person.id, person.rights, {
+    const principal = new Holder(person.id, person.rights, {
       expiresMs,
       subject: person.id,
       isWithdrawn: () => this.#people.withId(sub) !== person || isFromFuture(),
     })
+    return { principal, person, signedInMs }
   }
 }
 

@@ -1,10 +1,23 @@
-import { toggle } from '../../../server/options/kinds.ts'
+import { toggle, whole } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
+
+const duration = whole('<ms>', 1000, 365 * 86_400_000)
 
 export const peopleOptions = group('Access', {
   peopleFromLeader: {
     kind: toggle,
     text: 'Take [people and tokens](people.md) from the leader, and keep them for when it is out of reach. Callers then need a token.',
     default: false,
+  },
+  sessionMs: {
+    kind: duration,
+    text: 'How long the token of a [sign-in](people.md#sign-in) lasts unless it is renewed, from a second to a year.',
+    default: 12 * 3_600_000,
+    unset: 'twelve hours',
+  },
+  sessionMaxMs: {
+    kind: duration,
+    text: 'How long after a sign-in its session ends even if it is renewed, from a second to a year.',
+    unset: 'seven days, or `sessionMs` if that is longer',
   },
 })

@@ -1,0 +1,71 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { machineEnv } from '../../../src/server/machine/env.ts'
+import { shareChromium } from '../../browser/chromium.ts'
+import { Visitor } from '../../dashboard/page.ts'
+import { releasedBuild } from '../../released/builds.ts'
+import { builtNode } from '../../server/built-node.ts'
+import { directory } from '../../server/directory.ts'
+import { runningNode } from '../../server/running.ts'
+import { passwordOf, person, signedIn, statusWith, tokenFileWith } from './fleet.ts'
+import { Device, HOUR_MS } from './renewal-scene.ts'
+
+shareChromium()
+
+async function scene() {
+  const { path } = await tokenFileWith({ people: [await person('ada', undefined, 'operator')] })
+  const ahead = { hours: 0 }
+  const now = () => machineEnv.now() + BigInt(ahead.hours * HOUR_MS) * 1_000_000n
+  return { tokenFile: path, ahead, env: { ...machineEnv, now } }
+}
+
+test('a client works with a node of 0.3.0, and renews its token once that is upgraded', async () => {
+  const { tokenFile, ahead, env } = await scene()
+  const options = { memory: false, data: await directory(), tokenFile, port: 0 }
+  const old = await (await releasedBuild('26987e77')).createServer(options)
+  onTestFinished(() => old.close())
+  await old.listen()
+  const token = await signedIn(old, 'ada')
+  const device = await Device.online(old.url, { token })
+  await device.wake()
+  expect([device.asked, device.saved, device.client.sync.state.lastError]).toEqual([
+    1,
+    [],
+    undefined,
+  ])
+  const port = Number(new URL(old.url).port)
+  await old.close()
+  ahead.hours = 7
+  const node = await runningNode({ ...options, port }, env)
+  await expect.poll(() => device.run(250).then(() => device.saved)).toHaveLength(1)
+  ahead.hours = 13
+  expect(await statusWith(node, token)).toBe(401)
+  expect(await statusWith(node, device.saved[0]!.token)).toBe(200)
+})
+
+test('in Chromium: the dashboard works past the expiry of its first token', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { tokenFile, ahead, env } = await scene()
+  const node = await builtNode({ tokenFile }, env)
+  await node.state.set('sales/1', 'tea')
+  await visitor.context.clock.install()
+  const dashboard = await visitor.visit(node.url)
+  const { page } = dashboard
+  const kept = () => page.evaluate<string>("sessionStorage.getItem('skerry token')")
+  await page.getByRole('textbox', { name: 'Name' }).fill('ada')
+  await page.getByRole('textbox', { name: 'Password' }).fill(passwordOf('ada'))
+  await dashboard.button('Sign in').click()
+  await dashboard.shows('as ada')
+  const first = await kept()
+  ahead.hours = 7
+  await expect
+    .poll(() => page.clock.fastForward(7 * HOUR_MS).then(kept), { interval: 1000 })
+    .not.toBe(first)
+  ahead.hours = 13
+  expect(await statusWith(node, first)).toBe(401)
+  await dashboard.open('sales/1')
+  await expect.poll(() => dashboard.value.innerText()).toBe('"tea"')
+  await page.reload()
+  await dashboard.button('Sign out').click()
+  await dashboard.shows('This node asks who you are.')
+  expect(await kept()).toBeNull()
+})
