@@ -18,6 +18,7 @@ import {
   tokenFileWith,
   trySignIn,
 } from '../features/people/fleet.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
 import { runningNode } from '../server/running.ts'
 import { freePort } from '../free-port.ts'
 import { root } from '../repo/sources.ts'
@@ -202,6 +203,52 @@ test(
       await first.evaluate("fetch('till.webmanifest').then((got) => got.json())"),
     ).toMatchObject({ display: 'standalone' })
     expect(browser.failures).toEqual([])
+  },
+)
+
+test(
+  'in Chromium: a shift is renewed, keeps its cart when it ends, has one name, and ends in all tabs',
+  TIMEOUT,
+  async (context) => {
+    const why = whyNoChromium()
+    if (why !== undefined) context.skip(why)
+    let hours = 0n
+    const env = { ...machineEnv, now: () => machineEnv.now() + hours * 3_600_000_000_000n }
+    const people = [await person('Ada', undefined, 'operator')]
+    const { office: shop } = await officeWith({ people }, { app: await builtPage() }, env)
+    await shop.state.set('articles/tea', { name: 'Tea', cents: 280 })
+    await shop.state.set('stock/tea', { left: 20 })
+    const browser = await Browser.open()
+    const page = await browser.visit(shop.url)
+    const press = (name: string) => page.getByRole('button', { name }).click()
+    const cashiers = async () =>
+      (await shop.state.list<{ cashier: string }>('sales/*')).map(({ data }) => data.cashier)
+    const saved = () => page.evaluate('localStorage.shift')
+    await signIn(page, 'ada', passwordOf('Ada'))
+    await page.getByText('Online').waitFor(PATIENCE)
+
+    const first = await saved()
+    hours = 7n
+    await page.reload()
+    await expect.poll(saved, PATIENCE).not.toBe(first)
+    const renewed = await saved()
+    hours = 13n
+    await page.reload()
+    await expect.poll(saved, PATIENCE).not.toBe(renewed)
+    for (const name of ['Tea', 'Pay', 'Tea', 'Tea']) await press(name)
+    await expect.poll(cashiers, PATIENCE).toEqual(['Ada'])
+
+    hours = 30n
+    await page.getByText('Your sign-in has ended').waitFor(PATIENCE)
+    await signIn(page, 'ADA', passwordOf('Ada'))
+    await press('Pay €5.60')
+    await expect.poll(cashiers, PATIENCE).toEqual(['Ada', 'Ada'])
+
+    const second = await browser.visit(shop.url)
+    for (const tab of [page, second]) await tab.getByText('Online').waitFor(PATIENCE)
+    await press('Sign out Ada')
+    await second.getByLabel('Password').waitFor(PATIENCE)
+    expect([await saved(), browser.failures]).toEqual(['null', []])
   },
 )
 

@@ -2,31 +2,25 @@ import { useActionState, useEffect, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import { connect, signIn } from 'skerry/client'
 import type { Paths, Shop } from './sales.ts'
-import { Till } from './till.tsx'
-
-/** Who is at the till. It is kept through a reload, since only the shop's node can check a password. */
-interface Shift {
-  cashier: string
-  token: string
-}
+import { savedShift, saveShift, useCashier } from './shift.ts'
+import { type Cart, Till, type TillProps } from './till.tsx'
 
 function App() {
-  const [shift, setShift] = useState<Shift | null>(JSON.parse(localStorage.shift ?? 'null'))
+  const cashier = useCashier()
   const [notice, setNotice] = useState('')
-  useEffect(() => localStorage.setItem('shift', JSON.stringify(shift)), [shift])
-  const end = (why: string) => {
-    setNotice(why)
-    setShift(null)
-  }
-  return shift ? <Session {...shift} end={end} /> : <SignIn notice={notice} begin={setShift} />
+  // The cart outlives a sign-in, since the customer is still waiting.
+  const [cart, setCart] = useState<Cart>({})
+  if (cashier === undefined) return <SignIn notice={notice} />
+  return <Session key={cashier} {...{ cashier, cart, setCart, setNotice }} />
 }
 
-function SignIn({ notice, begin }: { notice: string; begin(shift: Shift): void }) {
+function SignIn({ notice }: { notice: string }) {
   const [problem, submit, isWaiting] = useActionState(async (_: string, form: FormData) => {
     const [name, password] = [String(form.get('name')).trim(), String(form.get('password'))]
     try {
-      const { token } = await signIn(location.origin, { name, password })
-      begin({ cashier: name, token })
+      const user = await signIn(location.origin, { name, password })
+      // The node's spelling makes "Ada" and "ada" one cashier.
+      saveShift({ cashier: user.name ?? name, token: user.token })
       return ''
     } catch (error) {
       return `Not signed in: ${(error as Error).message}.`
@@ -49,26 +43,43 @@ function SignIn({ notice, begin }: { notice: string; begin(shift: Shift): void }
   )
 }
 
-function Session({ token, cashier, end }: Shift & { end(why: string): void }) {
+type SessionProps = Omit<TillProps, 'shop' | 'signOut'> & { setNotice(notice: string): void }
+
+function Session({ cashier, cart, setCart, setNotice }: SessionProps) {
   const [shop, setShop] = useState<Shop>()
   useEffect(() => {
-    const keep = ['articles/*', 'stock/*']
-    // With `device`, each shift delivers the sales that the one before has left.
-    const client = connect<Paths>(location.origin, { token, offline: true, device: true, keep })
+    setNotice('')
+    const client = connect<Paths>(location.origin, {
+      token() {
+        const shift = savedShift()
+        if (shift?.cashier !== cashier) throw new Error('signed out in another tab')
+        return shift.token
+      },
+      // The client renews the token while the till is open.
+      onToken: ({ token }) => saveShift({ cashier, token }),
+      offline: true,
+      // Each shift delivers the sales that the one before has left.
+      device: true,
+      keep: ['articles/*', 'stock/*'],
+    })
     const stop = client.sync.subscribe(({ lastError }) => {
-      if (lastError?.status === 401) end('Your sign-in has ended. Unsent sales stay on this till.')
+      if (lastError?.status !== 401 || savedShift()?.cashier !== cashier) return
+      setNotice('Your sign-in has ended. The cart and unsent sales stay on this till.')
+      saveShift(null)
     })
     setShop(client)
     return () => {
       stop()
       void client.close()
     }
-  }, [token])
+  }, [cashier])
   const signOut = () => {
     const warning = 'Nobody can sign in until this till is online again. Sign out anyway?'
-    if (shop?.sync.state.online || confirm(warning)) end('')
+    if (!shop?.sync.state.online && !confirm(warning)) return
+    setCart({})
+    saveShift(null)
   }
-  return shop && <Till shop={shop} cashier={cashier} signOut={signOut} />
+  return shop && <Till {...{ shop, cashier, cart, setCart, signOut }} />
 }
 
 createRoot(document.getElementById('root')!).render(<App />)

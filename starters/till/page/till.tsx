@@ -7,9 +7,18 @@ import { type Line, sell, type Shop, totalOf } from './sales.ts'
 const euros = new Intl.NumberFormat('en', { style: 'currency', currency: 'EUR' })
 const money = (cents: number) => euros.format(cents / 100)
 
-export function Till({ shop, cashier, signOut }: { shop: Shop; cashier: string; signOut(): void }) {
+export type Cart = Record<string, Line>
+
+export interface TillProps {
+  shop: Shop
+  cashier: string
+  cart: Cart
+  setCart(cart: Cart): void
+  signOut(): void
+}
+
+export function Till({ shop, cashier, cart, setCart, signOut }: TillProps) {
   const { online, pending } = useSync(shop)
-  const [cart, setCart] = useState<Record<string, Line>>({})
   const lines = Object.values(cart)
   const pick = (line: Omit<Line, 'count'>) => {
     setCart({ ...cart, [line.article]: { ...line, count: (cart[line.article]?.count ?? 0) + 1 } })
