@@ -81,6 +81,8 @@ export interface HttpRequest {
 }
 
 export interface HttpResponse {
+  /** The address that has answered, after any redirects. */
+  readonly url?: string
   readonly ok: boolean
   readonly status: number
   readonly headers: { get(name: string): string | null }

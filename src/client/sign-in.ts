@@ -1,6 +1,6 @@
 import type { Tokens } from './dial.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
-import type { HttpRequest, Platform } from './platform.ts'
+import { type HttpRequest, isReactNative, type Platform } from './platform.ts'
 import { system } from './system.ts'
 import { httpUrlOf, liveUrl } from './url.ts'
 
@@ -39,10 +39,18 @@ async function signInAt(
   { name, password }: Credentials,
 ): Promise<SignedIn> {
   const node = httpUrlOf(liveUrl(url, platform.globals))
-  return requestToken(platform, node, 'sign-in', {
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ name, password }),
-  })
+  const post = (body: object) =>
+    requestToken(platform, node, 'sign-in', {
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+    })
+  // React Native follows every redirect, so first make sure that the node itself answers. It refuses an empty sign-in.
+  if (isReactNative(platform.globals)) {
+    await post({}).catch((error: ClientError) => {
+      if (error.code !== 'SKERRY_REQUEST_INVALID') throw error
+    })
+  }
+  return post({ name, password })
 }
 
 /** Exchanges a valid token for a new one, at the node with this live socket. */
@@ -57,8 +65,9 @@ async function requestToken(
   route: 'sign-in' | 'refresh',
   request: Pick<HttpRequest, 'headers' | 'body'>,
 ): Promise<SignedIn> {
+  const url = `${node}/_skerry/${route}`
   const answer = await platform
-    .fetch(`${node}/_skerry/${route}`, {
+    .fetch(url, {
       ...request,
       method: 'POST',
       // A redirect would take the password elsewhere.
@@ -66,11 +75,19 @@ async function requestToken(
       signal: platform.timeout(SIGN_IN_TIMEOUT_MS),
     })
     .catch(() => Promise.reject(clientError('CLIENT_UNREACHED', node)))
+  if (isReactNative(platform.globals) && answer.url && originOf(answer.url) !== originOf(url))
+    throw clientError('ANSWER_INVALID', `it comes from ${originOf(answer.url)}, after a redirect`)
   const { status } = answer
   const body = (await answer.json().catch(() => null)) as Partial<SignedIn & Refusal> | null
   if (body?.token) return body as SignedIn
   if (body?.code) throw new ClientError({ ...(body as Refusal), status })
   throw clientError('ANSWER_INVALID', `it has the status ${status}`)
+}
+
+/** The URL class of React Native normalises neither case nor default ports. */
+function originOf(url: string): string {
+  const origin = url.toLowerCase().split('/', 3).join('/')
+  return origin.replace(origin.startsWith('https') ? /:443$/ : /:80$/, '')
 }
 
 /** Signs in at several nodes. Resolves with the first that gives a token; those of slower ones are added later. */

@@ -1,3 +1,6 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { createContext, runInContext } from 'node:vm'
 import { build, transform } from 'esbuild'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -8,6 +11,7 @@ import { scratchDir } from '../cli/command.ts'
 import { arrives, photo, stored } from '../features/files/scene.ts'
 import { officeWith, passwordOf, person } from '../features/people/fleet.ts'
 import { root } from '../repo/sources.ts'
+import { logbook } from '../server/logbook.ts'
 import { runningNode } from '../server/running.ts'
 import { sqlDatabase } from './offline/sql-database.ts'
 
@@ -62,7 +66,7 @@ function phone(changes: object = {}) {
       return new WebSocket(url, protocols)
     },
     fetch: (url: string, request: RequestInit & { cache?: string }) =>
-      fetch(request.cache === 'no-store' ? `${url}&_=1` : url, request),
+      fetch(request.cache === 'no-store' ? `${url}&_=1` : url, { ...request, redirect: 'follow' }),
     ...changes,
   })
   const skerry = runInContext(`${script}; skerry`, context) as typeof Skerry
@@ -135,6 +139,21 @@ test('a phone signs in, and causes no warning', async () => {
   await client.signIn({ name: 'ada', password: passwordOf('ada') })
   await expect.poll(() => client.sync.state.principal).toBe('ada')
   expect(warn).not.toHaveBeenCalled()
+})
+
+test('a phone sends no password to an address that redirects', async () => {
+  const { logger, lines } = logbook()
+  const { office: elsewhere } = await officeWith({ people: [await person('ada')] }, { logger })
+  const portal = createServer(({ url }, response) => {
+    response.writeHead(307, { location: elsewhere.url + url! }).end()
+  }).listen(0, '127.0.0.1')
+  onTestFinished(() => portal.close().closeAllConnections())
+  await once(portal, 'listening')
+  const client = phone().connect(`127.0.0.1:${(portal.address() as AddressInfo).port}`)
+  await expect(client.signIn({ name: 'ada', password: passwordOf('ada') })).rejects.toThrow(
+    `${elsewhere.url}, after a redirect`,
+  )
+  expect(JSON.stringify(lines)).not.toContain('signed in')
 })
 
 test('a phone follows the feed', async () => {
