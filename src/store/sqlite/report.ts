@@ -2,13 +2,12 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { SQLITE_REPORT } from '#programs'
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
+import { QUOTES_AND_COMMENTS } from './report-copy.ts'
 import { DATABASE } from './schema.ts'
 import { startThread } from './thread.ts'
 
 /** A value in SQL. An integer is a bigint only beyond 2^53, as times in nanoseconds are. */
 export type SqlValue = string | number | bigint | Uint8Array | null
-
-const QUOTES_AND_COMMENTS = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[^]*?\*\//g
 
 /**
  * Runs one read-only statement on the database of a data directory, in a thread of its own.

@@ -1,7 +1,37 @@
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { readSql } from '../../../src/index.ts'
 import { run, scratchDir } from '../../cli/command.ts'
 import { shop } from '../../find/shop.ts'
+import { linkToken, officeWith, person, shopOf, signedIn } from '../people/fleet.ts'
+
+test('a copy by VACUUM INTO has the entries but no secrets, and is private', async () => {
+  const [data, out, ada] = [scratchDir(), scratchDir(), await person('ada', '**')]
+  const { office } = await officeWith({ people: [ada], tokens: [linkToken('depot', 'north/a')] })
+  const { shop: depot } = await shopOf(office, 'depot', { memory: false, data })
+  await signedIn(depot, 'ada')
+  await depot.state.set('sales/1', 1)
+  const notes = await depot.sql<{ value: Uint8Array }>(
+    "select value from records where key like '_secret%' and length(value) > 32",
+  )
+  const secrets = notes.map(({ value }) => Buffer.from(value))
+  expect(secrets.join()).toContain(ada.password)
+  expect(secrets.length).toBeGreaterThan(1)
+
+  await run(['sql', '--data', data, `vacuum into '${out}/command'`])
+  await depot.sql('vacuum into ?', [`${out}/it's`])
+  Array.from(readSql(data, `/* into */ VACUUM "main"\nINTO'${out}/' || 'sum'; -- nightly`))
+  writeFileSync(`${out}/uri`, '', { mode: 0o700 })
+  Array.from(readSql(data, `vacuum into 'file:${out}/uri'`))
+  expect(() => [...readSql(data, `vacuum into '${out}/sum'`)]).toThrow('already exists')
+  expect(readdirSync(out)).toEqual(['command', "it's", 'sum', 'uri'])
+  for (const name of readdirSync(out)) {
+    const file = `${out}/${name}`
+    expect(secrets.filter((secret) => readFileSync(file).includes(secret))).toEqual([])
+    expect(statSync(file).mode & 0o777).toBe(name === 'uri' ? 0o700 : 0o600)
+    expect([...readSql(file, 'select path from entries')]).toEqual([['path'], ['sales/1']])
+  }
+})
 
 test('sql reads a running and a stopped node, keeps text and digits, and writes nothing', async () => {
   const data = scratchDir()

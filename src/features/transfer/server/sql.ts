@@ -4,6 +4,7 @@ import { messageOf, skerryErrorFrom } from '../../../core/errors.ts'
 import { Connection, openDatabase, type Row } from '../../../store/sqlite/driver.ts'
 import { DATABASE } from '../../../store/sqlite/schema.ts'
 import { assertOneStatement } from '../../../store/sqlite/report.ts'
+import { vacuumTarget, writeReportCopy } from '../../../store/sqlite/report-copy.ts'
 
 /**
  * Runs one SQL statement on the database of a running or stopped node, read-only and on one snapshot. Rights and read
@@ -19,7 +20,9 @@ export function* readSql(data: string, sql: string): Generator<Row, void> {
     const statement = connection.database.prepare(sql)
     assertOneStatement(sql)
     yield statement.columns().map(({ name }) => name)
-    yield* connection.rows(sql)
+    const copy = vacuumTarget(connection.database, sql)
+    if (copy === undefined) yield* connection.rows(sql)
+    else writeReportCopy(connection.database, copy, openDatabase)
   } catch (error) {
     throw skerryErrorFrom(error, 'SQL_FAILED', messageOf(error))
   } finally {

@@ -1,7 +1,8 @@
 // The thread that runs one read-only statement, and posts its rows.
 import { parentPort, workerData } from 'node:worker_threads'
 import type { ReportData } from '../calls.ts'
-import type { Value } from '../driver.ts'
+import type { Statement, Value } from '../driver.ts'
+import { vacuumTarget, writeReportCopy } from '../report-copy.ts'
 import { DatabaseSync } from './database.ts'
 
 /** The bound on a result, which is held in memory whole. Each value counts its length and `VALUE_BYTES`. */
@@ -13,6 +14,14 @@ const database = new DatabaseSync(file, { readOnly: true })
 try {
   database.exec('PRAGMA busy_timeout = 5000')
   const statement = database.prepare(sql)
+  const copy = vacuumTarget(database, sql, values)
+  if (copy !== undefined) writeReportCopy(database, copy, (draft) => new DatabaseSync(draft))
+  parentPort!.postMessage(copy === undefined ? rowsOf(statement) : [])
+} finally {
+  database.close()
+}
+
+function rowsOf(statement: Statement): object[] {
   statement.setReadBigInts(true)
   const rows = []
   let bytes = 0
@@ -30,7 +39,5 @@ try {
       throw new Error(`its result has more than ${MAX_MEBIBYTES} MiB`)
     rows.push(row)
   }
-  parentPort!.postMessage(rows)
-} finally {
-  database.close()
+  return rows
 }

@@ -1,0 +1,67 @@
+import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { PRIVATE_FILE } from '../../core/mode.ts'
+import { noteKey, SECRET_NOTES } from '../layout.ts'
+import type { Database, Row } from './driver.ts'
+
+export const QUOTES_AND_COMMENTS = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[^]*?\*\//g
+
+/** Returns the file that a `VACUUM INTO` names; undefined for any other statement. */
+export function vacuumTarget(
+  database: Database,
+  sql: string,
+  values: Row = [],
+): string | undefined {
+  const bare = sql.replace(QUOTES_AND_COMMENTS, (text) => ' '.repeat(text.length))
+  const [head] = /^[\s;]*vacuum\b[^]*?\binto\b/i.exec(bare) ?? []
+  if (head === undefined) return undefined
+  // The name may be any expression, such as one with today's date.
+  const statement = database.prepare(`SELECT ${sql.slice(head.length)}`)
+  statement.setReturnArrays(true)
+  const [name] = statement.get(...values)!
+  if (typeof name !== 'string' || name === '') throw new Error('it names no file')
+  return name.startsWith('file:')
+    ? fileURLToPath(new URL(name, pathToFileURL('./')))
+    : resolve(name)
+}
+
+/**
+ * Copies a database without its secret notes: password hashes and signing keys. Only its owner can read a new file.
+ * An empty one keeps its mode.
+ */
+export function writeReportCopy(
+  source: Database,
+  target: string,
+  open: (file: string) => Database,
+): void {
+  const existing = statSync(target, { throwIfNoEntry: false })
+  if (existing?.size) throw new Error('output file already exists')
+  // The draft has the secrets, and only its owner can enter this directory.
+  const directory = mkdtempSync(`${target}.part-`)
+  let isCreated = false
+  try {
+    const file = join(directory, 'draft.sqlite')
+    vacuumInto(source, file)
+    const draft = open(file)
+    try {
+      const prefix = Buffer.from(noteKey(SECRET_NOTES)).toString('hex')
+      draft.exec(`DELETE FROM records WHERE hex(key) LIKE '${prefix}%'`)
+      if (!existing) writeFileSync(target, '', { flag: 'wx', mode: PRIVATE_FILE })
+      isCreated = !existing
+      // Deleted rows leave traces in their pages, so the draft is copied once more.
+      vacuumInto(draft, target)
+    } finally {
+      draft.close()
+    }
+  } catch (error) {
+    if (isCreated) rmSync(target, { force: true })
+    throw error
+  } finally {
+    rmSync(directory, { recursive: true })
+  }
+}
+
+function vacuumInto(database: Database, file: string): void {
+  database.exec(`VACUUM INTO '${file.replaceAll("'", "''")}'`)
+}
