@@ -473,7 +473,7 @@ export class Server {
         answerFailure(failureOf(error, bodyLimitBytes), request, reply, this.#logger),
     })
     app.setErrorHandler((error, request, reply) => {
-      const failure = failureOf(error, bodyLimitBytes)
+      const failure = failureOf(error, bodyLimitBytes, request.routeOptions.bodyLimit)
       this.#refused(failure.code, request)
       answerFailure(failure, request, reply, this.#logger)
     })

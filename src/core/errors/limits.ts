@@ -23,8 +23,8 @@ export const limitErrors = {
   },
   BODY_TOO_LARGE: {
     status: 413,
-    message: (limit: number) =>
-      `the body is larger than ${limit} bytes; send less or raise the body limit`,
+    message: (limit: number, isConfigurable = false) =>
+      `the body is larger than ${limit} bytes; send less${isConfigurable ? " or raise 'bodyLimitBytes'" : ''}`,
   },
   HEADERS_TOO_LARGE: {
     status: 431,

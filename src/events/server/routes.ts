@@ -245,7 +245,9 @@ function answerError(error: unknown, request: FastifyRequest, reply: FastifyRepl
     return reply.code(error.status).send({ code: error.code, message: error.message })
   }
   if ((error as { code?: string }).code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
-    const { status, code, message } = skerryError('BODY_TOO_LARGE', request.routeOptions.bodyLimit)
+    const { bodyLimit } = request.routeOptions
+    const isConfigurable = bodyLimit === request.server.initialConfig.bodyLimit
+    const { status, code, message } = skerryError('BODY_TOO_LARGE', bodyLimit, isConfigurable)
     return reply.code(status).send({ code, message })
   }
   const { statusCode = 500, code = 'INTERNAL' } = error as { statusCode?: number; code?: string }

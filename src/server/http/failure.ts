@@ -23,11 +23,19 @@ export function failureJson(failure: SkerryError): string {
   })
 }
 
-/** Converts an exception of a route or Fastify into the error for the client. */
-export function failureOf(thrown: unknown, bodyLimitBytes: number): SkerryError {
+/**
+ * Converts an exception of a route or Fastify into the error for the client.
+ * @param routeLimitBytes the body limit of the route, which may have a fixed one in place of the node's
+ */
+export function failureOf(
+  thrown: unknown,
+  bodyLimitBytes: number,
+  routeLimitBytes = bodyLimitBytes,
+): SkerryError {
   if (thrown instanceof SkerryError) return thrown
   const { code, statusCode, message } = thrown as Partial<FastifyError>
-  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') return skerryError('BODY_TOO_LARGE', bodyLimitBytes)
+  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE')
+    return skerryError('BODY_TOO_LARGE', routeLimitBytes, routeLimitBytes === bodyLimitBytes)
   if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE') return skerryError('CONTENT_TYPE_INVALID')
   if (statusCode !== undefined && statusCode >= 400 && statusCode < 500) {
     return skerryErrorFrom(thrown, 'REQUEST_INVALID', message ?? 'it is malformed')

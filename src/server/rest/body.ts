@@ -7,7 +7,7 @@ import { textOf } from '../../runtime/utf8.ts'
 export const JSON_TYPE = 'application/json; charset=utf-8'
 
 /** Makes a body parser with a size limit. Fastify's own parser adds about 5% to a small write. */
-function bodyReader(limitBytes: number) {
+function bodyReader(limitBytes: number, isConfigurable: boolean) {
   return (
     { headers }: FastifyRequest,
     payload: IncomingMessage,
@@ -20,7 +20,7 @@ function bodyReader(limitBytes: number) {
       if (!isDone) done(error, body)
       isDone = true
     }
-    const tooLarge = () => finish(skerryError('BODY_TOO_LARGE', limitBytes))
+    const tooLarge = () => finish(skerryError('BODY_TOO_LARGE', limitBytes, isConfigurable))
     if (Number(headers['content-length']) > limitBytes) return tooLarge()
     payload.on('data', (part: Buffer) => {
       bytes += part.length
@@ -50,12 +50,9 @@ export function bodyText(body: Buffer | undefined): string {
 }
 
 /** Makes the routes of a scope ignore the content type: every body is checked as JSON and stored verbatim. */
-export function readBodiesAsJson(
-  app: FastifyInstance,
-  limitBytes = app.initialConfig.bodyLimit!,
-): void {
+export function readBodiesAsJson(app: FastifyInstance, fixedLimitBytes?: number): void {
   app.removeAllContentTypeParsers()
-  const reader = bodyReader(limitBytes)
+  const reader = bodyReader(fixedLimitBytes ?? app.initialConfig.bodyLimit!, !fixedLimitBytes)
   // Registering the usual type by name gives Fastify a fast lookup.
   for (const type of ['application/json', '*']) app.addContentTypeParser(type, reader)
 }
