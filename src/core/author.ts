@@ -23,3 +23,13 @@ export function authorMembers({ by, via }: Author): string {
   if (by === undefined && via === undefined) return ''
   return `,${JSON.stringify({ by, via }).slice(1, -1)}`
 }
+
+/** Returns the form in which users' names are compared: phones begin with a capital letter, and end with a space. */
+export function foldedName(name: string): string {
+  return name.normalize('NFKC').trim().toLowerCase()
+}
+
+/** True if a write's author has this name, in any spelling that a sign-in would accept. */
+export function isWrittenBy(author: AuthorFields | undefined, name: string): boolean {
+  return author?.by !== undefined && foldedName(author.by) === foldedName(name)
+}

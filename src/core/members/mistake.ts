@@ -1,3 +1,4 @@
+import { isWrittenBy } from '../author.ts'
 import { tombstone } from '../entry.ts'
 import type { Version } from './encoding/paged.ts'
 import { versionIn } from './entries.ts'
@@ -77,7 +78,8 @@ class Planning {
       if (!isLostDelivery(each) || each.keptAt! < mistake.since) return false
       const { whole } = versionIn(each.entry)
       const isSelected =
-        this.#isInPeriod(whole) && (mistake.by ?? whole.author.by) === whole.author.by
+        this.#isInPeriod(whole) &&
+        (mistake.by === undefined || isWrittenBy(whole.author, mistake.by))
       return whole.stamp <= mistake.until && !isSelected
     })
     const seen = history.filter((each) => !isLostDelivery(each))
@@ -107,7 +109,9 @@ class Planning {
   readonly #isMistake = (write: Stamped): boolean => {
     const { by } = this.#mistake
     if (!this.#isInPeriod(write)) return false
-    return by === undefined ? !this.#isForeignCreation(write) : this.#authorOf(write)?.by === by
+    return by === undefined
+      ? !this.#isForeignCreation(write)
+      : isWrittenBy(this.#authorOf(write), by)
   }
 
   #isInPeriod(write: Stamped): boolean {

@@ -1,4 +1,5 @@
 import type { FastifyInstance } from 'fastify'
+import { isWrittenBy } from '../../core/author.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { stampOf } from '../../core/entry.ts'
 import { assertKey, EVERYTHING, matches } from '../../core/path.ts'
@@ -88,7 +89,7 @@ async function written(
       (write) =>
         write.updated >= since &&
         (origin === undefined || origin === write.origin || origin === write.via) &&
-        (by === undefined || by === write.by),
+        (by === undefined || isWrittenBy(write, by)),
     )
   try {
     const { versions } = await state.history(path, { limit: MAX_LOOKED_PATHS })

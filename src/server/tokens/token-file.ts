@@ -1,5 +1,6 @@
 import { Ajv, type ErrorObject } from 'ajv'
 import { hash } from 'node:crypto'
+import { foldedName } from '../../core/author.ts'
 import { messageOf } from '../../core/errors.ts'
 import { faultOf } from '../../core/json-syntax.ts'
 import { momentIn } from '../../core/moment.ts'
@@ -64,10 +65,7 @@ export function checkTokenFile(file: unknown): TokenFile {
   return file
 }
 
-/** The form in which names of people are compared: phones begin with a capital letter, and end with a space. */
-export function foldedName(name: string): string {
-  return name.normalize('NFKC').trim().toLowerCase()
-}
+export { foldedName }
 
 /** The SHA-256 of a token, in lower-case hex. */
 export function digestOf({ token, sha256 }: Pick<TokenRecord, 'token' | 'sha256'>): string {
