@@ -33,11 +33,13 @@ test('the program of the manual signs in, and the client is then online as that 
   const { code } = blocks.find(
     (block) => block.page === 'docs/people.md' && block.language === 'ts',
   )!
-  const source = `async (connect, url, password) => { ${code}; return { client, token, expires } }`
+  const source = `async (connect, url, password, localStorage) => { ${code}; return { client, token, expires } }`
   const run = runInThisContext(source) as (...given: unknown[]) => Promise<{ client: Client }>
   const folder = await directory()
   const open = (url: string, options: object) => opened(url, { ...options, directory: folder })
-  const { client, ...signedIn } = await run(open, office.url, passwordOf('ada'))
+  const saved = {}
+  const { client, ...signedIn } = await run(open, office.url, passwordOf('ada'), saved)
+  expect(Object.values(saved)).toEqual(Object.values(signedIn).slice(0, 1))
   expect(Object.values(signedIn)).toEqual([expect.any(String), expect.any(String)])
   expect(client.sync.state).toMatchObject({ online: true, principal: 'ada', lastError: undefined })
   expect(await client.set('notes/ada', 1)).toMatchObject({ outcome: 'written' })
