@@ -52,12 +52,12 @@ function poorLink({ peer: node, forgotten, recentLosses, lateMs }: PeerStatus): 
   if (recentLosses >= FLAPPING_LOSSES && !forgotten) {
     const says = `has lost its link ${countOf(recentLosses)} times in ${spanOf(LOSS_WINDOW_MS)}.`
     const advice =
-      'Check its line, the timeouts of proxies, and whether it restarts. The log has each reason.'
+      'Check its network, the timeouts of proxies, and whether it restarts. The log has each reason.'
     return [{ ...about, kind: 'flapping', says, advice }]
   }
   const says = `is linked, but has not caught up for ${spanOf(lateMs, 1)}.`
   const advice =
-    'After a long absence this passes. Otherwise more is written than its line carries.'
+    'After a long absence this passes. Otherwise more is written than its connection carries.'
   return lateMs >= SLOW_MS ? [{ ...about, kind: 'slow', says, advice }] : []
 }
 
@@ -77,8 +77,8 @@ function unsharedKeys(node: string, link: LinkStatus): Finding[] {
   const kind = bounded ? 'no-rights' : 'not-shared'
   const about = { kind, urgency: 'now', node, action: 'What to check' } as const
   const remedy = (rights: string) =>
-    `${bounded ? `Give its token ${rights} at ${peer} and share` : 'Share'} the key there. If it is not meant for ${peer}, name it by --local-key here.`
-  const advice = remedy('the rights write and delete')
+    `${bounded ? `Give its token ${rights} at ${peer} and share` : 'Share'} the pattern there. If it is not meant for ${peer}, name it by --local-key here.`
+  const advice = remedy('the permissions write and delete')
   const found: Finding[] = []
   const left = unshared.filter((key) => !keys.some((shared) => intersect(key, shared)))
   if (bounded && left.length > 0) {
@@ -95,7 +95,7 @@ function unsharedKeys(node: string, link: LinkStatus): Finding[] {
     found.push({
       ...about,
       says,
-      advice: `${remedy('the right read')} If it only goes there, name it by --push-key.`,
+      advice: `${remedy('the permission read')} If it only goes there, name it by --push-key.`,
     })
   }
   return found
@@ -193,7 +193,7 @@ function withheld({ peers, links, withheld: total }: SyncStatus): Finding[] {
     if (peer === undefined || unaccepted.count === 0) continue
     const they = unaccepted.count === 1 ? 'it' : 'they'
     const says = `withholds ${counted(unaccepted.count, 'version')} of this node, as ${they} may undo deletes or replace evicted entries.`
-    const advice = `Decide what stays on the page of ${peer}, or with skerry withheld there.`
+    const advice = `Decide what stays on the dashboard of ${peer}, or with skerry withheld there.`
     found.push({ ...about, node: peer, says, advice })
   }
   return found

@@ -24,6 +24,6 @@ function findingOf(index: IndexStatus): Finding | undefined {
     advice:
       state === 'failed'
         ? 'The next query builds it again.'
-        : 'Index fewer members, or raise --max-old-space-size of Node, and restart.',
+        : 'Index fewer fields, or raise --max-old-space-size of Node, and restart.',
   }
 }

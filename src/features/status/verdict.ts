@@ -223,7 +223,7 @@ function awayItem(node: FleetNode, { overview: { nodes, nowMs } }: Context): Ite
     says: `${away}${awayDetail(node, behind)}.`,
     advice: isStranger
       ? `Check the address, and whether a node runs there.${errorOf(node)}`
-      : `It links again by itself once it runs and has a connection: check its power, then its line. Nothing that was written there is lost.${errorOf(node)} Forget it only if it is gone for good.`,
+      : `It links again by itself once it runs and has a connection: check its power, then its network. Nothing that was written there is lost.${errorOf(node)} Forget it only if it is gone for good.`,
     ...(!isStranger && { command: `skerry forget ${id}` }),
   }
 }

@@ -204,7 +204,7 @@ function refusedWrites({ refusedWrites: { count, named } }: ServerFacts): Findin
     ...{ kind: 'refused-writes', urgency: 'now', action: 'See which', paths: [first.path] },
     says: `${counted(count, 'write')} of ${listed(names)} ${count === 1 ? 'is' : 'are'} refused by this node: ${first.code} at ${first.path}.`,
     advice:
-      'They are on these clients only. Mend the right, filter or schema that refuses them, and they arrive by themselves.',
+      'They are on these clients only. Fix the permission, filter or schema that refuses them, and they arrive by themselves.',
     command: 'skerry status --json',
   }
 }
