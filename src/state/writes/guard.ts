@@ -1,9 +1,9 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, tombstone } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { type Edit, isObject, valuesOf } from '../../core/members/members.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import type { ConditionalRight, DataVerb } from '../../core/query/right.ts'
-import type { Decide, Write, Writer } from '../../store/store.ts'
+import type { Decide, Write, Writer, Written } from '../../store/store.ts'
 import { PatchEdit } from './members.ts'
 import { readPointersIn } from './operations.ts'
 
@@ -56,6 +56,14 @@ export class WriteGuard {
     this.#asked = asked
     this.#by = asked.by!
     this.#rights = rights
+  }
+
+  /** Answers a repeated write as if its entry were missing, if conditional rights now hide that from the writer. */
+  static redacted(written: Written, by: Caller | undefined): Written {
+    const { entry, isRetry } = written
+    const guard = isRetry && entry && WriteGuard.of({ op: 'set', path: entry.path, by })
+    if (!guard || guard.#mayRead(entry.data === null ? undefined : entry)) return written
+    return { ...written, entry: tombstone(entry.path, 0n, '') }
   }
 
   /** Makes a planned write check the rights, before any condition, patch or filter sees the entry. */

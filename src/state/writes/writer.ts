@@ -16,6 +16,7 @@ import {
   type Performed,
 } from './commitment.ts'
 import { deliver, requestOf } from './delivery.ts'
+import { WriteGuard } from './guard.ts'
 import { Line } from './line.ts'
 import { allWithKey, plannedOnce, repeatIn, withKey } from './once.ts'
 import type { Rules } from '../rules/rules.ts'
@@ -209,7 +210,9 @@ export class Writer {
       throw error
     }
     const commitment = place?.wait(changesOf(written))
-    const result = plan.result(written)
+    const result = plan.result(
+      written.map((each, at) => WriteGuard.redacted(each, plan.writes[at]?.by)),
+    )
     for (const { entry, changed, isRetry } of written)
       if (changed && !isRetry && entry!.data !== null) rules.afterWrite(entry!.path)
     const repeat = repeatIn(plan.writes, written)
