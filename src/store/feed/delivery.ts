@@ -11,11 +11,13 @@ import { includes, joined, type Span, unpackSpans } from './spans.ts'
 /**
  * Applies each write of an offline client exactly once, even if the written entry has since been deleted.
  *
- * To detect duplicates, the store saves two things in the same commit as the writes:
+ * To detect duplicates, the store saves three things in the same commit as the writes:
  *
  * - The highest timestamp received from each client id. Clients send in order, so older writes are duplicates.
  * - The timestamp ranges of the client's completed writes. These are needed because a client retries refused writes
  * under a new client id. If a response was lost, that retry may include writes that were already applied.
+ * - The first timestamps of restamped writes. After an interrupted takeover, two storages of a device have the same
+ * write, and each corrects a fast clock by another amount.
  */
 export async function deliver(
   group: Group,
@@ -27,7 +29,10 @@ export async function deliver(
   const noted = read(markKey(origin))
   const before = noted === undefined ? 0n : readStamp(unpack(noted), 'mark')
   const settled = new Map<string, Span[]>()
+  const restamped = new Map<string, Span[]>()
   for (const outbox of outboxesOf(deliveries)) {
+    const firstStamps = read(restampedKey(outbox))
+    restamped.set(outbox, firstStamps ? unpackSpans(firstStamps) : [])
     const bytes = read(spansKey(outbox))
     // Older releases saved no ranges for a client's first id. The highest timestamp alone decides then.
     if (bytes !== undefined) settled.set(outbox, unpackSpans(bytes))
@@ -36,6 +41,8 @@ export async function deliver(
   // Read the clock once, so that time can't pass between the parts of a batch.
   const horizon = clock.horizon()
   const changed = new Map<string, Span[]>()
+  const addSpan = (key: string, stored: Span[], span: Span) =>
+    changed.set(key, joined(changed.get(key) ?? stored, span))
   const losses = new Losses(group, origin, engine)
   let mark = before
   let joinedPlace: Delivery['place']
@@ -50,10 +57,12 @@ export async function deliver(
     const spans = place && settled.get(place.outbox)
     // Ask for the write's own stamp, since a batch may be settled but for additions that wait.
     const { stamp: own, setBack = 0n } = delivery
+    const minted = own + setBack
     // What was settled under a fast clock spans the corrected stamps too. So a restamped write that is new to this
     // client id is a repeat only if its first stamp was settled.
-    const isNew = stamp > before && !includes(spans ?? [], own + setBack) && !isStored(delivery)
-    if (spans !== undefined && includes(spans, own) && !isNew)
+    const isNew = stamp > before && !includes(spans ?? [], minted) && !isStored(delivery)
+    const firstStamps = place ? restamped.get(place.outbox)! : []
+    if ((includes(spans ?? [], own) && !isNew) || includes(firstStamps, minted))
       return { path, outcome: losses.ofRepeat(delivery) }
     if (stamp > horizon) return { path, outcome: 'ahead' }
     if (stamp <= before)
@@ -64,8 +73,10 @@ export async function deliver(
     // All deletes of one glob share their position in the client's queue, so it is added once.
     if (place !== undefined && place !== joinedPlace) {
       joinedPlace = place
-      changed.set(place.outbox, joined(changed.get(place.outbox) ?? spans ?? [], place.span))
+      addSpan(spansKey(place.outbox), spans ?? [], place.span)
     }
+    if (place !== undefined && setBack > 0n && minted === BigInt.asIntN(64, minted))
+      addSpan(restampedKey(place.outbox), firstStamps, [minted - 1n, minted])
     return { path, outcome }
   }
   const delivered: Delivered[] = []
@@ -73,7 +84,7 @@ export async function deliver(
   await group.slice.each(deliveries, (delivery) => delivered.push(apply(delivery)))
   await group.recount(first)
   if (mark > before) group.keep({ key: markKey(origin), value: pack(mark) })
-  for (const [outbox, spans] of changed) group.keep({ key: spansKey(outbox), value: pack(spans) })
+  for (const [key, spans] of changed) group.keep({ key, value: pack(spans) })
   losses.save(deliveries, delivered)
   return delivered
 }
@@ -81,7 +92,12 @@ export async function deliver(
 /** Lists the keys of the notes that {@link deliver} may read. */
 export function noteKeysOf(origin: string, deliveries: readonly Delivery[]): string[] {
   const outboxes = outboxesOf(deliveries)
-  return [markKey(origin), ...outboxes.map(spansKey), ...[origin, ...outboxes].map(lossesKey)]
+  return [
+    markKey(origin),
+    ...outboxes.map(spansKey),
+    ...outboxes.map(restampedKey),
+    ...[origin, ...outboxes].map(lossesKey),
+  ]
 }
 
 function outboxesOf(deliveries: readonly Delivery[]): string[] {
@@ -94,4 +110,8 @@ function markKey(origin: string): string {
 
 function spansKey(outbox: string): string {
   return noteKey(`settled ${outbox}`)
+}
+
+function restampedKey(outbox: string): string {
+  return noteKey(`restamped ${outbox}`)
 }

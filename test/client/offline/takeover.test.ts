@@ -1,9 +1,12 @@
 import { expect, test, vi } from 'vitest'
+import { deliveriesOf } from '../../../src/client/offline/outbox/delivery.ts'
 import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
 import { takeOver } from '../../../src/client/offline/session/takeover.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { system } from '../../../src/client/system.ts'
+import { readDelivery } from '../../../src/state/writes/client-write.ts'
+import { runningNode } from '../../server/running.ts'
 
 const TAKEOVER = { platform: system, author: 'ada', taker: 'bob', isDevice: false }
 
@@ -46,4 +49,23 @@ test('a takeover removes a write that its author has restamped meanwhile', async
   })
   await move()
   expect(await stamps()).toEqual([[], [900n]])
+})
+
+test.each([
+  ['by another amount', 300n],
+  ['not at all', 0n],
+])('a node takes a restamped write once, if its second copy is set back %s', async (_, second) => {
+  const { state, store } = await runningNode()
+  const minted = store.time() + 1_000_000_000n
+  const deliver = (client: string, setBackMs: bigint) => {
+    const setBack = setBackMs * 1_000_000n
+    const write = { kind: 'set', path: 'sale', data: 1, outbox: 'a'.repeat(32) } as const
+    const writes = [{ ...write, stamp: minted - setBack, setBack }]
+    const [delivery] = deliveriesOf({ client, writes, refused: [] })
+    return state.text.deliver(client, readDelivery(`[${delivery!.texts.join()}]`))
+  }
+  expect(await deliver('b'.repeat(32), 120_000n)).toEqual(['written'])
+  await state.delete('sale')
+  expect(await deliver('c'.repeat(32), second)).toEqual(['known'])
+  expect(await state.get('sale')).toBeNull()
 })
