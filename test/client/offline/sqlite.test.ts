@@ -13,6 +13,7 @@ import { runningNode } from '../../server/running.ts'
 import { connected, untilOnline } from '../connected.ts'
 import { Quota } from './quota.ts'
 import { sqlDatabase } from './sql-database.ts'
+import { NOWHERE } from './tablet.ts'
 
 /** Opens a new connection to the database in a folder. */
 function storageIn(directory: string) {
@@ -83,4 +84,19 @@ test('on a disk that is really full, a delivered file is evicted for a sale', as
   line.mend()
   await client.sync.caughtUp()
   expect((await node.state.get('sales/1'))?.data).toHaveLength(sale.length)
+})
+
+test('erase on a full disk leaves nothing in free pages', async (context) => {
+  const disk = smallDisk(16) ?? context.skip('mounting a small disk is not allowed')
+  const client = connected(NOWHERE, { offline: true, storage: storageIn(disk) })
+  await client.set('stops/1', await client.files.put(new Blob(['SECRET'.repeat(700_000)])))
+  expect(() => appendFileSync(`${disk}/filler`, new Uint8Array(2 ** 24))).toThrow('ENOSPC')
+  const texts = ['SECRET', 'CRETSE', 'ETSECR'].map(btoa)
+  const found = () =>
+    readdirSync(disk).filter((name) =>
+      texts.some((text) => readFileSync(`${disk}/${name}`).includes(text)),
+    )
+  expect(found()).toContain('skerry.db')
+  await client.erase({ unsent: true })
+  expect(found()).toEqual([])
 })

@@ -39,6 +39,12 @@ const SETUP = `
 /** Sends filler through the whole journal. That allocates it, and overwrites the deleted rows in it. */
 const FILL_JOURNAL = `UPDATE skerry_filler SET bytes = randomblob(${JOURNAL_BYTES})`
 
+/** Frees the pages that {@link wipeFreePages} has filled. They hold only zeros, and so need no room in the journal. */
+const DROP_ZEROS = 'DELETE FROM skerry_filler WHERE rowid > 1'
+
+/** The most zeros in one row, well below SQLite's limit. */
+const MAX_ZERO_BYTES = 256 * 1024 * 1024
+
 const OF_TABLE = 'FROM skerry_rows WHERE storage = ? AND name = ?'
 
 /** One queue for all databases, since expo-sqlite gives several objects the same connection. */
@@ -51,9 +57,52 @@ export async function sqliteEngine(database: SqlDatabase, storage: string): Prom
 
 async function setUp(database: SqlDatabase): Promise<void> {
   await database.execAsync(SETUP)
+  // The app may have been killed during a wipe.
+  await withFastDelete(database, () => database.execAsync(DROP_ZEROS))
   if ((await database.getAllAsync('SELECT 1 FROM skerry_filler', [])).length > 0) return
   const insert = `INSERT INTO skerry_filler VALUES (zeroblob(${JOURNAL_BYTES}))`
   await database.execAsync(`${insert}; ${FILL_JOURNAL}`)
+}
+
+/** Runs `change` without overwriting the pages that it frees. */
+async function withFastDelete<T>(database: SqlDatabase, change: () => Promise<T>): Promise<T> {
+  await database.execAsync('PRAGMA secure_delete = FAST')
+  try {
+    return await change()
+  } finally {
+    await database.execAsync('PRAGMA secure_delete = ON')
+  }
+}
+
+/** Overwrites the rows that were deleted on a full disk. Unlike VACUUM, reusing free pages takes no room. */
+async function wipeFreePages(database: SqlDatabase): Promise<void> {
+  const pragma = async (name: string) =>
+    ((await database.getAllAsync(`PRAGMA ${name}`, [])) as Record<string, number>[])[0]![name]!
+  const pageBytes = await pragma('page_size')
+  try {
+    for (let free; (free = await pragma('freelist_count')) > 0;) {
+      // An overflow page has a link of 4 bytes. A seventh of a page stays in the row, so the last one is filled exactly.
+      const pages = Math.min(free, MAX_ZERO_BYTES / pageBytes)
+      const bytes = pages * (pageBytes - 4) + Math.ceil(pageBytes / 7)
+      await database.execAsync(`INSERT INTO skerry_filler VALUES (zeroblob(${bytes}))`)
+    }
+  } finally {
+    await withFastDelete(database, () => database.execAsync(DROP_ZEROS))
+  }
+}
+
+async function wipeJournal(database: SqlDatabase): Promise<void> {
+  // After a spill of the cache, the journal goes on at the next sector, and keeps its old bytes in the gap.
+  await database.execAsync('PRAGMA cache_spill = OFF')
+  try {
+    await database.execAsync(FILL_JOURNAL)
+  } finally {
+    await database.execAsync('PRAGMA cache_spill = ON')
+  }
+}
+
+function ignoreFull(error: unknown): void {
+  if (!isFull(error)) throw error
 }
 
 type Statement = [sql: string, parameters: string[]]
@@ -80,9 +129,9 @@ class SqliteEngine implements Engine {
   purge(_names: readonly TableName[], run: Step<void>): Promise<void> {
     return inOrder(async () => {
       await this.#change(run)
-      await this.#database.execAsync(FILL_JOURNAL).catch((error: unknown) => {
-        if (!isFull(error)) throw error
-      })
+      // A full copy-on-write file system can overwrite nothing, and must still evict.
+      await wipeFreePages(this.#database).catch(ignoreFull)
+      await wipeJournal(this.#database).catch(ignoreFull)
     })
   }
 
@@ -97,12 +146,7 @@ class SqliteEngine implements Engine {
       if (!isFull(error)) throw error
     }
     // To overwrite deleted rows, SQLite first copies them into the journal. A full disk has no room for that.
-    await this.#database.execAsync('PRAGMA secure_delete = FAST')
-    try {
-      return await this.#transact('BEGIN IMMEDIATE', run)
-    } finally {
-      await this.#database.execAsync('PRAGMA secure_delete = ON')
-    }
+    return withFastDelete(this.#database, () => this.#transact('BEGIN IMMEDIATE', run))
   }
 
   async #transact<T>(begin: string, run: Step<T>): Promise<T> {
