@@ -215,3 +215,14 @@ test('a device that changes nodes has what each one allows, and loses no report'
   await expect.poll(async () => dataOf(await waiting.list('visits/*'))).toEqual(reported)
   expect(dataOf(await (await device.start()).list('visits/*'))).toEqual(reported)
 })
+
+test('a report that a lagging node refused is retried on the same connection', async () => {
+  const { node, state } = await office()
+  await state.set('visits/1', { carer: 'bob' })
+  const client = await tablet({ token }).visit(node)
+  await expect(client.patch('visits/1', { report: 'ok' })).rejects.toMatchObject({ status: 403 })
+  await state.patch('visits/1', { carer: 'ada' })
+  await expect
+    .poll(async () => (await state.get('visits/1'))?.data, { timeout: 20_000 })
+    .toEqual({ carer: 'ada', report: 'ok' })
+})
