@@ -14,10 +14,12 @@ import {
   fileTarget,
   OFFSET_HEADER,
   Pace,
+  referencesIn,
   UNKNOWN_TYPE,
   type UploadProgress,
 } from '../../core/file.ts'
 import { PRIVATE_FILE } from '../../core/mode.ts'
+import { urlPath } from '../../core/path.ts'
 import { appendInSteps } from '../../runtime/large-file.ts'
 
 /** The number of pieces that may bring an upload no further. */
@@ -57,6 +59,24 @@ export function addFile(program: Command): void {
     .action((path: string, file: string, flags: Flags) =>
       (file === '-' ? printFile(path, flags) : get(path, file, flags)).catch(failing(file)),
     )
+  addRemoteFlags(group.command('attach'))
+    .description('give a reference its file, which the node has for another entry')
+    .argument('<path>', 'the entry with the reference', plainPath)
+    .argument('<hash>', 'the $file of the reference')
+    .action(attach)
+}
+
+async function attach(path: string, hash: string, flags: Flags): Promise<void> {
+  const remote = new Remote(flags)
+  const entry: unknown = JSON.parse(await remote.text('GET', `/${urlPath(path)}`))
+  const reference = referencesIn(entry).find(({ $file }) => $file === hash)
+  if (reference === undefined) throw skerryError('FILE_UNKNOWN', path)
+  // An upload needs no bytes if the caller may read the file elsewhere.
+  const target = withQuery(FILES_ROUTE, { file: hash, size: `${reference.size}`, path })
+  const { complete } = JSON.parse(await remote.text('POST', target)) as UploadProgress
+  if (!complete)
+    throw skerryError('FILE_FAILED', hash, 'this node has it for no entry that you may read')
+  await print(JSON.stringify(reference))
 }
 
 async function put(file: string, flags: Flags): Promise<void> {

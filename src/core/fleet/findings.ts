@@ -44,6 +44,7 @@ export const FINDINGS = {
   unshared: row('has entries that no shared key covers'),
   'in-doubt': row('has counts that are in doubt'),
   'lost-files': row('has lost files that entries refer to'),
+  'unattached-files': row('has references that got no file'),
   damaged: row('has damaged records', 'SkerryDataDamaged'),
   withheld: row('knows of withheld versions'),
   index: row('has an index with duplicates, or out of use'),

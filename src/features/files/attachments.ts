@@ -126,13 +126,33 @@ export class Attachments {
         before = claims.length
         claims = await this.#undecided(claims, file)
       }
-      return claims
+      const passedOn = claims
         .filter(({ isPassedOn }) => !isPassedOn)
         .flatMap((claim): Fact[] => [
           { ...claim, isPassedOn: true },
           ...(goesUp(claim.path!) ? [{ ...claim, kind: 'owed' as const }] : []),
         ])
+      return [...passedOn, ...(await this.#stuck(claims, file))]
     })
+  }
+
+  /** Marks the open claims that need an operator. Their files become wanted, in case a peer has granted them. */
+  async #stuck(claims: readonly Fact[], file: string): Promise<Fact[]> {
+    const { ledger, store, volume, goesUp } = this.#context
+    // The leader decides the others, and reports them.
+    const own = claims.filter(({ path }) => !goesUp(path!))
+    const isHere = own.length > 0 && (await volume.size(file)) !== undefined
+    const source = isHere ? (await ledger.list('attachment', file))[0]?.path : undefined
+    const facts: Fact[] = []
+    for (const { path = '', dueInMs } of own) {
+      if (source === undefined && dueInMs !== 0) continue
+      const wanted: Fact = { kind: 'wanted', file, path, isAhead: true }
+      const known = ledger.open.get(ledger.nameOf(wanted))
+      if (known?.loss === 'unattached' && known.source === source) continue
+      if ((await store.read(path))?.data?.includes(file))
+        facts.push({ ...wanted, ...known, loss: 'unattached', source })
+    }
+    return facts
   }
 
   /** Remembers which references a read filter showed before they left an entry, since they may have moved to another. */
@@ -167,7 +187,7 @@ export class Attachments {
       if (known && (isAhead || !known.isAhead)) return []
       if ((await this.sizeAt(path, file)) !== undefined) return []
       const from = asked ?? (await store.placed(path))?.from ?? ''
-      return [{ from, ...(known?.loss && { loss: known.loss }), ...fact }]
+      return [{ ...(known?.loss && known), from, ...fact }]
     })
   }
 
@@ -228,11 +248,18 @@ export class Attachments {
     return undefined
   }
 
-  #save(at: { file: string; path: string; size: number }, isOwed: boolean, dropped: Fact[] = []) {
-    const { ledger, goesUp } = this.#context
+  async #save(
+    at: { file: string; path: string; size: number },
+    isOwed: boolean,
+    dropped: Fact[] = [],
+  ) {
+    const { ledger, goesUp, changed } = this.#context
     const facts: Fact[] = [{ kind: 'attachment', ...at }]
     if (isOwed && goesUp(at.path)) facts.push({ kind: 'owed', ...at })
-    return ledger.save(facts, [...dropped, { kind: 'wanted', ...at }])
+    const wanted: Fact = { kind: 'wanted', ...at }
+    const wasReported = ledger.open.get(ledger.nameOf(wanted))?.loss !== undefined
+    await ledger.save(facts, [...dropped, wanted])
+    if (wasReported) changed()
   }
 
   #claimsOf({ owner, reads, scopes }: Bearer, path: string, files: readonly string[]): Fact[] {

@@ -3,9 +3,13 @@ import { TimeSlice } from '../../core/time-slice.ts'
 import { MAX_PAGE_CHARACTERS, type Store } from '../../store/store.ts'
 import type { FileContext } from './context.ts'
 import { damagedName, type Fact } from './ledger.ts'
+import { unattachedFiles } from './losses.ts'
 import { partialName } from './uploads.ts'
 
 const PAGE = 100
+
+/** The time that the writer of a reference has to send its file, before the operator is told. */
+const CLAIM_DUE_MS = 24 * 3_600_000
 
 /** True if the entry at a path refers to the file, or one of its deferred or earlier versions does. */
 export async function isReferred(store: Store, path: string, file: string): Promise<boolean> {
@@ -31,17 +35,25 @@ export async function collect(
   const { ledger, volume, store, env } = context
   const withheld = await withheldFiles(store)
   const damaged = new Set(store.disk?.damage.paths())
+  const unattached = new Set(unattachedFiles(ledger).map(({ file }) => file))
   const slice = new TimeSlice(env)
   const isNeeded = async ({ file, path, ...rest }: Fact): Promise<boolean> => {
     // The peer keeps a claim that it has passed on, and sends it again with each link.
     if (path === undefined || (rest.kind === 'claim' && rest.from !== undefined)) return false
     if (withheld.has(file) || damaged.has(path) || (await isReferred(store, path, file)))
       return true
-    return rest.kind === 'attachment' && ledger.has({ kind: 'owed', file, path })
+    if (rest.kind !== 'attachment') return false
+    // The operator needs the file of a deleted entry to repair a copy of its reference.
+    return unattached.has(file) || ledger.has({ kind: 'owed', file, path })
   }
   const aged = async (fact: Fact): Promise<Fact> => {
     const { idleMs, ...fresh } = fact
-    if (await isNeeded(fact)) return idleMs === undefined ? fact : fresh
+    if (await isNeeded(fact)) {
+      const { kind, dueInMs = Math.min(CLAIM_DUE_MS, ttlMs) } = fact
+      if (kind === 'claim' && dueInMs > 0)
+        return Object.assign(fresh, { dueInMs: Math.max(0, dueInMs - elapsedMs) })
+      return idleMs === undefined ? fact : fresh
+    }
     const size = fact.kind === 'partial' ? await volume.size(partialName(fact)) : undefined
     if (size !== undefined && size !== fact.size) return { ...fresh, size }
     return { idleMs: idleMs === undefined ? 0 : idleMs + elapsedMs, ...fresh }

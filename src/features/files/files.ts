@@ -13,7 +13,7 @@ import { Attachments } from './attachments.ts'
 import { collect } from './collection.ts'
 import type { FileContext } from './context.ts'
 import { Exchange, type ExchangeContext } from './exchange.ts'
-import { diagnoseFiles, diagnoseLosses } from './findings.ts'
+import { diagnoseFiles, diagnoseLosses, diagnoseUnattached } from './findings.ts'
 import type { Fact } from './ledger.ts'
 import { confirmLoss, Losses, lostFiles, needsSearch } from './losses.ts'
 import { RecoveredFiles } from './recovery.ts'
@@ -69,7 +69,8 @@ export class Files {
     this.#settings = settings
     context.ledger.listeners.add((fact) => {
       this.#startCollecting()
-      if (fact.kind === 'owed' || fact.loss === 'known') context.changed()
+      if (fact.kind === 'owed' || fact.loss === 'known' || fact.loss === 'unattached')
+        context.changed()
       if (needsSearch(fact)) search(fact.path!, fact.file)
       for (const exchange of this.#exchanges.values()) exchange.follow(fact)
     })
@@ -158,7 +159,10 @@ export class Files {
         return exchange ? exchange.courier.refusalOf(owed) : 'SKERRY_FILES_UNAVAILABLE'
       },
     })
-    return { findings: [...findings, ...diagnoseLosses(this.parts)], onlyHere }
+    return {
+      findings: [...findings, ...diagnoseLosses(this.parts), ...diagnoseUnattached(this.parts)],
+      onlyHere,
+    }
   }
 
   /** Resolves to the size of a path's file. If it is not here, asks other nodes, and waits up to `waitMs`. */
@@ -240,8 +244,13 @@ export class Files {
   }
 
   #followLosses(): void {
-    const isLeader = (id: string) => this.#leaderIds.has(id)
-    const losses = new Losses(this.parts, this.parts.attachments, isLeader)
+    const losses = new Losses(this.parts, this.parts.attachments, {
+      isLeader: (id) => this.#leaderIds.has(id),
+      isComparing: (id) =>
+        [...this.#exchanges.keys()].some(
+          ({ peer, session }) => peer!.nodeId === id && session!.unrepaired.length > 0,
+        ),
+    })
     const stop = this.parts.store.watch(({ changes }) => {
       if (this.#settings.leads()) losses.follow(changes)
     })

@@ -2,9 +2,9 @@ import type { Diagnosis, Finding, OnlyHere } from '../../core/fleet/findings.ts'
 import { counted, sizeWords } from '../../core/fleet/words.ts'
 import type { FileContext } from './context.ts'
 import type { Fact } from './ledger.ts'
-import { lostFiles } from './losses.ts'
+import { lostFiles, unattachedFiles } from './losses.ts'
 
-/** The most entries that the finding on lost files names. */
+/** The most entries that a finding names. */
 const MAX_NAMED = 5
 
 const REMEDIES: Readonly<Record<string, string>> = {
@@ -61,16 +61,44 @@ export function diagnoseFiles(context: FileContext, deliveries: Deliveries): Dia
 export function diagnoseLosses({ ledger, store }: FileContext): Finding[] {
   const lost = lostFiles(ledger)
   if (lost.length === 0) return []
-  const all = [...new Set(lost.map(({ path }) => path!))].sort()
-  const paths = all.slice(0, MAX_NAMED)
-  const more = all.length > paths.length ? ` and ${all.length - paths.length} more` : ''
+  const { paths, list } = entriesOf(lost)
   const finding: Finding = {
     ...{ kind: 'lost-files', urgency: 'later', node: store.nodeId, paths },
-    says: `has lost ${counted(lost.length, 'file')} that no linked node has sent back, of ${paths.join(', ')}${more}.`,
+    says: `has lost ${counted(lost.length, 'file')} that no linked node has sent back, of ${list}.`,
     advice:
       'Put each again by skerry file put FILE --path PATH, or take its reference out of the entry. The manifest of a new backup lists them all.',
   }
   return [finding]
+}
+
+/** Reports the references that got no file: first those whose bytes are here, then the others. */
+export function diagnoseUnattached({ ledger, store }: FileContext): Finding[] {
+  const all = unattachedFiles(ledger)
+  const denied = all.filter(({ source }) => source !== undefined)
+  const overdue = all.filter(({ source }) => source === undefined)
+  return [denied, overdue].flatMap((facts): Finding[] => {
+    if (facts.length === 0) return []
+    const { paths, list } = entriesOf(facts)
+    const { path, file, source } = facts.find((fact) => fact.path === paths[0])!
+    const cause = source ? 'had no right to the file' : 'has not sent the file'
+    const remedy = source
+      ? `If the readers of ${path} may see the file of ${source}, run skerry file attach PATH ${file}.`
+      : 'Connect the device that has the file, or run skerry file put FILE --path PATH.'
+    const finding: Finding = {
+      ...{ kind: 'unattached-files', urgency: 'later', node: store.nodeId },
+      paths: source ? [...paths, source] : paths,
+      says: `has ${counted(facts.length, 'reference')} whose writer ${cause}, in ${list}.`,
+      advice: `${remedy} Otherwise take the reference out of the entry.`,
+    }
+    return [finding]
+  })
+}
+
+function entriesOf(facts: readonly Fact[]): { paths: string[]; list: string } {
+  const all = [...new Set(facts.map(({ path }) => path!))].sort()
+  const paths = all.slice(0, MAX_NAMED)
+  const more = all.length > paths.length ? ` and ${all.length - paths.length} more` : ''
+  return { paths, list: paths.join(', ') + more }
 }
 
 /** Counts the files of entries that go to no leader. Other peers have such a file only if they have fetched it. */

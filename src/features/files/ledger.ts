@@ -33,8 +33,15 @@ export interface Fact {
   readonly isPassedOn?: boolean
   /** For `wanted`: true if no reader has asked for it. */
   readonly isAhead?: boolean
-  /** For `wanted`: set if this node has, or may have, lost the file. See `losses.ts`. */
-  readonly loss?: 'suspected' | 'known'
+  /** For `claim`: the running time that its writer has left to send the file, before the operator is told. */
+  readonly dueInMs?: number
+  /**
+   * For `wanted`: set if this node has, or may have, lost the file; see `losses.ts`. `unattached` means that a claim is
+   * overdue or, with a `source`, that its writer has no right to the file.
+   */
+  readonly loss?: 'suspected' | 'known' | 'unattached'
+  /** For an `unattached` file: a path to which it is attached. */
+  readonly source?: string | undefined
   /** For `wanted`: the peer that sent the entry. For `claim`: the equal peer that passed it on. */
   readonly from?: string
   /** The running time for which the collector has found no use for it. */
@@ -92,6 +99,10 @@ export class Ledger {
 
   nameOf({ kind, file, path = '', owner = '' }: Fact): string {
     return `files/${kind}/${file}/${this.#env.hash(`${path}\n${owner}`).slice(0, 32)}`
+  }
+
+  get hasClaims(): boolean {
+    return this.#claims.size > 0
   }
 
   claimsOf(owner: string): number {

@@ -1,12 +1,18 @@
 import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
-import { isMergedOrigin, stampOrigin } from '../../core/members/members.ts'
+import { assignmentsIn, isMergedOrigin, stampOrigin } from '../../core/members/members.ts'
 import { hasLostEntries } from '../../store/disk-health.ts'
 import type { Change } from '../../store/entry-store.ts'
 import { JOINED } from '../../store/stored-version.ts'
 import type { Attachments } from './attachments.ts'
 import type { FileContext } from './context.ts'
 import type { Fact, Ledger } from './ledger.ts'
+
+interface Peers {
+  isLeader(nodeId: string): boolean
+  /** True while all entries are compared with a peer, since the link could not resume from a checkpoint. */
+  isComparing(nodeId: string): boolean
+}
 
 /**
  * Finds the files that a node has lost along with their entries, as by a restore or a failover to a lagging replica.
@@ -15,12 +21,12 @@ import type { Fact, Ledger } from './ledger.ts'
 export class Losses {
   readonly #context: FileContext
   readonly #attachments: Attachments
-  readonly #isLeader: (nodeId: string) => boolean
+  readonly #peers: Peers
 
-  constructor(context: FileContext, attachments: Attachments, isLeader: (id: string) => boolean) {
+  constructor(context: FileContext, attachments: Attachments, peers: Peers) {
     this.#context = context
     this.#attachments = attachments
-    this.#isLeader = isLeader
+    this.#peers = peers
   }
 
   /** Asks for the files of entries that may have come back, and forgets those to which nothing refers any more. */
@@ -29,23 +35,33 @@ export class Losses {
     const hasLoss = hasLostEntries(store) || store.disk?.unrescued !== undefined
     const returned: Fact[] = []
     const dropped: Fact[] = []
+    const added: string[] = []
     for (const { before, after, entry, from } of changes) {
       const now = new Set(from === '' && ledger.open.size === 0 ? [] : filesIn(after?.data))
-      // A version that was merged here may bear this node's name beside a shop's new file.
-      const isOwn = now.size > 0 && from !== JOINED && isWrittenAt(entry, store.nodeId)
-      // Without a loss, a leader's entries with this node's name are those that a new machine fetches. It has their files.
-      const isSuspect =
-        from !== '' && (isOwn || hasLoss) && (!this.#isLeader(from) || (isOwn && hasLoss))
-      if (!isSuspect && ledger.open.size === 0) continue
+      if (now.size + ledger.open.size === 0) continue
       const old = new Set(filesIn(before?.data))
       const { path } = entry
       for (const file of old) if (!now.has(file)) dropped.push({ kind: 'wanted', file, path })
+      const fresh = [...now].filter((file) => !old.has(file))
+      if (from === '' || fresh.length === 0) continue
+      for (const file of fresh) added.push(file)
+      // A version that was merged here may bear this node's name beside a shop's new file.
+      const isOwn = from !== JOINED && isWrittenAt(entry, store.nodeId)
+      const isBack = isOwn || returnsWriteOf(store.nodeId, entry, before)
+      // A peer's whole write leaves no trace of this node, so a restored store suspects all that it had to compare.
+      const isRefill = store.beganEmpty === false && this.#peers.isComparing(from)
+      // Without a loss, a leader's entries with this node's name are those that a new machine fetches. It has their files.
+      const isSuspect = this.#peers.isLeader(from)
+        ? isBack && hasLoss
+        : isBack || hasLoss || isRefill
       // Others are in doubt until a peer has said that it lacks the file: most are new, and on their way.
-      const loss = isOwn && !this.#isLeader(from) ? 'known' : 'suspected'
-      for (const file of isSuspect ? now : [])
-        if (!old.has(file)) returned.push({ kind: 'wanted', file, path, from, loss, isAhead: true })
+      const loss = isOwn && !this.#peers.isLeader(from) ? 'known' : 'suspected'
+      for (const file of isSuspect ? fresh : [])
+        returned.push({ kind: 'wanted', file, path, from, loss, isAhead: true })
     }
     if (returned.length > 0) this.#want(returned).catch(failed)
+    // A peer's claim may have overtaken its entry.
+    if (ledger.hasClaims) this.#attachments.settle(added).catch(failed)
     if (dropped.length > 0) this.#drop(dropped).catch(failed)
   }
 
@@ -76,6 +92,14 @@ function isWrittenAt(entry: Entry, nodeId: string): boolean {
   return origin === nodeId || (entry.via === nodeId && !isMergedOrigin(origin))
 }
 
+/** True if a version has a write that this node made or took from a client, but no longer had. */
+function returnsWriteOf(nodeId: string, entry: Entry, before: Entry | undefined): boolean {
+  const had = new Set(before && assignmentsIn(before).map(({ stamp }) => stamp))
+  return assignmentsIn(entry).some(
+    ({ stamp, author: { origin, via = origin } }) => via === nodeId && !had.has(stamp),
+  )
+}
+
 /** True if all peers are to be asked for a wanted file, since its sender lacks it or is not known. */
 export function needsSearch({ loss, from }: Fact): boolean {
   return loss === 'known' || (loss === 'suspected' && from === JOINED)
@@ -97,4 +121,9 @@ export function lostFiles(ledger: Ledger): Fact[] {
   const claims = [...ledger.open.values()].filter(({ kind }) => kind === 'claim')
   const claimed = new Set(claims.map(keyOf))
   return lost.filter((fact) => !claimed.has(keyOf(fact)))
+}
+
+/** Lists the references whose writers have neither sent the file nor a right to it. */
+export function unattachedFiles(ledger: Ledger): Fact[] {
+  return [...ledger.open.values()].filter(({ loss }) => loss === 'unattached')
 }

@@ -10,7 +10,7 @@ const losses = (node: Server) =>
   node.status().fleet[0]!.findings!.filter(({ kind }) => kind === 'lost-files')
 
 const has = (node: Server, path: string) =>
-  expect.poll(() => node.state.get(path), PATIENT).toBeDefined()
+  expect.poll(() => node.state.get(path), PATIENT).toBeTruthy()
 
 test(
   'a restored office names the files that no shop has, until they are put again or given up',
@@ -100,3 +100,30 @@ test('a shop on a new machine has lost nothing, and fetches no file unasked', PA
   await has(shop, 'later')
   expect([losses(shop), shop.status().fileTransfers]).toEqual([[], undefined])
 })
+
+test(
+  'a restored office names the files of entries that a shop has changed since',
+  PATIENT,
+  async () => {
+    const [data, earlier] = [scratchDir(), scratchDir()]
+    let office = await onDisk({ id: 'office', data })
+    await office.state.set('articles/old', { price: 1 })
+    await office.close()
+    cpSync(data, earlier, { recursive: true })
+    office = await onDisk({ data })
+    const port = Number(new URL(office.url).port)
+    const shop = await onDisk({ leader: office.url })
+    await stored(office, 'articles/patched')
+    const file = await stored(office, 'articles/replaced')
+    await has(shop, 'articles/replaced')
+    await office.close()
+    await shop.state.patch('articles/patched', { price: 2 })
+    await shop.state.set('articles/replaced', { photo: file, price: 2 })
+    const door = await stored(shop, 'checks/door')
+
+    office = await onDisk({ data: earlier, port })
+    await arrives(office, 'checks/door', door)
+    const named = () => losses(office).flatMap(({ paths }) => paths)
+    await expect.poll(named, PATIENT).toEqual(['articles/patched', 'articles/replaced'])
+  },
+)

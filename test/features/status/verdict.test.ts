@@ -458,6 +458,7 @@ test('the table has each kind', () => {
     'long-reader',
     'people',
     'lost-files',
+    'unattached-files',
     'standby',
   ])
 })
