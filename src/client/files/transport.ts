@@ -173,6 +173,26 @@ export class FileTransport {
     return content
   }
 
+  /** Checks that the file can be read at `path`, without fetching it. Throws what a download would. */
+  async probe(path: string, { $file }: FileReference, waits: boolean): Promise<void> {
+    const target = fileTarget(path, $file) + (waits ? '&waitMs=1000' : '&waitMs=0')
+    const { response, text } = await this.#ask(target, new Patience(this.#platform), async () => ({
+      headers: { range: 'bytes=0-0' },
+    }))
+    const isArriving = Number(response.headers.get(OFFSET_HEADER)) > 0
+    if (!response.ok && response.status !== 416 && !isArriving) jsonOf(response, text)
+  }
+
+  /** True if the node lets this caller refer to the file without sending it. */
+  async mayRefer({ $file, size }: FileReference): Promise<boolean> {
+    const target = `${FILES_ROUTE}?file=${$file}&size=${size}`
+    const { response, text } = await this.#ask(target, new Patience(this.#platform), async () => ({
+      headers: { 'content-type': UNKNOWN_TYPE },
+      body: new Uint8Array(),
+    }))
+    return jsonOf<UploadProgress>(response, text).complete
+  }
+
   /** Sends a request, again and again while the network fails. */
   async #ask(
     target: string,

@@ -164,12 +164,14 @@ export class Offline {
     const done = Promise.all([this.#checked, this.#queued]).then(async () => {
       if (waits()) await delivered(this.#host.platform, status, waits)
       if (isBehind()) throw clientError('CONDITION_UNCHECKED')
-      const results = await send(copies)
       const session = this.#device?.latest
-      if (session)
-        await Promise.all(
-          results.map(({ path }, at) => session.files.wrote(path, copies[at]!.data)),
-        )
+      const sendNow = async () => {
+        // Another user may have signed in while the references were stored.
+        if (!status.state.online || session !== this.#device?.latest)
+          throw clientError('CONDITION_UNCHECKED')
+        return send(copies)
+      }
+      const results = await (session?.files.writeThrough(copies, sendNow) ?? sendNow())
       await session?.replica.reread(results).catch((error: unknown) => this.#failed(error))
       return results
     })

@@ -84,6 +84,10 @@ export const clientErrors = {
     status: 501,
     message: () => 'the node is too old to be followed; update it',
   },
+  FILE_UNATTACHED: {
+    status: 409,
+    message: (path: string) => `'${path}' is written without its file; put it, or ask an operator`,
+  },
   FILE_DAMAGED: {
     status: 422,
     message: (file: string) => `the bytes don't have the hash ${file}; put the file again`,

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { FileStore } from '../../../src/client/offline/files/file-store.ts'
-import { takeOver } from '../../../src/client/offline/session/takeover.ts'
+import { copyUnreferenced, takeOver } from '../../../src/client/offline/session/takeover.ts'
+import type { FileRow } from '../../../src/client/offline/storage/schema.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { system } from '../../../src/client/system.ts'
 import { photo } from '../../features/files/scene.ts'
@@ -75,10 +76,22 @@ test('a takeover moves unsent files, and copies one whose write is still to come
     taker: 'bob',
     isDevice: false,
   })
+  await copyUnreferenced(ada.files, bob.files)
   const sizesIn = async (files: FileStore) =>
     (await files.rows()).map(({ file }) => file.size).sort()
   expect([await sizesIn(ada.files), await sizesIn(bob.files)]).toEqual([
     [20, 30],
     [10, 20],
   ])
+  await bob.files.erase()
+  expect((await ada.files.read((await ada.files.row(fresh.file.$file))!)).size).toBe(20)
+})
+
+test('a fetched file whose reference was copied is evicted last', async () => {
+  const { files } = device().userOf('ada')
+  for (const { file, blob } of [photo(10), photo(10)]) await files.cache(file, blob)
+  const [{ file }] = (await files.rows()) as [FileRow]
+  await files.update([file.$file], () => ({ paths: ['checks/1'] }))
+  await files.evictShare(0.5)
+  expect(await files.rows()).toMatchObject([{ file }])
 })

@@ -122,17 +122,26 @@ test('kept entries are saved if room is freed while an earlier save is still evi
   expect(client.sync.state).toMatchObject({ noRoomFor: [], complete: true })
 })
 
-test('a file is sent for a write with a condition though there was no room to note its path at first', async () => {
-  const client = await tablet().visit(await runningNode())
+test('a write with a condition is not made if there is no room to note the path of its file', async () => {
+  const [node, quota] = [await runningNode(), new Quota(Infinity)]
+  const client = await tablet({ storage: quota.storage }).visit(node)
   const file = await client.files.put(photo(100).blob)
   await files(client).toMatchObject({ unsent: 0 })
-  const update = vi.spyOn(FileStore.prototype, 'update').mockRejectedValueOnce(new Error('ENOSPC'))
+  quota.bytes = 0
+  await expect(client.set('checks/1', file, { ifNoneMatch: '*' })).rejects.toMatchObject(FAILED)
+  expect(await node.state.get('checks/1')).toBeNull()
+})
+
+test('a file is sent for a write with a condition, but not for one that was refused', async () => {
+  const client = await tablet().visit(await runningNode())
+  const file = await client.files.put(photo(100).blob)
   const fetched = vi.spyOn(system, 'fetch')
-  onTestFinished(() => [update, fetched].forEach((spy) => spy.mockRestore()))
+  onTestFinished(() => fetched.mockRestore())
+  await expect(client.set('checks/0', file, { ifMatch: '*' })).rejects.toThrow()
   await client.set('checks/1', file, { ifNoneMatch: '*' })
-  await expect
-    .poll(() => fetched.mock.calls.map(([url]) => url).join(), PATIENT)
-    .toContain('path=checks%2F1')
+  await files(client).toMatchObject({ unsent: 0 })
+  const paths = fetched.mock.calls.flatMap(([url]) => new URL(url).searchParams.getAll('path'))
+  expect(new Set(paths)).toEqual(new Set(['checks/1']))
 })
 
 test('a file is sent for an accepted write whose tab had no room for more, and ended after the delivery', async () => {

@@ -207,20 +207,6 @@ test.each(['conditional', 'plain'])(
   },
 )
 
-test.each(['conditional', 'plain'])(
-  'a device without the bytes, and its node, report a reference copied before it lost a %s right',
-  PATIENT,
-  async (right) => {
-    const { node, file, revoke, device } = await beforeRevoking(right)
-    await device.visit(node, { keep: [] })
-    await (await device.start()).patch('visits/b', { photo: file })
-    const later = await revoke()
-    const error = { code: 'SKERRY_FILE_NOT_HERE' }
-    await filesOf(await device.visit(later)).toMatchObject({ missing: 1, error })
-    expect(later.status().fileTransfers?.awaited).toBe(1)
-  },
-)
-
 test('a device lends a fetched file to no reference of another writer', PATIENT, async () => {
   const node = await guarded()
   const file = await stored(node, 'secret/a')
@@ -230,7 +216,10 @@ test('a device lends a fetched file to no reference of another writer', PATIENT,
   const away = await device.start()
   await away.set('open/forged', { file, seen: true })
   await filesOf(away).toMatchObject({ unsent: 1 })
-  await filesOf(await device.visit(node)).toMatchObject({ unsent: 0 })
+  await filesOf(await device.visit(node)).toMatchObject({
+    unsentBytes: 0,
+    unattached: ['open/forged'],
+  })
   expect(await outcome(node, 'open/forged', file, 'eve')).toBe('FILE_NOT_HERE')
 })
 

@@ -6,15 +6,15 @@ import { type Content, contentOf } from '../../files/content.ts'
 import { FileTransport } from '../../files/transport.ts'
 import type { LocalFiles } from '../../files/transfers.ts'
 import type { FileProgress } from '../../status.ts'
-import type { PendingWrite } from '../../writes.ts'
+import type { Draft, PendingWrite, Written } from '../../writes.ts'
 import { isFull, storageError } from '../error.ts'
 import { awaitsWrite, type FileStore, isCopied, isDraft } from './file-store.ts'
-import { pathsByFile, withCopy, withPaths } from '../outbox/references.ts'
+import { claimKey, claimsOf, type IsKnown, queuedClaims } from '../outbox/references.ts'
 import type { Quota } from '../storage/quota.ts'
 import { KeptLists } from '../replica/kept-lists.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
 import type { OfflineHost } from '../host.ts'
-import type { FileRow } from '../storage/schema.ts'
+import type { ClaimRow, FileRow } from '../storage/schema.ts'
 
 /** How long the device keeps its own files after a node has them, and how much of them. */
 const OWN_MS = 7 * 24 * 3_600_000
@@ -26,11 +26,21 @@ const RETRY_MS = { least: 1000, most: 600_000 }
 /** The most paths in one request. */
 const MAX_PATHS = 4
 
+/** The most references without a file that a device keeps asking about. The node reports all of them. */
+const MAX_UNATTACHED = 1000
+
+/** The statuses which prove that a write was not made. */
+const REFUSED_WRITE = [400, 401, 403, 404, 409, 412, 413, 422]
+
 interface FilesHost extends OfflineHost {
   readonly changed: () => void
   /** Makes the other tabs look again which files are unsent. */
   readonly tellTabs: () => void
   readonly quota: Quota
+}
+
+function hashOf({ reference }: ClaimRow): string {
+  return reference.$file
 }
 
 function isToSend(row: FileRow): boolean {
@@ -45,11 +55,16 @@ export class DeviceFiles implements LocalFiles {
   readonly #lists: KeptLists
   /** The references of the kept entries, by path. */
   readonly #kept = new Map<string, FileReference[]>()
-  /** The paths of pending and refused writes, by the hash that they refer to. */
-  #written = new Map<string, Set<string>>()
+  /** The references of pending and refused writes, by key. */
+  #written = new Map<string, ClaimRow>()
+  /** The references of the write with a condition that is under way. */
+  #sending: readonly ClaimRow[] = []
+  #claims: readonly ClaimRow[] = []
+  /** The keys of the claims for which the node had no file when it was last asked. */
+  readonly #unattached = new Set<string>()
   /** The files that this connection has sent ahead of their writes. */
   readonly #sentAhead = new Set<string>()
-  /** The files whose transfers wait for the next try. */
+  /** The files and claims that wait for the next try, by hash or key. */
   readonly #failures = new Map<string, ClientError>()
   /** The files whose last try ended in an error that waiting won't mend. */
   readonly #refused = new Set<string>()
@@ -57,13 +72,15 @@ export class DeviceFiles implements LocalFiles {
   /** The true sizes of the files that were fetched, but found no room. */
   readonly #sizes = new Map<string, number>()
   /** The references that could not be stored, as on a full device. Their writes may be delivered by the next try. */
-  readonly #unnoted: [hashes: readonly string[], path: string][] = []
+  readonly #unnoted: (readonly ClaimRow[])[] = []
   readonly #closing = new AbortController()
   #unsent: FileRow[] = []
   #missing = new Map<string, [path: string, file: FileReference]>()
   /** Defined while the node knows the client as the user of this storage. */
   #transport: FileTransport | undefined
   #writable: readonly string[] = []
+  /** The globs that the user may read without a condition. */
+  #readable: readonly string[] = []
   #noted: Promise<unknown> | undefined
   /** Resolves once the fetched file that is being stored is there, or is gone again. */
   #caching: Promise<unknown> = Promise.resolve()
@@ -91,6 +108,9 @@ export class DeviceFiles implements LocalFiles {
     }
     if (host.keep.length > 0) table.listeners.push({ version, coverage: () => undefined })
   }
+
+  readonly isKnown: IsKnown = ({ path, reference }) =>
+    this.#table.get(path)?.data?.includes(reference.$file) === true
 
   get unsent(): number {
     return this.#unsent.length
@@ -133,59 +153,89 @@ export class DeviceFiles implements LocalFiles {
 
   /** Notes where the outbox refers to files. A write and its file may reach different nodes, or be weeks apart. */
   setWrites(writes: readonly PendingWrite[]): void {
-    if (!this.#isUsed) return
     const before = this.#written
-    this.#written = pathsByFile(writes)
+    this.#written = queuedClaims(writes)
     // A write has noted its paths, but a tab that did not know of it yet may have sent the file and cleared them.
-    for (const [hash, paths] of this.#written)
-      for (const path of paths) if (!before.get(hash)?.has(path)) this.#note([hash], path)
+    this.#note([...this.#written.values()].filter(({ key }) => !before.has(key)))
     if (before.size + this.#written.size > 0) this.#wake()
   }
 
-  /** Notes the references of a write that went past the outbox. Resolves once they are stored, or wait for room. */
-  async wrote(path: string, data: unknown): Promise<void> {
-    const files = referencesIn(data)
-    this.#note(
-      files.map(({ $file }) => $file),
-      path,
-    )
-    if (files.length === 0) return
-    this.#wake()
-    await this.#noted
+  /**
+   * Sends writes past the outbox, once their references are stored.
+   * @throws SKERRY_STORAGE_FAILED before anything is sent, or the error of `send`
+   */
+  async writeThrough(drafts: readonly Draft[], send: () => Promise<Written[]>): Promise<Written[]> {
+    const claims = claimsOf(drafts)
+    if (claims.length === 0) return send()
+    this.#sending = claims
+    try {
+      const undo = await this.#noteAhead(claims).catch((error: unknown) =>
+        Promise.reject(storageError(error)),
+      )
+      const results = await send().catch(async (error: ClientError) => {
+        // After any other error, the node may have made the write.
+        if (REFUSED_WRITE.includes(error.status))
+          await undo().catch((failure: unknown) => this.#fail('', failure))
+        throw error
+      })
+      // Pushes have their paths only now.
+      this.#note(claimsOf(results.map(({ path }, at) => ({ path, data: drafts[at]!.data }))))
+      await this.#survey().catch((error: unknown) => this.#fail('', error))
+      return results
+    } finally {
+      this.#sending = []
+      this.#wake()
+    }
   }
 
-  #note(hashes: readonly string[], path: string): void {
-    if (hashes.length === 0) return
-    const known = filesIn(this.#table.get(path)?.data)
-    const noted = this.store.update(hashes, (row) =>
-      row.atMs === 0 && !known.includes(row.file.$file)
-        ? withCopy(row, path)
-        : withPaths(row, [path]),
-    )
+  /** Stores references. Returns a function that removes the new ones, so that a refused write attaches no file. */
+  async #noteAhead(claims: readonly ClaimRow[]): Promise<() => Promise<void>> {
+    const { store } = this
+    const [rows, stored] = await Promise.all([store.rows(), store.claims()])
+    const added = new Map(claims.map((claim) => [claim.key, claim]))
+    for (const { key } of stored) added.delete(key)
+    for (const { file, paths } of rows.filter(isToSend))
+      for (const path of paths) added.delete(claimKey(file.$file, path))
+    await store.note(claims, this.isKnown)
+    return async () => {
+      await store.removeClaims([...added.values()])
+      await store.update(claims.map(hashOf), ({ id, file, paths }) => ({
+        paths: paths.filter((path) => !added.has(claimKey(file.$file, path))),
+        isUnreferenced: rows.some((row) => row.id === id && row.isUnreferenced),
+      }))
+    }
+  }
+
+  #note(claims: readonly ClaimRow[]): void {
+    if (claims.length === 0) return
+    const noted = this.store.note(claims, this.isKnown)
     this.#noted = Promise.allSettled([
       this.#noted,
       noted.catch((error: unknown) => {
-        this.#unnoted.push([hashes, path])
+        this.#unnoted.push(claims)
         this.#fail('', error)
       }),
     ]).then(() => undefined)
   }
 
-  /** Removes the unsent files that a node has refused for good, if all their paths are chosen. */
+  /** Removes the unsent files that a node has refused for good, if all their paths are chosen, and the chosen claims. */
   async dismiss(pattern: string): Promise<void> {
     for (const row of this.#unsent) {
       const isRefused = this.#refused.has(row.file.$file)
       if (isRefused && areCovered(row.paths.length > 0 ? row.paths : ['**'], [pattern]))
         await this.store.remove(row)
     }
-    if (this.#isUsed) await this.#survey()
+    if (!this.#isUsed) return
+    const claims = await this.store.deliveredClaims()
+    await this.store.removeClaims(claims.filter(({ path }) => areCovered([path], [pattern])))
+    await this.#survey()
   }
 
   retry(): void {
     this.#cancelRetry?.()
     this.#cancelRetry = undefined
     this.#failures.clear()
-    for (const [hashes, path] of this.#unnoted.splice(0)) this.#note(hashes, path)
+    for (const claims of this.#unnoted.splice(0)) this.#note(claims)
     if (this.#isUsed) this.#wake()
   }
 
@@ -205,8 +255,9 @@ export class DeviceFiles implements LocalFiles {
     if (this.#isUsed) this.#wake()
   }
 
-  opened({ rights }: Hello): void {
+  opened({ rights, conditional }: Hello): void {
     this.#writable = rights?.write ?? ['**']
+    this.#readable = rights?.read.filter((glob) => !conditional?.includes(glob)) ?? ['**']
     if (this.#transport) return
     const transport: FileTransport = new FileTransport(this.#host.platform, () => {
       if (this.#transport !== transport) throw clientError('CONNECTION_LOST')
@@ -256,10 +307,11 @@ export class DeviceFiles implements LocalFiles {
   async #work(): Promise<void> {
     for (const row of await this.#survey()) await this.store.remove(row)
     for (const { file } of this.#unsent)
-      await this.#try(file, (transport) => this.#send(transport, file.$file))
+      await this.#try(file.$file, (transport) => this.#send(transport, file.$file))
+    await this.#checkClaims()
     for (const [path, file] of this.#missing.values()) {
       if (!this.#fits(file)) continue
-      const isTried = await this.#try(file, async (transport) => {
+      const isTried = await this.#try(file.$file, async (transport) => {
         const content = await transport.download(path, file, false)
         const fetched = { ...file, size: content.size }
         // Whoever wrote the reference chose its size, and a write may have needed the room meanwhile.
@@ -293,18 +345,52 @@ export class DeviceFiles implements LocalFiles {
     }
   }
 
-  async #try(
-    { $file }: FileReference,
-    transfer: (transport: FileTransport) => Promise<void>,
-  ): Promise<boolean> {
+  /** Asks the node about each delivered claim that no upload of this device is going to settle. */
+  async #checkClaims(): Promise<void> {
+    if (this.#claims.every(({ key }) => this.#written.has(key) || this.#failures.has(key))) return
+    for (const claim of await this.store.deliveredClaims()) {
+      const { key, path } = claim
+      if (this.#sending.some((each) => each.key === key)) continue
+      if (this.#unsent.some(({ file }) => file.$file === hashOf(claim))) continue
+      await this.#try(key, async (transport) => {
+        const isFollowed = this.#unattached.has(key) || this.#unattached.size < MAX_UNATTACHED
+        if (isFollowed && (await this.#lacksFile(transport, claim))) {
+          this.#unattached.add(key)
+          throw clientError('FILE_UNATTACHED', path)
+        }
+        await this.store.removeClaims([claim])
+        this.#unattached.delete(key)
+        this.#claims = this.#claims.filter((each) => each.key !== key)
+      })
+    }
+  }
+
+  async #lacksFile(transport: FileTransport, { path, reference }: ClaimRow): Promise<boolean> {
+    try {
+      // A shop needs a moment to ask its leader. Many such waits would delay the device's own files.
+      await transport.probe(path, reference, this.#unattached.size === 0)
+      return false
+    } catch (error) {
+      const { code, status } = error as ClientError
+      if (code === 'SKERRY_FILE_NOT_HERE') return true
+      // Where nodes keep no files, a reference is plain data.
+      if (status === 501) return false
+      if (![401, 403, 404].includes(status)) throw error
+      // The reference has left the entry, unless the entry is hidden from its writer.
+      const isVisible = areCovered([path], this.#readable) || Boolean(this.#table.get(path)?.data)
+      return !(status === 404 && isVisible) && !(await transport.mayRefer(reference))
+    }
+  }
+
+  async #try(key: string, transfer: (transport: FileTransport) => Promise<void>): Promise<boolean> {
     const transport = this.#transport
-    if (transport === undefined || this.#failures.has($file)) return false
+    if (transport === undefined || this.#failures.has(key)) return false
     try {
       await transfer(transport)
-      this.#refused.delete($file)
+      this.#refused.delete(key)
       this.#publish()
     } catch (error) {
-      if (this.#transport === transport) this.#fail($file, error)
+      if (this.#transport === transport) this.#fail(key, error)
     }
     return true
   }
@@ -312,7 +398,9 @@ export class DeviceFiles implements LocalFiles {
   /** Sends a file at once, but counts it as delivered only after its writes. */
   async #send(transport: FileTransport, hash: string): Promise<void> {
     const row = await this.store.row(hash)
-    const isAhead = this.#written.has(hash)
+    const isAhead = [...this.#written.values(), ...this.#sending].some(
+      (each) => hashOf(each) === hash,
+    )
     if (!row || !isToSend(row) || (isAhead && this.#sentAhead.has(hash))) return
     const tried = isAhead ? [] : row.paths.slice(0, MAX_PATHS)
     const progressed = (received: number): void => {
@@ -333,12 +421,13 @@ export class DeviceFiles implements LocalFiles {
     if (isAhead) return progressed(row.file.size)
     await this.store.update([hash], (now) => {
       const left = now.paths.filter(
-        (path) => !tried.includes(path) || this.#written.get(hash)?.has(path),
+        (path) => !tried.includes(path) || this.#written.has(claimKey(hash, path)),
       )
       if (isCopied(row) && !now.isUnsent) return { paths: left }
       return { paths: left, isUnsent: left.length > 0, atMs: this.#host.platform.nowMs() }
     })
     this.#received.delete(hash)
+    for (const claim of this.#claims) if (hashOf(claim) === hash) this.#failures.delete(claim.key)
     await this.#survey()
     this.#isDue = true
   }
@@ -346,7 +435,11 @@ export class DeviceFiles implements LocalFiles {
   /** Compares the stored files with those that are needed, and returns the needless ones. */
   async #survey(): Promise<FileRow[]> {
     await this.#noted
-    const unkept = this.#take(await this.store.rows())
+    const [rows, claims] = await Promise.all([this.store.rows(), this.store.claims()])
+    this.#claims = claims
+    const keys = new Set(claims.map(({ key }) => key))
+    for (const key of this.#unattached) if (!keys.has(key)) this.#unattached.delete(key)
+    const unkept = this.#take(rows)
     this.#publish()
     const { selectors, readable } = this.#lists
     const knowsAll = selectors.length > 0 && readable.every((list) => this.#table.hasAll(list))
@@ -366,7 +459,7 @@ export class DeviceFiles implements LocalFiles {
 
   /** Notes which files are unsent or missing, and returns the rows that no kept entry refers to. */
   #take(rows: readonly FileRow[]): FileRow[] {
-    this.#isUsed ||= rows.length + this.#kept.size > 0
+    this.#isUsed ||= rows.length + this.#claims.length + this.#kept.size > 0
     this.#storedBytes = rows.reduce((sum, { file }) => sum + file.size, 0)
     this.#unsent = rows.filter(isToSend).sort((a, b) => a.atMs - b.atMs)
     this.#missing = new Map(
@@ -393,9 +486,14 @@ export class DeviceFiles implements LocalFiles {
     const { status, changed, tellTabs, quota } = this.#host
     const lacksRoom = [...this.#missing.values()].some(([, file]) => !this.#fits(file))
     quota.report('files', lacksRoom)
-    const waiting = ['', ...this.#unsent.map(({ file }) => file.$file), ...this.#missing.keys()]
+    const hashes = this.#unsent.map(({ file }) => file.$file)
+    const waiting = ['', ...hashes, ...this.#claims.map(({ key }) => key), ...this.#missing.keys()]
+    const unattached = this.#claims.flatMap(({ key, path }) =>
+      this.#unattached.has(key) ? path : [],
+    )
     const files: FileProgress = {
-      unsent: this.#unsent.length,
+      unsent: new Set([...hashes, ...this.#claims.map(hashOf)]).size,
+      ...(unattached.length > 0 && { unattached: [...new Set(unattached)] }),
       unsentBytes: this.#unsent.reduce(
         (sum, { file }) => sum + file.size - (this.#received.get(file.$file) ?? 0),
         0,

@@ -3,7 +3,9 @@ import { clientError } from '../../error.ts'
 import { fromBase64, toBase64 } from '../../files/base64.ts'
 import { bytesOf, type Content, contentOf, hasBlobs } from '../../files/content.ts'
 import type { Platform } from '../../platform.ts'
-import type { ChunkRow, FileRow, Tables } from '../storage/schema.ts'
+import type { ChunkRow, ClaimRow, FileRow, Tables } from '../storage/schema.ts'
+import { pendingIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { type IsKnown, noteReferences, queuedClaims } from '../outbox/references.ts'
 import { isFull } from '../error.ts'
 import type { Storage } from '../storage/storage.ts'
 
@@ -32,7 +34,7 @@ export function isDraft({ key }: FileRow): boolean {
 
 /**
  * True for a fetched file whose reference this device has copied to `paths`. The writer may lose the right to read the
- * original before the write arrives, so the device proves that it has the bytes. A full device still evicts the file.
+ * original before the write arrives, so the device proves that it has the bytes. A full device evicts such files last.
  */
 export function isCopied(row: FileRow): boolean {
   return !row.isUnsent && !isDraft(row) && row.paths.length > 0
@@ -84,6 +86,29 @@ export class FileStore {
     })
   }
 
+  /** See {@link noteReferences}. */
+  note(written: readonly ClaimRow[], isKnown: IsKnown): Promise<void> {
+    return this.#storage.change(RECORD, (tables) => noteReferences(tables, written, isKnown))
+  }
+
+  claims(): Promise<ClaimRow[]> {
+    return this.#storage.read(RECORD, ({ claims }) => claims.all())
+  }
+
+  /** Lists the claims whose writes no tab has yet to deliver. */
+  deliveredClaims(): Promise<ClaimRow[]> {
+    return this.#storage.read(WRITE_TABLES, async (tables) => {
+      const refused = (await tables.refused.all()).map(({ write }) => write)
+      const queued = queuedClaims([...(await pendingIn(tables)), ...refused])
+      return (await tables.claims.all()).filter(({ key }) => !queued.has(key))
+    })
+  }
+
+  async removeClaims(rows: readonly ClaimRow[]): Promise<void> {
+    if (rows.length === 0) return
+    await this.#delete(async ({ claims }) => rows.forEach(({ key }) => claims.delete(key)))
+  }
+
   /** The most bytes of files that this storage takes, however much room there is. */
   get maxBytes(): number {
     const isUnlimited =
@@ -95,9 +120,8 @@ export class FileStore {
   async put(file: FileReference, content: Content): Promise<void> {
     const rows = await this.rows()
     const nowMs = this.#platform.nowMs()
-    rows.sort(
-      (a, b) => Number(awaitsWrite(a, nowMs)) - Number(awaitsWrite(b, nowMs)) || a.atMs - b.atMs,
-    )
+    const rank = (row: FileRow) => Number(awaitsWrite(row, nowMs) || isCopied(row))
+    rows.sort((a, b) => rank(a) - rank(b) || a.atMs - b.atMs)
     let excess = rows.reduce((sum, row) => sum + row.file.size, file.size - this.maxBytes)
     const spare = rows.filter(
       (row) => isSpare(row, nowMs) && (excess -= row.file.size) > -row.file.size,
@@ -192,8 +216,12 @@ export class FileStore {
       // The file may have been put anew meanwhile.
       for (const [at, { key, id }] of rows.entries()) if (now[at]?.id === id) files.delete(key)
     }
+    await this.#delete(remove)
+  }
+
+  #delete(remove: (tables: Tables) => Promise<void>): Promise<void> {
     // A purge reads a whole log, so try the cheap way first.
-    await this.#storage
+    return this.#storage
       .changeIfRoom(RECORD, remove)
       .catch(() => this.#storage.purge(RECORD, remove))
   }
@@ -205,7 +233,8 @@ export class FileStore {
       (row) => isSpare(row, nowMs) && !awaitsWrite(row, nowMs),
     )
     // The device's own files go first, the oldest in front: fetched ones belong to kept entries.
-    spare.sort((a, b) => Number(a.atMs === 0) - Number(b.atMs === 0) || a.atMs - b.atMs)
+    const rank = (row: FileRow) => Number(row.atMs === 0) + Number(isCopied(row))
+    spare.sort((a, b) => rank(a) - rank(b) || a.atMs - b.atMs)
     let left = share * spare.reduce((sum, { file }) => sum + file.size, 0)
     const chosen = spare.filter(({ file }) => (left -= file.size) + file.size > 0)
     await this.evict(chosen)
@@ -240,6 +269,7 @@ export class FileStore {
   /** Removes all files without a trace, even on a full device. */
   async erase(): Promise<void> {
     await this.abandon()
+    await this.removeClaims(await this.claims())
     await this.#purge(await this.rows())
   }
 

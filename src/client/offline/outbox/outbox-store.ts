@@ -14,7 +14,7 @@ import {
 } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { readReceipts, receiptKeys, saveReceipts } from './receipts.ts'
-import { noteReferences } from './references.ts'
+import { claimsOf, type IsKnown, noteReferences } from './references.ts'
 import type { Settlement } from './settlement.ts'
 
 /** Limit on the overruled writes that wait to be dismissed. An app that never looks must not fill the disk. */
@@ -41,6 +41,8 @@ type Mint = (record: ClientRecord) => [ClientRecord, PendingWrite]
 /** The transactions on one user's pending, refused and overruled writes. */
 export class OutboxStore {
   readonly storage: Storage
+  /** Set while the user's entries are loaded. */
+  isKnown: IsKnown | undefined
   readonly #inOrder = serial()
   /** The writes that wait for the running append, and will share the next transaction. */
   #group: { mints: Mint[]; done: Promise<Promise<PendingWrite>[]> } | undefined
@@ -85,7 +87,7 @@ export class OutboxStore {
         next = minted[0]
         return minted[1]
       })
-      await noteReferences(tables, made)
+      await noteReferences(tables, claimsOf(made.flatMap(partsOf)), this.isKnown)
       putRecord(tables, next)
       for (const write of made) tables.outbox.put(outboxRowOf(write))
       return made

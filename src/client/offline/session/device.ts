@@ -22,7 +22,7 @@ import {
 import { Storages } from './storages.ts'
 import { StrandedWork } from './stranded.ts'
 import { SyncSession, type Users } from './sync-session.ts'
-import { takeOver } from './takeover.ts'
+import { copyUnreferenced, takeOver } from './takeover.ts'
 import { UserSession } from './user-session.ts'
 import type { EraseOptions, UserStorage } from './user-storage.ts'
 
@@ -240,7 +240,7 @@ export class Device implements Users {
       if (!Object.values(this.#storages.map).includes(stored.name)) {
         // The writes that were refused while it was emptied go to their user's own storage.
         await next.storage.open()
-        await this.#takeOver(stored, next)
+        await this.#takeOver(stored, next, true)
         await stored.recycle()
       }
       return await this.#open(next)
@@ -292,14 +292,19 @@ export class Device implements Users {
     let taken = 0
     for (const name of names) taken += await this.#takeOver(this.#storages.named(name), stored)
     if (taken > 0) await outbox.adopted()
-    await files.load()
+    try {
+      for (const name of names)
+        await copyUnreferenced(this.#storages.named(name).files, stored.files)
+    } finally {
+      await files.load()
+    }
   }
 
-  #takeOver(from: UserStorage, into: UserStorage): Promise<number> {
+  #takeOver(from: UserStorage, into: UserStorage, takesAll = false): Promise<number> {
     const { platform, device } = this.#host
     const { map } = this.#storages
     const [author, taker] = [ownerOf(map, from.name), ownerOf(map, into.name)]
     const isDevice = device && taker !== undefined && !isPersonal(map, into.name)
-    return takeOver(from.storage, into.storage, { platform, author, taker, isDevice })
+    return takeOver(from.storage, into.storage, { platform, author, taker, isDevice, takesAll })
   }
 }

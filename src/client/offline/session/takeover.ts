@@ -1,10 +1,11 @@
-import { referencesIn } from '../../../core/file.ts'
 import type { Platform } from '../../platform.ts'
-import { awaitsWrite, putFileRow } from '../files/file-store.ts'
+import { awaitsWrite, type FileStore, putFileRow } from '../files/file-store.ts'
 import { pendingIn, putRecord, recordIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { readReceipts, receiptKeys, saveReceipts } from '../outbox/receipts.ts'
+import { queuedClaims } from '../outbox/references.ts'
 import { byStamp, partsOf } from '../parts.ts'
 import {
+  type ClaimRow,
   type FileRow,
   keyOf,
   outboxRowOf,
@@ -26,6 +27,8 @@ export interface Takeover {
   readonly taker: string | undefined
   /** True if the taker has the device's own token, under which all refused writes are sent again. */
   readonly isDevice: boolean
+  /** True if the emptied storage is given up, so that nothing may stay in it. */
+  readonly takesAll?: boolean
 }
 
 interface UnsentWork {
@@ -35,6 +38,7 @@ interface UnsentWork {
   readonly writes: readonly QueuedWrite[]
   readonly receipts: readonly Receipt[]
   readonly files: readonly FileRow[]
+  readonly claims: readonly ClaimRow[]
 }
 
 /** Moves unsent writes and files from one user's storage to another's. Returns the number of writes. */
@@ -44,8 +48,18 @@ export async function takeOver(from: Storage, into: Storage, takeover: Takeover)
   if (work === undefined) return 0
   if (!(await into.change(WRITE_TABLES, (tables) => adopt(tables, work, takeover)))) return 0
   from.backup = []
-  await from.change(WRITE_TABLES, (tables) => remove(tables, work, takeover))
+  await from.change(WRITE_TABLES, (tables) => remove(tables, work))
   return work.writes.length
+}
+
+/**
+ * Copies the unsent files that a takeover leaves, since either user may be about to write the first reference. Each gets
+ * bytes of their own, or one's eviction or erase would destroy the other's file.
+ */
+export async function copyUnreferenced(from: FileStore, into: FileStore): Promise<void> {
+  for (const row of await from.rows())
+    if (row.isUnsent && row.isUnreferenced && !(await into.row(row.file.$file)))
+      await into.put(row.file, await from.read(row))
 }
 
 /**
@@ -54,12 +68,17 @@ export async function takeOver(from: Storage, into: Storage, takeover: Takeover)
  */
 async function release(
   tables: Tables,
-  { platform, author }: Takeover,
+  { platform, author, takesAll }: Takeover,
 ): Promise<UnsentWork | undefined> {
   const record = await recordIn(tables)
   const [pending, refused] = [await pendingIn(tables), await tables.refused.all()]
-  const files = (await tables.files.all()).filter(({ isUnsent }) => isUnsent)
-  if (pending.length + refused.length + files.length === 0) return undefined
+  const queued = queuedClaims([...pending, ...refused.map(({ write }) => write)])
+  const hashes = new Set([...queued.values()].map(({ reference }) => reference.$file))
+  const stays = (row: FileRow) =>
+    !takesAll && awaitsWrite(row, platform.nowMs()) && !hashes.has(row.file.$file)
+  const files = (await tables.files.all()).filter((row) => row.isUnsent && !stays(row))
+  const claims = (await tables.claims.all()).filter(({ key }) => takesAll || queued.has(key))
+  if (pending.length + refused.length + files.length + claims.length === 0) return undefined
   const named = <W extends QueuedWrite>(write: W): W => ({
     ...{ client: record.client, outbox: record.client, ...(author && { author }) },
     ...write,
@@ -72,7 +91,7 @@ async function release(
   putRecord(tables, { ...record, ...(writes.length > 0 && { client: id }), takeover: id })
   for (const row of pending) tables.outbox.put(named(row))
   for (const row of refused) tables.refused.put({ ...row, write: named(row.write) })
-  return { id, writes, receipts, files }
+  return { id, writes, receipts, files, claims }
 }
 
 /** Returns false and adds nothing if another write of this storage has the timestamp of one of them. */
@@ -101,6 +120,7 @@ async function adopt(tables: Tables, work: UnsentWork, takeover: Takeover): Prom
       })
   }
   for (const row of work.files) await putFileRow(tables, row)
+  for (const row of work.claims) tables.claims.put(row)
   const last = fresh.at(-1)?.stamp ?? 0n
   // Cancel any takeover of this storage. Two that run in opposite directions would each remove the other's copy.
   putRecord(tables, {
@@ -122,28 +142,23 @@ function mayRetry({ author, refusal }: QueuedWrite, { taker, isDevice }: Takeove
 }
 
 /** Removes all writes or none. A node takes a write for known if a later one of its outbox says that none waits. */
-async function remove(
-  tables: Tables,
-  { id, writes, files }: UnsentWork,
-  { platform }: Takeover,
-): Promise<void> {
+async function remove(tables: Tables, { id, writes, files, claims }: UnsentWork): Promise<void> {
   if ((await recordIn(tables)).takeover !== id) return
   const parts = writes.flatMap(partsOf)
   const [moved, stamps] = [new Set(parts.map(identityOf)), new Set(parts.map(({ stamp }) => stamp))]
   // A tab that was sending a write may have stored it again as it was before the release, without its outbox id.
   const isMoved = (write: QueuedWrite): boolean =>
     write.outbox === undefined ? stamps.has(write.stamp) : moved.has(identityOf(write))
-  const hashes = new Set(parts.flatMap(({ data }) => referencesIn(data).map(({ $file }) => $file)))
   const [outbox, refused] = [await tables.outbox.all(), await tables.refused.all()]
   const rows = await tables.files.all()
   for (const row of outbox) if (isMoved(row)) tables.outbox.delete(row.key)
   for (const { key, write } of refused) if (isMoved(write)) tables.refused.delete(key)
+  for (const { key } of claims) tables.claims.delete(key)
   for (const row of rows) {
-    // A tab of the author may have just written another reference to the file, or be about to write the first.
+    // A tab of the author may have just written another reference to the file.
     const isCopied = files.some(
       (each) => each.id === row.id && each.paths.length === row.paths.length,
     )
-    const isInUse = awaitsWrite(row, platform.nowMs()) && !hashes.has(row.file.$file)
-    if (isCopied && !isInUse) tables.files.delete(row.key)
+    if (isCopied) tables.files.delete(row.key)
   }
 }

@@ -42,6 +42,7 @@ export class UserSession {
       ...named,
       tellTabs: () => this.outbox.tellTabs(),
     })
+    stored.writes.isKnown = this.files.isKnown
     this.outbox = new Outbox(stored.writes, {
       ...named,
       onAcknowledged: (writes, isBacklog) => this.replica.onAcknowledged(writes, isBacklog),
@@ -113,6 +114,6 @@ export class UserSession {
     this.outbox.close()
     await this.replica.close()
     if (this.#isErased) await this.stored.files.abandon()
-    this.stored.storage.onErased = undefined
+    this.stored.storage.onErased = this.stored.writes.isKnown = undefined
   }
 }

@@ -89,6 +89,14 @@ export interface FileRow {
   readonly isCached?: boolean
 }
 
+/** A reference that this device has written without having put its file. It stays until a node has the file there. */
+export interface ClaimRow {
+  /** `claim HASH PATH`. */
+  readonly key: string
+  readonly path: string
+  readonly reference: FileReference
+}
+
 /** A part of a file, as a Blob or in Base64. */
 export type ChunkRow = { readonly key: string } & (
   { readonly text: string } | { readonly blob: Blob }
@@ -200,6 +208,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     overruled: new Rows<OverruledRow>(record, 'partly'),
     receipts: new Rows<ReceiptRow>(record, 'members'),
     files: new Rows<FileRow>(record, 'file'),
+    claims: new Rows<ClaimRow>(record, 'reference'),
     /** These have storages of their own, in which nothing lists them. */
     chunks: new Rows<ChunkRow>(record) as Omit<Rows<ChunkRow>, 'all'>,
     /** All of the above. */
