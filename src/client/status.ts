@@ -19,7 +19,7 @@ export interface FileProgress {
   /** The files of kept entries that are not on this device yet. */
   readonly missing: number
   /**
-   * The paths to which this device has copied a reference that got no file, as when the right to the original ended
+   * The paths to which this device has copied a reference that got no file, as when access to the original ended
    * before the write arrived. They count as `unsent` until they are repaired or dismissed. Absent if there are none.
    */
   readonly unattached?: readonly string[]

@@ -80,7 +80,7 @@ export function diagnoseUnattached({ ledger, store }: FileContext): Finding[] {
     if (facts.length === 0) return []
     const { paths, list } = entriesOf(facts)
     const { path, file, source } = facts.find((fact) => fact.path === paths[0])!
-    const cause = source ? 'had no right to the file' : 'has not sent the file'
+    const cause = source ? 'had no permission for the file' : 'has not sent the file'
     const remedy = source
       ? `If the readers of ${path} may see the file of ${source}, run skerry file attach PATH ${file}.`
       : 'Connect the device that has the file, or run skerry file put FILE --path PATH.'
