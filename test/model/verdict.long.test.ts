@@ -140,6 +140,8 @@ class Fleet {
   /** North has a limited token. South has a full one, and a back room behind it. */
   readonly #shops: Machine[] = []
   readonly #lines: Line[] = []
+  /** The originals of the photos, by the path of their sale. */
+  readonly #photos = new Map<string, Buffer>()
   #sales = 0
 
   get #all(): Machine[] {
@@ -198,8 +200,21 @@ class Fleet {
       const leader = machine.id === 'back' ? this.#shops[1]! : this.#office
       await this.#ask(leader, 'recover', '--from', machine.id)
     }
+    if (kinds.includes('lost-files')) await this.#putLostFiles(machine)
     // A quarter of an hour without a cut would do the same.
     if (kinds.includes('flapping')) await machine.start()
+  }
+
+  /** Puts only the photos that no machine has, so that a false finding stays. */
+  async #putLostFiles(machine: Machine): Promise<void> {
+    const { findings } = machine.server.status().fleet[0]!
+    for (const path of findings!.find(({ kind }) => kind === 'lost-files')?.paths ?? []) {
+      const bytes = this.#photos.get(path)!
+      const file = createHash('sha256').update(bytes).digest('hex')
+      if (this.#all.some((each) => each.has(file))) continue
+      writeFileSync(join(this.#folder, file), bytes)
+      await this.#ask(machine, 'file', 'put', join(this.#folder, file), '--path', path)
+    }
   }
 
   async #write(kind: string, n: number): Promise<void> {
@@ -216,6 +231,7 @@ class Fleet {
       await shop.server.state.add('stock/lamp', { left: -1 })
     if (kind !== 'photo' && kind !== 'large') return
     const bytes = randomBytes(kind === 'large' ? 4 * MAX_FILE_BYTES : 2000)
+    this.#photos.set(sale, bytes)
     await shop.server.state.set(sale, { photo: await shop.server.putFile(new Blob([bytes])) })
   }
 
