@@ -165,6 +165,7 @@ export class Sync {
         isRemote,
       }),
       evictor: options.evict?.size ? this.#evictor : undefined,
+      maxClockDriftMs: options.maxClockDriftMs,
       evictedRanges: this.#evictor.ranges,
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,

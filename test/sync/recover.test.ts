@@ -244,3 +244,28 @@ test('an audit names the pushed entries that only the shop has, since the office
   await remove(shop, 'sales/deleted')
   expect((await office.sync.audit('shop')).state).toBe('clear')
 })
+
+test.each([
+  [undefined, false],
+  [7_200_000, true],
+])(
+  'with a drift limit of %s ms, a pulled version that is an hour ahead stays: %s',
+  async (maxClockDriftMs, stays) => {
+    const loop = new Loop()
+    const office = await loopNode(loop, 'office')
+    const limit = maxClockDriftMs === undefined ? {} : { maxClockDriftMs }
+    const shop = await loopNode(loop, 'shop', {
+      leader: 'office',
+      keys: ['prices/*'],
+      directions,
+      ...limit,
+    })
+    await loop.settled()
+    const created = shop.store.time() + 3_600_000_000_000n
+    const ahead = { ...entry('prices/lamp', '2', 'office'), created, overrules: true as const }
+    await shop.store.merge([ahead], { peer: '' })
+    await put(office, 'prices/lamp', 1)
+    await loop.settled()
+    expect((await shop.store.read('prices/lamp'))?.data).toBe(stays ? '2' : '1')
+  },
+)

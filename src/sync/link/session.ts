@@ -46,6 +46,7 @@ export interface SessionHost extends IntakeHost {
   readonly env: Env
   readonly waker: Waker
   readonly repairIntervalMs: number
+  readonly maxClockDriftMs: number | undefined
   readonly withheldCounts: WithheldCounts
   /** Absent if the node evicts nothing. */
   readonly evictor?:

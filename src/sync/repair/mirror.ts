@@ -21,14 +21,12 @@ import { followsLeader, isOwnWrite, removalOf, replacementOf } from './pulled.ts
 /** The most paths that are remembered for a key. Once the leader has these, a repair finds the next. */
 const MAX_REMEMBERED = 10_000
 
-/** A version counts as future-dated beyond the error that a follower's clock may have. */
-const FUTURE_NS = BigInt(DEFAULT_MAX_CLOCK_DRIFT_MS) * NS_PER_MS
-
 /** The start of the name of each mirrored key's note. */
 const NOTES = 'mirror/'
 
 export interface MirrorLink extends Peering {
   readonly handover: Handover
+  readonly host: { readonly maxClockDriftMs?: number | undefined }
 }
 
 /** The paths under one key at which this node keeps a version that is ahead of the leader. */
@@ -211,13 +209,14 @@ export class Mirror {
     key: string,
     leaderHasVersion: boolean,
   ): boolean {
-    const { store, handover } = this.#link
+    const { store, handover, host } = this.#link
+    const { maxClockDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS } = host
     const stamp = stampOf(held.entry)
     return followsLeader({
       leaderHasVersion,
       isOwnWrite: isOwnWrite(held, store.nodeId),
       isMirrored: this.#mirrored.has(key),
-      isFutureDated: stamp > store.time() + FUTURE_NS,
+      isFutureDated: stamp > store.time() + BigInt(maxClockDriftMs) * NS_PER_MS,
       mayBeDeleted: stamp <= handover.peerHorizon(key),
     })
   }
