@@ -46,6 +46,24 @@ test('after a restore, the status names the command that brings back prices, cou
   expect(await outcome(office.server, 'prices/rug', photos[1])).toBe('whole')
 })
 
+test('a drop names the counters that it sets, also in a dry run', async () => {
+  const office = await Office.open()
+  await office.shop('shop7')
+  await office.state.set('prices/lamp', { left: 10 })
+  await office.state.set('prices/rug', { cents: 1 })
+  const backup = await office.backup()
+  await office.state.add('prices/lamp', { left: -3 })
+  await office.state.patch('prices/rug', { cents: 2 })
+  await office.saysSoon(ALL_IS_WELL)
+  await office.restore(backup)
+  await office.saysSoon(/shop7 keeps 2 changes/)
+  for (const flags of [['--dry-run'], []]) {
+    const { code, stdout } = await office.ask('recover', '--from', 'shop7', '--drop', ...flags)
+    expect(stdout).toMatch(/recount\tprices\/lamp\n.*counters of 1 entry/s)
+    expect(code).toBe(flags.length > 0 ? 0 : 1)
+  }
+})
+
 test('an office on an empty directory is not well until the operator accepts its data', async () => {
   const office = await Office.open()
   await office.shop('shop7')

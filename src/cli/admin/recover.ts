@@ -70,12 +70,13 @@ function totalOf({ counts }: RecoveryReport): number {
 }
 
 function pathLines(report: RecoveryReport): string[] {
-  const { changes, missingFiles } = report
+  const { changes, missingFiles, resetCounters } = report
   const unlisted = totalOf(report) - changes.length
   return [
     ...changes.map(({ path, outcome }) => `${outcome}\t${path}`),
     ...(unlisted > 0 ? [`and ${countOf(unlisted)} more`] : []),
     ...missingFiles.map((path) => `no file\t${path}`),
+    ...resetCounters.map((path) => `recount\t${path}`),
   ]
 }
 
@@ -94,6 +95,7 @@ function stepsLeft({
   from,
   counts: { withheld, skipped },
   missingFiles,
+  resetCounters,
 }: RecoveryReport): string[] {
   const entries = (count: number) => counted(count, 'entry', 'entries')
   const steps = [
@@ -103,6 +105,8 @@ function stepsLeft({
       `${from} wrote ${entries(skipped)} itself. Export what you need there and import it here; then discard the rest with --drop.`,
     missingFiles.length > 0 &&
       `Files of ${entries(missingFiles.length)} are not at ${from}. Run skerry recover --from with other nodes to look for them, or put them again.`,
+    resetCounters.length > 0 &&
+      `The drop sets the counters of ${entries(resetCounters.length)} as a stocktake does: earlier additions that are still on their way, as from offline devices, won't count. Check these numbers afterwards.`,
   ]
   return steps.filter((step) => step !== false)
 }

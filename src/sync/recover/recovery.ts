@@ -5,7 +5,7 @@ import {
   type RecoveryOutcome,
   type RecoveryReport,
 } from '../../core/fleet/recovery.ts'
-import { joinEntries } from '../../core/members/members.ts'
+import { counterKeys, joinEntries, versionIn } from '../../core/members/members.ts'
 import { versionOf } from '../../store/commit/outcome.ts'
 import { authorName } from '../../store/entry-store.ts'
 import { MAX_PAGE_CHARACTERS, type MergeSource, type Writer } from '../../store/store.ts'
@@ -65,6 +65,7 @@ export class Recovery {
   readonly #files: FileRecovery | undefined
   readonly #counts = { added: 0, changed: 0, deleted: 0, withheld: 0, skipped: 0, dropped: 0 }
   readonly #changes: RecoveryReport['changes'][number][] = []
+  readonly #resetCounters: string[] = []
 
   /** @throws SKERRY_PEER_UNKNOWN, SKERRY_RECOVERY_UNAVAILABLE */
   constructor(context: SyncContext, request: RecoveryRequest, host: RecoveryHost) {
@@ -101,7 +102,8 @@ export class Recovery {
     const missingFiles = (await this.#files?.finish(keys))?.slice(0, MAX_RECOVERY_PATHS) ?? []
     this.#assertLinked()
     const changes = this.#changes.sort((a, b) => (a.path < b.path ? -1 : 1))
-    return { from, keys, counts: this.#counts, changes, missingFiles }
+    const resetCounters = this.#resetCounters.sort()
+    return { from, keys, counts: this.#counts, changes, missingFiles, resetCounters }
   }
 
   async #take(key: string, { entries, fresh }: Entries): Promise<void> {
@@ -190,6 +192,12 @@ export class Recovery {
       const newest = held && stampOf(held) > stampOf(entry) ? held : entry
       const hand = { stamp: stampOf(newest) + 1n, origin: store.nodeId, by: authorName(by) }
       batch.push(versionOf(entry.path, held, held?.data ?? null, hand))
+      if (
+        held?.data &&
+        [held, entry].some(hasCounter) &&
+        this.#resetCounters.length < MAX_RECOVERY_PATHS
+      )
+        this.#resetCounters.push(entry.path)
       characters += held ? sizeOf(held) : 0
       if (characters < MAX_PAGE_CHARACTERS && index < offered.length - 1) continue
       if (!dryRun) await store.merge(batch, { peer: '', by })
@@ -211,4 +219,8 @@ export class Recovery {
     if (this.#context.admitted.get(this.#request.from) !== this.#link)
       throw skerryError('LINK_CLOSED', 'it has ended')
   }
+}
+
+function hasCounter(entry: Entry): boolean {
+  return counterKeys(versionIn(entry)).length > 0
 }
