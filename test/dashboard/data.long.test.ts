@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { shareChromium } from '../browser/chromium.ts'
 import { withhold } from '../server/withheld.ts'
 import { builtNode, write } from '../server/built-node.ts'
+import { directory } from '../server/directory.ts'
 import { Visitor } from './page.ts'
 import { Shops } from './shops.ts'
 
@@ -51,6 +52,32 @@ test('in Chromium: what may undo deletes is decided on the page', async (context
   expect(await node.state.text.keys()).toEqual(['users/7'])
   await dashboard.tab('Fleet').click()
   await dashboard.shows('All is well')
+  expect(visitor.complaints).toEqual([])
+})
+
+test('in Chromium: versions that would replace evicted entries are decided one by one', async (context) => {
+  const visitor = await Visitor.open(context)
+  const office = await builtNode({ memory: false, data: await directory() })
+  const evicting = { pushKey: ['sales/*'], evict: { 'sales/*': '1s' } }
+  const { state } = await builtNode({ id: 'shop', leader: office.url, ...evicting })
+  const paths = ['sales/1', 'sales/2', 'sales/3']
+  for (const path of paths) await state.set(path, 'old')
+  await expect.poll(() => state.keys('sales/*')).toEqual([])
+  for (const path of paths) await state.set(path, 'new')
+  await state.delete('sales/3')
+  await expect.poll(async () => (await office.store.withheld(3))[2]?.entry.data).toBeNull()
+  await withhold(office, ['users/7', 'users/8'])
+  const dashboard = await visitor.visit(office.url, 'data?show=withheld')
+  await dashboard.button('Restore all 2…').click()
+  await dashboard.button('Restore all').click()
+  for (const [at, name] of ['Overwrite', 'Discard', 'Delete'].entries()) {
+    const item = dashboard.page.getByRole('listitem').filter({ hasText: paths[at]! })
+    await item.getByRole('button', { name: `${name}…` }).click()
+    await item.getByRole('button', { name, exact: true }).click()
+  }
+  await dashboard.shows('Nothing waits for a decision.')
+  const stored = await Promise.all(paths.map((path) => office.state.get(path)))
+  expect(stored.map((entry) => entry?.data)).toEqual(['new', 'old', undefined])
   expect(visitor.complaints).toEqual([])
 })
 

@@ -4,6 +4,7 @@ import { Ask } from '../ask.tsx'
 import { cut, elementsOf, membersOf, visible } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
+import { hashOf } from '../route.ts'
 import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
 
@@ -29,6 +30,10 @@ const CHOICES = {
     ['release', 'Overwrite', 'The stored entry is lost.'],
     ['drop', 'Discard', 'This version is lost, and the stored entry stays.'],
   ],
+  evictedAndDeleted: [
+    ['release', 'Delete', 'The stored entry is lost.'],
+    ['drop', 'Keep', 'The stored entry stays.'],
+  ],
 } as const
 
 type Decide = (how: 'release' | 'drop', paths: readonly string[]) => Promise<void>
@@ -48,6 +53,14 @@ export function Withheld({ session, change }: WithheldProps) {
     setTurn((last) => last + 1)
   }
   const returned = value?.filter(({ replacesEvicted }) => !replacesEvicted) ?? []
+  const replacing = value?.filter(({ replacesEvicted }) => replacesEvicted) ?? []
+  const listOf = (versions: readonly WithheldVersion[]) => (
+    <ul class="withheld">
+      {versions.map((one) => (
+        <WithheldItem key={one.path} one={one} decide={decide} />
+      ))}
+    </ul>
+  )
   return (
     <section class="panel finder" aria-labelledby="withheld-title">
       <h2 id="withheld-title">Withheld</h2>
@@ -60,11 +73,17 @@ export function Withheld({ session, change }: WithheldProps) {
       {error && <Failure error={error} />}
       {value?.length === 0 && <p>Nothing waits for a decision.</p>}
       {returned.length > 1 && <DecideAll all={returned} decide={decide} />}
-      <ul class="withheld">
-        {value?.map((one) => (
-          <WithheldItem key={one.path} one={one} decide={decide} />
-        ))}
-      </ul>
+      {listOf(returned)}
+      {replacing.length > 0 && (
+        <>
+          <h3>At the paths of evicted entries</h3>
+          <p class="quiet">
+            A node wrote to these paths after evicting entries of that age. This node may have the
+            only copy of the stored entry.
+          </p>
+          {listOf(replacing)}
+        </>
+      )}
     </section>
   )
 }
@@ -94,6 +113,8 @@ function DecideAll({ all, decide }: { all: readonly WithheldVersion[]; decide: D
 
 function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide }) {
   const { path, peer, written, data, replacesEvicted } = one
+  const isDelete = replacesEvicted && data === 'null'
+  const kind = isDelete ? 'evictedAndDeleted' : replacesEvicted ? 'evicted' : 'deleted'
   return (
     <li>
       <p>
@@ -102,15 +123,15 @@ function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide })
           written {dayAndTime(Number(written / 1_000_000n))}, brought by {peer}
         </span>
       </p>
-      <p class="glimpse">{cut(data, PREVIEW_CHARACTERS)}</p>
+      {!isDelete && <p class="glimpse">{cut(data, PREVIEW_CHARACTERS)}</p>}
       {replacesEvicted && (
         <p>
-          {peer} had evicted the entry at this path, and used the path again. This node has the only
-          copy of that entry, which this version would {data === 'null' ? 'delete' : 'overwrite'}.
+          This would {isDelete ? 'delete' : 'overwrite'}{' '}
+          <a href={hashOf({ tab: 'data', open: path })}>the stored entry</a>.
         </p>
       )}
       <div class="actions">
-        {CHOICES[replacesEvicted ? 'evicted' : 'deleted'].map(([how, label, question]) => (
+        {CHOICES[kind].map(([how, label, question]) => (
           <Ask
             key={how}
             title={`${label}…`}
