@@ -150,7 +150,7 @@ function eviction({ nodeId: node, eviction = [] }: SyncStatus): Finding[] {
     if (unconfirmed === undefined) return []
     const { count, path } = unconfirmed
     const says = `keeps ${counted(count, 'old entry', 'old entries')} that its leader has deleted or withholds, or whose files it lacks, such as ${path}.`
-    const advice = `These may be the only copies. Export them at ${node} and import them at the leader. If they were deleted on purpose, delete them at ${node} too.`
+    const advice = `These may be the only copies. First decide on those that skerry withheld lists at the leader, since an import would overwrite its entries. Export the rest at ${node} and import them at the leader. If they were deleted on purpose, delete them at ${node} too.`
     return [{ ...about, says, advice, paths: [path] }]
   })
 }

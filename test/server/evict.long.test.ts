@@ -247,27 +247,32 @@ test('additions of a device to an evicted count reach the office, and erase no e
   await expect.poll(total).toEqual({ n: 1_000_000 + written })
 })
 
-test('an evicted sale that a forgotten node brings back is not deleted at the office', async () => {
-  const [office, port] = [await officeAt(), await freePort()]
-  const [data, spareData] = [await directory(), await directory()]
-  const settings = { data, port, leaderWins: ['**'] }
-  const first = await shopOf(office, settings)
-  const startSpare = () =>
-    onDisk({ id: 'spare', leader: first.url, keys: [SALES], data: spareData })
-  const spare = await startSpare()
-  await first.state.set('sales/1', 1)
-  await expect.poll(() => sales(spare)).toEqual(['1'])
-  await expect.poll(() => spare.store.checkpoint('shop', SALES)?.seq).toBe(first.store.seq)
-  await Promise.all([spare.close(), first.close()])
-  const shop = await shopOf(office, { ...settings, ...EVICTING })
-  await run(['forget', 'spare', '--url', shop.url])
-  await expect.poll(() => sales(shop)).toEqual([])
-  // As the purge of any tombstone leaves it.
-  await shop.store.raiseHorizons([{ key: '**', stamp: shop.store.time() }])
-  await startSpare()
-  await expect.poll(() => shop.store.newest('sales/1')).toMatchObject({ data: '1' })
-  expect([await sales(office), shop.store.withheldCount]).toEqual([['1'], 0])
-})
+test.each([EVICTING, { evict: { [SALES]: '1d' } }, {}])(
+  'an evicted sale that a forgotten node brings back is not deleted at the office, with %j',
+  async (later) => {
+    const [office, port] = [await officeAt(), await freePort()]
+    const [data, spareData] = [await directory(), await directory()]
+    const settings = { data, port, leaderWins: ['**'] }
+    const first = await shopOf(office, settings)
+    const startSpare = () =>
+      onDisk({ id: 'spare', leader: first.url, keys: [SALES], data: spareData })
+    const spare = await startSpare()
+    await first.state.set('sales/1', 1)
+    await expect.poll(() => sales(spare)).toEqual(['1'])
+    await expect.poll(() => spare.store.checkpoint('shop', SALES)?.seq).toBe(first.store.seq)
+    await Promise.all([spare.close(), first.close()])
+    const evicting = await shopOf(office, { ...settings, ...EVICTING })
+    await run(['forget', 'spare', '--url', evicting.url])
+    await expect.poll(() => sales(evicting)).toEqual([])
+    await evicting.close()
+    const shop = await shopOf(office, { ...settings, ...later })
+    // As the purge of any tombstone leaves it.
+    await shop.store.raiseHorizons([{ key: '**', stamp: shop.store.time() }])
+    await startSpare()
+    await expect.poll(() => shop.store.newest('sales/1')).toMatchObject({ data: '1' })
+    expect([await sales(office), shop.store.withheldCount]).toEqual([['1'], 0])
+  },
+)
 
 test.each([
   [{ 'notes/*': '1d' }, 'only entries under a key of --push-key'],

@@ -37,6 +37,9 @@ test('"create if missing" does not reset an evicted counter, and the office is t
   const { stdout, stderr } = await command('withheld')
   expect(stdout).toMatch(/^sales\/total\tshop\t\{"n":5\}/)
   expect(stderr).toContain('sales/total would replace')
+  for (const flags of ['--release --all', '--drop --from shop'])
+    expect((await command('withheld', ...flags.split(' '))).stderr).toContain('Name the paths')
+  expect([await total(), await withheld()]).toEqual([{ n: 1000 }, [{ n: 5 }]])
 
   await office.state.set(PATH, { n: 1005 })
   expect(await withheld()).toEqual([])
@@ -103,4 +106,17 @@ test('an entry that the shop still has can be deleted and created again', async 
   await state.delete('sales/2')
   await expect.poll(held).toBeUndefined()
   expect(await withheld()).toEqual([])
+})
+
+test('a version stays withheld when the shop goes on to share its path both ways', async () => {
+  const { office, shop, startShop, total, withheld } = await evicted()
+  await shop.state.set(PATH, { n: 0 })
+  await expect.poll(withheld).toEqual([{ n: 0 }])
+  await shop.close()
+  const { state } = await startShop({ pushKey: [], keys: ['sales/*'] })
+  await state.add(PATH, { n: 5 })
+  await state.set('sales/later', 1)
+  await expect.poll(() => office.state.get('sales/later')).toBeTruthy()
+  expect(await total()).toEqual({ n: 1000 })
+  await expect.poll(withheld).toEqual([{ n: 5 }])
 })

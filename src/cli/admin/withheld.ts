@@ -29,6 +29,8 @@ interface Version {
   readonly replacesEvicted: boolean
 }
 
+type Listed = Pick<Version, 'path' | 'replacesEvicted'>
+
 interface Page {
   readonly versions: readonly Version[]
   /** The progress of tombstone garbage collection: in each glob `key`, tombstones up to the time `stamp` are purged. */
@@ -146,9 +148,14 @@ async function decide(remote: Remote, flags: WithheldFlags): Promise<void> {
   const { json } = flags
   const [release, drop] = [patternsOf('release', flags), patternsOf('drop', flags)]
   const isPlain = flags.from === undefined && ![...release, ...drop].some(isPattern)
-  const listed = isPlain ? [] : await pathsFrom(remote, flags.from)
+  const listed = isPlain ? [] : await versionsFrom(remote, flags.from)
+  const replacing = listed.flatMap(({ path, replacesEvicted }) => (replacesEvicted ? path : []))
+  if (replacing.length > 0 && (flags.release === true || flags.drop === true)) {
+    const why = `${naming(replacing)} would replace what the sender has evicted, so either decision discards an only copy. Nothing was changed. Name the paths or globs to decide on`
+    throw skerryError('REQUEST_INVALID', why)
+  }
   const chosen = (patterns: readonly string[]): string[] =>
-    isPlain ? [...patterns] : listed.filter((path) => patterns.some((each) => matches(each, path)))
+    isPlain ? [...patterns] : pathsMatching(listed, patterns)
   const [released, dropped] = [chosen(release), chosen(drop)]
   const both = released.find((path) => dropped.includes(path))
   if (both !== undefined) {
@@ -178,13 +185,18 @@ function isPattern(text: string): boolean {
   return text === EVERYTHING || isGlob(text)
 }
 
-async function pathsFrom(remote: Remote, from: string | undefined): Promise<string[]> {
-  const paths: string[] = []
+function pathsMatching(versions: readonly Listed[], patterns: readonly string[]): string[] {
+  return versions.flatMap(({ path }) => (patterns.some((each) => matches(each, path)) ? path : []))
+}
+
+async function versionsFrom(remote: Remote, from: string | undefined): Promise<Listed[]> {
+  const listed: Listed[] = []
   for await (const answer of remote.pages(ROUTE)) {
     const { versions } = readPage(answer)
-    for (const { path, peer } of versions) if ((from ?? peer) === peer) paths.push(path)
+    for (const { path, peer, replacesEvicted } of versions)
+      if ((from ?? peer) === peer) listed.push({ path, replacesEvicted })
   }
-  return paths
+  return listed
 }
 
 /** Tells the node to accept or discard the withheld (hidden) versions at `paths`. Returns how many were affected. */

@@ -1,5 +1,5 @@
 import { pack, readStamp, readTuple, unpack } from '../../core/codec.ts'
-import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
+import type { Entry, Hash } from '../../core/entry.ts'
 import { counterKeys, versionIn, wholeStamp } from '../../core/members/members.ts'
 import type { EngineOp } from '../engine.ts'
 import { noteKey } from '../layout.ts'
@@ -15,21 +15,24 @@ const SLOT_DIGITS = 4
 /** Bounds the work of a commit whose entries have very many counters. */
 const MAX_NOTED_PER_COMMIT = 1000
 
-/** Returns the operations that note the counters which the changes of a commit have overwritten whole. */
-export function formerCounterOps(changes: readonly Change[], hash: Hash): EngineOp[] {
-  const fields = new Map<string, bigint>()
+/**
+ * Returns the operations that note the counters which the changes of a commit have overwritten whole.
+ * @param now the clock's highest timestamp. That of a write which arrives late would set a note back.
+ */
+export function formerCounterOps(changes: readonly Change[], now: bigint, hash: Hash): EngineOp[] {
+  const fields = new Set<string>()
   for (const { entry, before } of changes) {
     if (before?.members === undefined || entry.data === null) continue
     const version = versionIn(before)
     const counters = counterKeys(version)
     if (counters.length === 0 || wholeStamp(entry) === version.whole.stamp) continue
     for (const key of counters)
-      if (fields.size < MAX_NOTED_PER_COMMIT) fields.set(fieldOf(entry, key), stampOf(entry))
+      if (fields.size < MAX_NOTED_PER_COMMIT) fields.add(fieldOf(entry, key))
   }
   const slots = new Map<string, Uint8Array>()
-  for (const [field, stamp] of fields) {
+  for (const field of fields) {
     const { name, id } = slotOf(field, hash)
-    slots.set(noteKey(name), pack([id, stamp]))
+    slots.set(noteKey(name), pack([id, now]))
   }
   return Array.from(slots, ([key, value]) => ({ key, value }))
 }

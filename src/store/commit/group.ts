@@ -363,7 +363,7 @@ export class Group extends Staging {
 
   /** Hides a peer's version that may destroy data, or repeats the delete that it would undo. False if it can merge. */
   #withhold(entry: Entry, held: StoredVersion | undefined, source: MergeSource): boolean {
-    if (held !== undefined && replacesEvicted(entry, held, source)) {
+    if (held && replacesEvicted(entry, held, source, this.#context.withheld(entry.path))) {
       this.withheld.push({ entry, peer: source.peer, replacesEvicted: true })
       return true
     }
@@ -499,7 +499,7 @@ export class Group extends Staging {
     const steps: StoreStep[] = [...this.metadata.values(), ...withholding, ...history]
     const edits = this.changes.filter(({ entry }) => entry.members)
     if (edits.length > 0) steps.push(...(await foldOps(edits, this.#context)))
-    steps.push(...formerCounterOps(this.changes, this.#context.hash))
+    steps.push(...formerCounterOps(this.changes, this.#context.clock.mark, this.#context.hash))
     for (const [path, old] of this.collected) steps.push({ path, old })
     for (const [path, held] of this.records) {
       steps.push({ path, held, old: this.replaced(path) })

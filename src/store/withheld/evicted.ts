@@ -1,8 +1,16 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { wholeStamp } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
-import type { MergeSource } from '../replication.ts'
+import type { Cutoff, MergeSource, Withheld } from '../replication.ts'
 import type { StoredVersion } from '../stored-version.ts'
+
+export function isCutOff(
+  entry: Entry,
+  cutoffs: readonly Cutoff[] = [],
+  written = stampOf(entry),
+): boolean {
+  return cutoffs.some(({ glob, stamp }) => written <= stamp && matches(glob, entry.path))
+}
 
 /**
  * True if a follower's version would replace an entry that the follower has evicted. Its writer found the path empty,
@@ -13,13 +21,17 @@ export function replacesEvicted(
   offered: Entry,
   { entry: held, from }: StoredVersion,
   { peer, evicted }: MergeSource,
+  kept: Withheld | undefined,
 ): boolean {
+  // The decision stays open even if the follower no longer announces the range, as when it shares it both ways now.
+  const isUndecided = kept?.replacesEvicted === true && kept.peer === peer
+  if (!isUndecided && !evicted?.length) return false
   // An overwrite keeps the creation time of the entry that its writer saw.
-  if (!evicted?.length || held.data === null || offered.created === held.created) return false
+  if (held.data === null || offered.created === held.created) return false
   // After a correction here, the timestamp of the follower's version is no longer known.
   const written = from === peer ? stampOf(held) : held.created
   return (
-    evicted.some(({ glob, stamp }) => written <= stamp && matches(glob, held.path)) &&
+    (isUndecided || isCutOff(held, evicted, written)) &&
     wholeStamp(offered) > wholeStamp(held) &&
     !isExpiryOf(held, offered)
   )

@@ -30,13 +30,13 @@ export class EvictedRanges {
   raise(cutoffs: readonly Cutoff[]): Note {
     for (const { glob, stamp } of cutoffs)
       if (stamp > (this.#stamps.get(glob) ?? 0n)) this.#stamps.set(glob, stamp)
-    return { name: NOTE, value: pack(CUTOFFS.write(this.#cutoffs)) }
+    return { name: NOTE, value: pack(CUTOFFS.write(this.cutoffs)) }
   }
 
   /** Sends the ranges that the link does not bring back. `link.cutoffs` has those that its repairs leave out. */
   announce(link: Peering & { readonly cutoffs: readonly Cutoff[] | undefined }): void {
     const { sent, taken } = link.sharing
-    const cutoffs = this.#cutoffs.filter(
+    const cutoffs = this.cutoffs.filter(
       ({ glob }) =>
         sent.some((key) => intersect(key, glob) !== undefined) &&
         (link.cutoffs !== undefined || !taken.some((key) => covers(key, glob))),
@@ -45,7 +45,7 @@ export class EvictedRanges {
       link.send({ kind: 'evicted-up-to', cutoffs })
   }
 
-  get #cutoffs(): Cutoff[] {
+  get cutoffs(): Cutoff[] {
     return Array.from(this.#stamps, ([glob, stamp]) => ({ glob, stamp }))
   }
 }

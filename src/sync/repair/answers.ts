@@ -1,15 +1,13 @@
 import { hasLostEntries } from '../../store/disk-health.ts'
-import { type Entry, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { matches } from '../../core/path.ts'
 import { DIGEST_BYTES, DIGEST_FANOUT, DIGEST_LEVELS } from '../../store/digest.ts'
 import type { Store } from '../../store/store.ts'
+import { isCutOff } from '../../store/withheld/evicted.ts'
 import { itemOf, newer, unpackItems } from './items.ts'
 import {
   type Compare,
   type Compared,
   type Copy,
-  type Cutoff,
   type Entries,
   type Items,
   type Recover,
@@ -138,8 +136,4 @@ export async function answerCopy(
       carrier.fits(each.entry),
   )
   return { kind: 'entries', id, wanted: [], upTo: mark, ...(await repairEntries(link, key, found)) }
-}
-
-function isCutOff(entry: Entry, cutoffs: readonly Cutoff[] = []): boolean {
-  return cutoffs.some(({ glob, stamp }) => stampOf(entry) <= stamp && matches(glob, entry.path))
 }

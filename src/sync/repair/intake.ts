@@ -1,9 +1,10 @@
 import { entryFault } from '../../core/codec.ts'
-import { type Entry, stampOf } from '../../core/entry.ts'
+import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { membersFault, wholeOrigin } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, StoredConflict } from '../../store/store.ts'
+import { isCutOff } from '../../store/withheld/evicted.ts'
 import {
   decideReturn,
   type ReturnDecision,
@@ -29,6 +30,7 @@ export interface IntakeHost {
   readonly leaderWins: readonly string[]
   /** Absent if the node evicts nothing. */
   readonly evictor?: { readonly cutoffs: readonly Cutoff[] } | undefined
+  readonly evictedRanges: { readonly cutoffs: readonly Cutoff[] }
   isKnownPeer(nodeId: string): boolean
   /** Called when a merge finds concurrent writes to a path. */
   conflict(conflict: StoredConflict): void
@@ -174,13 +176,14 @@ export class Intake {
   ): ReturnDecision {
     const { peer, leads, handover, host } = this.#link
     const origin = wholeOrigin(entry)
-    const evicting = host.evictor?.cutoffs.find(({ glob }) => matches(glob, entry.path))
+    const due = host.evictor?.cutoffs ?? []
+    const evicting = due.some(({ glob }) => matches(glob, entry.path))
     return decideReturn({
-      mayBeEvicted: evicting !== undefined && stampOf(entry) <= evicting.stamp,
+      mayBeEvicted: isCutOff(entry, [...due, ...host.evictedRanges.cutoffs]),
       isSenderStale: true,
       isSenderRewound: handover.staleKeys.of(key) === 'rewound',
       isSenderLeader: leads,
-      // A younger entry may have been evicted too, while the age was shorter.
+      // A younger entry may have been evicted too, by an earlier machine with a shorter age.
       leaderWins: !evicting && host.leaderWins.some((glob) => matches(glob, entry.path)),
       author: origin === peer.nodeId ? 'sender' : host.isKnownPeer(origin) ? 'peer' : 'other',
       isPatched: entry.members !== undefined,

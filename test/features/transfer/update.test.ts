@@ -298,6 +298,17 @@ test.each(['set', 'import', 'peer', 'device'])(
   },
 )
 
+test('a stocktake that arrives late does not end the counter of a newer entry', async () => {
+  const { state, store, command } = await shop()
+  const late = { path: 'articles/1', data: JSON.stringify(LAMP), stamp: store.nextStamp!() }
+  await state.set('articles/3', { id: 3, left: 9 })
+  await state.add('articles/3', { left: -1 })
+  await state.set('articles/3', { id: 3, left: 7 })
+  await state.text.deliver('c'.repeat(32), [{ kind: 'set', ...late }])
+  await run(command('[{"id":3,"left":9}]', '--update'))
+  expect((await state.get('articles/3'))?.data).toEqual({ id: 3, left: 7 })
+})
+
 test('a field is no counter in entries that are created after its last one was overwritten', async () => {
   const { state, command, held } = await shop()
   await state.set('articles/1', LAMP)
