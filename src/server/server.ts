@@ -467,6 +467,8 @@ export class Server {
       serverFactory: this.#serverFactory(),
       bodyLimit: bodyLimitBytes,
       return503OnClosing: false,
+      // A user id can exceed the default of 100 characters.
+      routerOptions: { maxParamLength: 512 },
       ...(!isEmbedded && { schemaController: WITHOUT_SCHEMAS }),
       clientErrorHandler: (error, socket) => answerClientError(error, socket, requestTimeoutMs),
       frameworkErrors: (error, request, reply) =>

@@ -64,6 +64,11 @@ const CONSTANT = [
     'GET /_skerry/withheld',
     'GET /_skerry/worker.js',
   ],
+  // Their bodies have small, fixed limits, which test/rules/users.test.ts checks.
+  ...['GET /_skerry/password', 'POST /_skerry/password', 'POST /_skerry/invitation'],
+  ...['GET /_skerry/people', 'POST /_skerry/people'],
+  ...['PATCH /_skerry/people/{id}', 'DELETE /_skerry/people/{id}'],
+  ...['POST /_skerry/people/{id}/invite', 'POST /_skerry/people/{id}/unlock'],
   ...['ping', 'unwatch'],
 ]
 

@@ -79,5 +79,6 @@ export const OTHERS = [
   /^GET |^(ping|watch|unwatch|get|list|keep|compare)$/,
   /^POST \/_skerry\/(files|sign-in|refresh|compare|validate)$/,
   /^applied$| \/_skerry\/(applied|rollout)\//,
+  / \/_skerry\/(people|invitation|password)/,
   /^POST \/_skerry\/(import|forget|leader|recover|revert|withheld|pivot\/\w+)$|^DELETE \/_skerry\/history| \/_pivot\//,
 ]

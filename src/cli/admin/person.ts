@@ -1,8 +1,10 @@
 import type { Command } from 'commander'
+import { httpUrl } from '../../core/address.ts'
 import { skerryError } from '../../core/errors.ts'
+import { INVITATION_HOURS, invitationLink } from '../../features/people/admin-api.ts'
 import { reaches } from '../../features/people/places.ts'
 import type { Accounts } from '../../features/people/server/accounts/accounts.ts'
-import { hashPassword, isPinHash } from '../../server/tokens/password.ts'
+import { credentialOf, hashPassword, unusableHash } from '../../server/tokens/password.ts'
 import type { PersonRecord } from '../../server/tokens/schema.ts'
 import { table } from '../table.ts'
 import { readPassword } from './password.ts'
@@ -10,6 +12,7 @@ import {
   assertThere,
   changeAccounts,
   collect,
+  editTokenFile,
   fileCommand,
   type FileFlags,
   placeWarning,
@@ -22,6 +25,11 @@ interface PersonFlags extends FileFlags {
   readonly role?: string[]
   readonly at?: string[]
   readonly passwordStdin?: true
+}
+
+interface InviteFlags extends PersonFlags {
+  readonly office?: string
+  readonly revokePassword?: true
 }
 
 const NAME = ['<name>', 'the name with which the person signs in'] as const
@@ -38,6 +46,17 @@ export function addPerson(program: Command): void {
     .option(...STDIN)
     .option('--id <id>', 'the user id, such as the former one of somebody who returns')
     .action(add)
+  fileCommand(
+    person,
+    'invite',
+    'print a one-time code with which a user sets a password; with --role, add the user',
+  )
+    .argument(...NAME)
+    .option(...ROLE)
+    .option(...AT, collect)
+    .option('--office <url>', 'print a link to the node at this address instead of the bare code')
+    .option('--revoke-password', 'end the current password and its sessions now')
+    .action(invite)
   fileCommand(person, 'password', "set a new password, which also ends the person's tokens")
     .argument(...NAME)
     .option(...STDIN)
@@ -48,12 +67,22 @@ export function addPerson(program: Command): void {
     .option(...AT, collect)
     .option('--name <name>', 'a new name; the user id stays')
     .action(change)
+  fileCommand(person, 'unlock', "reset the count of a user's wrong passwords, at every node")
+    .argument(...NAME)
+    .action(unlock)
   fileCommand(person, 'remove', 'remove a person')
     .argument(...NAME)
     .action(remove)
   fileCommand(person, 'list', 'list the people, with their roles and places')
     .option('--at <place>', 'only those whose password hashes the node at this place has')
     .action(list)
+  fileCommand(
+    person,
+    'accept',
+    'accept a restored token file, with any removed users that it lists',
+  )
+    .argument('<revision>', "the revision that 'skerry status' names")
+    .action(accept)
 }
 
 async function add(name: string, flags: PersonFlags): Promise<void> {
@@ -65,8 +94,62 @@ async function add(name: string, flags: PersonFlags): Promise<void> {
   }))
   const where = at ? `at ${at.join(', ')}` : 'only at the node that reads this file'
   process.stderr.write(`Added to ${tokenFile}. ${warning || `'${name}' can sign in ${where}.\n`}`)
-  if (id === undefined && person.id !== undefined)
-    process.stderr.write(`The name was used before, so this user has the id '${person.id}'.\n`)
+  if (id === undefined) process.stderr.write(newIdNote(person))
+}
+
+async function invite(name: string, flags: InviteFlags): Promise<void> {
+  const { tokenFile, role: roles, at, office } = flags
+  if (at && !roles)
+    throw skerryError(
+      'OPTION_INVALID',
+      'at',
+      at.join(),
+      "add --role for a new user, or use 'skerry person change'",
+    )
+  const url = office && httpUrl(office)
+  if (office !== undefined && !url)
+    throw skerryError(
+      'OPTION_INVALID',
+      'office',
+      office,
+      'use an address such as https://office.example',
+    )
+  assertThere(tokenFile)
+  const { code, notes } = await changeAccounts(tokenFile, (accounts) => {
+    const found = roles
+      ? accounts.add({ name, roles, at, password: unusableHash() })
+      : named(accounts, name, tokenFile)
+    const person = flags.revokePassword ? accounts.revokePassword(found) : found
+    const notes = placeWarning(accounts.file, person.at) + (roles ? newIdNote(person) : '')
+    return { code: accounts.invite(person, Date.now()).code, notes }
+  })
+  process.stdout.write(`${url ? invitationLink(url, code) : code}\n`)
+  process.stderr.write(
+    `Give this to '${name}' only. It works once, within ${INVITATION_HOURS} hours, at /_skerry/password of the office, ` +
+      `which must run with --manage-people.\n${notes}`,
+  )
+}
+
+function newIdNote({ id }: PersonRecord): string {
+  return id === undefined ? '' : `The name was used before, so this user has the id '${id}'.\n`
+}
+
+async function unlock(name: string, { tokenFile }: FileFlags): Promise<void> {
+  await edit(tokenFile, name, (accounts, person) => accounts.unlock(person))
+  process.stderr.write(
+    `Changed in ${tokenFile}. At a shop on 0.3.0, only a new password unlocks.\n`,
+  )
+}
+
+async function accept(given: string, { tokenFile }: FileFlags): Promise<void> {
+  if (!/^\d{1,15}$/.test(given))
+    throw skerryError('OPTION_INVALID', 'revision', given, "use the number from 'skerry status'")
+  assertThere(tokenFile)
+  await editTokenFile(tokenFile, (file) => ({
+    ...file,
+    revision: Math.max(file.revision ?? 0, Number(given)),
+  }))
+  process.stderr.write(`${tokenFile} now counts as newer than revision ${given}.\n`)
 }
 
 async function setPassword(name: string, flags: PersonFlags): Promise<void> {
@@ -105,8 +188,7 @@ async function list({ tokenFile, at: place }: FileFlags & { at?: string }): Prom
   const rows = people
     .filter(({ at }) => place === undefined || at?.some((pattern) => reaches(pattern, place)))
     .map(({ name, id = name, roles, at = ['here'], password }) => {
-      const has = isPinHash(password) ? 'PIN' : 'password'
-      return [name, roles.join(), at.join(), has, ...(hasIds ? [id] : [])]
+      return [name, roles.join(), at.join(), credentialOf(password), ...(hasIds ? [id] : [])]
     })
   const heads = ['NAME', 'ROLES', 'AT', 'HAS', ...(hasIds ? ['ID'] : [])]
   process.stdout.write(`${table([heads, ...rows]).join('\n')}\n`)
@@ -123,10 +205,12 @@ function edit<T>(
   apply: (accounts: Accounts, person: PersonRecord) => T,
 ): Promise<T> {
   assertThere(tokenFile)
-  return changeAccounts(tokenFile, (accounts) => {
-    const person = accounts.named(name)
-    if (person !== undefined) return apply(accounts, person)
-    const why = `it has no person '${name}'; 'skerry person list' shows the names`
-    throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
-  })
+  return changeAccounts(tokenFile, (accounts) => apply(accounts, named(accounts, name, tokenFile)))
+}
+
+function named(accounts: Accounts, name: string, tokenFile: string): PersonRecord {
+  const person = accounts.named(name)
+  if (person !== undefined) return person
+  const why = `it has no person '${name}'; 'skerry person list' shows the names`
+  throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
 }

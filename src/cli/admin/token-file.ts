@@ -75,6 +75,8 @@ export async function changeAccounts<T>(
   const { editAccounts } = await import('../../features/people/server/accounts/files.ts')
   const { result, after } = await editAccounts(file, (accounts) => {
     const result = change(accounts)
+    const { revision } = accounts.file
+    if (revision !== undefined) accounts.file = { ...accounts.file, revision: revision + 1 }
     return { result, after: accounts.file }
   })
   if (mayBeRejected(after))
@@ -84,9 +86,9 @@ export async function changeAccounts<T>(
   return result
 }
 
-/** True if the file has a field that release 0.3.0 does not know. */
-function mayBeRejected({ people = [] }: TokenFile): boolean {
-  return people.some(({ id }) => id !== undefined)
+/** True if the file has a field that release 0.3.0 does not know, and no revision to show that its node is newer. */
+function mayBeRejected({ people = [], revision }: TokenFile): boolean {
+  return revision === undefined && people.some(({ id, unlocks }) => (id ?? unlocks) !== undefined)
 }
 
 /** Warns of patterns of `--at` that match no node. That is no error, since the node may be enrolled later. */

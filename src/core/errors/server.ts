@@ -59,7 +59,7 @@ export const serverErrors = {
   SIGN_IN_LOCKED: {
     status: 423,
     message: (failures: number) =>
-      `${failures} wrong passwords in a row have locked this name here; ask for a new password`,
+      `${failures} wrong passwords in a row have locked this name here; ask an administrator to unlock it`,
   },
   SIGN_IN_UNAVAILABLE: {
     status: 404,
@@ -77,6 +77,28 @@ export const serverErrors = {
   TOKEN_FILE_BUSY: {
     status: 503,
     message: (why: string) => `the token file was not changed: ${why}; try again`,
+  },
+  TOKEN_FILE_OUTDATED: {
+    status: 503,
+    message: () =>
+      "this server's token file is older than the last change of its users; 'skerry status' says what to do",
+  },
+  USERS_UNMANAGED: {
+    status: 404,
+    message: () => "this node does not manage users; use the office, which needs 'managePeople'",
+  },
+  USER_NOT_FOUND: {
+    status: 404,
+    message: (id: string) => `no user has the id '${excerpt(id)}'; they may have been removed`,
+  },
+  USER_INVALID: {
+    status: 400,
+    message: (why: string) => `nothing was changed: ${why}`,
+  },
+  INVITATION_INVALID: {
+    status: 410,
+    message: () =>
+      'this invitation is incomplete, expired, replaced or already used; ask for a new one',
   },
   KEYS_UNAVAILABLE: {
     status: 503,

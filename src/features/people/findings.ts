@@ -5,7 +5,7 @@ import type { PeopleStatus } from './status.ts'
 
 /** Reports lists of people that lack a change or can't arrive, and people who are locked out. */
 export function diagnosePeople(node: string, status: PeopleStatus, nowMs: number): Finding[] {
-  const { list, followers, locked, fileDiffers } = status
+  const { list, followers, locked, fileDiffers, missingRevision } = status
   // A linked follower is getting its list, or reports by itself why not.
   const stale = followers.filter(({ outdated, linked }) => outdated && !linked)
   return [
@@ -14,7 +14,9 @@ export function diagnosePeople(node: string, status: PeopleStatus, nowMs: number
     ...followers.filter(({ lacksRights }) => lacksRights).map(oldRelease),
     ...followers.filter(({ lacksPeople }) => lacksPeople).map(withoutIds),
     locked.length > 0 && lockedOut(node, locked),
-    fileDiffers && otherFile(node),
+    missingRevision === undefined
+      ? fileDiffers && otherFile(node)
+      : outdatedFile(node, missingRevision),
   ].filter((finding) => typeof finding === 'object')
 }
 
@@ -63,7 +65,8 @@ function lockedOut(node: string, names: readonly string[]): Finding {
   return {
     ...{ kind: 'people', urgency: 'later', node },
     says: `has locked out ${listed(names)} after too many wrong passwords.`,
-    advice: 'Somebody may be guessing: the log has the addresses. A new password lifts the lock.',
+    advice:
+      'Somebody may be guessing: the log has the addresses. Unlock the user at the office, or give them a new password.',
   }
 }
 
@@ -72,5 +75,16 @@ function otherFile(node: string): Finding {
     ...{ kind: 'people', urgency: 'now', node },
     says: 'has another token file on this server than on the one that has the links.',
     advice: 'Give all servers the same file, or who gets in depends on the server.',
+  }
+}
+
+function outdatedFile(node: string, revision: number): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: 'has a token file that is older than its last change, so it admits no users and sends none to shops.',
+    // Not a `command`, since those are completed with the node's address.
+    advice:
+      'Put the newest file back; servers of one store must share its directory. If that file is lost, repeat the ' +
+      `removals and password changes that this one lacks, and run: skerry person accept ${revision} --token-file FILE`,
   }
 }

@@ -10,7 +10,7 @@ const FREE_FAILURES = 5
 const FIRST_DELAY_MS = 1000
 const MAX_DELAY_MS = 3_600_000
 
-/** The wrong passwords in a row that lock a name until it gets a new password. NIST SP 800-63B allows no more. */
+/** The wrong passwords in a row that lock a name until an unlock or a new password. NIST SP 800-63B allows no more. */
 export const MAX_FAILURES = 100
 
 /** An address may fail this often at once, and then once in each interval. All tills behind a proxy are one address. */
@@ -24,8 +24,16 @@ const MAX_REMEMBERED = 10_000
 export interface Guess {
   readonly address: string
   readonly name: string
-  /** The hash of the password of that name; undefined if there is no such person. */
+  /** The {@link guessTarget} of that name; undefined if there is no such person. */
   readonly password: string | undefined
+}
+
+/** What wrong passwords are counted against. It changes with a new password, and with an unlock. */
+export function guessTarget(person?: {
+  password: string
+  unlocks?: number | undefined
+}): string | undefined {
+  return person && `${person.password}${person.unlocks ?? ''}`
 }
 
 interface Failures {
@@ -55,7 +63,7 @@ export class Guesses {
     this.#people = await notedBelow<Failures>(this.#store, NOTES)
   }
 
-  /** The names that are locked. @param passwordOf returns the present hash of a person's password */
+  /** The names that are locked. @param passwordOf returns a person's present {@link guessTarget} */
   locked(passwordOf: (name: string) => string | undefined): string[] {
     return [...this.#people]
       .filter(([, { count }]) => count >= MAX_FAILURES)

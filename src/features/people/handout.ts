@@ -17,7 +17,7 @@ const MAX_FAULT_CHARACTERS = 300
 const DIGEST_CHARACTERS = 64
 
 export const NO_LIST =
-  'the leader has no people to hand out: it lacks a token file, or its own list'
+  'the leader has no people to hand out: it lacks a current token file, or its own list'
 const NO_PLACE = "the token of the link has no 'place', so it gets nobody"
 const TOO_LARGE = 'the list is too long for one place; give its people narrower places'
 
@@ -26,6 +26,8 @@ export interface HandoutHost {
   parts(): Parts | undefined
   /** The last time at which that was known to be the office's newest; undefined while it is. */
   asOfMs(): number | undefined
+  /** Awaited before a follower is answered. */
+  refresh?(): Promise<void>
   readonly failed: (error: unknown) => void
 }
 
@@ -78,9 +80,18 @@ export class Handout implements SyncExtension {
   }
 
   get followers(): FollowerList[] {
+    return this.#describe(this.#followers)
+  }
+
+  /** The followers as last saved, by whichever server of the store has the links. */
+  async savedFollowers(): Promise<FollowerList[]> {
+    return this.#describe(await notedBelow<Follower>(this.#context.store, NOTES))
+  }
+
+  #describe(followers: ReadonlyMap<string, Follower> = new Map()): FollowerList[] {
     const { admitted, known } = this.#context
     const parts = this.#host.parts()
-    return [...(this.#followers ?? [])]
+    return [...followers]
       .filter(([node]) => known.get(node)?.forgotten !== true)
       .map(([node, follower]) => {
         const link = admitted.get(node)
@@ -112,7 +123,7 @@ export class Handout implements SyncExtension {
   async receive(link: Link, message: FeatureMessage): Promise<void> {
     if (message.kind !== 'people-held') return
     const { nodeId } = link.peer!
-    const followers = await this.load()
+    const [followers] = await Promise.all([this.load(), this.#host.refresh?.()])
     if (this.#context.admitted.get(nodeId) !== link) return
     const digest = message.digest.slice(0, DIGEST_CHARACTERS)
     const fault = message.fault?.slice(0, MAX_FAULT_CHARACTERS)

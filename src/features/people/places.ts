@@ -5,6 +5,7 @@ import { covers, EVERYTHING, intersect, matches } from '../../core/path.ts'
 interface Placed {
   readonly name?: string
   readonly id?: string | undefined
+  readonly unlocks?: number | undefined
   readonly at?: readonly string[] | undefined
   readonly roles?: readonly string[] | undefined
   readonly rights?: readonly object[] | undefined
@@ -15,7 +16,7 @@ export interface Recipient {
   readonly place: string | undefined
   /** True for a release that would refuse a whole list with a conditional right, and go on with its old one. */
   readonly lacksConditions?: boolean | undefined
-  /** True for a release that would do the same with a user id. */
+  /** True for a release that would do the same with a user's `id` or `unlocks`. */
   readonly lacksIds?: boolean | undefined
 }
 
@@ -111,5 +112,5 @@ function hasOwnId({ name, id = name }: Placed): boolean {
 
 /** Release 0.3.0 takes the name for the id, so it would give a user with another id somebody else's data. */
 function withoutId(person: Placed): Placed[] {
-  return hasOwnId(person) ? [] : [{ ...person, id: undefined }]
+  return hasOwnId(person) ? [] : [{ ...person, id: undefined, unlocks: undefined }]
 }

@@ -8,6 +8,15 @@ export type { PeopleStatus }
 export const people: Plugin = {
   options: peopleOptions,
   adjust(options) {
+    if (options.managePeople && options.leader !== undefined)
+      throw skerryError(
+        'OPTION_INVALID',
+        'managePeople',
+        true,
+        'set it at the office, not at a follower',
+      )
+    if (options.managePeople && options.tokenFile === undefined)
+      throw skerryError('OPTION_INVALID', 'managePeople', true, "name the 'tokenFile' too")
     if (!options.peopleFromLeader) return options
     if (options.leader === undefined)
       throw skerryError('OPTION_INVALID', 'peopleFromLeader', true, "name the 'leader' too")

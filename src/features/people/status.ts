@@ -18,5 +18,9 @@ export interface PeopleStatus {
   }
   /** True if the server that has the links of a shared store has another token file than this one. */
   readonly fileDiffers: boolean
+  /** Set with `managePeople`. */
+  readonly managed?: true
+  /** Set while the token file is older than this revision, which the store has seen. */
+  readonly missingRevision?: number
   readonly followers: readonly FollowerList[]
 }

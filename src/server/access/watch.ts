@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
+import { serial } from '../../core/serial.ts'
 import type { Logger } from '../log.ts'
 
 const POLL_INTERVAL_MS = 1000
@@ -25,6 +26,7 @@ export abstract class WatchedFiles {
   protected readonly logger: Logger
   readonly #paths: readonly string[]
   readonly #words: ReloadWords
+  readonly #inTurn = serial()
   #fault: string | undefined
   #seen = ''
   #cancel: CancelTimer | undefined
@@ -83,20 +85,27 @@ export abstract class WatchedFiles {
   }
 
   async #check(): Promise<void> {
-    const seen = await this.#signature()
-    if (seen !== this.#seen && !this.#closed) {
-      this.#seen = seen
-      await this.reload()
-    }
+    await this.refresh()
     this.#schedule()
   }
 
-  async #signature(): Promise<string> {
-    const states = this.#paths.map(async (path) => {
-      // Ignore a missing file: it is being replaced.
-      const found = await stat(path, { bigint: true }).catch(() => undefined)
-      return found && [found.ino, found.size, found.mtimeNs, found.ctimeNs].join()
+  /** Reloads the files now if they have changed, without waiting for the next poll. */
+  refresh(): Promise<void> {
+    return this.#inTurn(async () => {
+      const seen = await this.#signature()
+      if (seen === this.#seen || this.#closed) return
+      this.#seen = seen
+      await this.reload()
     })
-    return (await Promise.all(states)).join(';')
   }
+
+  async #signature(): Promise<string> {
+    return (await Promise.all(this.#paths.map(fileSignature))).join(';')
+  }
+}
+
+/** A text that changes whenever the file does. It is empty for a missing file, which may be being replaced. */
+export async function fileSignature(path: string): Promise<string> {
+  const found = await stat(path, { bigint: true }).catch(() => undefined)
+  return found ? [found.ino, found.size, found.mtimeNs, found.ctimeNs].join() : ''
 }

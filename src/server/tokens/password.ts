@@ -57,6 +57,20 @@ export function isPinHash(hash: string): boolean {
   return hash.includes(',pin=1$')
 }
 
+/** Thirty-two zero bytes, to which no known password hashes. */
+const NO_KEY = 'A'.repeat(43)
+
+/** The hash of a user who has yet to set a password. Release 0.3.0 accepts it, and a check takes the usual time. */
+export function unusableHash(): string {
+  const salt = randomBytes(SALT_BYTES).toString('base64').replaceAll('=', '')
+  return `$scrypt$ln=${COST.ln},r=${BLOCK_SIZE},p=${COST.p}$${salt}$${NO_KEY}`
+}
+
+export function credentialOf(hash: string): 'password' | 'PIN' | 'none' {
+  if (hash.endsWith(NO_KEY)) return 'none'
+  return isPinHash(hash) ? 'PIN' : 'password'
+}
+
 function derive(password: string, salt: Buffer, { ln, p }: PasswordCost): Promise<Buffer> {
   const options = { N: 2 ** ln, r: BLOCK_SIZE, p, maxmem: MAX_MEMORY_BYTES }
   return new Promise((resolve, reject) => {

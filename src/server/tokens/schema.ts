@@ -16,6 +16,7 @@ const MAX_ID_LENGTH = 140
 
 const name = { type: 'string', minLength: 1, maxLength: 128 }
 const texts = { type: 'array', minItems: 1, maxItems: MAX_LISTED, items: { type: 'string' } }
+const counter = { type: 'integer', minimum: 0, maximum: Number.MAX_SAFE_INTEGER }
 const roles = { description: 'names of the roles whose rights it has', ...texts }
 const at = {
   description:
@@ -31,6 +32,10 @@ export const tokenFileSchema = {
   additionalProperties: false,
   properties: {
     $schema: { type: 'string' },
+    revision: {
+      description: 'rises with each edit, once a node with managePeople has made one',
+      ...counter,
+    },
     roles: {
       description: 'lists of rights by name',
       type: 'object',
@@ -95,6 +100,10 @@ export const tokenFileSchema = {
           },
           roles,
           at,
+          unlocks: {
+            description: 'raising it resets the count of wrong passwords at every node',
+            ...counter,
+          },
           password: {
             description: 'the hash that skerry person writes',
             type: 'string',
@@ -129,9 +138,11 @@ export interface PersonRecord {
   readonly at?: readonly string[] | undefined
   /** The hash of the password. */
   readonly password: string
+  readonly unlocks?: number | undefined
 }
 
 export interface TokenFile {
+  readonly revision?: number
   readonly roles?: Readonly<Record<string, readonly Right[]>>
   readonly tokens?: readonly TokenRecord[]
   readonly people?: readonly PersonRecord[]

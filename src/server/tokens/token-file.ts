@@ -42,7 +42,7 @@ export function parseSecretJson(text: string): unknown {
 
 /** @throws Error that describes the first mistake */
 export function checkTokenFile(file: unknown): TokenFile {
-  if (!fitsSchema(file)) throw new Error(describe(fitsSchema.errors![0]!, file))
+  if (!fitsSchema(file)) throw new Error(describeMismatch(fitsSchema.errors![0]!, file))
   const { roles = {}, tokens = [], people = [], anonymous = [] } = file
   if (!(file.tokens ?? file.people ?? file.roles)) throw new Error("it lacks 'tokens' or 'people'")
   about("'anonymous'", () => assertRights(anonymous))
@@ -112,18 +112,22 @@ function assertToken(record: TokenRecord, file: TokenFile): void {
   assertRolesAndPlaces(record, file)
 }
 
-function assertPerson(person: PersonRecord, file: TokenFile): void {
-  const { name, id = '', at = [], password } = person
+export function assertPerson(person: PersonRecord, file: TokenFile): void {
+  const { name, id = '', password } = person
   for (const [what, text] of Object.entries({ 'a name': name, 'an id': id }))
     if (/[/*{}\p{Cc}]|^\s|\s$/u.test(text))
       throw new Error(`${what} has none of / * { }, and no space at its ends`)
   assertRolesAndPlaces(person, file)
-  if (!isPinHash(password)) return
-  // Whoever steals a machine finds the PINs from their hashes within hours.
-  const advice = 'use a password of eight characters or more, not only digits'
-  if (at.length > 1 || at.some(isGlob)) throw new Error(`a PIN is for one place only; ${advice}`)
-  if (rightsOf(person, file).some(({ verbs }) => verbs.includes('admin')))
-    throw new Error(`a PIN is too weak for the right 'admin'; ${advice}`)
+  const why = isPinHash(password) && whyNoPin(person, file)
+  if (why) throw new Error(`${why}; use a password of eight characters or more, not only digits`)
+}
+
+/** The reason why this user may not have a PIN, if any. A thief finds a PIN from its hash within hours. */
+export function whyNoPin(person: PersonRecord, file: TokenFile): string | undefined {
+  const { at = [] } = person
+  if (at.length > 1 || at.some(isGlob)) return 'a PIN is for one place only'
+  const isAdmin = rightsOf(person, file).some(({ verbs }) => verbs.includes('admin'))
+  return isAdmin ? "a PIN is too weak for the right 'admin'" : undefined
 }
 
 function assertRolesAndPlaces(record: TokenRecord | PersonRecord, { roles = {} }: TokenFile): void {
@@ -146,11 +150,14 @@ const FORMS: Readonly<Record<string, string>> = {
 
 const TYPES: Readonly<Record<string, string>> = {
   array: 'a list in [ ]',
+  boolean: 'true or false',
+  integer: 'a whole number',
   object: 'an object in { }',
   string: 'a text in quotes',
 }
 
-function describe(error: ErrorObject, file: unknown): string {
+/** Words a schema violation without quoting any value. */
+export function describeMismatch(error: ErrorObject, file: unknown): string {
   const { instancePath: pointer } = error
   const [, kind, index] = /^\/(tokens|people)\/(\d+)/.exec(pointer) ?? []
   const records = kind && (file as Record<string, ({ name?: unknown } | null)[]>)[kind]
@@ -177,6 +184,7 @@ function mistakeOf({ keyword, params, instancePath, message }: ErrorObject): str
       return `must be one of ${(params['allowedValues'] as string[]).join(', ')}`
     case 'uniqueItems':
       return 'names a verb twice'
+    case 'minProperties':
     case 'minItems':
     case 'minLength':
       return params['limit'] === 1 ? 'is empty' : `needs at least ${given('limit')} characters`

@@ -18,6 +18,8 @@ export interface Person {
   readonly name: string
   /** The hash of the password. */
   readonly password: string
+  /** How often an administrator has reset the count of wrong passwords. */
+  readonly unlocks?: number | undefined
   readonly rights: readonly Right[]
 }
 
@@ -57,8 +59,8 @@ export class Tokens {
       this.#tokens.set(NO_TOKEN, grant)
     }
     for (const record of file.people?.filter(counts) ?? []) {
-      const { name, password } = record
-      const person = { id: idOf(record), name, password, rights: rightsOf(record, file) }
+      const { name, password, unlocks } = record
+      const person = { id: idOf(record), name, password, unlocks, rights: rightsOf(record, file) }
       const known = people?.get(foldedName(name))
       const isSame = known !== undefined && JSON.stringify(known) === JSON.stringify(person)
       this.#people.set(foldedName(name), isSame ? known : person)

@@ -86,9 +86,11 @@ test('a shop of 0.3.0 gets no conditional right, and still hears of removed peop
     ])
 })
 
-test('a running office of 0.3.0 applies a removal by the new command', async () => {
+test('a running office of 0.3.0 applies a removal by the new command, also after an invitation', async () => {
   const { path } = await tokenFileWith({ people: [await person('ada'), await person('eve')] })
   const office = await oldNode({ tokenFile: path }, '26987e77')
+  const invite = ['person', 'invite', 'fay', '--role', 'cashier', '--token-file', path]
+  expect(await run(invite)).toMatchObject({ code: 0 })
   await run(['person', 'remove', 'eve', '--token-file', path])
   await expect.poll(() => admitted(office as never, ['ada', 'eve'])).toEqual(['ada'])
 })
@@ -103,7 +105,7 @@ test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies 
   expect(await admitted(old as never, names)).toEqual(names)
   await change({
     people: [
-      { ...people[0]!, id: 'ada' },
+      { ...people[0]!, id: 'ada', unlocks: 1 },
       { ...people[2]!, id: 'sam-2' },
     ],
   })
@@ -112,4 +114,14 @@ test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies 
     ['ada'],
     undefined,
   ])
+})
+
+test('if an office of 0.3.0 is given an id, its status and each later command say so', async () => {
+  const { path } = await tokenFileWith({ people: [await person('ada'), await person('eve')] })
+  const office = await oldNode({ tokenFile: path }, '26987e77')
+  for (const words of ['change ada --name adele', 'remove eve']) {
+    const { stderr } = await run(['person', ...words.split(' '), '--token-file', path])
+    expect(stderr).toContain('ignores all changes to it, removals too')
+  }
+  await expect.poll(() => office.status().accessErrors?.join()).toContain("unknown member 'id'")
 })

@@ -1,3 +1,4 @@
+import { copyFile } from 'node:fs/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { ServerOptions } from '../../../src/index.ts'
 import { postgresStore } from '../../../src/postgres.ts'
@@ -13,10 +14,12 @@ import {
   linkToken,
   officeWith,
   person,
+  shopOf,
   signedIn,
   statusWith,
   tokenFileWith,
 } from './fleet.ts'
+import { AdminApi, TOKENS } from './managed.ts'
 
 /** Two servers of one shop: both let people in and out, whichever has the link. */
 async function expectServersToAgree(
@@ -57,6 +60,44 @@ describe('on PostgreSQL', () => {
   test('the servers of a store share people and sign-ins, also after a takeover', async () => {
     const name = newName()
     await expectServersToAgree(() => postgresStore(database.url, { name, leaseMs, timeoutMs }))
+  })
+
+  test('servers that share the token file manage users together, and one with a copy admits nobody', async () => {
+    const name = newName()
+    const { path } = await tokenFileWith({
+      people: [await person('eve'), await person('sam', '**')],
+      tokens: TOKENS,
+    })
+    await copyFile(path, `${path}.copy`)
+    const start = (tokenFile: string) => {
+      const store = postgresStore(database.url, { name, leaseMs, timeoutMs })
+      return runningNode({ id: 'office', memory: false, store, tokenFile, managePeople: true })
+    }
+    const first = await start(path)
+    await expect.poll(() => first.status().leads).toBe(true)
+    const [second, stale] = [await start(path), await start(`${path}.copy`)]
+    const [one, two] = [new AdminApi(first), new AdminApi(second)]
+    const { shop } = await shopOf(first, 'depot')
+    const watching = await Client.open(stale.url, 'sales/*', bearer(await signedIn(stale, 'eve')))
+
+    const [code] = await Promise.all([
+      one.add('ada'),
+      two.call('DELETE', 'people/eve'),
+      two.call('DELETE', 'people/sam'),
+    ])
+    expect((await Promise.all([one, two].map((api) => api.redeem(code, 'ada')))).sort()).toEqual([
+      200, 410,
+    ])
+    await expect.poll(async () => (await two.list()).shops).toMatchObject([{ state: 'current' }])
+    expect(await admitted(shop, ['ada', 'sam'])).toEqual(['ada'])
+    expect(await watching.closed).toBe(1008)
+    expect(await admitted(stale, ['eve'])).toEqual([])
+    expect(await new AdminApi(stale).call('DELETE', 'people/eve')).toMatchObject({ status: 503 })
+
+    await Promise.all([first.close(), second.close(), shop.close()])
+    const later = await runningNode((await followerOf(stale, 'depot')).options)
+    await expect.poll(() => later.status().people?.list?.fault).toContain('current token file')
+    expect(later.status().people?.count).toBe(0)
   })
 
   test('a server that starts after a restore lets in whom the running one does', async () => {

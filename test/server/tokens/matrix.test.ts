@@ -44,6 +44,15 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'GET /_skerry/worker.js': [ALL],
   'POST /_skerry/sign-in': [ALL],
   'POST /_skerry/refresh': [KNOWN],
+  'GET /_skerry/password': [ALL],
+  'POST /_skerry/password': [ALL],
+  'POST /_skerry/invitation': [ALL],
+  'GET /_skerry/people': [OPERATORS],
+  'POST /_skerry/people': [OPERATORS],
+  'PATCH /_skerry/people/:id': [OPERATORS],
+  'DELETE /_skerry/people/:id': [OPERATORS],
+  'POST /_skerry/people/:id/invite': [OPERATORS],
+  'POST /_skerry/people/:id/unlock': [OPERATORS],
   'GET /metrics': [MONITORS],
   'GET /_skerry/status': [MONITORS],
   'GET /*': [READERS],
@@ -160,6 +169,7 @@ async function start(): Promise<Server> {
   await writeFile(tokenFile, JSON.stringify({ tokens }))
   return runningNode({
     tokenFile,
+    managePeople: true,
     cluster: {},
     events: {},
     keys: ['users/*'],

@@ -88,6 +88,11 @@ export class Dashboard {
 /** Serves the page's assets at `/_skerry/dashboard/{file}`, and the page itself without a file. No token is needed. */
 export function dashboardRoutes(dashboard: Dashboard | undefined) {
   return async function parts(app: FastifyInstance): Promise<void> {
+    // The script shows the password form at this path.
+    app.get('/_skerry/password', { config: { access: 'nothing' } }, async (_request, reply) => {
+      if (dashboard === undefined) throw skerryError('NOT_FOUND', '_skerry/password')
+      return dashboard.sendPage(reply, '../')
+    })
     app.get<{ Params: { file: string } }>(
       `${PARTS_PATH}/:file`,
       { config: { access: 'nothing' } },

@@ -27,6 +27,11 @@ export const operations: Record<string, Operation> = {
     },
     query: ['api', 'page', 'limit', 'filter', 'group', 'sort', 'node', 'path', 'from', 'to'],
   },
+  'GET /_skerry/password': {
+    summary: 'Serves the page on which users set their own password.',
+    answers: { 200: 'text/html' },
+    errors: [404],
+  },
   'GET /_skerry/dashboard/:file': {
     summary: 'Serves a file of the dashboard.',
     answers: { 200: ['text/javascript', 'text/css', 'image/svg+xml'], 304: null },

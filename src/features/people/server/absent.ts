@@ -3,6 +3,8 @@ import { nothingToReport } from '../../../core/fleet/findings.ts'
 import type { BuiltInFeature } from '../../../server/feature.ts'
 import type { SyncExtension } from '../../../sync/sync.ts'
 import { NO_LIST } from '../handout.ts'
+import { adminOperations } from './admin/operations.ts'
+import { adminRoutes } from './admin/routes.ts'
 import { operations, sessionRoutes } from './route.ts'
 
 const REFUSING: SyncExtension = {
@@ -18,8 +20,11 @@ const unavailable = () => Promise.reject(skerryError('SIGN_IN_UNAVAILABLE'))
 /** Tells those who sign in at a node without tokens, or ask it for people, that it has none. */
 export const withoutPeople: BuiltInFeature = {
   name: 'people',
-  operations,
+  operations: { ...operations, ...adminOperations },
   diagnose: nothingToReport,
   attach: ({ links }) => void links.extend(() => REFUSING),
-  routes: (app) => sessionRoutes(app, unavailable, unavailable),
+  routes(app) {
+    adminRoutes(app)
+    sessionRoutes(app, unavailable, unavailable)
+  },
 }

@@ -2,11 +2,15 @@ import { NS_PER_MS } from '../../../core/env.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
 import { diagnosePeople } from '../findings.ts'
-import { Guesses } from '../guesses.ts'
+import { Guesses, guessTarget } from '../guesses.ts'
 import type { PeopleStatus } from '../status.ts'
+import { adminHandlers } from './admin/handlers.ts'
+import { ManagedFile } from './admin/managed-file.ts'
+import { adminOperations } from './admin/operations.ts'
+import { adminRoutes } from './admin/routes.ts'
 import { Lists } from './lists.ts'
 import { Passwords } from './passwords.ts'
-import { operations, sessionRoutes } from './route.ts'
+import { operations, sessionRoutes, signInRequest } from './route.ts'
 import { Signer } from './signer.ts'
 
 /** Adds sign-in, and the lists of people that go from leader to follower, to a node with tokens. */
@@ -16,7 +20,17 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
   const { store, env, options } = context
   const signer = new Signer(context, people, failed)
   const guesses = new Guesses(store, env)
-  const passwords = new Passwords(people, guesses, options.logger ?? silent)
+  const { logger = silent } = options
+  const passwords = new Passwords(people, guesses, logger)
+  const locked = () => guesses.locked((name) => guessTarget(people.named(name)))
+  const admin = options.managePeople
+    ? adminHandlers(new ManagedFile(context, lists), {
+        logger,
+        locked,
+        followers: () => lists.followers(),
+        checkPassword: (credentials, reply) => passwords.check(signInRequest(credentials, reply)),
+      })
+    : undefined
   // A damaged note must not keep the node from starting: the leader sends the list again, and people sign in again.
   await Promise.all([lists, signer, guesses].map((part) => part.load().catch(failed)))
   lists.authentication.extend({
@@ -26,24 +40,28 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
   })
   const status = (): PeopleStatus => ({
     count: people.count,
-    locked: guesses.locked((name) => people.named(name)?.password),
+    locked: locked(),
     fileDiffers: lists.fileDiffers,
+    ...(admin && { managed: true }),
+    ...(people.isFileOutdated && { missingRevision: lists.revision.highest }),
     ...lists.status(),
   })
   return {
     name: 'people',
-    operations,
+    operations: { ...operations, ...adminOperations },
     attach: ({ links }) => lists.attach(links),
-    routes: (app) =>
+    routes(app) {
+      adminRoutes(app, admin)
       sessionRoutes(
         app,
         async (asked) => signer.sign(await passwords.check(asked)),
         (token) => signer.refresh(token),
-      ),
+      )
+    },
     statusFields() {
       const found = status()
       const isUsed = found.count + found.followers.length > 0 || found.list || found.fileDiffers
-      return isUsed ? { people: found } : {}
+      return isUsed || found.managed || people.isFileOutdated ? { people: found } : {}
     },
     diagnose: () => ({
       findings: diagnosePeople(store.nodeId, status(), Number(env.now() / NS_PER_MS)),

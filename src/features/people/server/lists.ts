@@ -7,12 +7,13 @@ import type { Links } from '../../../server/links/links.ts'
 import { withoutBrackets } from '../../../server/options/addresses.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
 import type { TokenFile } from '../../../server/tokens/schema.ts'
-import { Handout } from '../handout.ts'
+import { type FollowerList, Handout } from '../handout.ts'
 import { HeldList } from '../held-list.ts'
 import { noted, noteOf } from '../notes.ts'
 import type { PeopleStatus } from '../status.ts'
 import { Receiver } from '../receiver.ts'
 import { People } from './people.ts'
+import { Revision } from './revision.ts'
 
 /** The interval at which the ages of lists are saved. After a crash, they look older by this much at most. */
 const SAVE_INTERVAL_MS = 600_000
@@ -27,6 +28,7 @@ const FILE_NOTE = 'people/file'
 export class Lists {
   readonly authentication: Authentication
   readonly people: People
+  readonly revision: Revision
   fileDiffers = false
   readonly #context: NodeContext
   readonly #held: HeldList | undefined
@@ -41,7 +43,11 @@ export class Lists {
     const { store, env, options, accessControl } = context
     this.#context = context
     this.authentication = accessControl.tokens as Authentication
-    this.people = new People(this.authentication, env.hash, options.peopleFromLeader)
+    this.revision = new Revision(store, this.authentication, () => {
+      this.authentication.endWithdrawn()
+      this.#tellFollowers()
+    })
+    this.people = new People(this.authentication, env.hash, options.peopleFromLeader, this.revision)
     if (options.peopleFromLeader)
       this.#held = new HeldList(store, env.hash, (text) => this.people.apply(text))
     this.#saving = new PeriodicTask(env, SAVE_INTERVAL_MS, () => this.#save().catch(this.failed))
@@ -56,7 +62,7 @@ export class Lists {
     this.#context.options.logger?.warn({ err }, 'what is kept of people was not read or saved')
 
   async load(): Promise<void> {
-    await this.#held?.load()
+    await Promise.all([this.#held?.load(), this.revision.sync()])
   }
 
   attach(links: Links): void {
@@ -64,7 +70,9 @@ export class Lists {
     const held = this.#held
     this.#links = links
     const asOfMs = () => (this.#receiver?.isCurrent ? undefined : held?.asOfMs)
-    const source = { parts: () => people.parts, asOfMs, failed }
+    // A server that has just taken over the links may not know yet that its file is outdated.
+    const refresh = () => this.revision.sync().catch(failed)
+    const source = { parts: () => people.parts, asOfMs, refresh, failed }
     links.extend((sync) => (this.#handout = new Handout(sync.context, source)))
     if (held === undefined) return
     const isSealed = this.#context.accessControl.secrets !== undefined
@@ -92,7 +100,13 @@ export class Lists {
       const why = "this node passes on the people of its leader, so records with 'at' count nowhere"
       options.logger?.warn({ file: options.tokenFile }, why)
     }
+    if (file.revision !== undefined) this.revision.sync().catch(this.failed)
     this.#tellFollowers()
+  }
+
+  /** The lists of the followers, also at a server of a shared store that does not have the links. */
+  async followers(): Promise<FollowerList[]> {
+    return this.#links!.running ? this.#handout!.followers : this.#handout!.savedFollowers()
   }
 
   status(): Pick<PeopleStatus, 'list' | 'followers'> {
@@ -109,6 +123,7 @@ export class Lists {
 
   async #save(): Promise<void> {
     if (this.#links!.running) await Promise.all([this.#handout!.save(), this.#receiver?.save()])
+    await this.revision.sync()
   }
 
   /** Shared stores don't announce notes, so each server reads them. */
@@ -118,6 +133,7 @@ export class Lists {
     const { running } = this.#links!
     this.fileDiffers = differs && !running
     if (!running) return this.load()
+    await this.revision.sync()
     await this.#handout!.load()
     if (differs) await store.saveNotes([noteOf(FILE_NOTE, this.#fileDigest)])
   }

@@ -6,7 +6,7 @@ import type { Logger } from '../../../server/log.ts'
 import { isPassword } from '../../../server/tokens/password.ts'
 import { foldedName } from '../../../server/tokens/token-file.ts'
 import type { Person } from '../../../server/tokens/tokens.ts'
-import { type Guess, type Guesses, MAX_FAILURES } from '../guesses.ts'
+import { type Guess, type Guesses, guessTarget, MAX_FAILURES } from '../guesses.ts'
 import type { People } from './people.ts'
 import type { SignInRequest } from './route.ts'
 
@@ -57,13 +57,13 @@ export class Passwords {
     // Ask again: guesses that were sent together have all passed the first check.
     const guess = this.#allowedGuess(request)
     // An unknown name is checked against another person's hash, so that it takes as long.
-    const hash = guess.password ?? people.somebody?.password
+    const hash = (people.named(request.name) ?? people.somebody)?.password
     if (hash === undefined) throw skerryError('SIGN_IN_REFUSED', people.lacksList)
     const isRight = await isPassword(request.password, hash)
     const person = people.named(request.name)
     const { address } = request
     const unsaved = (err: unknown) => this.#logger.warn({ err }, 'a sign-in was not recorded')
-    if (isRight && person !== undefined && person.password === guess.password) {
+    if (isRight && person !== undefined && guessTarget(person) === guess.password) {
       this.#guesses.succeeded(guess).catch(unsaved)
       this.#logger.info({ person: person.name, address }, 'a person signed in')
       return person
@@ -75,8 +75,13 @@ export class Passwords {
   }
 
   #allowedGuess(request: SignInRequest): Guess {
+    if (this.#people.isFileOutdated) throw skerryError('TOKEN_FILE_OUTDATED')
     const { name, address } = request
-    const guess = { name: foldedName(name), address, password: this.#people.named(name)?.password }
+    const guess = {
+      name: foldedName(name),
+      address,
+      password: guessTarget(this.#people.named(name)),
+    }
     const waitMs = this.#guesses.waitMs(guess)
     if (waitMs === Infinity) throw skerryError('SIGN_IN_LOCKED', MAX_FAILURES)
     if (waitMs > 0) throw delayed(request, 'too many passwords were wrong', waitMs / 1000)

@@ -10,6 +10,7 @@ import {
 } from '../../../server/tokens/token-file.ts'
 import { type Person, Tokens } from '../../../server/tokens/tokens.ts'
 import { Parts } from '../places.ts'
+import type { Revision } from './revision.ts'
 
 /** The people of a node: those of its own token file, and those of its leader's list. */
 export class People {
@@ -18,11 +19,18 @@ export class People {
   readonly #authentication: Authentication
   readonly #hash: Env['hash']
   readonly #isFollower: boolean
+  readonly #revision: Revision
   #received: Tokens | undefined
   #parts: { readonly of: Tokens; readonly parts: Parts } | undefined
 
   /** @param isFollower true if the node takes people from its leader */
-  constructor(authentication: Authentication, hash: Env['hash'], isFollower: boolean) {
+  constructor(
+    authentication: Authentication,
+    hash: Env['hash'],
+    isFollower: boolean,
+    revision: Revision,
+  ) {
+    this.#revision = revision
     this.#authentication = authentication
     this.#hash = hash
     this.#isFollower = isFollower
@@ -37,8 +45,13 @@ export class People {
     return (own?.size ?? 0) + received.people.size - new Set(shadowed).size
   }
 
+  /** True if the token file may list removed users. Its users are then neither admitted nor handed out. */
+  get isFileOutdated(): boolean {
+    return this.#revision.isOutdated
+  }
+
   get #own(): Tokens | undefined {
-    return this.#authentication.file
+    return this.isFileOutdated ? undefined : this.#authentication.file
   }
 
   /** True if the node takes people from its leader, and has no list yet. */

@@ -1,4 +1,4 @@
-import type { FastifyInstance } from 'fastify'
+import type { FastifyInstance, FastifyReply } from 'fastify'
 import { skerryError } from '../../../core/errors.ts'
 import { addressOf } from '../../../server/access/client.ts'
 import type { BuiltInFeature } from '../../../server/feature.ts'
@@ -25,7 +25,7 @@ export const operations: NonNullable<BuiltInFeature['operations']> = {
     summary: 'Gives a token for this node to the person with this `name` and `password`.',
     body: JSON_BODY,
     answers: { 200: ISSUED_TOKEN },
-    errors: [401, 404, 408, 413, 415, 423, 429],
+    errors: [401, 404, 408, 413, 415, 423, 429, 503],
   },
   'POST /_skerry/refresh': {
     summary:
@@ -51,20 +51,27 @@ export function sessionRoutes(
 ): void {
   readBodiesAsJson(app, MAX_BODY_BYTES)
   const options = { config: { access: 'nothing' as const }, bodyLimit: MAX_BODY_BYTES }
-  app.post('/_skerry/sign-in', options, async ({ body, ip }, reply) => {
+  app.post('/_skerry/sign-in', options, async ({ body }, reply) => {
     void reply.header('cache-control', 'no-store')
-    return signIn({
-      ...credentialsIn(bodyText(body as Buffer | undefined)),
-      address: addressOf(ip),
-      isAbandoned: () => reply.raw.destroyed,
-      retryAfter: (seconds) => void reply.header('retry-after', seconds),
-    })
+    return signIn(signInRequest(credentialsIn(bodyText(body as Buffer | undefined)), reply))
   })
   const identified = { ...options, config: { access: 'identity' as const } }
   app.post('/_skerry/refresh', identified, async ({ headers }, reply) => {
     void reply.header('cache-control', 'no-store')
     return refresh(headers.authorization?.replace(/^bearer +/i, ''))
   })
+}
+
+export function signInRequest(
+  credentials: { name: string; password: string },
+  reply: FastifyReply,
+): SignInRequest {
+  return {
+    ...credentials,
+    address: addressOf(reply.request.ip),
+    isAbandoned: () => reply.raw.destroyed,
+    retryAfter: (seconds) => void reply.header('retry-after', seconds),
+  }
 }
 
 function credentialsIn(text: string): { name: string; password: string } {

@@ -6,7 +6,7 @@ const duration = whole('<ms>', 1000, 365 * 86_400_000)
 export const peopleOptions = group('Access', {
   peopleFromLeader: {
     kind: toggle,
-    text: 'Take [people and tokens](people.md) from the leader, and keep them for when it is out of reach. Callers then need a token.',
+    text: 'Take [users and tokens](people.md) from the leader, and keep them for when it is unreachable. Callers then need a token.',
     default: false,
   },
   sessionMs: {
@@ -19,5 +19,10 @@ export const peopleOptions = group('Access', {
     kind: duration,
     text: 'How long after a sign-in its session ends even if it is renewed, from a second to a year.',
     unset: 'seven days, or `sessionMs` if that is longer',
+  },
+  managePeople: {
+    kind: toggle,
+    text: 'Let administrators [manage users](people.md#the-users-page) in the dashboard and over HTTP, and users set their passwords. The node then writes its token file.',
+    default: false,
   },
 })

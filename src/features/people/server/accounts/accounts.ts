@@ -1,5 +1,9 @@
+import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
+import { unusableHash } from '../../../../server/tokens/password.ts'
 import { idOf, type PersonRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
-import { foldedName } from '../../../../server/tokens/token-file.ts'
+import { assertPerson, foldedName } from '../../../../server/tokens/token-file.ts'
+import type { Invitation } from '../../admin-api.ts'
+import { type InvitationRecord, newInvitation } from './invitations.ts'
 import type { AccountState } from './state.ts'
 
 const MAX_USED_IDS = 500_000
@@ -8,10 +12,12 @@ const MAX_USED_IDS = 500_000
 export class Accounts {
   file: TokenFile
   readonly #usedIds: Set<string>
+  readonly #invitations: Map<string, InvitationRecord>
 
   constructor(file: TokenFile, state: AccountState) {
     this.file = file
     this.#usedIds = new Set([...state.usedIds, ...this.people.map(idOf)])
+    this.#invitations = new Map(state.invitations?.map((record) => [record.id, record]))
   }
 
   get people(): readonly PersonRecord[] {
@@ -19,7 +25,8 @@ export class Accounts {
   }
 
   get state(): AccountState {
-    return { usedIds: [...this.#usedIds] }
+    const invitations = [...this.#invitations.values()]
+    return { usedIds: [...this.#usedIds], ...(invitations.length > 0 && { invitations }) }
   }
 
   named(name: string): PersonRecord | undefined {
@@ -27,26 +34,63 @@ export class Accounts {
     return this.people.find((person) => foldedName(person.name) === key)
   }
 
+  withId(id: string): PersonRecord | undefined {
+    return this.people.find((person) => idOf(person) === id)
+  }
+
   /** Adds a user. Without an `id`, they get one that nobody has had. */
   add(record: PersonRecord): PersonRecord {
     const id = record.id ?? this.#unusedId(record.name)
     if (this.#usedIds.add(id).size > MAX_USED_IDS)
       throw new Error(`${MAX_USED_IDS} user ids are used; delete the oldest from its .state file`)
-    const person = withId(record, id)
+    const person = identified(record, id)
+    this.#validate(person)
     this.file = { ...this.file, people: [...this.people, person] }
     return person
   }
 
-  /** Replaces the given fields, and keeps the id. */
+  /** Replaces the given fields, and keeps the id. A move from shops to the office revokes the password. */
   change(person: PersonRecord, fields: Partial<Omit<PersonRecord, 'id'>>): PersonRecord {
-    const changed = withId({ ...person, ...fields }, idOf(person))
+    let changed = identified({ ...person, ...fields }, idOf(person))
+    // Shops have had the hash, and nothing on a stolen machine may open the office.
+    if (person.at && !changed.at) changed = { ...changed, password: unusableHash() }
+    this.#validate(changed, person)
+    if (changed.password !== person.password) this.#invitations.delete(idOf(person))
     const people = this.people.map((each) => (each === person ? changed : each))
     this.file = { ...this.file, people }
     return changed
   }
 
+  revokePassword(person: PersonRecord): PersonRecord {
+    return this.change(person, { password: unusableHash() })
+  }
+
+  unlock(person: PersonRecord): PersonRecord {
+    return this.change(person, { unlocks: (person.unlocks ?? 0) + 1 })
+  }
+
+  /** Makes an invitation, in place of any earlier one. */
+  invite(person: PersonRecord, nowMs: number): Invitation {
+    const [invitation, record] = newInvitation(person, nowMs)
+    this.#invitations.set(record.id, record)
+    return invitation
+  }
+
   remove(person: PersonRecord): void {
+    this.#invitations.delete(idOf(person))
     this.file = { ...this.file, people: this.people.filter((each) => each !== person) }
+  }
+
+  /** Reports the mistakes that a manager can make without positions in a file that they never see. */
+  #validate(person: PersonRecord, replaced?: PersonRecord): void {
+    try {
+      assertPerson(person, this.file)
+      if (/\p{Cs}/u.test(person.name)) throw new Error('the name is not valid Unicode')
+      if ((this.named(person.name) ?? replaced) !== replaced)
+        throw new Error('a person of that name is there already')
+    } catch (error) {
+      throw skerryErrorFrom(error, 'USER_INVALID', messageOf(error))
+    }
   }
 
   #unusedId(name: string): string {
@@ -62,6 +106,6 @@ export class Accounts {
 }
 
 /** Omits an id that equals the name, so that release 0.3.0 can still read the record. */
-function withId(person: PersonRecord, id: string): PersonRecord {
+function identified(person: PersonRecord, id: string): PersonRecord {
   return { ...person, id: id === person.name ? undefined : id }
 }

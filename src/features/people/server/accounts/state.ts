@@ -3,6 +3,7 @@ import { existsSync, realpathSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
 import { parseSecretJson } from '../../../../server/tokens/token-file.ts'
+import type { InvitationRecord } from './invitations.ts'
 
 /**
  * What is kept in a second file beside the token file. Release 0.3.0 rejects a token file with an unknown field and
@@ -11,6 +12,8 @@ import { parseSecretJson } from '../../../../server/tokens/token-file.ts'
 export interface AccountState {
   /** Every user id that an edit has seen. Current ones count too, since a user may be removed by hand. */
   readonly usedIds: readonly string[]
+  /** At most one for each user. */
+  readonly invitations?: readonly InvitationRecord[]
 }
 
 const text = { type: 'string' }
@@ -20,6 +23,14 @@ const isState = new Ajv().compile<AccountState>({
   required: ['usedIds'],
   properties: {
     usedIds: { type: 'array', items: text },
+    invitations: {
+      type: 'array',
+      items: {
+        type: 'object',
+        required: ['id', 'sha256', 'expires', 'replaces'],
+        properties: { id: text, sha256: text, expires: text, replaces: text },
+      },
+    },
   },
 })
 

@@ -1,0 +1,110 @@
+import { hash } from 'node:crypto'
+import { credentialOf } from '../../../../server/tokens/password.ts'
+import { idOf, type PersonRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
+import { foldedName } from '../../../../server/tokens/token-file.ts'
+import { PAGE_SIZE, type Shop, type User, type UserList } from '../../admin-api.ts'
+import type { FollowerList } from '../../handout.ts'
+import { placesOf, unmatched } from '../../places.ts'
+import { isOpen } from '../accounts/invitations.ts'
+import type { ManagedFile } from './managed-file.ts'
+
+export interface ListingHost {
+  /** The folded names that are locked out at this server. */
+  locked(): readonly string[]
+  followers(): Promise<readonly FollowerList[]>
+}
+
+const collator = new Intl.Collator('en', { numeric: true })
+
+/** Describes users and shops for the admin API, without any hash. */
+export class Listing {
+  readonly #file: ManagedFile
+  readonly #host: ListingHost
+  readonly #indexes = new WeakMap<TokenFile, { person: PersonRecord; text: string }[]>()
+
+  constructor(file: ManagedFile, host: ListingHost) {
+    this.#file = file
+    this.#host = host
+  }
+
+  /** One page of the users whose name, id, role or place contains `search`, sorted by name. */
+  async page(search: string, offset: number): Promise<UserList> {
+    const content = await this.#file.read()
+    const term = foldedName(search)
+    const found = this.#indexOf(content).filter(({ text }) => text.includes(term))
+    const shown = found.slice(offset, offset + PAGE_SIZE).map(({ person }) => person)
+    return {
+      total: found.length,
+      people: await this.describe(shown),
+      roles: Object.keys(content.roles ?? {}),
+      places: placesOf(content.tokens),
+      shops: shopsOf(content, await this.#host.followers()),
+    }
+  }
+
+  async describe(people: readonly PersonRecord[]): Promise<User[]> {
+    const file = this.#file
+    const patterns = [...new Set(people.flatMap(({ at = [] }) => at))]
+    const { tokens = [] } = await file.read()
+    const holders = new Set(tokens.map(({ name }) => name))
+    const unknown = new Set(unmatched(patterns, placesOf(tokens)))
+    const invitations = new Map((await file.invitations()).map((record) => [record.id, record]))
+    const locked = new Set(this.#host.locked())
+    return people.map((person) => {
+      const { name, roles, at = [] } = person
+      const invitation = invitations.get(idOf(person))
+      const isInvited = invitation !== undefined && isOpen(invitation, person, file.nowMs)
+      return {
+        id: idOf(person),
+        name,
+        roles,
+        at,
+        unknownPlaces: at.filter((pattern) => unknown.has(pattern)),
+        credential: credentialOf(person.password),
+        locked: locked.has(foldedName(name)),
+        hasToken: holders.has(name) || holders.has(idOf(person)),
+        invitedUntil: isInvited ? invitation.expires : undefined,
+        version: versionOf(person),
+      }
+    })
+  }
+
+  /** Cached for each content, since the dashboard polls. */
+  #indexOf(content: TokenFile) {
+    let index = this.#indexes.get(content)
+    if (index === undefined) {
+      index = (content.people ?? [])
+        .toSorted((a, b) => collator.compare(a.name, b.name))
+        .map((person) => {
+          const { name, id, roles, at = [] } = person
+          return { person, text: foldedName([name, id, ...roles, ...at].join('\n')) }
+        })
+      this.#indexes.set(content, index)
+    }
+    return index
+  }
+}
+
+export function versionOf({ name, roles, at }: PersonRecord): string {
+  return hash('sha256', JSON.stringify([name, roles, at])).slice(0, 16)
+}
+
+/** The followers that take users, and the nodes that have a place but are not among them. */
+function shopsOf({ tokens = [] }: TokenFile, followers: readonly FollowerList[]): Shop[] {
+  const shops = new Map(followers.map((follower) => [follower.node, shopOf(follower)]))
+  const seenPlaces = new Set(followers.map(({ place }) => place))
+  for (const { name, nodes, place, at } of tokens) {
+    if (place === undefined) continue
+    for (const node of nodes ?? (seenPlaces.has(place) ? [] : [name]))
+      if (!shops.has(node)) shops.set(node, { node, place, state: at ? 'indirect' : 'unseen' })
+  }
+  return [...shops.values()].sort((a, b) => collator.compare(a.node, b.node))
+}
+
+function shopOf(follower: FollowerList): Shop {
+  const { node, place, outdated, asOfMs, fault, lacksPeople, lacksRights } = follower
+  if (outdated) return { node, place, state: 'outdated', asOfMs, fault }
+  if (lacksPeople ?? lacksRights)
+    return { node, place, state: 'outdated', fault: 'it runs release 0.3.0; upgrade it' }
+  return { node, place, state: 'current', fault }
+}

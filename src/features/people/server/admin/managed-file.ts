@@ -1,0 +1,99 @@
+import { accessSync, constants, realpathSync, statSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { NS_PER_MS } from '../../../../core/env.ts'
+import { messageOf, skerryError, skerryErrorFrom } from '../../../../core/errors.ts'
+import { fileSignature } from '../../../../server/access/watch.ts'
+import type { NodeContext } from '../../../../server/feature.ts'
+import type { Authentication } from '../../../../server/tokens/authentication.ts'
+import type { TokenFile } from '../../../../server/tokens/schema.ts'
+import type { Accounts } from '../accounts/accounts.ts'
+import { editAccounts } from '../accounts/files.ts'
+import type { InvitationRecord } from '../accounts/invitations.ts'
+import { readState, stateFileOf } from '../accounts/state.ts'
+import { boundedQueue } from './queue.ts'
+
+const MAX_WAITING_EDITS = 32
+
+/**
+ * A node raises the revision by this much, and a command by one. Commands can't tell that a file is outdated, so
+ * their edits must not make it catch up.
+ */
+const REVISION_STEP = 1_000_000
+
+interface FileHost {
+  readonly authentication: Authentication
+  readonly revision: { readonly highest: number; sync(): Promise<void> }
+  readonly failed: (error: unknown) => void
+}
+
+/** The token file of a node with `managePeople`. */
+export class ManagedFile {
+  readonly #path: string
+  readonly #context: NodeContext
+  readonly #host: FileHost
+  readonly #inTurn = boundedQueue(MAX_WAITING_EDITS)
+  #cached: { signature: string; invitations: readonly InvitationRecord[] } | undefined
+
+  /** @throws SKERRY_OPTION_INVALID if this process can't replace the file */
+  constructor(context: NodeContext, host: FileHost) {
+    this.#path = context.options.tokenFile!
+    this.#context = context
+    this.#host = host
+    assertReplaceable(this.#path)
+  }
+
+  get nowMs(): number {
+    return Number(this.#context.env.now() / NS_PER_MS)
+  }
+
+  /** The content in effect, including what a command or another server has just written. */
+  async read(): Promise<TokenFile> {
+    const { authentication } = this.#host
+    await authentication.refresh()
+    return this.#unlessOutdated(authentication.file!.file)
+  }
+
+  /** Cached, since callers without a token make the node look here. */
+  async invitations(): Promise<readonly InvitationRecord[]> {
+    const signature = await fileSignature(stateFileOf(this.#path))
+    if (this.#cached?.signature !== signature)
+      this.#cached = { signature, invitations: (await readState(this.#path)).invitations ?? [] }
+    return this.#cached.invitations
+  }
+
+  /** Resolves once the change is on disk, and in effect at this server. */
+  edit<T>(change: (accounts: Accounts) => T): Promise<T> {
+    const { authentication, revision, failed } = this.#host
+    return this.#inTurn(async () => {
+      await this.#context.store.catchUp?.()
+      // A full data disk must not prevent a removal. The revision is then published later.
+      await revision.sync().catch(failed)
+      const result = await editAccounts(this.#path, (accounts) => {
+        const { revision: current = 0 } = this.#unlessOutdated(accounts.file)
+        accounts.file = { ...accounts.file, revision: current + REVISION_STEP }
+        return change(accounts)
+      })
+      await authentication.refresh()
+      await revision.sync().catch(failed)
+      return result
+    })
+  }
+
+  #unlessOutdated(file: TokenFile): TokenFile {
+    if ((file.revision ?? 0) < this.#host.revision.highest) throw skerryError('TOKEN_FILE_OUTDATED')
+    return file
+  }
+}
+
+function assertReplaceable(path: string): void {
+  try {
+    accessSync(dirname(realpathSync(path)), constants.W_OK)
+    const { uid, gid } = statSync(path)
+    const own = process.getuid?.() ?? 0
+    if (own !== 0 && (uid !== own || !process.getgroups!().includes(gid)))
+      throw new Error('it belongs to another user or group')
+  } catch (error) {
+    const why = `the node must own its token file, in a directory that it can write: ${messageOf(error)}`
+    throw skerryErrorFrom(error, 'OPTION_INVALID', 'managePeople', true, why)
+  }
+}
