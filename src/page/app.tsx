@@ -18,6 +18,7 @@ import type { Status } from './status.ts'
 import { Sync } from './sync.tsx'
 import { ThisNode } from './node.tsx'
 import { clockTime, shortMoment } from './time.ts'
+import { Users } from './users/users.tsx'
 import { views } from './views.ts'
 
 /** Interval between polls of the status, while the page is visible. */
@@ -117,6 +118,7 @@ function tabsOf(status: Status | undefined, rights: Rights): string[] {
   if (rights.mayAny('read')) own.push('data')
   own.push('sync')
   if (rights.may('admin')) own.push('rules')
+  if (rights.may('admin') && status.people?.managed) own.push('users')
   return [...new Set([...own, ...viewsOf(status).map(({ tab }) => tab)])]
 }
 
@@ -233,6 +235,7 @@ function Tab({ tab, session, place, look, verdict }: TabProps) {
     <>
       {tab === 'fleet' && <Fleet session={session} place={place} verdict={verdict!} />}
       {tab === 'rules' && <Rules session={session} tick={turn} />}
+      {tab === 'users' && <Users session={session} tick={turn} verdict={verdict!} />}
       {tab === 'sync' && (
         <>
           <ThisNode status={status} />

@@ -95,6 +95,7 @@ export interface Status extends FleetStatus {
   readonly seq: number
   readonly uptimeMs: number
   readonly people?: {
+    readonly managed?: true
     readonly list?: { readonly asOfMs?: number }
     readonly followers: readonly { readonly node: string; readonly asOfMs?: number }[]
   }

@@ -1,0 +1,146 @@
+import type { Page } from 'playwright-core'
+import { expect, test, type TestContext } from 'vitest'
+import { machineEnv } from '../../src/server/machine/env.ts'
+import { Browser, shareChromium } from '../browser/chromium.ts'
+import {
+  followerOf,
+  passwordOf,
+  person,
+  statusWith,
+  tokenFileWith,
+  trySignIn,
+} from '../features/people/fleet.ts'
+import { AdminApi, TOKENS } from '../features/people/managed.ts'
+import { builtNode } from '../server/built-node.ts'
+import { DashboardPage, Visitor } from './page.ts'
+
+shareChromium()
+
+const HOUR_MS = 3_600_000
+
+async function signIn(page: Page, name: string): Promise<void> {
+  await page.getByLabel('Name').fill(name)
+  await page.getByLabel('Password').fill(passwordOf(name))
+  await page.keyboard.press('Enter')
+}
+
+async function setPassword(page: Page, password: string, repeated = password): Promise<void> {
+  await page.getByLabel('New password').fill(password)
+  await page.getByLabel('Repeat it').fill(repeated)
+  await page.getByRole('button', { name: 'Set password' }).click()
+}
+
+/** An office whose manager has opened the Users page. */
+async function usersPage(context: TestContext) {
+  const visitor = await Visitor.open(context)
+  const people = [await person('mia', undefined, 'operator'), await person('<b>sam', 'north/*')]
+  const { path: tokenFile } = await tokenFileWith({ people, tokens: TOKENS })
+  const office = await builtNode({ id: 'office', tokenFile, managePeople: true })
+  const manager = await visitor.visit(office.url)
+  await signIn(manager.page, 'mia')
+  await manager.tab('Users').click()
+  return { office, manager, page: manager.page, api: new AdminApi(office) }
+}
+
+test("an invited user sets a password, and works at a disconnected shop past the first token's expiry", async (context) => {
+  const { office, manager, page, api } = await usersPage(context)
+  let passedMs = 0
+  const env = { ...machineEnv, now: () => machineEnv.now() + BigInt(passedMs) * 1_000_000n }
+  const { line, options } = await followerOf(office, 'depot')
+  const shop = await builtNode(options, env)
+  await shop.state.set('sales/1', { total: 1 })
+
+  await manager.button('Add user').click()
+  await page.getByLabel('Name', { exact: true }).fill('Zoë')
+  await page.getByLabel('cashier').check()
+  await manager.button('Add and invite').click()
+  await manager.shows('Choose at least one place')
+  await page.getByLabel('all in north').check()
+  await manager.button('Add and invite').click()
+  const link = await page.getByLabel('Invitation link').inputValue()
+  await manager.button('Done').click()
+
+  const phone = await (await Browser.open()).visit(link)
+  expect(await phone.getByLabel('You sign in as').inputValue()).toBe('Zoë')
+  await setPassword(phone, passwordOf('Zoë'), 'a slip of the finger')
+  await phone.getByText('The two passwords differ').waitFor()
+  await setPassword(phone, passwordOf('Zoë'))
+  await phone.getByText('Your password is set').waitFor()
+  await phone.reload()
+  await phone.getByText('already used').waitFor()
+  await api.delivered()
+  await page.getByRole('row', { name: /Zoë.*password set/ }).waitFor()
+  await manager.shows('up to date')
+  line.cut()
+
+  const browser = await Browser.open()
+  await browser.context.clock.install()
+  const till = new DashboardPage(await browser.visit(`${shop.url}/#data?open=sales/1`))
+  await signIn(till.page, 'Zoë')
+  await till.button('Edit').waitFor()
+  const token = () => till.page.evaluate<string>("sessionStorage.getItem('skerry token')")
+  const first = await token()
+  while (passedMs < 12 * HOUR_MS) {
+    const before = await token()
+    passedMs += 7 * HOUR_MS
+    await browser.context.clock.fastForward(7 * HOUR_MS)
+    await expect.poll(token).not.toBe(before)
+  }
+  expect(await statusWith(shop, first)).toBe(401)
+  await (await till.editJson()).fill('{"total":2}')
+  await till.button('Save').click()
+  await expect.poll(() => shop.state.get('sales/1')).toMatchObject({ data: { total: 2 } })
+  expect([shop.status().people!.list!.current, browser.failures]).toEqual([false, []])
+
+  await manager.button('Manage Zoë').click()
+  await manager.button('Remove…').click()
+  await manager.button('Remove').click()
+  await page.getByRole('list', { name: 'Shops' }).getByText('lacks a change').waitFor()
+})
+
+test("a manager edits, unlocks and invites a user, and does not overwrite a colleague's change", async (context) => {
+  const { manager, page, api } = await usersPage(context)
+  const open = () => manager.button('Manage <b>sam').click()
+  await open()
+  await api.call('PATCH', 'people/<b>sam', { at: ['north/depot'] })
+  await manager.button('Save').click()
+  await manager.shows('somebody else has just edited')
+  await page.keyboard.press('Escape')
+  await page.getByRole('row', { name: /<b>sam.*north\/depot/ }).waitFor()
+
+  await open()
+  await manager.button('Unlock').click()
+  await manager.shows('Unlocked <b>sam.')
+  await open()
+  await page.getByLabel('Revoke the current password now').check()
+  await manager.button('Invite').click()
+  await manager.button('Done').click()
+
+  await open()
+  await page.getByLabel('Name', { exact: true }).fill('sam')
+  await page.getByLabel('cashier').uncheck()
+  await page.getByLabel('reader').check()
+  // A poll must not reset the form.
+  await page.waitForResponse(/_skerry\/people/)
+  await manager.button('Save').click()
+  await manager.shows('Saved sam.')
+  expect((await api.list('search=sam')).people).toMatchObject([
+    { id: '<b>sam', name: 'sam', roles: ['reader'], at: ['north/depot'], credential: 'none' },
+  ])
+})
+
+test('without a link, the password page takes the old password or a typed code', async (context) => {
+  const { office, page, api } = await usersPage(context)
+  await page.goto(`${office.url}/_skerry/password`)
+  await page.getByText('know my password').click()
+  await page.getByLabel('Name').fill('mia')
+  await page.getByLabel('Current password').fill(passwordOf('mia'))
+  await setPassword(page, 'a better one')
+  await page.getByText('Your password is set').waitFor()
+  expect((await trySignIn(office, 'mia', 'a better one')).status).toBe(200)
+
+  await page.reload()
+  await page.getByLabel('Invitation code').fill(` ${await api.invite('mia')} `)
+  await page.keyboard.press('Enter')
+  expect(await page.getByLabel('You sign in as').inputValue()).toBe('mia')
+})
