@@ -6,6 +6,8 @@ x-server: &server
   environment:
     SKERRY_ID: office
     SKERRY_TOKEN_FILE: /etc/skerry/tokens.json
+    # For the Users page, set MANAGE_PEOPLE=true and TOKENS_MODE=rw.
+    SKERRY_MANAGE_PEOPLE: ${MANAGE_PEOPLE:-false}
     SKERRY_POSTGRES: postgres://skerry@database/skerry
     PGPASSWORD: ${PGPASSWORD:?}
   depends_on:
@@ -23,11 +25,11 @@ x-server: &server
 services:
   one:
     <<: *server
-    volumes: ['copy-one:/data', './tokens:/etc/skerry:ro']
+    volumes: ['copy-one:/data', './tokens:/etc/skerry:${TOKENS_MODE:-ro}']
     ports: ['127.0.0.1:8800:8800']
   two:
     <<: *server
-    volumes: ['copy-two:/data', './tokens:/etc/skerry:ro']
+    volumes: ['copy-two:/data', './tokens:/etc/skerry:${TOKENS_MODE:-ro}']
     ports: ['127.0.0.1:8801:8800']
   # It has no replica. To outlive a machine, give the servers the address of a replicated database instead.
   database:

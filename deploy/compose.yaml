@@ -8,10 +8,12 @@ services:
     environment:
       SKERRY_ID: office
       SKERRY_TOKEN_FILE: /etc/skerry/tokens.json
+      # For the Users page, set MANAGE_PEOPLE=true and TOKENS_MODE=rw.
+      SKERRY_MANAGE_PEOPLE: ${MANAGE_PEOPLE:-false}
     volumes:
       - data:/data
       # The directory, not the file: a node sees a file that was replaced.
-      - ./tokens:/etc/skerry:ro
+      - ./tokens:/etc/skerry:${TOKENS_MODE:-ro}
     ports:
       - 127.0.0.1:8800:8800
     restart: unless-stopped

@@ -8,7 +8,8 @@ import { read, root } from './sources.ts'
 
 /** The variables that a file sets, in the ways of a Dockerfile, a compose file and Kubernetes. */
 function variables(path: string): Record<string, string> {
-  const found = read(path).matchAll(/\b(SKERRY_\w+)(?:=|: |\n +value: )(\S+)/g)
+  const withDefaults = read(path).replace(/\$\{\w+:-(\w+)\}/g, '$1')
+  const found = withDefaults.matchAll(/\b(SKERRY_\w+)(?:=|: |\n +value: )(\S+)/g)
   return Object.fromEntries(Array.from(found, ([, name = '', value = '']) => [name, value]))
 }
 
