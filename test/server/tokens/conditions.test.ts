@@ -211,7 +211,7 @@ test('a delivery is refused if its merged result leaves the right', async () => 
   const right: Right = { verbs: ['write'], paths, where: { $or: [{ a: 1 }, { b: 1 }] } }
   const { node, state } = await office([right])
   await state.set('visits/own', { a: 1, b: 1 })
-  const stamp = node.store.time() + 1n
+  const stamp = node.store.time() + 1_000_000n
   await expect.poll(() => node.store.time() > stamp + 1_000_000n).toBe(true)
   await state.patch('visits/own', { b: 0 })
   const late = { kind: 'patch', data: '{"a":0,"b":1}', stamp }
