@@ -54,6 +54,7 @@ interface BlobReader {
 /** The browser APIs that the client uses where they exist. */
 export interface Globals extends Partial<EventSource> {
   readonly WebSocket?: SocketClass
+  readonly console?: { warn(message: string): void }
   readonly document?: PageDocument
   readonly location?: { readonly href: string }
   readonly navigator?: {

@@ -217,6 +217,23 @@ describe('the storage of a user', () => {
     expect(client.sync.state).toMatchObject({ ready: true, storage: 'memory' })
   })
 
+  test.for([
+    ['throws', () => Promise.reject(new Error('signed out')), 1],
+    ['returns no token', () => '', 0],
+    ['is absent', undefined, 0],
+  ] as const)('warns of its risks if the token function %s', async ([, token, shown]) => {
+    const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+    onTestFinished(() => warn.mockRestore())
+    await scriptedClient({ offline: true, ...(token && { token }) })
+    await pass(1)
+    const count = (text: string) =>
+      warn.mock.calls.filter(([one]) => `${one}`.includes(text)).length
+    expect([count("last user's offline data"), count('lost when the app closes')]).toEqual([
+      shown,
+      1,
+    ])
+  })
+
   test('follows a new token once the writes made with it are delivered', async () => {
     let token = 'first'
     const scene = await online({ token: () => token }, { principal: 'ada' })

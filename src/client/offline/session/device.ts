@@ -28,6 +28,9 @@ import type { EraseOptions, UserStorage } from './user-storage.ts'
 
 const REOPEN_MS = 1000
 
+const LAST_USER_SHOWN =
+  "Skerry: the token function failed, so the last user's offline data is shown; return '' if nobody is signed in"
+
 /**
  * Chooses the storage to open next, and returns the map with its name under the key `last`. `before` describes the
  * storage in use, and `before.busy` is true if that has unsent writes or files.
@@ -68,6 +71,7 @@ export class Device implements Users {
     this.#stranded = new StrandedWork(host)
     this.#reopenTimer = new Timer(host.platform)
     this.#tokenKey = token === undefined ? 'last' : tokenKey(token)
+    if (token === undefined && !host.device) host.platform.globals.console?.warn(LAST_USER_SHOWN)
     this.#opening = this.#openForToken()
     void this.#activate(this.#opening).then(() => this.#reportStranded())
   }

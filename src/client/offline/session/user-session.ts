@@ -7,7 +7,7 @@ import type { OfflineHost } from '../host.ts'
 import { Outbox } from '../outbox/outbox.ts'
 import { partsOf } from '../parts.ts'
 import { Replica } from '../replica/replica.ts'
-import { lifetimeOf } from '../storage/open.ts'
+import { lifetimeOf, warnIfTemporary } from '../storage/open.ts'
 import type { Quota } from '../storage/quota.ts'
 import type { UserStorage } from './user-storage.ts'
 
@@ -62,7 +62,9 @@ export class UserSession {
     const { stored, replica, files } = this
     const { platform, status, quota, failed } = this.#host
     quota.activeUser = undefined
-    status.change({ storage: lifetimeOf(platform, await stored.storage.open()) })
+    const storage = lifetimeOf(platform, await stored.storage.open())
+    if (storage !== status.state.storage) warnIfTemporary(platform, storage)
+    status.change({ storage })
     try {
       await replica.load(stored.name)
       quota.activeUser = { stored, files, entries: replica.store }

@@ -14,6 +14,16 @@ export function lifetimeOf({ globals }: Platform, lasts: boolean): SyncState['st
   return navigator?.vendor?.startsWith('Apple') && !isInstalled ? 'week' : 'lasting'
 }
 
+/** Tells the app's developer that unsent writes can be lost, in case the app ignores `sync.state.storage`. */
+export function warnIfTemporary({ globals }: Platform, lifetime: SyncState['storage']): void {
+  if (lifetime === 'lasting') return
+  const when =
+    lifetime === 'week'
+      ? 'after seven days without a visit, unless the app is installed'
+      : "when the app closes, since IndexedDB is unavailable and the option 'storage' gives no durable one"
+  globals.console?.warn(`Skerry: unsent writes are lost ${when}; see sync.state.storage`)
+}
+
 interface StorageSettings {
   readonly open?: OpenEngine | undefined
   readonly withEviction?: WithEviction
