@@ -15,6 +15,7 @@ import {
   type TokenAuthenticator,
 } from './access/access.ts'
 import { Capacity } from './access/capacity.ts'
+import { ProxyWarning, warnOfPlainToken } from './access/exposure.ts'
 import { HostPolicy } from './access/host.ts'
 import { Limits } from './access/limits.ts'
 import { silent } from './log.ts'
@@ -48,6 +49,7 @@ export class AccessControl {
   readonly capacity = new Capacity()
   readonly limits: Limits
   readonly #hosts: HostPolicy
+  readonly #proxyWarning: ProxyWarning
   readonly #origins: OriginPolicy
   /** The IP addresses from which peers may connect without proving that they know the cluster secret. */
   readonly #unsignedAddresses: AddressList
@@ -61,6 +63,8 @@ export class AccessControl {
     this.limits = new Limits(options)
     const { host, advertised, allowedHosts, allowUnboundSignatures: allowUnbound } = options
     this.#hosts = new HostPolicy(host, allowedHosts, namesIn(advertised))
+    this.#proxyWarning = new ProxyWarning(options)
+    warnOfPlainToken(options)
     const nowMs = () => Number(env.now() / NS_PER_MS)
     this.#origins = new OriginPolicy(options.allowedOrigins, options.logger, nowMs)
     this.#unsignedAddresses = addressList(options.allowUnsigned)
@@ -108,6 +112,7 @@ export class AccessControl {
         throw skerryError('REQUEST_INVALID', 'it names no host; send the header Host')
       }
       this.#hosts.assertPermitted(host)
+      this.#proxyWarning.check(request.headers)
       if (!this.#origins.guard(request, reply)) done()
     })
     this.certificates?.follow(app.server as HttpsServer)
@@ -128,6 +133,7 @@ export class AccessControl {
     const { origin, host } = headers
     await this.limits.count(socket.remoteAddress)
     this.#hosts.assertPermitted(host)
+    this.#proxyWarning.check(headers)
     // Only browsers send an origin, and a web page must never pose as a peer.
     const permitted = from === 'pages' ? this.#origins.permits(origin, host) : !origin
     if (!permitted) throw skerryError('ORIGIN_REFUSED', origin!)

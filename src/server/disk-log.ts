@@ -1,7 +1,7 @@
 import type { ConversionListener } from '../store/sqlite/building.ts'
 import type { DamageHealth } from '../store/disk-health.ts'
 import type { Store } from '../store/store.ts'
-import type { Logger } from './log.ts'
+import { type Logger, warnOperator } from './log.ts'
 import type { TroubleListener } from '../store/engine.ts'
 import { networkFileSystemOf } from '../store/sqlite/network.ts'
 
@@ -34,8 +34,7 @@ export async function warnIfOnNetwork(directory: string, logger?: Logger): Promi
   const type = await networkFileSystemOf(directory).catch(() => undefined)
   if (type === undefined) return
   const message = `the data directory lies on ${type}, where it can be damaged: move it to a local disk`
-  if (logger) logger.warn({ directory }, message)
-  else process.emitWarning(message)
+  warnOperator(logger, { directory }, message)
 }
 
 /**

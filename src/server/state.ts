@@ -5,7 +5,7 @@ import type { StateOptions } from '../state/options.ts'
 import { State } from '../state/state.ts'
 import { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
-import { silent } from './log.ts'
+import { silent, warnOperator } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
 
@@ -53,14 +53,16 @@ export function stateOn(
 function warnOfPitfalls(options: ResolvedOptions): void {
   const { filters, logger, openRead, static: isStatic, allKeys } = options
   const warn = (pattern: string, message: string): void =>
-    logger ? logger.warn({ pattern }, message) : process.emitWarning(message)
+    warnOperator(logger, { pattern }, message)
   for (const pattern of isStatic ? [] : openRead) {
     warn(pattern, `'openRead' has no effect without 'static': '${pattern}' is not read-only`)
   }
   for (const [pattern, filter] of Object.entries(filters)) {
-    const isPushed = allKeys.some((key) => key.direction === 'push' && intersect(key.path, pattern))
-    if (isPushed && (filter?.limit ?? filter?.ttlMs) !== undefined) {
-      const message = `a limit or ttlMs on '${pattern}' deletes entries at the leader too; to remove them only here, use 'evict' (--evict)`
+    const reachesLeader = allKeys.some(
+      ({ leader, direction, path }) => leader && direction !== 'pull' && intersect(path, pattern),
+    )
+    if (reachesLeader && (filter?.limit ?? filter?.ttlMs) !== undefined) {
+      const message = `a limit or ttlMs on '${pattern}' deletes entries at the leader too; to remove them only here, use 'evict' (--evict) on a pushed pattern`
       warn(pattern, message)
     }
     const { order, keep } = filter?.limit ?? {}

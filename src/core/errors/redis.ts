@@ -20,7 +20,7 @@ export const redisErrors = {
   REDIS_FULL: {
     status: 503,
     message: () =>
-      'Redis is out of memory and takes only deletes; raise its maxmemory, or delete entries',
+      'Redis is out of memory and takes only deletes; raise its maxmemory, or delete entries, which erases them on linked nodes too',
   },
   REDIS_NOT_DURABLE: {
     status: 500,

@@ -63,7 +63,7 @@ export const storeErrors = {
   STORE_FULL: {
     status: 503,
     message: (why: string) =>
-      `the disk is full: ${why}; delete entries or make room, and writes go on by themselves`,
+      `the disk is full: ${why}; free some space, and writes go on by themselves. Deleting entries erases them on linked nodes too; --evict removes pushed entries only here`,
   },
   WRITE_UNSETTLED: {
     status: 503,

@@ -1,5 +1,7 @@
 import { skerryError } from '../../core/errors.ts'
 import type { Plugin } from '../../server/feature.ts'
+import { warnOperator } from '../../server/log.ts'
+import { hasAttachments } from '../../store/backup/attached.ts'
 import { postgresStore } from './server/create.ts'
 import { postgresFeature } from './server/feature.ts'
 import { postgresOptions } from './server/table.ts'
@@ -18,8 +20,13 @@ export const postgres: Plugin = {
     throw skerryError('OPTION_INVALID', 'postgres', 'given', why)
   },
   async checkData(engine, directory, options) {
-    const { assertNoCopy } = await import('./store/label.ts')
+    const { assertNoCopy, labelIn } = await import('./store/label.ts')
     assertNoCopy(engine, directory, options?.leavePostgres)
+    // Don't refuse: if the database is lost, this is the only way to rescue the entries.
+    if (labelIn(engine) === undefined || !(await hasAttachments(engine))) return
+    const message =
+      "the files of this store stay behind in PostgreSQL, so don't drop that database; to move out with them, stop this node, start a server with --postgres on an empty directory, and restore a backup of that server"
+    warnOperator(options?.logger, { directory }, message)
   },
   open: postgresFeature,
 }

@@ -143,7 +143,9 @@ function diskItem({ id, disk }: FleetNode, { moment }: Context): Item | undefine
     return {
       ...{ kind: `disk-${disk.state}`, urgency: 'now', node: id, action: 'What to do' },
       says: `has a Redis that ${isFull ? 'is out of memory' : 'may lose data'}: ${refuses}`,
-      advice: isFull ? 'Raise its maxmemory, or delete entries.' : 'The log names the setting.',
+      advice: isFull
+        ? 'Raise its maxmemory, or delete entries, which erases them on linked nodes too.'
+        : 'The log names the setting.',
     }
   }
   if (disk.locked) {

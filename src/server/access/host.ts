@@ -12,6 +12,12 @@ export function isLoopback(host: string): boolean {
   return loopback.check(host, version === 6 ? 'ipv6' : 'ipv4')
 }
 
+/** True if a host, with or without a port, can only be this machine. */
+export function isLocalHost(host: string): boolean {
+  const name = nameOf(host.toLowerCase())
+  return isLoopback(host) || isLoopback(name) || name.endsWith('.localhost')
+}
+
 /** The size of the cache of accepted Host headers. */
 const MAX_REMEMBERED = 64
 

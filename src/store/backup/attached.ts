@@ -1,5 +1,6 @@
 import { readText, unpack } from '../../core/codec.ts'
-import { noteKey } from '../layout.ts'
+import type { Engine } from '../engine.ts'
+import { noteKey, recordsAt } from '../layout.ts'
 
 /** The prefix of the notes in which `features/files/ledger.ts` records what a node knows of files. */
 const FACTS = noteKey('files/')
@@ -51,6 +52,11 @@ export class AttachedFiles {
       ...(paths.has(file) && { path: paths.get(file) }),
     }))
   }
+}
+
+/** True if any entry of the store has a file. */
+export async function hasAttachments(engine: Pick<Engine, 'scan'>): Promise<boolean> {
+  return (await recordsAt(engine, `${FACTS}attachment/`, 1)).length > 0
 }
 
 export function faultWords({ file, fault, path }: FaultyFile): string {

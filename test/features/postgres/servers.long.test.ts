@@ -440,6 +440,17 @@ describe('a copy', () => {
     await ready(await serverOn(postgres.url, store))
   })
 
+  test.for([0, 1])('warns of files that stay behind when it moves out: %i', async (files) => {
+    const store = { name: newName(), data: scratchDir() }
+    const server = await serverOn(postgres.url, store)
+    if (files > 0) await stored(server, 'checks/1')
+    await server.close()
+    const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+    await started({ data: store.data, leavePostgres: true, logger })
+    const warnings = logger.warn.mock.calls.filter(([, text]) => /stay behind/.test(String(text)))
+    expect(warnings).toHaveLength(files)
+  })
+
   test('is never taken for another store, nor is a directory of its own overwritten', async () => {
     const [name, other, data] = [newName(), newName(), scratchDir()]
     const refused = (given: string) =>

@@ -1,0 +1,95 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { skerryError } from '../../src/core/errors.ts'
+import { createServer, type ServerOptions } from '../../src/index.ts'
+import { LinkProxy } from '../../src/testing.ts'
+import { scratchDir } from '../cli/command.ts'
+import { runningNode } from './running.ts'
+
+// A valid setup that can lose or expose data says so.
+
+function fileWith(text: string): string {
+  const file = join(scratchDir(), 'file')
+  writeFileSync(file, text, { mode: 0o600 })
+  return file
+}
+
+/** Creates a node that does not listen yet, and so calls none of its peers. */
+async function created(options: ServerOptions) {
+  const warnings: string[] = []
+  const warn = (_: object, message: string) => void warnings.push(message)
+  const logger = { info: vi.fn(), warn, error: vi.fn() }
+  const node = await createServer({ memory: true, port: 0, logger, ...options })
+  onTestFinished(() => node.close())
+  return { node, count: (text: string) => warnings.filter((one) => one.includes(text)).length }
+}
+
+test.for<[ServerOptions, number]>([
+  [{ allowedHosts: ['shop.example'] }, 1],
+  [{ allowedHosts: ['*'] }, 1],
+  [{ allowedHosts: ['shop.localhost', '::1'] }, 0],
+  [{ allowedHosts: ['shop.example'], insecure: true }, 0],
+  [{ allowedHosts: ['shop.example'], static: true }, 0],
+])('a node without tokens and with %j warns %i times', async ([options, times]) => {
+  expect((await created(options)).count('no authentication')).toBe(times)
+})
+
+test.for([false, true])('proxied requests warn once, except with tokens: %s', async (hasTokens) => {
+  const { node, count } = await created(hasTokens ? { tokenFile: fileWith('{"tokens":[]}') } : {})
+  await node.listen()
+  await fetch(`${node.url}/healthz`)
+  expect(count('no authentication')).toBe(0)
+  for (const path of ['healthz', 'readyz'])
+    await fetch(`${node.url}/${path}`, { headers: { 'x-forwarded-for': '127.0.0.1' } })
+  expect(count('no authentication')).toBe(hasTokens ? 0 : 1)
+})
+
+test.for<[ServerOptions, number]>([
+  [{ leader: 'office.example:8800' }, 1],
+  [{ peers: ['ws://a.example', 'http://b.example/state'] }, 2],
+  [{ leader: 'https://office.example' }, 0],
+  [{ leader: 'http://[::1]:8800' }, 0],
+  [{ leader: 'office.example:8800', allowPlainPeerToken: true }, 0],
+])('a peer token with %j warns %i times', async ([options, times]) => {
+  const { count } = await created({ peerTokenFile: fileWith('t'.repeat(32)), ...options })
+  expect(count('unencrypted')).toBe(times)
+})
+
+test.for<[ServerOptions, number]>([
+  [{ leader: '127.0.0.1:1' }, 1],
+  [{ leader: '127.0.0.1:1', keys: ['prices/*'] }, 0],
+  [{ leader: '127.0.0.1:1', keys: [{ path: 'sales/*', local: true }] }, 0],
+  [{}, 0],
+])('a limit on sales with %j warns %i times', async ([options, times]) => {
+  const { count } = await created({ filters: { 'sales/*': { limit: { count: 9 } } }, ...options })
+  expect(count('at the leader too')).toBe(times)
+})
+
+test('a full store says that deletes replicate', () => {
+  for (const { message } of [skerryError('STORE_FULL', 'no space'), skerryError('REDIS_FULL')])
+    expect(message).toContain('on linked nodes too')
+})
+
+test.for(['set', 'patch', 'delete'] as const)(
+  'a push repeated at a disconnected node reports the %s that it replaces',
+  async (edit) => {
+    const lost: (string | null)[] = []
+    const office = await runningNode({ onConflict: ({ loser }) => void lost.push(loser.data) })
+    const proxy = await LinkProxy.open(office.url)
+    onTestFinished(() => proxy.close())
+    const shop = await runningNode({ leader: proxy.url })
+    await shop.state.set('linked', true)
+    await expect.poll(() => office.state.get('linked')).not.toBeNull()
+    await expect.poll(() => office.status().sync.links[0]?.unacknowledged).toBe(0)
+    proxy.cut()
+    const push = ['sales/*', { cents: 1 }, { idempotencyKey: 'k' }] as const
+    const { path } = await office.state.push(...push)
+    await (edit === 'delete' ? office.state.delete(path) : office.state[edit](path, { cents: 2 }))
+    const editedMs = Date.now()
+    await expect.poll(() => Date.now()).toBeGreaterThan(editedMs + 1)
+    await shop.state.push(...push)
+    proxy.heal()
+    await expect.poll(() => lost).toEqual([edit === 'delete' ? null : '{"cents":2}'])
+  },
+)
