@@ -9,7 +9,7 @@ import { read, root } from './sources.ts'
 /** The variables that a file sets, in the ways of a Dockerfile, a compose file and Kubernetes. */
 function variables(path: string): Record<string, string> {
   const withDefaults = read(path).replace(/\$\{\w+:-(\w+)\}/g, '$1')
-  const found = withDefaults.matchAll(/\b(SKERRY_\w+)(?:=|: |\n +value: )(\S+)/g)
+  const found = withDefaults.matchAll(/\b(SKERRY_\w+)(?:=|: |\n +value: )'?([^\s']+)/g)
   return Object.fromEntries(Array.from(found, ([, name = '', value = '']) => [name, value]))
 }
 
@@ -28,6 +28,7 @@ test('containers are started with options that exist, and listen with tokens onl
   const pods = { ...image, ...variables('deploy/kubernetes.yaml'), SKERRY_ID: 'skerry-1' }
   const pod = resolveSettings({}, { ...pods, SKERRY_ADVERTISE: 'skerry-1.skerry:8800' })
   expect(pod).toMatchObject({ tokenFile, secretFile: '/etc/skerry/secret' })
+  expect(pod.keepFiles).toEqual(['**'])
   expect(pod.peers).toHaveLength(3)
 })
 

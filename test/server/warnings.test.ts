@@ -66,6 +66,32 @@ test.for<[ServerOptions, number]>([
   expect(count('at the leader too')).toBe(times)
 })
 
+const readAll = { verbs: ['read'], paths: ['visits/*'] }
+const readOwn = { ...readAll, where: { carer: '{sub}' } }
+
+test.for<[string, number, object]>([
+  ['in its role', 1, { roles: { carer: [readOwn, { verbs: ['read'] }] } }],
+  [
+    'in its token',
+    1,
+    { tokens: [{ name: 'a', token: 't'.repeat(32), rights: [readOwn, readAll] }] },
+  ],
+  ['for everybody', 1, { roles: { carer: [readOwn] }, anonymous: [readAll] }],
+  ['in another role', 0, { roles: { carer: [readOwn], manager: [readAll] } }],
+  ['of another verb', 0, { roles: { carer: [{ ...readOwn, verbs: ['write'] }, readAll] } }],
+])('a condition beside a plain permission %s warns %i times', async ([, times, file]) => {
+  const { count } = await created({ tokenFile: fileWith(JSON.stringify(file)) })
+  expect(count('does not limit')).toBe(times)
+})
+
+test.for<[Record<string, number>, number]>([
+  [{ '**': 5 }, 1],
+  [{ 'prices/*': 5, 'visits/*': 0 }, 0],
+])('public data with the history %j warns %i times', async ([history, times]) => {
+  const tokenFile = fileWith(JSON.stringify({ tokens: [], anonymous: [readAll] }))
+  expect((await created({ tokenFile, history })).count('covers public paths')).toBe(times)
+})
+
 test('a full store says that deletes replicate', () => {
   for (const { message } of [skerryError('STORE_FULL', 'no space'), skerryError('REDIS_FULL')])
     expect(message).toContain('on linked nodes too')

@@ -15,8 +15,9 @@ import { isSameRight } from './conditional.ts'
 import { isKeyFile } from './table.ts'
 import { Jwt } from './jwt.ts'
 import type { ResolvedOptions } from '../options/resolve.ts'
-import { silent } from '../log.ts'
+import { silent, warnOperator } from '../log.ts'
 import { readSecretFile, shownName, warnIfWritable } from '../access/secret-file.ts'
+import { pitfallsOf } from './pitfalls.ts'
 import { Sessions } from './sessions.ts'
 import { Tokens } from './tokens.ts'
 import { WatchedFiles } from '../access/watch.ts'
@@ -196,6 +197,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))
       }
       warnIfWritable(tokenFile, this.logger)
+      for (const warning of pitfallsOf(this.#tokens.file, this.#options.askedHistory))
+        warnOperator(this.#options.logger, {}, warning)
       for (const name of this.#tokens.adminsWithoutData) {
         this.logger.warn(
           { token: name },

@@ -218,8 +218,8 @@ describe('the storage of a user', () => {
   })
 
   test.for([
-    ['throws', () => Promise.reject(new Error('signed out')), 1],
-    ['returns no token', () => '', 0],
+    ['throws', (): Promise<string> => Promise.reject(new Error('signed out')), 1],
+    ['returns no token', (): string => '', 0],
     ['is absent', undefined, 0],
   ] as const)('warns of its risks if the token function %s', async ([, token, shown]) => {
     const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)

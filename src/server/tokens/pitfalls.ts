@@ -1,0 +1,45 @@
+import { EVERYTHING, intersect } from '../../core/path.ts'
+import { VERBS } from '../access/access.ts'
+import type { ResolvedOptions } from '../options/resolve.ts'
+import { isConditional } from './conditional.ts'
+import { Holder, type Right } from './rights.ts'
+import type { TokenFile } from './schema.ts'
+
+/** Lists warnings about a valid token file that allows more than its author probably means. */
+export function pitfallsOf(file: TokenFile, history: ResolvedOptions['askedHistory']): string[] {
+  const { roles = {}, tokens = [], anonymous = [] } = file
+  // Roles are checked one by one, since a second role is the usual way to widen the first.
+  const lists = [
+    ...Object.entries(roles).map(([name, rights]) => [`the role '${name}'`, rights] as const),
+    ...tokens.map(({ name, rights = [] }) => [`the token '${name}'`, rights] as const),
+    ["'anonymous'", anonymous] as const,
+  ]
+  const warnings = lists.flatMap(([owner, rights]) =>
+    verbsWithVoidConditions(rights, anonymous).map(
+      (verb) =>
+        `'where' or 'fields' of ${owner} does not limit '${verb}', since a plain permission of its own or of 'anonymous' covers the same paths`,
+    ),
+  )
+  const publicPaths = new Holder('', anonymous).paths('read')
+  for (const [pattern, versions] of Object.entries(history)) {
+    if (versions === 0 || !publicPaths.some((path) => intersect(path, pattern))) continue
+    warnings.push(
+      `the history of '${pattern}' covers public paths: callers without a token can read what was corrected or deleted there`,
+    )
+  }
+  return warnings
+}
+
+/** Lists the verbs of each conditional permission that adds nothing to the plain ones. */
+function verbsWithVoidConditions(rights: readonly Right[], anonymous: readonly Right[]): string[] {
+  const holderOf = (some: readonly Right[]) => new Holder('', some, { subject: 'any-user' })
+  return rights.filter(isConditional).flatMap((right) => {
+    const [limited, whole] = [holderOf([right]), holderOf([...rights, ...anonymous])]
+    return VERBS.filter((verb) => {
+      // `fields` never limits reads.
+      if (verb === 'read' && right.where === undefined) return false
+      const paths = limited.conditions(verb, EVERYTHING).flatMap((one) => one.paths)
+      return paths.some((path) => whole.may(verb, path))
+    })
+  })
+}
