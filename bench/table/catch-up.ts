@@ -15,7 +15,7 @@ const ASK_MS = 20
 export async function* catchUp(): AsyncGenerator<Row> {
   const seconds: number[] = []
   for (let round = 0; round < ROUNDS; round++) seconds.push(await secondsAfterCut())
-  const question = 'catch-up after a cut, from the new connection'
+  const question = 'catch-up after a disconnection, from the new connection'
   yield { question, entries: ENTRIES, ours: median(seconds), unit: 's' }
 }
 

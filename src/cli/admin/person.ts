@@ -34,12 +34,12 @@ interface InviteFlags extends PersonFlags {
 
 const NAME = ['<name>', 'the name with which the person signs in'] as const
 const ROLE = ['--role <name>', 'a role of the file; again for more', collect] as const
-const AT = ['--at <place>', 'where the person signs in, such as north/*; again for more'] as const
+const AT = ['--at <place>', 'where the user signs in, such as north/*; again for more'] as const
 const STDIN = ['--password-stdin', 'read the password from stdin, instead of asking'] as const
 
 export function addPerson(program: Command): void {
   const person = program.command('person').description('manage the people of a token file')
-  fileCommand(person, 'add', 'add a person; without --at, for the node that reads the file')
+  fileCommand(person, 'add', 'add a user; without --at, for the node that reads the file')
     .argument(...NAME)
     .requiredOption(...ROLE)
     .option(...AT, collect)
@@ -57,11 +57,11 @@ export function addPerson(program: Command): void {
     .option('--office <url>', 'print a link to the node at this address instead of the bare code')
     .option('--revoke-password', 'end the current password and its sessions now')
     .action(invite)
-  fileCommand(person, 'password', "set a new password, which also ends the person's tokens")
+  fileCommand(person, 'password', "set a new password, which also ends the user's tokens")
     .argument(...NAME)
     .option(...STDIN)
     .action(setPassword)
-  fileCommand(person, 'change', "replace a person's roles, places or name")
+  fileCommand(person, 'change', "replace a user's roles, places or name")
     .argument(...NAME)
     .option(...ROLE)
     .option(...AT, collect)
@@ -70,10 +70,10 @@ export function addPerson(program: Command): void {
   fileCommand(person, 'unlock', "reset the count of a user's wrong passwords, at every node")
     .argument(...NAME)
     .action(unlock)
-  fileCommand(person, 'remove', 'remove a person')
+  fileCommand(person, 'remove', 'remove a user')
     .argument(...NAME)
     .action(remove)
-  fileCommand(person, 'list', 'list the people, with their roles and places')
+  fileCommand(person, 'list', 'list the users, with their roles and places')
     .option('--at <place>', 'only those whose password hashes the node at this place has')
     .action(list)
   fileCommand(

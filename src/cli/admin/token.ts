@@ -40,11 +40,13 @@ export function addToken(program: Command): void {
     .option('--admin', 'allow operating the node')
     .option('--role <name>', 'allow what this role of the file allows', collect)
     .option('--node <id>', 'allow the node of this id to link', collect)
-    .option('--place <place>', 'where that node is, such as north/depot; it gets the people there')
+    .option('--place <place>', 'where that node is, such as north/depot; it gets the users there')
     .option('--at <place>', 'let it count at these places instead of here', collect)
     .option('--expires <time>', 'its end, such as 2027-01-31')
     .action(add)
-  fileCommand(token, 'list', 'list the tokens, with their places, ends and rights').action(list)
+  fileCommand(token, 'list', 'list the tokens, with their places, expiry and permissions').action(
+    list,
+  )
   fileCommand(token, 'remove', 'remove all tokens of a holder')
     .argument('<name>', 'the holder')
     .action(remove)

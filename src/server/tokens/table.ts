@@ -56,7 +56,7 @@ const jwt = {
 export const tokenOptions = group('Access', {
   tokenFile: {
     kind: file,
-    text: '[Tokens](access.md), [people](people.md), and what each may do. Read again when it changes.',
+    text: '[Tokens](access.md), [users](people.md), and what each may do. Read again when it changes.',
   },
   tokenGraceMs: {
     kind: whole('<ms>', 0, 7 * DAY_MS),
@@ -96,7 +96,7 @@ export const tokenOptions = group('Access', {
   },
   jwtRightsClaim: {
     kind: jwt.rightsClaim,
-    text: 'Claim that holds the rights.',
+    text: 'Claim that holds the permissions.',
     into: 'jwt.rightsClaim',
     needs: ['jwks'],
     unset: '`skerry`',
