@@ -15,7 +15,7 @@ import {
   type TokenAuthenticator,
 } from './access/access.ts'
 import { Capacity } from './access/capacity.ts'
-import { ProxyWarning, warnOfPlainToken } from './access/exposure.ts'
+import { ProxyWarning, warnOfPlainToken } from './exposure.ts'
 import { HostPolicy } from './access/host.ts'
 import { Limits } from './access/limits.ts'
 import { silent } from './log.ts'

@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import { httpUrl } from '../../core/address.ts'
-import { warnOperator } from '../log.ts'
-import type { ResolvedOptions } from '../options/resolve.ts'
-import { isLocalHost } from './host.ts'
+import { httpUrl } from '../core/address.ts'
+import { warnOperator } from './log.ts'
+import type { ResolvedOptions } from './options/resolve.ts'
+import { isLocalHost } from './access/host.ts'
 
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip']
 
