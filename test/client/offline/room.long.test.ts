@@ -7,7 +7,7 @@ import type { FileReference } from '../../../src/client.ts'
 import { runningNode } from '../../server/running.ts'
 
 const SELL = `client.push('sales/*', [...crypto.getRandomValues(new Uint16Array(1000))])`
-const TAKE_PHOTO = `client.files.put(new Blob(Array(5).fill(crypto.getRandomValues(new Uint8Array(60_000)))))`
+const TAKE_PHOTO = `client.files.put(new Blob(Array(50).fill(crypto.getRandomValues(new Uint8Array(60_000)))))`
 
 test(
   'in Chromium, a till in Vue sells and takes a photo beside more pictures than fit',
@@ -21,10 +21,11 @@ test(
     onTestFinished(() => browser.close())
     const page = await browser.newPage()
     const session = await browser.newCDPSession(page)
-    await session.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 1_000_000 })
+    // The quota includes LevelDB's log, which grows to about 1 MB here. No delete shrinks it before it has 4 MiB.
+    await session.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 6_000_000 })
     // Chromium stores small values in another way than large ones.
-    for (let n = 0; n < 30; n++)
-      await stored(node, `articles/${n}`, n % 10 === 0 ? 200_000 : 30_000)
+    for (let n = 0; n < 40; n++)
+      await stored(node, `articles/${n}`, n % 5 === 0 ? 1_000_000 : 30_000)
     await page.goto(`${origin}/#${node.url}`)
     await expect.poll(() => page.textContent('p'), PATIENT).toBe('files')
     await expect.poll(() => page.getAttribute('a', 'href'), PATIENT).toMatch(/^blob:/)
