@@ -37,14 +37,19 @@ export async function collect(
   const damaged = new Set(store.disk?.damage.paths())
   const unattached = new Set(unattachedFiles(ledger).map(({ file }) => file))
   const slice = new TimeSlice(env)
+  // The operator needs the bytes to repair a reference. Its claim may be reported only later, or by the leader.
+  const isClaimed = async (file: string): Promise<boolean> =>
+    unattached.has(file) ||
+    (ledger.hasClaims &&
+      (await ledger.list('claim', file)).some(({ idleMs }) => idleMs === undefined))
   const isNeeded = async ({ file, path, ...rest }: Fact): Promise<boolean> => {
+    if (rest.kind === 'upload') return isClaimed(file)
     // The peer keeps a claim that it has passed on, and sends it again with each link.
     if (path === undefined || (rest.kind === 'claim' && rest.from !== undefined)) return false
     if (withheld.has(file) || damaged.has(path) || (await isReferred(store, path, file)))
       return true
     if (rest.kind !== 'attachment') return false
-    // The operator needs the file of a deleted entry to repair a copy of its reference.
-    return unattached.has(file) || ledger.has({ kind: 'owed', file, path })
+    return (await isClaimed(file)) || ledger.has({ kind: 'owed', file, path })
   }
   const aged = async (fact: Fact): Promise<Fact> => {
     const { idleMs, ...fresh } = fact

@@ -1,10 +1,11 @@
 // A carer copies the reference of a photo that her device lacks, and loses the original before the write arrives.
 import { existsSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import type { Client } from '../../../src/client.ts'
+import type { Client, FileReference } from '../../../src/client.ts'
 import type { Server, ServerOptions } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
+import { connected } from '../../client/connected.ts'
 import { tablet } from '../../client/offline/tablet.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
@@ -129,6 +130,31 @@ test('the file of a deleted original stays for the repair', PATIENT, async () =>
   await attach(node, 'boss', 'visits/b', file.$file)
   expect(await outcome(node, 'visits/b', file, 'cal')).toBe('whole')
 })
+
+test(
+  'a shop keeps the only copy of a file whose claim has gone to the office',
+  PATIENT,
+  async () => {
+    const [data, tokenFile] = [scratchDir(), await tokenFileOf(RIGHTS)]
+    const shop = await onDisk({
+      data,
+      tokenFile,
+      fileTtlMs: 1000,
+      leader: (await runningNode()).url,
+    })
+    const isStored = ({ $file }: FileReference) =>
+      expect.poll(() => existsSync(`${data}/files/${$file}`), PATIENT)
+    const { file, blob } = photo()
+    await connected(shop.url, { token: tokenOf('cal') }).set('visits/b', { carer: 'cal', file })
+    await shop.putFile(blob)
+    // The second file goes in a later collection than the one that would take the claimed file.
+    for (let n = 0; n < 2; n++) await isStored(await shop.putFile(photo().blob)).toBe(false)
+    expect(existsSync(`${data}/files/${file.$file}`)).toBe(true)
+    expect(await outcome(shop, 'visits/b', file, 'cal')).toBe('FILE_NOT_HERE')
+    await shop.state.delete('visits/b')
+    await isStored(file).toBe(false)
+  },
+)
 
 test('a reference whose file the node lacks is named once it is overdue', PATIENT, async () => {
   const node = await runningNode({ fileTtlMs: 1000 })
