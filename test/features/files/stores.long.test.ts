@@ -4,12 +4,14 @@ import { restoreBackup } from '../../../src/assembly/restore.ts'
 import { FolderVolume } from '../../../src/store/folder-volume.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { connected } from '../../client/connected.ts'
+import { tablet } from '../../client/offline/tablet.ts'
 import { RedisServer, whyNoRedis } from '../../redis-server.ts'
 import { releasedBuild } from '../../released/builds.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { serverOn, started } from '../postgres/nodes.ts'
 import { newName, withPostgres } from '../postgres/scene.ts'
-import { arrives, hashOfBlob, onDisk, outcome, PATIENT, photo, stored } from './scene.ts'
+import { arrives, hashOfBlob, onDisk, outcome, PATIENT, photo, stored, tokenOf } from './scene.ts'
 
 describe('on PostgreSQL', () => {
   const postgres = withPostgres()
@@ -67,6 +69,22 @@ test('a node on Redis refuses files, and its follower keeps them', PATIENT, asyn
     .poll(() => shop.status().fileTransfers, PATIENT)
     .toMatchObject({ unsent: 1, refusal: code })
 })
+
+test(
+  'on Redis, a reference that its writer may not read is plain data',
+  PATIENT,
+  async (context) => {
+    const why = whyNoRedis()
+    if (why !== undefined) context.skip(why)
+    const redis = await RedisServer.start()
+    onTestFinished(() => redis.stop())
+    const tokenFile = await tokenFileOf({ cal: [{ verbs: ['write'], paths: ['inbox/*'] }] })
+    const device = tablet({ token: tokenOf('cal') })
+    await (await device.start()).set('inbox/1', photo().file)
+    const { sync } = await device.visit(await started({ redis: redis.url, tokenFile }))
+    await expect.poll(() => sync.state.files).toEqual({ unsent: 0, unsentBytes: 0, missing: 0 })
+  },
+)
 
 test('an older leader gets the reference, and the file after its upgrade', PATIENT, async () => {
   const data = scratchDir()

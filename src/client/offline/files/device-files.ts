@@ -10,6 +10,7 @@ import type { Draft, PendingWrite, Written } from '../../writes.ts'
 import { isFull, storageError } from '../error.ts'
 import { awaitsWrite, type FileStore, isCopied, isDraft } from './file-store.ts'
 import { claimKey, claimsOf, type IsKnown, queuedClaims } from '../outbox/references.ts'
+import type { ShownChange } from '../parts.ts'
 import type { Quota } from '../storage/quota.ts'
 import { KeptLists } from '../replica/kept-lists.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
@@ -41,6 +42,12 @@ interface FilesHost extends OfflineHost {
 
 function hashOf({ reference }: ClaimRow): string {
   return reference.$file
+}
+
+/** Where nodes keep no files, a reference is plain data. */
+function ignoreUnsupported(error: ClientError): false {
+  if (error.status === 501) return false
+  throw error
 }
 
 function isToSend(row: FileRow): boolean {
@@ -152,8 +159,11 @@ export class DeviceFiles implements LocalFiles {
   }
 
   /** Notes where the outbox refers to files. A write and its file may reach different nodes, or be weeks apart. */
-  setWrites(writes: readonly PendingWrite[]): void {
+  setWrites(writes: readonly PendingWrite[], change: ShownChange): void {
     const before = this.#written
+    // Spare the writes without files a walk through the whole outbox.
+    if ('appended' in change && claimsOf(change.appended).length === 0) return
+    if ('settled' in change && before.size === 0) return
     this.#written = queuedClaims(writes)
     // A write has noted its paths, but a tab that did not know of it yet may have sent the file and cleared them.
     this.#note([...this.#written.values()].filter(({ key }) => !before.has(key)))
@@ -191,7 +201,7 @@ export class DeviceFiles implements LocalFiles {
   /** Stores references. Returns a function that removes the new ones, so that a refused write attaches no file. */
   async #noteAhead(claims: readonly ClaimRow[]): Promise<() => Promise<void>> {
     const { store } = this
-    const [rows, stored] = await Promise.all([store.rows(), store.claims()])
+    const [rows, stored] = await store.rowsAndClaims()
     const added = new Map(claims.map((claim) => [claim.key, claim]))
     for (const { key } of stored) added.delete(key)
     for (const { file, paths } of rows.filter(isToSend))
@@ -354,7 +364,7 @@ export class DeviceFiles implements LocalFiles {
       if (this.#unsent.some(({ file }) => file.$file === hashOf(claim))) continue
       await this.#try(key, async (transport) => {
         const isFollowed = this.#unattached.has(key) || this.#unattached.size < MAX_UNATTACHED
-        if (isFollowed && (await this.#lacksFile(transport, claim))) {
+        if (isFollowed && (await this.#lacksFile(transport, claim).catch(ignoreUnsupported))) {
           this.#unattached.add(key)
           throw clientError('FILE_UNATTACHED', path)
         }
@@ -373,8 +383,6 @@ export class DeviceFiles implements LocalFiles {
     } catch (error) {
       const { code, status } = error as ClientError
       if (code === 'SKERRY_FILE_NOT_HERE') return true
-      // Where nodes keep no files, a reference is plain data.
-      if (status === 501) return false
       if (![401, 403, 404].includes(status)) throw error
       // The reference has left the entry, unless the entry is hidden from its writer.
       const isVisible = areCovered([path], this.#readable) || Boolean(this.#table.get(path)?.data)
@@ -435,7 +443,7 @@ export class DeviceFiles implements LocalFiles {
   /** Compares the stored files with those that are needed, and returns the needless ones. */
   async #survey(): Promise<FileRow[]> {
     await this.#noted
-    const [rows, claims] = await Promise.all([this.store.rows(), this.store.claims()])
+    const [rows, claims] = await this.store.rowsAndClaims()
     this.#claims = claims
     const keys = new Set(claims.map(({ key }) => key))
     for (const key of this.#unattached) if (!keys.has(key)) this.#unattached.delete(key)

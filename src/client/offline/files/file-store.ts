@@ -91,8 +91,13 @@ export class FileStore {
     return this.#storage.change(RECORD, (tables) => noteReferences(tables, written, isKnown))
   }
 
-  claims(): Promise<ClaimRow[]> {
-    return this.#storage.read(RECORD, ({ claims }) => claims.all())
+  /** Lists both kinds in one pass over their table. */
+  async rowsAndClaims(): Promise<[FileRow[], ClaimRow[]]> {
+    const all = await this.#storage.read(RECORD, ({ records }) => records.all())
+    return [
+      all.filter((row): row is FileRow => 'file' in row),
+      all.filter((row): row is ClaimRow => 'reference' in row),
+    ]
   }
 
   /** Lists the claims whose writes no tab has yet to deliver. */
@@ -269,8 +274,9 @@ export class FileStore {
   /** Removes all files without a trace, even on a full device. */
   async erase(): Promise<void> {
     await this.abandon()
-    await this.removeClaims(await this.claims())
-    await this.#purge(await this.rows())
+    const [rows, claims] = await this.rowsAndClaims()
+    await this.removeClaims(claims)
+    await this.#purge(rows)
   }
 
   /** Stops the files that are being added, and removes what is written of them. */

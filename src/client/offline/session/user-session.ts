@@ -51,7 +51,7 @@ export class UserSession {
       changed: (change) => {
         const { writes, refused } = this.outbox
         this.replica.showWrites(change)
-        this.files.setWrites(refused.map(({ write }) => write).concat(writes))
+        this.files.setWrites(refused.map(({ write }) => write).concat(writes), change)
         host.changed()
       },
     })
