@@ -12,14 +12,14 @@ import {
   assertThere,
   changeAccounts,
   collect,
-  editTokenFile,
   fileCommand,
   type FileFlags,
   placeWarning,
   readTokenFile,
+  type UpgradeFlags,
 } from './token-file.ts'
 
-interface PersonFlags extends FileFlags {
+interface PersonFlags extends UpgradeFlags {
   readonly id?: string
   readonly name?: string
   readonly role?: string[]
@@ -36,6 +36,7 @@ const NAME = ['<name>', 'the name with which the person signs in'] as const
 const ROLE = ['--role <name>', 'a role of the file; again for more', collect] as const
 const AT = ['--at <place>', 'where the user signs in, such as north/*; again for more'] as const
 const STDIN = ['--password-stdin', 'read the password from stdin, instead of asking'] as const
+const UPGRADE = ['--upgrade-file', 'confirm that no node on 0.3.0 reads the token file'] as const
 
 export function addPerson(program: Command): void {
   const person = program.command('person').description('manage the people of a token file')
@@ -45,6 +46,7 @@ export function addPerson(program: Command): void {
     .option(...AT, collect)
     .option(...STDIN)
     .option('--id <id>', 'the user id, such as the former one of somebody who returns')
+    .option(...UPGRADE)
     .action(add)
   fileCommand(
     person,
@@ -56,6 +58,7 @@ export function addPerson(program: Command): void {
     .option(...AT, collect)
     .option('--office <url>', 'print a link to the node at this address instead of the bare code')
     .option('--revoke-password', 'end the current password and its sessions now')
+    .option(...UPGRADE)
     .action(invite)
   fileCommand(person, 'password', "set a new password, which also ends the user's tokens")
     .argument(...NAME)
@@ -66,9 +69,11 @@ export function addPerson(program: Command): void {
     .option(...ROLE)
     .option(...AT, collect)
     .option('--name <name>', 'a new name; the user id stays')
+    .option(...UPGRADE)
     .action(change)
   fileCommand(person, 'unlock', "reset the count of a user's wrong passwords, at every node")
     .argument(...NAME)
+    .option(...UPGRADE)
     .action(unlock)
   fileCommand(person, 'remove', 'remove a user')
     .argument(...NAME)
@@ -88,7 +93,7 @@ export function addPerson(program: Command): void {
 async function add(name: string, flags: PersonFlags): Promise<void> {
   const { tokenFile, id, role: roles = [], at } = flags
   const record = { name, id, roles, at, password: await newHash(flags) }
-  const { person, warning } = await changeAccounts(tokenFile, (accounts) => ({
+  const { person, warning } = await changeAccounts(flags, (accounts) => ({
     person: accounts.add(record),
     warning: placeWarning(accounts.file, at),
   }))
@@ -115,7 +120,7 @@ async function invite(name: string, flags: InviteFlags): Promise<void> {
       'use an address such as https://office.example',
     )
   assertThere(tokenFile)
-  const { code, notes } = await changeAccounts(tokenFile, (accounts) => {
+  const { code, notes } = await changeAccounts(flags, (accounts) => {
     const found = roles
       ? accounts.add({ name, roles, at, password: unusableHash() })
       : named(accounts, name, tokenFile)
@@ -134,10 +139,10 @@ function newIdNote({ id }: PersonRecord): string {
   return id === undefined ? '' : `The name was used before, so this user has the id '${id}'.\n`
 }
 
-async function unlock(name: string, { tokenFile }: FileFlags): Promise<void> {
-  await edit(tokenFile, name, (accounts, person) => accounts.unlock(person))
+async function unlock(name: string, flags: UpgradeFlags): Promise<void> {
+  await edit(flags, name, (accounts, person) => accounts.unlock(person))
   process.stderr.write(
-    `Changed in ${tokenFile}. At a shop on 0.3.0, only a new password unlocks.\n`,
+    `Changed in ${flags.tokenFile}. At a shop on 0.3.0, only a new password unlocks.\n`,
   )
 }
 
@@ -145,16 +150,18 @@ async function accept(given: string, { tokenFile }: FileFlags): Promise<void> {
   if (!/^\d{1,15}$/.test(given))
     throw skerryError('OPTION_INVALID', 'revision', given, "use the number from 'skerry status'")
   assertThere(tokenFile)
-  await editTokenFile(tokenFile, (file) => ({
-    ...file,
-    revision: Math.max(file.revision ?? 0, Number(given)),
-  }))
-  process.stderr.write(`${tokenFile} now counts as newer than revision ${given}.\n`)
+  // Only a node that knows revisions asks for this command.
+  await changeAccounts({ tokenFile, upgradeFile: true }, (accounts) =>
+    accounts.accept(Number(given)),
+  )
+  process.stderr.write(
+    `${tokenFile} now counts as newer than revision ${given}. All invitations are revoked.\n`,
+  )
 }
 
 async function setPassword(name: string, flags: PersonFlags): Promise<void> {
   const password = await newHash(flags)
-  await edit(flags.tokenFile, name, (accounts, person) => accounts.change(person, { password }))
+  await edit(flags, name, (accounts, person) => accounts.change(person, { password }))
   process.stderr.write(`Changed in ${flags.tokenFile}.\n`)
 }
 
@@ -163,7 +170,7 @@ async function change(current: string, flags: PersonFlags): Promise<void> {
   if ((roles ?? at ?? name) === undefined)
     throw skerryError('OPTION_INVALID', 'name', current, 'give --role or --at, or a new --name')
   const fields = { ...(name !== undefined && { name }), ...(roles && { roles }), ...(at && { at }) }
-  const file = await edit(tokenFile, current, (accounts, person) => {
+  const file = await edit(flags, current, (accounts, person) => {
     accounts.change(person, fields)
     return accounts.file
   })
@@ -171,7 +178,7 @@ async function change(current: string, flags: PersonFlags): Promise<void> {
 }
 
 async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
-  const token = await edit(tokenFile, name, (accounts, person) => {
+  const token = await edit({ tokenFile }, name, (accounts, person) => {
     accounts.remove(person)
     return accounts.file.tokens?.find((each) => [person.name, person.id].includes(each.name))
   })
@@ -200,12 +207,13 @@ async function newHash({ passwordStdin }: PersonFlags): Promise<string> {
 
 /** Edits the user of this name, and resolves to what `apply` returns. */
 function edit<T>(
-  tokenFile: string,
+  flags: UpgradeFlags,
   name: string,
   apply: (accounts: Accounts, person: PersonRecord) => T,
 ): Promise<T> {
+  const { tokenFile } = flags
   assertThere(tokenFile)
-  return changeAccounts(tokenFile, (accounts) => apply(accounts, named(accounts, name, tokenFile)))
+  return changeAccounts(flags, (accounts) => apply(accounts, named(accounts, name, tokenFile)))
 }
 
 function named(accounts: Accounts, name: string, tokenFile: string): PersonRecord {

@@ -14,6 +14,10 @@ export interface FileFlags {
   readonly tokenFile: string
 }
 
+export interface UpgradeFlags extends FileFlags {
+  readonly upgradeFile?: true
+}
+
 export const collect = (value: string, before: string[] = []): string[] => [...before, value]
 
 /** Adds a command that works on a token file. */
@@ -60,7 +64,7 @@ export function editTokenFile(
   file: string,
   change: (content: TokenFile) => TokenFile,
 ): Promise<TokenFile> {
-  return changeAccounts(file, (accounts) => {
+  return changeAccounts({ tokenFile: file }, (accounts) => {
     const before = accounts.file
     accounts.file = change(before)
     return before
@@ -69,26 +73,29 @@ export function editTokenFile(
 
 /** Like {@link editTokenFile}, for changes of users. Resolves to what `change` returns. */
 export async function changeAccounts<T>(
-  file: string,
+  { tokenFile, upgradeFile }: UpgradeFlags,
   change: (accounts: Accounts) => T,
 ): Promise<T> {
   const { editAccounts } = await import('../../features/people/server/accounts/files.ts')
-  const { result, after } = await editAccounts(file, (accounts) => {
+  return editAccounts(tokenFile, (accounts) => {
+    const mayUpgrade = upgradeFile ?? isUpgraded(accounts.file)
     const result = change(accounts)
+    if (!mayUpgrade && isUpgraded(accounts.file))
+      throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, UPGRADE_ADVICE)
     const { revision } = accounts.file
     if (revision !== undefined) accounts.file = { ...accounts.file, revision: revision + 1 }
-    return { result, after: accounts.file }
+    return result
   })
-  if (mayBeRejected(after))
-    process.stderr.write(
-      `Note: ${file} needs release 0.4.0. A node on 0.3.0 ignores all changes to it, removals too.\n`,
-    )
-  return result
 }
 
-/** True if the file has a field that release 0.3.0 does not know, and no revision to show that its node is newer. */
-function mayBeRejected({ people = [], revision }: TokenFile): boolean {
-  return revision === undefined && people.some(({ id, unlocks }) => (id ?? unlocks) !== undefined)
+/** A command can't tell which release reads the file, so the operator has to say. */
+const UPGRADE_ADVICE =
+  'a rename, an unlock, an id or the name of a former user needs release 0.4.0. A node on 0.3.0 would ignore this ' +
+  'change and all later ones, removals too. If no such node reads this file, repeat the command with --upgrade-file'
+
+/** True if the file has a field of user accounts that release 0.3.0 rejects. */
+function isUpgraded({ people = [], revision }: TokenFile): boolean {
+  return revision !== undefined || people.some(({ id, unlocks }) => (id ?? unlocks) !== undefined)
 }
 
 /** Warns of patterns of `--at` that match no node. That is no error, since the node may be enrolled later. */

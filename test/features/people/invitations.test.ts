@@ -85,3 +85,16 @@ test('only users of the office may present their old password, and guessing it i
   for (let tries = 0; tries < 5; tries++) expect(await change('bob', 'wrong')).toBe(401)
   expect([await change('bob'), (await trySignIn(office, 'bob')).status]).toEqual([429, 429])
 })
+
+test('a used invitation stays invalid after both files are restored and accepted', async () => {
+  const { office, api, path } = await managedOffice([])
+  const code = await api.add('fay')
+  const [tokens, state] = [await readFile(path), await readFile(`${path}.state`)]
+  expect(await api.redeem(code, 'fay')).toBe(200)
+  await writeFile(path, tokens)
+  await writeFile(`${path}.state`, state)
+  expect(await api.redeem(code, 'eve')).toBe(503)
+  const revision = String(office.status().people!.missingRevision)
+  await run(['person', 'accept', revision, '--token-file', path])
+  expect(await api.redeem(code, 'eve')).toBe(410)
+})

@@ -116,12 +116,19 @@ test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies 
   ])
 })
 
-test('if an office of 0.3.0 is given an id, its status and each later command say so', async () => {
-  const { path } = await tokenFileWith({ people: [await person('ada'), await person('eve')] })
+test('no command makes an office of 0.3.0 reject its file without --upgrade-file', async () => {
+  const people = await Promise.all(['ada', 'eve', 'sam'].map((name) => person(name)))
+  const { path } = await tokenFileWith({ people })
   const office = await oldNode({ tokenFile: path }, '26987e77')
-  for (const words of ['change ada --name adele', 'remove eve']) {
-    const { stderr } = await run(['person', ...words.split(' '), '--token-file', path])
-    expect(stderr).toContain('ignores all changes to it, removals too')
+  const skerry = (words: string) => run(['person', ...words.split(' '), '--token-file', path])
+  await skerry('remove sam')
+  for (const words of ['change ada --name adele', 'unlock ada', 'invite sam --role cashier']) {
+    const { code, stderr } = await skerry(words)
+    expect(code).not.toBe(0)
+    expect(stderr).toContain('--upgrade-file')
   }
+  await skerry('remove eve')
+  await expect.poll(() => admitted(office as never, ['ada', 'eve'])).toEqual(['ada'])
+  await skerry('change ada --name adele --upgrade-file')
   await expect.poll(() => office.status().accessErrors?.join()).toContain("unknown member 'id'")
 })

@@ -81,6 +81,12 @@ export class Accounts {
     this.file = { ...this.file, people: this.people.filter((each) => each !== person) }
   }
 
+  /** Accepts a restored file. Its invitations end, since they may have been used or revoked after the backup. */
+  accept(revision: number): void {
+    this.#invitations.clear()
+    this.file = { ...this.file, revision: Math.max(this.file.revision ?? 0, revision) }
+  }
+
   /** Reports the mistakes that a manager can make without positions in a file that they never see. */
   #validate(person: PersonRecord, replaced?: PersonRecord): void {
     try {
