@@ -167,6 +167,19 @@ test('a restored token file admits nobody and reaches no shop until it is accept
   expect(await admitted(office, ['eve', 'boss'])).toEqual(['boss'])
 })
 
+test("a restored file that lacks a command's removal stays outdated after another command", async () => {
+  const { office, api, path } = await managedOffice([eve, boss])
+  await api.call('POST', 'people/boss/unlock')
+  const backup = await readFile(path)
+  await run(['person', 'remove', 'eve', '--token-file', path])
+  await expect.poll(() => readFile(path, 'utf8')).toContain('"revision": 2000000')
+  await api.list()
+  await writeFile(path, backup)
+  await run(['person', 'unlock', 'boss', '--token-file', path])
+  expect(await api.call('GET', 'people')).toMatchObject({ status: 503 })
+  expect(await admitted(office, ['eve'])).toEqual([])
+})
+
 test.each([
   [{}, "name the 'tokenFile'"],
   [{ tokenFile: 'tokens.json', leader: '127.0.0.1:1' }, 'not at a follower'],

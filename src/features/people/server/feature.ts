@@ -23,8 +23,9 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
   const { logger = silent } = options
   const passwords = new Passwords(people, guesses, logger)
   const locked = () => guesses.locked((name) => guessTarget(people.named(name)))
-  const admin = options.managePeople
-    ? adminHandlers(new ManagedFile(context, lists), {
+  const managed = options.managePeople ? new ManagedFile(context, lists) : undefined
+  const admin = managed
+    ? adminHandlers(managed, {
         logger,
         locked,
         followers: () => lists.followers(),
@@ -36,7 +37,10 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
   lists.authentication.extend({
     listed: (token) => people.principalOf(token),
     signed: (token) => signer.principalOf(token),
-    reloaded: () => lists.fileChanged(),
+    reloaded() {
+      lists.fileChanged()
+      managed?.confirmCommands()
+    },
   })
   const status = (): PeopleStatus => ({
     count: people.count,
@@ -66,7 +70,13 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
     diagnose: () => ({
       findings: diagnosePeople(store.nodeId, status(), Number(env.now() / NS_PER_MS)),
     }),
-    start: () => lists.start(),
-    stop: () => lists.stop(),
+    async start() {
+      await lists.start()
+      await managed?.start()
+    },
+    async stop() {
+      await managed?.stop()
+      await lists.stop()
+    },
   }
 }

@@ -1,4 +1,4 @@
-import { accessSync, constants, realpathSync, statSync } from 'node:fs'
+import { accessSync, constants, existsSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { NS_PER_MS } from '../../../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../../core/errors.ts'
@@ -15,8 +15,8 @@ import { boundedQueue } from './queue.ts'
 const MAX_WAITING_EDITS = 32
 
 /**
- * A node raises the revision by this much, and a command by one. Commands can't tell that a file is outdated, so
- * their edits must not make it catch up.
+ * A node raises the revision to the next multiple of this, and a command by one. Commands can't tell that a file is
+ * outdated, so their edits must not make it catch up.
  */
 const REVISION_STEP = 1_000_000
 
@@ -32,6 +32,8 @@ export class ManagedFile {
   readonly #context: NodeContext
   readonly #host: FileHost
   readonly #inTurn = boundedQueue(MAX_WAITING_EDITS)
+  #confirming: Promise<void> | undefined
+  #isRunning = false
   #cached: { signature: string; invitations: readonly InvitationRecord[] } | undefined
 
   /** @throws SKERRY_OPTION_INVALID if this process can't replace the file */
@@ -70,13 +72,35 @@ export class ManagedFile {
       await revision.sync().catch(failed)
       const result = await editAccounts(this.#path, (accounts) => {
         const { revision: current = 0 } = this.#unlessOutdated(accounts.file)
-        accounts.file = { ...accounts.file, revision: current + REVISION_STEP }
+        accounts.file = {
+          ...accounts.file,
+          revision: current - (current % REVISION_STEP) + REVISION_STEP,
+        }
         return change(accounts)
       })
       await authentication.refresh()
       await revision.sync().catch(failed)
       return result
     })
+  }
+
+  async start(): Promise<void> {
+    this.#isRunning = true
+    this.confirmCommands()
+    await this.#confirming
+  }
+
+  async stop(): Promise<void> {
+    this.#isRunning = false
+    await this.#confirming
+  }
+
+  /** Rounds up a revision that a command has written. Otherwise any command on the previous file would reach it too. */
+  confirmCommands(): void {
+    const { authentication, revision, failed } = this.#host
+    const current = authentication.file!.file.revision ?? 0
+    if (this.#isRunning && current % REVISION_STEP !== 0 && current >= revision.highest)
+      this.#confirming = this.edit(() => undefined).catch(failed)
   }
 
   #unlessOutdated(file: TokenFile): TokenFile {
@@ -88,12 +112,13 @@ export class ManagedFile {
 function assertReplaceable(path: string): void {
   try {
     accessSync(dirname(realpathSync(path)), constants.W_OK)
+    if (existsSync(stateFileOf(path))) accessSync(stateFileOf(path), constants.R_OK)
     const { uid, gid } = statSync(path)
     const own = process.getuid?.() ?? 0
     if (own !== 0 && (uid !== own || !process.getgroups!().includes(gid)))
       throw new Error('it belongs to another user or group')
   } catch (error) {
-    const why = `the node must own its token file, in a directory that it can write: ${messageOf(error)}`
+    const why = `the node must own its token file and the .state file beside it, in a directory that it can write: ${messageOf(error)}`
     throw skerryErrorFrom(error, 'OPTION_INVALID', 'managePeople', true, why)
   }
 }
