@@ -70,10 +70,13 @@ async function add(name: string, flags: TokenFlags): Promise<void> {
   }
   const { token, sha256 } = newToken()
   const record = { name, sha256, expires, nodes, place, at, roles, rights }
-  const before = await editTokenFile(tokenFile, (file) => ({
-    ...file,
-    tokens: [...(file.tokens ?? []), record],
-  }))
+  const before = await editTokenFile(tokenFile, (file) => {
+    // A token's name fills `{sub}`, so it would open the data of whoever had that name first.
+    const id = file.people?.find((person) => person.name === name)?.id ?? name
+    if (id === name) return { ...file, tokens: [...(file.tokens ?? []), record] }
+    const why = `the user '${name}' has the id '${id}'; give a token of theirs that name`
+    throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
+  })
   process.stdout.write(`${token}\n`)
   process.stderr.write(`Added to ${tokenFile}. Keep the token now: the file has only its hash.\n`)
   process.stderr.write(placeWarning(before, at))

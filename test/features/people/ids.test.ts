@@ -92,3 +92,10 @@ test("a shop's own user hides the leader's user with the same id", async () => {
     'ada-2',
   ])
 })
+
+test("a token for a user with a former one's name must be named by the user's id", async () => {
+  const { path } = await tokenFileWith({ people: [{ ...sam, id: 'sam-2' }] })
+  const { stdout, stderr } = await skerry(path, 'token add sam --role cashier')
+  expect([stdout, stderr]).toEqual(['', expect.stringContaining("has the id 'sam-2'")])
+  expect(await skerry(path, 'token add sam-2 --role cashier')).toMatchObject({ code: 0 })
+})
