@@ -1,9 +1,11 @@
 import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { PRIVATE_FILE } from '../../core/mode.ts'
 import { noteKey, SECRET_NOTES } from '../layout.ts'
 import type { Database, Row } from './driver.ts'
+
+/** The mode of a file that SQLite creates, before the umask. Report programs often run as another user. */
+const COPY_MODE = 0o644
 
 export const QUOTES_AND_COMMENTS = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[^]*?\*\//g
 
@@ -26,10 +28,7 @@ export function vacuumTarget(
     : resolve(name)
 }
 
-/**
- * Copies a database without its secret notes: password hashes and signing keys. Only its owner can read a new file.
- * An empty one keeps its mode.
- */
+/** Copies a database without its secret notes: password hashes and signing keys. An empty target keeps its mode. */
 export function writeReportCopy(
   source: Database,
   target: string,
@@ -47,7 +46,7 @@ export function writeReportCopy(
     try {
       const prefix = Buffer.from(noteKey(SECRET_NOTES)).toString('hex')
       draft.exec(`DELETE FROM records WHERE hex(key) LIKE '${prefix}%'`)
-      if (!existing) writeFileSync(target, '', { flag: 'wx', mode: PRIVATE_FILE })
+      if (!existing) writeFileSync(target, '', { flag: 'wx', mode: COPY_MODE })
       isCreated = !existing
       // Deleted rows leave traces in their pages, so the draft is copied once more.
       vacuumInto(draft, target)

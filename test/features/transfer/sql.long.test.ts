@@ -5,7 +5,7 @@ import { run, scratchDir } from '../../cli/command.ts'
 import { shop } from '../../find/shop.ts'
 import { linkToken, officeWith, person, shopOf, signedIn } from '../people/fleet.ts'
 
-test('a copy by VACUUM INTO has the entries but no secrets, and is private', async () => {
+test('a copy by VACUUM INTO has the entries but no secrets, and follows the umask', async () => {
   const [data, out, ada] = [scratchDir(), scratchDir(), await person('ada', '**')]
   const { office } = await officeWith({ people: [ada], tokens: [linkToken('depot', 'north/a')] })
   const { shop: depot } = await shopOf(office, 'depot', { memory: false, data })
@@ -28,7 +28,7 @@ test('a copy by VACUUM INTO has the entries but no secrets, and is private', asy
   for (const name of readdirSync(out)) {
     const file = `${out}/${name}`
     expect(secrets.filter((secret) => readFileSync(file).includes(secret))).toEqual([])
-    expect(statSync(file).mode & 0o777).toBe(name === 'uri' ? 0o700 : 0o600)
+    expect(statSync(file).mode & 0o777).toBe(name === 'uri' ? 0o700 : 0o644 & ~process.umask())
     expect([...readSql(file, 'select path from entries')]).toEqual([['path'], ['sales/1']])
   }
 })
