@@ -31,6 +31,8 @@ interface Report extends Omit<RevertPage, 'next'> {
 const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
   'no-earlier-version': 'the history lacks the version before the change; take it from a backup',
   'author-unknown': 'the history does not say who wrote it whole; try without --by',
+  'similar-author':
+    "a write stays whose author is spelled differently from --by; 'skerry history' shows how",
   'created-elsewhere':
     'another node or a device created it, which counts as real; if not, use --by or revert it there',
   'created-and-edited': 'it was created in this period and edited since; delete it if it is wrong',
@@ -48,7 +50,7 @@ export function addRevert(program: Command): void {
     .argument('<glob>', 'such as prices/*, or one path; the node must keep its history', plainPath)
     .requiredOption('--since <time>', 'when the mistake began, as 2h or 2026-01-31T10:00')
     .option('--until <time>', 'when it ended; by default now')
-    .option('--by <name>', 'only what the holder of this token wrote')
+    .option('--by <name>', 'only the writes of this user id or token name; case matters')
     .option('--dry-run', 'list the changes, and write nothing')
     .option(...YES_FLAG)
     .option('--json', 'print the report as JSON')
@@ -83,7 +85,12 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     process.stderr.write(
       `This node may have evicted entries of ${naming(report.evicted)} that changed in that period. Revert those at its leader.\n`,
     )
-  if (report.paths.some(hasFailed) || report.evicted.length > 0) process.exitCode = 1
+  if (by !== undefined && report.paths.length === 0)
+    process.stderr.write(
+      "--by takes a user's id, which may differ from their name; see 'skerry person list'.\n",
+    )
+  if (report.paths.some(hasFailed) || isMisspelled(report) || report.evicted.length > 0)
+    process.exitCode = 1
 }
 
 /** A time includes its whole millisecond, since `skerry history` prints no finer one. A date includes its whole day. */
@@ -124,6 +131,11 @@ function isWritten({ outcome }: RevertedPath): boolean {
 function hasFailed({ outcome, caveats }: RevertedPath): boolean {
   const isUnknown = caveats.includes('no-earlier-version') || caveats.includes('author-unknown')
   return outcome === 'refused' || isUnknown
+}
+
+/** True if --by has selected nothing, and another spelling would have. */
+function isMisspelled({ paths }: Report): boolean {
+  return !paths.some(isWritten) && paths.some(({ caveats }) => caveats.includes('similar-author'))
 }
 
 function linesOf({ paths }: Pick<Report, 'paths'>, isDryRun: boolean): string[] {

@@ -22,6 +22,7 @@ export interface Mistake {
 export type Caveat =
   | 'no-earlier-version'
   | 'author-unknown'
+  | 'similar-author'
   | 'created-elsewhere'
   | 'created-and-edited'
   | 'created-and-deleted'
@@ -79,7 +80,7 @@ class Planning {
       const { whole } = versionIn(each.entry)
       const isSelected =
         this.#isInPeriod(whole) &&
-        (mistake.by === undefined || isWrittenBy(whole.author, mistake.by))
+        (mistake.by === undefined || isExactlyBy(whole.author, mistake.by))
       return whole.stamp <= mistake.until && !isSelected
     })
     const seen = history.filter((each) => !isLostDelivery(each))
@@ -111,7 +112,13 @@ class Planning {
     if (!this.#isInPeriod(write)) return false
     return by === undefined
       ? !this.#isForeignCreation(write)
-      : isWrittenBy(this.#authorOf(write), by)
+      : isExactlyBy(this.#authorOf(write), by)
+  }
+
+  #hasSimilarAuthor(write: Stamped): boolean {
+    const { by } = this.#mistake
+    if (by === undefined || !this.#isInPeriod(write)) return false
+    return isWrittenBy(this.#authorOf(write), by) && !this.#isMistake(write)
   }
 
   #isInPeriod(write: Stamped): boolean {
@@ -174,6 +181,7 @@ class Planning {
         assignment ? [[assignment, lastAssignment(current, key)] as const] : [],
       )
       for (const [write, standing] of [[whole, current.whole] as const, ...writes]) {
+        if (this.#hasSimilarAuthor(write)) this.#leave('similar-author')
         if (!this.#isMistake(write)) continue
         if (isRight(standing) && standing.stamp > write.stamp) this.#leave('written-again')
         // A peer sends only its latest version, so this history may lack the one just before the mistake.
@@ -188,6 +196,11 @@ class Planning {
     this.#caveats.add(caveat)
     return undefined
   }
+}
+
+/** Case counts, since tokens and subjects of JWTs that differ only in case are different authors. */
+function isExactlyBy(author: Signature | undefined, name: string): boolean {
+  return author?.by?.normalize() === name.normalize()
 }
 
 /** True for a device's write that lost. Its kept version looks like a whole write, even if it was a patch. */

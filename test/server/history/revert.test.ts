@@ -92,23 +92,26 @@ test('it needs the rights to write and delete, and the history says who reverted
   expect([entry, stampOf(entry) >= before]).toEqual([expect.objectContaining({ by: 'boss' }), true])
 })
 
-test.each(['zo\u00eb', 'ZOE\u0308'])(
-  'history and revert --by %s find Zoë, and not Zoe',
-  async (name) => {
-    const { node, command, held } = await office()
-    for (const [path, by] of [
-      [PATH, 'Zo\u00eb'],
-      ['stock/rug', 'Zoe'],
-    ] as const) {
-      const entry = { ...(await node.store.read(path))!, updated: node.store.time(), data: '0', by }
-      await node.store.merge([entry], { peer: 'shop' })
-    }
-    const { stdout } = await run(['history', '--by', name, '--url', node.url])
-    expect(stdout.match(/stock\/\w+/g)).toEqual([PATH])
-    await run(command('--by', name))
-    expect(await held()).toEqual({ lamp: LAMP, rug: 0 })
-  },
-)
+test('history --by ignores case, and revert --by only reports an author in another case', async () => {
+  const { node, command, held } = await office()
+  for (const [path, by] of [
+    [PATH, 'Zo\u00eb'],
+    ['stock/rug', 'ZO\u00cb'],
+  ] as const) {
+    const entry = { ...(await node.store.read(path))!, updated: node.store.time(), data: '0', by }
+    await node.store.merge([entry], { peer: 'shop' })
+  }
+  const pathsBy = async (name: string) =>
+    (await run(['history', '--by', name, '--url', node.url])).stdout.match(/stock\/\w+/g)?.sort()
+  expect([await pathsBy('zoe\u0308'), await pathsBy('Zoe')]).toEqual([
+    [PATH, 'stock/rug'],
+    undefined,
+  ])
+  const { code, stdout } = await run(command('--by', 'zo\u00eb'))
+  expect([code, stdout]).toEqual([1, expect.stringContaining('spelled differently')])
+  expect(await run(command('--by', 'Zoe\u0308'))).toMatchObject({ code: 0 })
+  expect(await held()).toEqual({ lamp: LAMP, rug: 0 })
+})
 
 test('read filters hide paths and fields from the report, and write filters have their say', async () => {
   const read = (path: string, entry: { data: unknown }) =>
