@@ -40,7 +40,7 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
   const [refusals, setRefusals] = useState(0)
   const session = useMemo(() => new Session(keptToken(), () => setRefusals((n) => n + 1)), [])
   useEffect(() => {
-    session.keepAlive()
+    session.keepAlive(changed)
     return () => session.close()
   }, [session])
   const loaded = usePolled(useStatusLoader(session), STATUS_INTERVAL_MS)

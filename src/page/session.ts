@@ -1,5 +1,6 @@
 import { type Client, connect } from '../client.ts'
 import { sessionToken } from '../core/session.ts'
+import { watchIdle } from './idle.ts'
 
 /** The node's base URL. It is derived from this script's URL, since the dashboard page is served at several URLs. */
 export const NODE_URL = new URL('../../', import.meta.url).href
@@ -35,6 +36,7 @@ export interface RequestOptions extends RequestInit {
 export class Session {
   token: string | undefined
   #client: Client | undefined
+  #cancelIdle: (() => void) | undefined
   readonly #unauthenticated: () => void
 
   /** Creates a dashboard session. `unauthenticated` is called for each HTTP response with status 401. */
@@ -47,9 +49,18 @@ export class Session {
     return (this.#client ??= this.#connect())
   }
 
-  /** Renews the token of a sign-in until the session is closed. The client does that, so this starts it. */
-  keepAlive(): void {
-    if (sessionToken(this.token)) this.#client ??= this.#connect()
+  /**
+   * Renews the token of a sign-in until the session is closed. The client does that, so this starts it.
+   * @param signedOut called after the page has had no input for the lifetime of a token
+   */
+  keepAlive(signedOut: () => void): void {
+    const held = sessionToken(this.token)
+    if (held === undefined) return
+    this.#client ??= this.#connect()
+    this.#cancelIdle = watchIdle(held.expiresMs - held.issuedMs, () => {
+      keepToken(undefined)
+      signedOut()
+    })
   }
 
   #connect(): Client {
@@ -91,6 +102,7 @@ export class Session {
   }
 
   close(): void {
+    this.#cancelIdle?.()
     void this.#client?.close()
   }
 }

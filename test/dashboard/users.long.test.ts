@@ -82,6 +82,7 @@ test("an invited user sets a password, and works at a disconnected shop past the
   const first = await token()
   while (passedMs < 12 * HOUR_MS) {
     const before = await token()
+    await till.page.keyboard.press('Shift')
     passedMs += 7 * HOUR_MS
     await browser.context.clock.fastForward(7 * HOUR_MS)
     await expect.poll(token).not.toBe(before)

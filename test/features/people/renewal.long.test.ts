@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, type TestContext } from 'vitest'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { shareChromium } from '../../browser/chromium.ts'
 import { Visitor } from '../../dashboard/page.ts'
@@ -42,7 +42,8 @@ test('a client works with a node of 0.3.0, and renews its token once that is upg
   expect(await statusWith(node, device.saved[0]!.token)).toBe(200)
 })
 
-test('in Chromium: the dashboard works past the expiry of its first token', async (context) => {
+/** A dashboard that has renewed its first token, after seven hours without input. */
+async function renewedDashboard(context: TestContext) {
   const visitor = await Visitor.open(context)
   const { tokenFile, ahead, env } = await scene()
   const node = await builtNode({ tokenFile }, env)
@@ -53,13 +54,30 @@ test('in Chromium: the dashboard works past the expiry of its first token', asyn
   const kept = () => page.evaluate<string>("sessionStorage.getItem('skerry token')")
   await page.getByRole('textbox', { name: 'Name' }).fill('ada')
   await page.getByRole('textbox', { name: 'Password' }).fill(passwordOf('ada'))
+  const firstRefresh = page.waitForEvent('requestfinished', (each) =>
+    each.url().endsWith('/refresh'),
+  )
   await dashboard.button('Sign in').click()
+  await firstRefresh
   await dashboard.shows('as ada')
   const first = await kept()
   ahead.hours = 7
-  await expect
-    .poll(() => page.clock.fastForward(7 * HOUR_MS).then(kept), { interval: 1000 })
-    .not.toBe(first)
+  await page.clock.fastForward(7 * HOUR_MS)
+  await expect.poll(kept).not.toBe(first)
+  return { node, ahead, dashboard, page, kept, first }
+}
+
+test('in Chromium: the dashboard signs out after twelve hours without input', async (context) => {
+  const { ahead, dashboard, page, kept } = await renewedDashboard(context)
+  expect(await kept()).not.toBeNull()
+  ahead.hours = 13
+  await page.clock.fastForward(6 * HOUR_MS)
+  await dashboard.shows('This node asks who you are.')
+  expect(await kept()).toBeNull()
+})
+
+test('in Chromium: the dashboard works past the expiry of its first token', async (context) => {
+  const { node, ahead, dashboard, page, kept, first } = await renewedDashboard(context)
   ahead.hours = 13
   expect(await statusWith(node, first)).toBe(401)
   await dashboard.open('sales/1')
