@@ -48,7 +48,7 @@ export function Access({ held, refusal, changed }: AccessProps) {
     <p class="access">
       {answer && (
         <span class="quiet">
-          as {answer.name}
+          as {answer.userName ?? answer.name}
           {until}{' '}
         </span>
       )}

@@ -8,6 +8,8 @@ export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 /** The answer of `GET /?api=rights`. */
 export interface RightsAnswer {
   readonly name: string
+  /** A user's name, if it differs from their id in `name`. */
+  readonly userName?: string
   /** The paths and globs on which each verb, such as `read`, is granted. */
   readonly rights: Readonly<Record<Verb, readonly string[]>>
   /** The token's expiry in milliseconds since the epoch; absent without a token, or if it never expires. */

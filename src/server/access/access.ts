@@ -23,6 +23,8 @@ export const VERBS: readonly Verb[] = ['read', 'write', 'delete', 'monitor', 'ad
 export interface Principal {
   /** The name used in logs and limits. */
   readonly name: string
+  /** The name with which a user signs in. `name` is then their id. */
+  readonly userName?: string | undefined
   /** True if identified by a token. */
   readonly authenticated: boolean
   /** True for a caller without a token on a node that accepts tokens. A missing right then gives 401, not 403. */

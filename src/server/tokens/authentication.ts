@@ -150,7 +150,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   #withAnonymousRights(holder: Principal): Principal {
     const anonymous = this.#tokens?.anonymous
     if (anonymous === undefined) return holder
-    const { name, authenticated, expiresMs, nodes, place } = holder
+    const { name, userName, authenticated, expiresMs, nodes, place } = holder
     const may: Principal['may'] = (...asked) => holder.may(...asked) || anonymous.may(...asked)
     const paths: Principal['paths'] = (verb) =>
       [holder, anonymous].flatMap((one) => one.paths!(verb))
@@ -159,6 +159,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const isWithdrawn = () => [holder, anonymous].some((one) => one.isWithdrawn?.())
     return {
       name,
+      userName,
       authenticated,
       anonymous: false,
       expiresMs,

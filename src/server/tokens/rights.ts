@@ -57,7 +57,10 @@ export function assertPlace(place: unknown): asserts place is string {
   if (fault !== undefined) throw new Error(`'place' must be like north/depot: ${fault}`)
 }
 
-interface HolderOptions extends Pick<Principal, 'expiresMs' | 'nodes' | 'place' | 'isWithdrawn'> {
+interface HolderOptions extends Pick<
+  Principal,
+  'userName' | 'expiresMs' | 'nodes' | 'place' | 'isWithdrawn'
+> {
   readonly anonymous?: boolean
   /** The user id that replaces `{sub}` in the paths of rights. If absent, paths with `{sub}` grant nothing. */
   readonly subject?: string
@@ -66,6 +69,7 @@ interface HolderOptions extends Pick<Principal, 'expiresMs' | 'nodes' | 'place' 
 /** A principal with a name and a list of rights. */
 export class Holder implements Principal {
   readonly name: string
+  readonly userName: string | undefined
   readonly authenticated: boolean
   readonly anonymous: boolean
   readonly expiresMs: number | undefined
@@ -83,13 +87,22 @@ export class Holder implements Principal {
   constructor(
     name: string,
     rights: readonly Right[],
-    { anonymous = false, expiresMs, nodes, place, isWithdrawn, subject }: HolderOptions = {},
+    {
+      anonymous = false,
+      userName,
+      expiresMs,
+      nodes,
+      place,
+      isWithdrawn,
+      subject,
+    }: HolderOptions = {},
   ) {
     this.nodes = nodes
     this.place = place
     this.isWithdrawn = isWithdrawn
     this.expiresMs = expiresMs
     this.name = name
+    this.userName = userName
     this.authenticated = !anonymous
     this.anonymous = anonymous
     const paths: Record<Verb, string[]> = {

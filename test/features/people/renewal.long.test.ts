@@ -11,8 +11,10 @@ import { Device, HOUR_MS } from './renewal-scene.ts'
 
 shareChromium()
 
-async function scene() {
-  const { path } = await tokenFileWith({ people: [await person('ada', undefined, 'operator')] })
+async function scene(id?: string) {
+  const { path } = await tokenFileWith({
+    people: [{ ...(await person('ada', undefined, 'operator')), id }],
+  })
   const ahead = { hours: 0 }
   const now = () => machineEnv.now() + BigInt(ahead.hours * HOUR_MS) * 1_000_000n
   return { tokenFile: path, ahead, env: { ...machineEnv, now } }
@@ -45,7 +47,7 @@ test('a client works with a node of 0.3.0, and renews its token once that is upg
 /** A dashboard that has renewed its first token, after seven hours without input. */
 async function renewedDashboard(context: TestContext) {
   const visitor = await Visitor.open(context)
-  const { tokenFile, ahead, env } = await scene()
+  const { tokenFile, ahead, env } = await scene('lovelace')
   const node = await builtNode({ tokenFile }, env)
   await node.state.set('sales/1', 'tea')
   await visitor.context.clock.install()

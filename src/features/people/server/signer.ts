@@ -149,6 +149,7 @@ export class Signer {
       )
     const principal = new Holder(person.id, person.rights, {
       expiresMs,
+      userName: person.name,
       subject: person.id,
       isWithdrawn: () => this.#people.withId(sub) !== person || isFromFuture(),
     })

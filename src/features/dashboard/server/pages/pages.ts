@@ -72,8 +72,13 @@ export function apiPage(
 
 /** Lists the caller's rights, so that the dashboard can hide actions that would be refused. */
 function rightsPage(_source: PagesSource, _query: URLSearchParams, principal: Principal) {
-  const { name, expiresMs } = principal
-  return { name, rights: grantedTo(principal), ...(expiresMs !== undefined && { expiresMs }) }
+  const { name, userName = name, expiresMs } = principal
+  return {
+    name,
+    ...(userName !== name && { userName }),
+    rights: grantedTo(principal),
+    ...(expiresMs !== undefined && { expiresMs }),
+  }
 }
 
 /** Lists a page of the paths that the caller may read, in order. */
