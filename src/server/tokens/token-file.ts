@@ -65,8 +65,6 @@ export function checkTokenFile(file: unknown): TokenFile {
   return file
 }
 
-export { foldedName }
-
 /** The SHA-256 of a token, in lower-case hex. */
 export function digestOf({ token, sha256 }: Pick<TokenRecord, 'token' | 'sha256'>): string {
   return token === undefined ? sha256!.toLowerCase() : hash('sha256', token, 'hex')

@@ -1,8 +1,9 @@
+import { foldedName } from '../../core/author.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Principal, Verb } from '../access/access.ts'
 import { Holder, type Right } from './rights.ts'
 import { idOf, type TokenFile, type TokenRecord } from './schema.ts'
-import { digestOf, expiryMs, foldedName, parseTokenFile, rightsOf } from './token-file.ts'
+import { digestOf, expiryMs, parseTokenFile, rightsOf } from './token-file.ts'
 
 /** What a token allows. The object lasts through reloads, for as long as its record is unchanged. */
 interface TokenGrant {

@@ -1,13 +1,9 @@
+import { foldedName } from '../../../core/author.ts'
 import type { Env } from '../../../core/env.ts'
 import type { Principal } from '../../../server/access/access.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
 import type { TokenFile } from '../../../server/tokens/schema.ts'
-import {
-  checkTokenFile,
-  digestOf,
-  expiryMs,
-  foldedName,
-} from '../../../server/tokens/token-file.ts'
+import { checkTokenFile, digestOf, expiryMs } from '../../../server/tokens/token-file.ts'
 import { type Person, Tokens } from '../../../server/tokens/tokens.ts'
 import { Parts } from '../places.ts'
 import type { Revision } from './revision.ts'

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
+import { foldedName } from '../../../../core/author.ts'
 import { credentialOf } from '../../../../server/tokens/password.ts'
 import { idOf, type PersonRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
-import { foldedName } from '../../../../server/tokens/token-file.ts'
 import { PAGE_SIZE, type Shop, type User, type UserList } from '../../admin-api.ts'
 import type { FollowerList } from '../../handout.ts'
 import { placesOf, unmatched } from '../../places.ts'
