@@ -50,7 +50,7 @@ export function addHistory(program: Command): void {
       plainPath,
     )
     .option('--origin <node>', 'what this node and its clients wrote, of whatever path')
-    .option('--by <name>', 'what the holder of a token wrote, of whatever path')
+    .option('--by <name>', 'the writes of this user id or token name, at any path')
     .option('--since <time>', 'what was written since, as 24h, 7d or 2026-01-31')
     .option('--limit <n>', 'at most so many versions; by default 100')
     .option('--before <place>', 'continue after a page of results')
