@@ -9,15 +9,15 @@ export const DATA_HEADING = '$data'
 /** The heading of the time of each entry's last write. An update tells by it whether a row is out of date. */
 export const UPDATED_HEADING = '$updated'
 
-/** Formats a stamp in ISO form with nanoseconds. A spreadsheet would round it as a number. */
+/** Formats a stamp in ISO form with nanoseconds. The prefix keeps a spreadsheet from rounding it as a date. */
 export function stampCell(stamp: bigint): string {
   const fraction = String(stamp % 1_000_000n).padStart(6, '0')
-  return new Date(Number(stamp / 1_000_000n)).toISOString().replace('Z', `${fraction}Z`)
+  return `at ${new Date(Number(stamp / 1_000_000n)).toISOString().slice(0, -1)}${fraction}Z`
 }
 
 /** Reads what {@link stampCell} wrote; undefined for any other cell. */
 export function stampInCell(cell = ''): bigint | undefined {
-  const [, time, fraction] = /^(\d{4}-.{5}T.{8}\.\d{3})(\d{6})Z$/.exec(cell) ?? []
+  const [, time, fraction] = /^at (\d{4}-.{5}T.{8}\.\d{3})(\d{6})Z$/.exec(cell) ?? []
   const ms = Date.parse(`${time}Z`)
   return fraction && Number.isFinite(ms) ? BigInt(ms) * 1_000_000n + BigInt(fraction) : undefined
 }

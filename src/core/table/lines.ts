@@ -22,7 +22,7 @@ type TooLarge = (limit: string) => Error
 /**
  * Formats entries as CSV with a column for each member, which `skerry import` reads again.
  * @param entries the JSON texts by path, in the order of the rows
- * @param stamps the time of each entry's last write, for a last column. Only a table that may hold counts gets it.
+ * @param stamps the time of each entry's last write, for a last column
  */
 export function* tableLines(
   entries: ReadonlyMap<string, string>,
@@ -32,9 +32,8 @@ export function* tableLines(
 ): Generator<string> {
   const headings = headingsOf(entries, tooLarge)
   const hasData = [...entries.values()].some((data) => jsonKind(data) !== 'object')
-  const hasTimes = stamps && headings.some(({ type }) => type === 'number' || type === 'json')
   const lineOf = (path: string, cells: string[], data: string, time: string): string => {
-    const all = [path, ...cells, ...(hasData ? [data] : []), ...(hasTimes ? [time] : [])]
+    const all = [path, ...cells, ...(hasData ? [data] : []), ...(stamps ? [time] : [])]
     return `${all.map(csvCell).join(delimiter)}\r\n`
   }
   yield (

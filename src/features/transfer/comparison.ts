@@ -11,6 +11,8 @@ export interface Comparison {
     readonly was?: JsonKind | undefined
     /** The beginning of the present value, as JSON. A node of 0.3.0 does not tell it. */
     readonly before?: string | undefined
+    /** The stamp of the last write that set or removed it, in nanoseconds. A node of 0.3.0 does not tell it. */
+    readonly assigned?: string | undefined
   }[]
   /** The members that the entry has and the record lacks. */
   readonly removed: readonly Names[]

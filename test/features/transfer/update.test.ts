@@ -214,6 +214,27 @@ test.each([
   ['2026-01-31', '31.01.2026', true],
   ['4006381333931', '4006381333900', false],
   ['01067', '1068', false],
+  ['2026-01-31T10:00:00Z', '2026/01/31 10:00:00', true],
+  ['2026-01-31T10:00:00.123Z', '2026-01-31T10:00:00', true],
+  ['2026-01', '2026/01/01', true],
+  ['9:05', '09:05:00', true],
+  ['14:30', '2:30:00 PM', true],
+  ['1/2', '2026/01/02', true],
+  ['7%', '0.07', true],
+  ['$1,000', '1000', true],
+  ['12E3', '12000', true],
+  ['true', 'TRUE', true],
+  ["'t Hof", 't Hof', true],
+  [0.3333333333333333, '0.333333333333333', true],
+  [0.30000000000000004, '0.3', true],
+  ['2026-01-02T10:00:00Z', '2026-02-01T10:00:00', false],
+  ['2026-01-31T10:00', '2026-01-31T10:00Z', false],
+  ['9:05', '9:05 PM', false],
+  ['1:02:03.2', '1:02:03.3', false],
+  ['1/2', '2/1', false],
+  ['7%', '7', false],
+  ['$5', '€5', false],
+  ['0.333', '0.33', false],
   ['1067', '01067', false],
   ['2026-01-31', '2026-02-01', false],
 ])('over %j, the cell %s counts as damaged by a spreadsheet: %s', async (code, cell, isDamaged) => {
@@ -377,4 +398,58 @@ test('a dry run and a long import check schemas and unique fields before any wri
   // The first batch gives up a name that the second takes.
   expect((await run(command(`id,name,price\n2,Cup,1\n${rows}x,Mug,1\n`, ...flags))).code).toBe(0)
   expect((await state.get('articles/x'))!.data).toMatchObject({ name: 'Mug' })
+})
+
+test.each([
+  [{ op: 'patch', data: { price: 12 } }, `"price" of 'articles/1' was written`],
+  [
+    { op: 'patch', data: { name: null }, form: 'merge-patch' },
+    `"name" of 'articles/1' was written`,
+  ],
+  [{ op: 'set', data: { ...LAMP, name: 'Light' } }, `"name" of 'articles/1' was written`],
+  [{ op: 'delete' }, `'articles/1' has no entry now`],
+] as const)('an older export does not silently undo %j', async (write, why) => {
+  const { url, state, command, held } = await shop()
+  const [table, json] = [await editedExport(url, 'a.csv'), await editedExport(url, 'a.ndjson')]
+  await state.batch([{ ...write, path: 'articles/1' }])
+  const before = await held()
+  expect((await run(command(table, '--update'))).stderr).toMatch(
+    new RegExp(`to write anyway.*${why}`),
+  )
+  expect((await runAnswering('no', command(json, '--update'))).stderr).toContain(why)
+  expect(await held()).toEqual(before)
+  await run(command(table.replace(/at \S+Z/, ''), '--update'))
+  expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup' }])
+})
+
+test('a table with times can be imported after sales, twice, and into another glob', async () => {
+  const { url, state, command, held } = await shop()
+  await state.patch('articles/2', { name: 'Mug' })
+  const args = command(await editedExport(url, 'a.csv'), '--update')
+  await state.add('articles/2', { left: -1 })
+  for (const more of [[], [], ['--into', 'copies/*']])
+    expect((await run([...args, ...more])).code).toBe(0)
+  expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup', left: 29 }])
+})
+
+test('times protect a table that has only texts, and one without times warns', async () => {
+  const { url, state, command, held } = await shop()
+  await state.delete('articles/*')
+  await state.set('articles/2', { name: 'Mug' })
+  const table = await editedExport(url, 'a.csv')
+  await state.patch('articles/2', { name: 'Pot' })
+  await run(command(table, '--update'))
+  expect(await held()).toEqual([{ name: 'Pot' }])
+  const { stderr } = await run(command('$path,name\narticles/2,Cup\n', '--update'))
+  expect(stderr).toContain('changes since the export may be overwritten')
+})
+
+test('an id that has lost its zeros is refused, unless the file has both ids', async () => {
+  const { state, command, held } = await shop()
+  await state.set('articles/0042', { name: 'Pen' })
+  const { stderr } = await run(command('id,name\n42,Biro\n', '--update'))
+  expect(stderr).toContain("shortened the id '0042' to '42'")
+  expect(await held()).toHaveLength(3)
+  await run(command('id,name\n42,Biro\n0042,Pen\n', '--update'))
+  expect(await held()).toHaveLength(4)
 })

@@ -6,6 +6,9 @@ export const SCIENTIFIC = /^\d(?:[.,]\d+)?E\+\d\d$/i
 /** The significant digits that a spreadsheet keeps. */
 const PRECISION = 15
 
+/** The fewest significant digits of a fraction that a spreadsheet saves in CSV, unless the user formats it. */
+const SHOWN_PRECISION = 9
+
 const NUMERAL = /^[+-]?\d+([.,]\d+)?$/
 
 /** True if a cell is what a spreadsheet makes of the stored value. Both are JSON texts. */
@@ -13,6 +16,7 @@ export function isDamaged(stored: string, cell: string): boolean {
   const [good, text] = [textOf(stored), textOf(cell)]
   if (good === text) return false
   if (/^\d{4}-\d\d-\d\d$/.test(good)) return isSameDate(good, text)
+  if (stored.startsWith('"') && cell.startsWith('"') && isReformatted(good, text)) return true
   if (!NUMERAL.test(good)) return false
   const [exact, read] = [good, text].map((each) => Number(each.replace(',', '.'))) as [
     number,
@@ -26,12 +30,65 @@ export function isDamaged(stored: string, cell: string): boolean {
     const isCut = digits <= 6 || (good.length > PRECISION && digits <= PRECISION)
     return isCut && isRounded(exact, read, Math.min(Math.max(digits, 6), PRECISION))
   }
+  if (!Number.isInteger(exact) && exact !== read) {
+    const digits = text.replace(/^[^1-9]*|\D/g, '').length
+    const kept = digits < SHOWN_PRECISION ? PRECISION : Math.min(digits, PRECISION)
+    return Number(exact.toPrecision(kept)) === read
+  }
   // A text has lost its plus sign, or zeros at either end.
   return (
     stored.startsWith('"') &&
     exact === read &&
     text.length < good.length &&
     (cell.startsWith('"') || /^[+0]\d/.test(good))
+  )
+}
+
+/** True if a spreadsheet has read a text as a boolean, date, time or amount, or its apostrophe as a text marker. */
+function isReformatted(good: string, text: string): boolean {
+  if (good === `'${text}`) return true
+  if (/^(true|false)$/i.test(good)) return good.toLowerCase() === text.toLowerCase()
+  if (/^\d{4}-\d\d$/.test(good)) return text === `${good}-01` || isSameDate(`${good}-01`, text)
+  if (/^\d\d?[-/]\d\d?$/.test(good)) return isCompletedDate(good, text)
+  if (good.includes(':')) return isSameTime(good, text)
+  const isDecorated = /[%(\p{Sc}]|\de\d|^\.|^[1-9]\d{0,2},\d{3}\b/iu.test(good)
+  const [before, after] = [good, text].map((each) => /\p{Sc}/u.exec(each)?.[0])
+  if (!isDecorated || (before && after && before !== after)) return false
+  return amountIn(good) === amountIn(text)
+}
+
+/** Reads a number such as `7%`, `$1,000`, `(5)` or `12E3`; NaN for other texts. */
+function amountIn(text: string): number {
+  const bare = text.replace(/ ?\p{Sc} ?|,(?=\d{3}\b)| ?%$/gu, '').replace(/^\((.*)\)$/, '-$1')
+  if (!/^-?[\d.,]+(e[+-]?\d+)?$/i.test(bare)) return NaN
+  return Number(bare.replace(',', '.') + (text.endsWith('%') ? 'e-2' : ''))
+}
+
+/** True if a size or range, such as `1/2` or `3-4`, has got a year. */
+function isCompletedDate(good: string, text: string): boolean {
+  const partsOf = (date: string) => date.split(/[-./]/).map(Number).sort().join()
+  const rest = text.replace(/^\d{4}[-./]|[-./]\d{4}$/, '')
+  return rest !== text && partsOf(rest) === partsOf(good)
+}
+
+/** True if a time, with or without a date, has only changed its form, or lost its seconds or zone. */
+function isSameTime(good: string, text: string): boolean {
+  const from = /^(?:(\d{4}-\d\d-\d\d)[T ])?(\d\d?):(\d\d)(?::([\d.]+))?(?:Z|[+-]\d\d:\d\d)?$/.exec(
+    good,
+  )
+  const to = /^(?:([\d./-]+)[T ])?(\d\d?):(\d\d)(?::([\d.]+))?(?: ([AP])M)?$/.exec(text)
+  if (!from || !to) return false
+  const [, goodDate = '', goodHour, goodMinute, goodSecond = '0'] = from
+  const [, date = '', hour, minute, second = goodSecond, half] = to
+  const hours = half ? (Number(hour) % 12) + (half === 'P' ? 12 : 0) : Number(hour)
+  const decimals = second.split('.')[1]?.length ?? 0
+  const isCut = decimals < (goodSecond.split('.')[1]?.length ?? 0)
+  const error = Math.abs(Number(second) - Number(goodSecond))
+  return (
+    (date === goodDate || isSameDate(goodDate, date)) &&
+    hours === Number(goodHour) &&
+    minute === goodMinute &&
+    (error === 0 || (isCut && error < 10 ** -decimals))
   )
 }
 

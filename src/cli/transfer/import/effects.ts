@@ -5,6 +5,7 @@ import { jsonKind, membersIn } from '../../../core/json.ts'
 import { isObject, keyOf, MemberTree } from '../../../core/members/members.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import { count } from '../../output.ts'
+import { Conflicts } from './conflicts.ts'
 import { isDamaged } from './damage.ts'
 import { FieldChanges } from './field-changes.ts'
 import { plainName } from './headings.ts'
@@ -111,6 +112,7 @@ export function updating(
   // These are no counts here yet, but a shop that is cut off may have sold.
   const unsold = taken.filter((names) => !counts.some((each) => keyAt(each) === keyAt(names)))
   const [spared, removed, set] = [new Members(), new Members(), new Members()]
+  const conflicts = new Conflicts()
   const [outdated, undated] = [new Members(), new Members()]
   const [damaged, fields] = [new Members(), new FieldChanges()]
   const writes: RecordWrite[] = []
@@ -119,6 +121,7 @@ export function updating(
     const comparison = compared.get(record)
     if (comparison === undefined) {
       noteNew(fields, record)
+      conflicts.checkCreation(record)
       writes.push({ line, path, data, onlyCreates: true })
       continue
     }
@@ -151,6 +154,7 @@ export function updating(
           : 'leave the column out by --columns'
         throw lineFault(file, line, `${quoted(names)} of '${path}' would become a text; ${advice}`)
       }
+      if (!isTaken(names)) conflicts.checkChange(record, change)
       if (isTaken(names)) set.add(names)
       else if (exported && was === 'number') {
         // A whole write ends a counter, so any number that it has set may be a stocktake.
@@ -175,6 +179,7 @@ export function updating(
   }
   const doubt = 'only the times of export --times tell whether that undoes a stocktake'
   const losses = [
+    ...conflicts.report(file),
     ...removed.told('removes the member'),
     ...undated.told('overwrites the number').map((text) => `${text}; ${doubt}`),
   ]
@@ -186,10 +191,20 @@ export function updating(
       ...set.told('takes stock of the count'),
       ...spared.told('leaves alone the count').map((text) => `${text}; --stocktake would set that`),
       ...damageIn(damaged),
+      ...(writes.length > 0 && lacksTimes(records)
+        ? ['changes since the export may be overwritten; export --times protects them']
+        : []),
       ...losses,
     ],
     takesAway: losses.length > 0,
   }
+}
+
+function lacksTimes(records: readonly PathRecord[]): boolean {
+  return (
+    records.some(({ exported }) => exported) &&
+    records.every(({ exported }) => exported?.stamp === undefined)
+  )
 }
 
 function noteNew(fields: FieldChanges, { path, data }: PathRecord): void {

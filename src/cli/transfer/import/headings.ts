@@ -1,47 +1,25 @@
-import { SkerryError } from '../../../core/errors.ts'
-import { joinMembers, jsonElements, jsonMembers, membersIn } from '../../../core/json.ts'
+import { joinMembers, membersIn } from '../../../core/json.ts'
 import { isObject, valuesOf } from '../../../core/members/members.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
-import { type Remote, targetOf } from '../../remote.ts'
+import type { EntryPages } from './listing.ts'
 import type { PathRecord } from './placing.ts'
 import { lineFault } from './row.ts'
-
-/** The entries in the first page of a glob, which mostly has all its fields, and in each further one. */
-const FIRST_PAGE = 50
-const PAGE = 1000
 
 /** Reduces a name to what is left without case and spacing. */
 export function plainName(name: string): string {
   return name.toLowerCase().replace(/[\s\p{Cf}]/gu, '')
 }
 
-/** Yields the fields of a glob's entries, page by page; none if the caller may not list it. */
-export async function* fieldPages(glob: string, remote: Remote): AsyncGenerator<string[]> {
-  let query: string | undefined = `limit=${FIRST_PAGE}`
-  try {
-    while (query !== undefined) {
-      const answer = await remote.ask('GET', `${targetOf(glob)}?${query}`)
-      yield jsonElements(await answer.text()).flatMap((entry) => [
-        ...valuesOf(jsonMembers(entry).get('data')).keys(),
-      ])
-      const after = /[?&](after=[^&>]+)/.exec(String(answer.headers['link']))?.[1]
-      query = after && `limit=${PAGE}&${after}`
-    }
-  } catch (error) {
-    if (!(error instanceof SkerryError && /FORBIDDEN|ROUTE_CLOSED/.test(error.code))) throw error
-  }
-}
-
 /**
  * Finds the headings that no entry has, but that differ from a stored field only in case or spacing.
- * @param pages the fields of the glob's entries, which are read only while a heading has no field
+ * @param pages the glob's entries, which are read only while a heading has no field
  * @returns the field for each such heading, and whether any entry has a field
  * @throws SKERRY_FILE_INVALID if a heading has no single match
  */
 export async function matchedHeadings(
   records: readonly PathRecord[],
   compared: ReadonlyMap<PathRecord, Comparison>,
-  pages: AsyncIterable<readonly string[]>,
+  pages: EntryPages,
   file: string,
 ): Promise<{ matched: Map<string, string>; hasFields: boolean }> {
   const stored = new Set<string>()
@@ -56,8 +34,9 @@ export async function matchedHeadings(
     }
     for (const [name] of comparison?.removed ?? []) if (name !== undefined) stored.add(name)
   }
-  for await (const fields of pages) {
-    for (const name of fields) stored.add(name)
+  for await (const entries of pages) {
+    for (const entry of entries)
+      for (const name of valuesOf(entry.get('data')).keys()) stored.add(name)
     const known = new Set(Array.from(stored, plainName))
     if ([...headings.keys()].every((heading) => known.has(plainName(heading)))) break
   }

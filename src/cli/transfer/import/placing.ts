@@ -14,7 +14,8 @@ export interface PathRecord {
   readonly silent?: readonly string[] | undefined
   readonly isTableRow?: boolean
   /** For an update from an export: the time of the entry's last write before it, if the file tells that. */
-  readonly exported?: { readonly stamp: bigint | undefined } | undefined
+  readonly exported?:
+    { readonly stamp: bigint | undefined; readonly isSamePath: boolean } | undefined
 }
 
 export interface RecordOptions extends ReadOptions {
@@ -93,7 +94,10 @@ class PathAssigner {
         data,
         silent: [...ids, ...(empty ?? [])],
         isTableRow,
-        exported: row.siblings === undefined ? undefined : { stamp: row.stamp },
+        exported:
+          row.siblings === undefined
+            ? undefined
+            : { stamp: row.stamp, isSamePath: row.siblings === into && id === key },
       }
     })
   }

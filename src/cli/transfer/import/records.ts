@@ -6,7 +6,9 @@ import { count, print } from '../../output.ts'
 import { Progress } from '../../progress.ts'
 import type { Remote } from '../../remote.ts'
 import { type Compared, type Effects, type RecordWrite, replacing, updating } from './effects.ts'
-import { fieldPages, matchedHeadings, withFields } from './headings.ts'
+import { matchedHeadings, withFields } from './headings.ts'
+import { assertIdsIntact } from './ids.ts'
+import { entryPages } from './listing.ts'
 import { type PathRecord, pathRecords, type RecordOptions } from './placing.ts'
 import { allBytes } from './source.ts'
 import { Refusal, Validator } from './validation.ts'
@@ -93,13 +95,14 @@ async function effectsOf(
       takesAway: true,
     }
   }
+  if (update) await assertIdsIntact(records, compared, entryPages(into, remote), file)
   const notes: string[] = []
   // JSON that replaces its entries is taken as it is, and the collections of one file have fields of their own.
   if (records.some(({ isTableRow }) => isTableRow) || (update && into !== '*')) {
     const { matched, hasFields } = await matchedHeadings(
       records,
       compared,
-      fieldPages(into, remote),
+      entryPages(into, remote),
       file,
     )
     for (const names of matched)

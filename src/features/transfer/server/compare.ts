@@ -5,6 +5,7 @@ import { jsonKind } from '../../../core/json.ts'
 import {
   counterKeys,
   isObject,
+  lastAssignment,
   MemberTree,
   namesOf,
   valuesOf,
@@ -66,19 +67,26 @@ async function compared(
     ...texts,
   }))
   const shown = new MemberTree(entry.data)
-  const { counters, written } = await writesAt(state, path)
+  const { counters, version, stored } = await writesAt(state, path)
+  const written = version?.whole.stamp
+  // The time of a field that a read filter hides stays hidden too.
+  const assignedAt = (key: string | undefined) =>
+    version && key !== undefined && (stored === entry.data || shown.has(key))
+      ? lastAssignment(version, key).stamp
+      : written
   for (const { key, before } of differences) {
     if (key === undefined || before === undefined || jsonKind(before) !== 'number') continue
     if (!counters.includes(key) && (await former.has(entry, key))) counters.push(key)
   }
   return {
-    changed: differences.flatMap(({ names, before, after }) =>
+    changed: differences.flatMap(({ key, names, before, after }) =>
       after === undefined
         ? []
         : {
             names,
             was: before === undefined ? undefined : jsonKind(before),
             before: before?.slice(0, SHOWN_CHARACTERS),
+            assigned: assignedAt(key)?.toString(),
           },
     ),
     removed: differences.flatMap(({ names, before, after }) => {
@@ -91,7 +99,7 @@ async function compared(
 }
 
 /**
- * Finds the counters of an entry, and the stamp of its last whole write. Such a write or a revert leaves no trace of
+ * Finds the counters of an entry, and its current version. A whole write or a revert leaves no trace of
  * the counters, but the history may.
  */
 async function writesAt({ parts: { store } }: State, path: string) {
@@ -102,6 +110,7 @@ async function writesAt({ parts: { store } }: State, path: string) {
   const versions = entries.map((entry) => entry && versionIn(entry))
   return {
     counters: [...new Set(versions.flatMap((version) => (version ? counterKeys(version) : [])))],
-    written: versions[0]?.whole.stamp,
+    version: versions[0],
+    stored: entries[0]?.data,
   }
 }

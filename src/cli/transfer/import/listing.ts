@@ -1,0 +1,25 @@
+import { SkerryError } from '../../../core/errors.ts'
+import { jsonElements, jsonMembers } from '../../../core/json.ts'
+import { type Remote, targetOf } from '../../remote.ts'
+
+/** Each entry maps `path`, `data` and so on to their JSON. */
+export type EntryPages = AsyncIterable<readonly ReadonlyMap<string, string>[]>
+
+/** The entries in the first page of a glob, which mostly has all its fields, and in each further one. */
+const FIRST_PAGE = 50
+const PAGE = 1000
+
+/** Yields a glob's entries, page by page; none if the caller may not list it. */
+export async function* entryPages(glob: string, remote: Remote): EntryPages {
+  let query: string | undefined = `limit=${FIRST_PAGE}`
+  try {
+    while (query !== undefined) {
+      const answer = await remote.ask('GET', `${targetOf(glob)}?${query}`)
+      yield jsonElements(await answer.text()).map((entry) => jsonMembers(entry))
+      const after = /[?&](after=[^&>]+)/.exec(String(answer.headers['link']))?.[1]
+      query = after && `limit=${PAGE}&${after}`
+    }
+  } catch (error) {
+    if (!(error instanceof SkerryError && /FORBIDDEN|ROUTE_CLOSED/.test(error.code))) throw error
+  }
+}
