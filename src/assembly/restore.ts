@@ -25,6 +25,7 @@ import {
 } from '../server/backup/backup.ts'
 import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'
 import { lockDirectory } from '../store/sqlite/lock.ts'
+import { KnownPeers } from '../sync/peers/known.ts'
 
 /**
  * Restores the backup in `dir` into the data directory `data`. The node keeps its id. Its change feed gets a new epoch
@@ -38,6 +39,15 @@ export async function restoreBackup(
   data: string,
   progress: BackupProgress = () => undefined,
 ): Promise<BackupManifest> {
+  return (await restoreNode(dir, data, progress)).manifest
+}
+
+/** Restores as {@link restoreBackup} does, and also tells whether other nodes may follow the restored one. */
+export async function restoreNode(
+  dir: string,
+  data: string,
+  progress: BackupProgress,
+): Promise<{ manifest: BackupManifest; hasFollowers: boolean }> {
   const manifest = await readManifest(dir)
   await assertVacant(data)
   const file = join(dir, RECORDS_FILE)
@@ -55,7 +65,7 @@ export async function restoreBackup(
   try {
     makePrivateDirectory(data)
     await rm(building, { recursive: true, force: true })
-    await restoreRecords(file, building, progress)
+    const { hasFollowers } = await restoreRecords(file, building, progress)
     // Only the owner can change the mode of a directory. A restore by another user works without that.
     await chmod(data, PRIVATE_DIRECTORY).catch(() => undefined)
     const unlock = await lockDirectory(data)
@@ -67,20 +77,20 @@ export async function restoreBackup(
     } finally {
       unlock()
     }
+    return { manifest, hasFollowers }
   } catch (error) {
     await rm(building, { recursive: true, force: true })
     if (!isThere) await rmdir(data).catch(() => undefined)
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'FILE_FAILED', data, messageOf(error))
   }
-  return manifest
 }
 
 async function restoreRecords(
   file: string,
   building: string,
   progress: BackupProgress,
-): Promise<void> {
+): Promise<{ hasFollowers: boolean }> {
   const engines = new Map<string, StoreEngine>()
   let records = 0
   try {
@@ -103,7 +113,12 @@ async function restoreRecords(
     const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
     await store.renewEpoch()
     for (const plugin of plugins) await plugin.restored?.(engines)
+    const peers = new KnownPeers(store, [])
+    await peers.load()
     await store.close()
+    return {
+      hasFollowers: peers.all.some(({ follows, forgotten }) => follows !== false && !forgotten),
+    }
   } finally {
     for (const engine of engines.values()) await engine.close()
   }

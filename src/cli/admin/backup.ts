@@ -32,6 +32,9 @@ const JSON_FLAG = ['--json', 'answer in JSON on a terminal too'] as const
 const LACKS =
   'A backup has no token file, secrets, certificates or configuration. Keep copies of these apart from it.'
 
+const OLD_FOLLOWERS =
+  'Nodes of version 0.3.0 that pull keys from it go back to this backup once it starts. If you have such nodes, run skerry export --key at one of them now, and import that here afterwards.'
+
 export function addBackup(program: Command): void {
   addRemoteFlags(program.command('backup'))
     .description('take a backup of a node, while it serves')
@@ -145,26 +148,33 @@ async function take(
 
 async function restore(dir: string, flags: RestoreFlags): Promise<void> {
   const { data } = flags
-  const { readManifest, restoreBackup } = await import('../../assembly/restore.ts')
+  const { readManifest, restoreNode } = await import('../../assembly/restore.ts')
   const progress = new Progress('records restored', (await readManifest(dir)).records)
-  const manifest = await restoreBackup(dir, data, (records) => progress.reach(records)).finally(
-    () => progress.end(),
-  )
+  const { manifest, hasFollowers } = await restoreNode(dir, data, (records) =>
+    progress.reach(records),
+  ).finally(() => progress.end())
   const lacking = (manifest.damaged?.length ?? 0) + (manifest.faultyFiles?.length ?? 0)
   const gaps = `The backup lacks ${counted(lacking, 'record or file', 'records or files')}; backup.json in ${dir} lists which.`
   answer(flags, { event: 'restored', data, ...manifest }, [
     `Restored ${contentsOf(manifest)} to ${data}, as of ${new Date(manifest.taken).toLocaleString()}.`,
     ...(lacking > 0 ? [gaps] : []),
-    'Nodes of version 0.3.0 that pull keys from it go back to this backup once it starts. If you have such nodes, run skerry export --key at one of them now, and import that here afterwards.',
+    OLD_FOLLOWERS,
     `Start the node with its usual options and --data ${shellWord(data)}. Then do what skerry status says.`,
     'Never run its old data directory beside it: both would claim to be the same node.',
   ])
+  // Over ssh or in a container, an operator often has no terminal.
+  if (isForPerson(flags)) return
+  if (lacking > 0) process.stderr.write(`${gaps}\n`)
+  if (hasFollowers) process.stderr.write(`${OLD_FOLLOWERS}\n`)
+}
+
+function isForPerson({ json }: AnswerFlags): boolean {
+  return process.stdout.isTTY && json !== true
 }
 
 /** Answers a person in words, and a script with one line of JSON. */
-function answer({ json }: AnswerFlags, facts: object, words: readonly string[]): void {
-  const isForPerson = process.stdout.isTTY && json !== true
-  process.stdout.write(`${isForPerson ? words.join('\n') : JSON.stringify(facts)}\n`)
+function answer(flags: AnswerFlags, facts: object, words: readonly string[]): void {
+  process.stdout.write(`${isForPerson(flags) ? words.join('\n') : JSON.stringify(facts)}\n`)
 }
 
 function contentsOf({ records, node }: BackupManifest): string {
