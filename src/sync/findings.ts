@@ -135,7 +135,7 @@ function lacksEvicted({ nodeId: node, lacksEvicted = [] }: SyncStatus): Finding[
     command: 'skerry recover --done',
     says: `lacks entries that ${peer} has evicted, up to ${path}.`,
     advice:
-      'It has gone back to an older backup, or lost its data, and only a newer backup has them. Restore that into a spare directory, export the entries there, and import them here. Only then accept the data as it is.',
+      'It has gone back to an older backup, or lost its data, and only a newer backup or its previous data directory has them, with their files. Export all entries here, start this node on that data, and import the export. Only then accept the data as it is.',
   }))
 }
 

@@ -14,7 +14,7 @@ import { PeerClocks } from './clocks.ts'
 import { Collector } from './collector.ts'
 import { commitGroups, Commits } from './commits/commits.ts'
 import type { SyncEvent } from './event.ts'
-import { Confirmations } from './eviction/confirmations.ts'
+import { Confirmations, type UnrecoveredEntry } from './eviction/confirmations.ts'
 import { LocalEvictor } from './eviction/evictor.ts'
 import { Admission } from './fleet/admission.ts'
 import { Fleet } from './fleet/fleet.ts'
@@ -327,6 +327,11 @@ export class Sync {
       await this.fleet.load()
       return new Recovery(this.context, request, host).run()
     })
+  }
+
+  /** Finds an entry of the finding `lacks-evicted` that is still missing, or lacks a file. */
+  findUnrecovered(): Promise<UnrecoveredEntry | undefined> {
+    return this.#confirmations.findUnrecovered()
   }
 
   /** Ends the findings `began-empty` and `lacks-evicted`. Resolves to false if there were none. */

@@ -22,8 +22,11 @@ export function addRecover(program: Command): void {
     )
     .option('--from <node>', 'the follower, as skerry status names it')
     .option('--dry-run', 'list the changes, and write nothing')
-    .option('--drop', "discard the follower's versions instead, and give it the leader's")
-    .addOption(done.conflicts(['from', 'dryRun', 'drop']))
+    .option(
+      '--drop',
+      "discard the follower's versions instead, and give it the leader's; with --done, accept that evicted entries are lost",
+    )
+    .addOption(done.conflicts(['from', 'dryRun']))
     .option('--json', 'print the JSON response of the node')
     .addHelpText('after', '\nExits with 1 if entries or files are left that need another step.')
     .action(recover)

@@ -112,7 +112,7 @@ export class Links {
    * The steps of `skerry recover`.
    * @throws SKERRY_LEASE_LOST if another server on the same store runs the links
    */
-  get recovery(): Pick<Sync, 'recover' | 'acceptLosses'> {
+  get recovery(): Pick<Sync, 'recover' | 'findUnrecovered' | 'acceptLosses'> {
     this.#assertNoOtherServer()
     return this.#sync
   }

@@ -1,5 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
+import type { UnrecoveredEntry } from '../../sync/eviction/confirmations.ts'
 import { assertMay } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
 import type { Links } from '../links/links.ts'
@@ -13,17 +14,29 @@ export function recoverRoute(app: FastifyInstance, links: Links): void {
     async ({ body, principal }) => {
       const fields = bodyMembers(body, ['from', 'dryRun', 'drop', 'done'])
       const { from, dryRun = false, drop = false, done } = fields
+      if (typeof dryRun !== 'boolean' || typeof drop !== 'boolean')
+        throw skerryError('REQUEST_INVALID', "'dryRun' and 'drop' must be true or false")
       if (done !== undefined) {
-        if (done !== true || Object.keys(fields).length > 1)
-          throw skerryError('REQUEST_INVALID', "'done' must be true, and stand alone")
+        if (done !== true || from !== undefined || dryRun)
+          throw skerryError('REQUEST_INVALID', "'done' must be true, and goes only with 'drop'")
+        const missing = drop ? undefined : await links.recovery.findUnrecovered()
+        if (missing) throw refusalOf(missing, principal.may('read', missing.path))
         return { wasReported: await links.recovery.acceptLosses() }
       }
       if (typeof from !== 'string') throw skerryError('REQUEST_INVALID', "'from' must be an id")
-      if (typeof dryRun !== 'boolean' || typeof drop !== 'boolean')
-        throw skerryError('REQUEST_INVALID', "'dryRun' and 'drop' must be true or false")
       const verbs = dryRun ? (['read'] as const) : (['read', 'write', 'delete'] as const)
       const authorize = (key: string) => verbs.forEach((verb) => assertMay(principal, verb, key))
       return links.recovery.recover({ from, dryRun, drop, authorize, by: principal })
     },
   )
+}
+
+function refusalOf({ peer, path, lacks }: UnrecoveredEntry, showsPath: boolean): Error {
+  const example = showsPath ? `, such as '${path}'` : ''
+  const problem =
+    lacks === 'entry'
+      ? `that this node still lacks${example}; take them from a newer backup or the previous data directory`
+      : `whose files this node still lacks${example}; an export has no files, so copy them with skerry file get and skerry file put --path`
+  const why = `has evicted entries ${problem}. To accept the loss, run skerry recover --done --drop`
+  return skerryError('RECOVERY_UNAVAILABLE', peer, why)
 }

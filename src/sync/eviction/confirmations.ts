@@ -2,6 +2,7 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { untilDone } from '../../core/once.ts'
+import { matches } from '../../core/path.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { withheldVersions } from '../../store/reading.ts'
 import type { SyncContext } from '../link/context.ts'
@@ -22,6 +23,13 @@ export interface EvictedGap {
   readonly path: string
   /** When that was written, in Unix milliseconds. */
   readonly writtenMs: number
+}
+
+/** An evicted entry that this node has not got back, or has got back without its files. */
+export interface UnrecoveredEntry {
+  readonly peer: string
+  readonly path: string
+  readonly lacks: 'entry' | 'file'
 }
 
 interface Noted extends NamedVersion {
@@ -85,6 +93,35 @@ export class Confirmations {
     if (newest === undefined || newest.stamp === this.#gaps.get(peer)?.stamp) return false
     await this.#gaps.save(peer, { ...newest, isAccepted: false })
     return true
+  }
+
+  /** Looks for proof that a gap is still open. Of the evicted entries that are missing, it knows only the newest. */
+  async findUnrecovered(): Promise<UnrecoveredEntry | undefined> {
+    await this.load()
+    for (const [peer, { path, stamp, isAccepted }] of this.#gaps) {
+      if (isAccepted) continue
+      const entry = await this.#context.store.newest(path)
+      if (entry === undefined || stampOf(entry) < stamp) return { peer, path, lacks: 'entry' }
+      const withoutFile = await this.#findWithoutFile(peer, { path, stamp })
+      if (withoutFile !== undefined) return { peer, path: withoutFile, lacks: 'file' }
+    }
+    return undefined
+  }
+
+  /** Finds a pushed entry, up to the newest evicted one, that lacks a file. An import brings entries back without theirs. */
+  async #findWithoutFile(peer: string, newest: NamedVersion): Promise<string | undefined> {
+    const { store, known, env } = this.#context
+    await known.load()
+    let found: string | undefined
+    const check = async (entry: Entry): Promise<void> => {
+      if (found === undefined && stampOf(entry) <= newest.stamp && !(await this.#hasFiles(entry)))
+        found = entry.path
+    }
+    const { keys = [], receiveOnlyKeys = [] } = known.get(peer) ?? {}
+    // While a follower refills, its pushed keys go both ways.
+    for (const key of [...receiveOnlyKeys, ...keys.filter((each) => matches(each, newest.path))])
+      await store.visit(key, check, new TimeSlice(env))
+    return found
   }
 
   /** Accepts the gaps that are known so far. Resolves to false if there were none. */

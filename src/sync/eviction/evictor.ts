@@ -208,7 +208,13 @@ export class LocalEvictor {
   async #obstacleTo(rule: Rule, { peer }: Link): Promise<string | undefined> {
     const { known, unlinked } = this.#context
     const { nodeId: leader, durable } = peer!
-    if (!supports(peer!, 'evict')) return `${leader} runs a version before 0.4.0`
+    if (!supports(peer!, 'evict')) {
+      const old = `${leader} runs a version before 0.4.0`
+      const [newest] = this.#witnesses.get(this.#nameOf(rule)) ?? []
+      if (newest === undefined) return old
+      const time = new Date(Number(newest.stamp / NS_PER_MS)).toISOString()
+      return `${old}, and won't notice if it lacks the entries that are evicted already. If it has gone back to a backup, check that it has those written up to ${time}`
+    }
     if (!durable) return `${leader} keeps its data in memory only`
     await unlinked.load()
     const [follower] = unlinked.waitFor(this.#cutoffOf(rule))

@@ -1,0 +1,79 @@
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { outcome, stored } from '../features/files/scene.ts'
+import { releasedBuild } from '../released/builds.ts'
+import { scratchDir } from './command.ts'
+import { run } from './in-process.ts'
+import { ALL_IS_WELL, Office } from './office.ts'
+
+const SALES = 'sales/shop/*'
+
+/** A shop has evicted two sales, the first with a file. The office has backups from before and after them. */
+async function afterEviction() {
+  const office = await Office.open()
+  const data = scratchDir()
+  const shop = await office.shop('shop', { data, fileTtlMs: 1000, evict: { [SALES]: '1s' } })
+  await office.saysSoon(ALL_IS_WELL)
+  const older = await office.backup()
+  const photo = await stored(shop, 'sales/shop/1')
+  await shop.state.set('sales/shop/2', 2)
+  await expect.poll(() => shop.state.keys(SALES)).toEqual([])
+  const files = async () => (await readdir(join(data, 'files'), { recursive: true })).join()
+  await expect.poll(files).not.toContain(photo.$file)
+  return { office, shop, photo, older, newer: await office.backup() }
+}
+
+test('recover --done is refused until the evicted entries and their files are back', async () => {
+  const { office, older } = await afterEviction()
+  const [sales, file] = [join(scratchDir(), 'sales.ndjson'), join(scratchDir(), 'photo')]
+  await office.ask('export', sales)
+  await office.ask('file', 'get', 'sales/shop/1', file)
+  await office.restore(older)
+  await office.saysSoon(/lacks entries that shop has evicted/)
+  const done = () => office.ask('recover', '--done')
+  expect((await done()).stderr).toMatch(
+    /that this node still lacks, such as 'sales.shop.2'.*--drop/,
+  )
+  await office.ask('import', sales)
+  expect((await done()).stderr).toContain("files this node still lacks, such as 'sales/shop/1'")
+  await office.ask('file', 'put', file, '--path', 'sales/shop/1')
+  expect((await done()).stdout).toContain('The data is accepted')
+  await office.saysSoon(ALL_IS_WELL)
+})
+
+test('the remedy for lacks-evicted brings back the files, and keeps the writes since the restore', async () => {
+  const { office, shop, photo, older, newer } = await afterEviction()
+  await office.restore(older)
+  await office.saysSoon(/Export all entries here, start this node on that data, and import/)
+  await office.state.set('notes/1', 1)
+  await shop.state.set('sales/shop/3', 3)
+  await expect.poll(() => shop.state.keys(SALES)).toEqual([])
+  const all = join(scratchDir(), 'all.ndjson')
+  await office.ask('export', all)
+  await office.restore(newer)
+  await office.saysSoon(/up to sales.shop.3/)
+  await office.ask('import', all)
+  await office.ask('recover', '--done')
+  await office.saysSoon(ALL_IS_WELL)
+  expect(await office.state.keys(SALES)).toHaveLength(3)
+  expect(await office.state.keys('notes/*')).toHaveLength(1)
+  expect(await outcome(office.server, 'sales/shop/1', photo)).toBe('whole')
+})
+
+test('a shop warns of its evicted entries when the office goes back to 0.3.0', async () => {
+  const { office, older } = await afterEviction()
+  await office.restore(older, {}, (await releasedBuild('26987e77')).createServer)
+  await office.saysSoon(/won't notice if it lacks the entries that are evicted/)
+})
+
+test('the restore of a leader warns of followers on 0.3.0 without a terminal too', async () => {
+  const office = await Office.open()
+  const restore = async () => run(['restore', await office.backup(), '--data', scratchDir()])
+  expect((await restore()).stderr).toBe('')
+  await office.shop('shop')
+  await office.saysSoon(ALL_IS_WELL)
+  const { stdout, stderr } = await restore()
+  expect(JSON.parse(stdout)).toMatchObject({ event: 'restored' })
+  expect(stderr).toContain('go back to this backup once it starts')
+})
