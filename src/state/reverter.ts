@@ -201,8 +201,8 @@ export class Reverter {
         if (current) take({ entry: current, isOverruled: false })
         else if (versions[0]?.entry.data !== null) break
       }
-      for (const { entry, kind, keptAt, place } of versions) {
-        take({ entry, isOverruled: kind === 'overruled', keptAt })
+      for (const { entry, kind, keptAt, place, gapUntil } of versions) {
+        take({ entry, isOverruled: kind === 'overruled', keptAt, gapUntil })
         if (kind === 'superseded' && stampOf(entry) < start)
           return { versions: history.reverse(), isTrimmed: true }
         isTrimmed = place > 0

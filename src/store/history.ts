@@ -9,6 +9,11 @@ export interface KeptVersion {
   readonly keptAt: bigint
   /** The version's serial number in the path's history. Later versions have higher numbers. */
   readonly place: number
+  /**
+   * Set if the history may lack versions between this one and that timestamp: the node had lost its own later writes,
+   * as by a restore, and got only the last of them back.
+   */
+  readonly gapUntil?: bigint | undefined
 }
 
 /** The bounds of a page of history. */

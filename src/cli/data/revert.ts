@@ -30,6 +30,8 @@ interface Report extends Omit<RevertPage, 'next'> {
 
 const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
   'no-earlier-version': 'the history lacks the version before the change; take it from a backup',
+  'history-gap':
+    "this node was restored, so the values are those of the backup, and may be outdated; compare with 'skerry history' at another node, best before you revert",
   'author-unknown': 'the history does not say who wrote it whole; try without --by',
   'similar-author':
     "a write stays whose author is spelled differently from --by; 'skerry history' shows how",
@@ -129,7 +131,9 @@ function isWritten({ outcome }: RevertedPath): boolean {
 }
 
 function hasFailed({ outcome, caveats }: RevertedPath): boolean {
-  const isUnknown = caveats.includes('no-earlier-version') || caveats.includes('author-unknown')
+  const isUnknown = caveats.some((caveat) =>
+    ['no-earlier-version', 'history-gap', 'author-unknown'].includes(caveat),
+  )
   return outcome === 'refused' || isUnknown
 }
 

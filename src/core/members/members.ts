@@ -40,6 +40,7 @@ export {
   lastWriteIn,
   memberChangesIn,
   newEditIn,
+  returnedWrite,
 } from './reading.ts'
 export {
   countedKeys,

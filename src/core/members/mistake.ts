@@ -2,10 +2,18 @@ import { isWrittenBy } from '../author.ts'
 import { tombstone } from '../entry.ts'
 import type { Version } from './encoding/paged.ts'
 import { versionIn } from './entries.ts'
+import { assignmentsIn } from './reading.ts'
 import type { Restoration } from './restoration.ts'
 import type { Signature } from './rule/tally.ts'
 import { dotted, isObject, wayTo } from './rule/tree.ts'
-import { isRevert, lastAssignment, lastWrite, type Stamped, type Whole } from './rule/writes.ts'
+import {
+  isRevert,
+  lastAssignment,
+  lastWrite,
+  newestOf,
+  type Stamped,
+  type Whole,
+} from './rule/writes.ts'
 import { type SeenVersion, Timeline } from './timeline.ts'
 
 // Selects the writes of a mistake in the history of one path, and decides what replaces those that still stand.
@@ -21,6 +29,7 @@ export interface Mistake {
 /** The reasons why a path may differ from what it would be without the mistake. */
 export type Caveat =
   | 'no-earlier-version'
+  | 'history-gap'
   | 'author-unknown'
   | 'similar-author'
   | 'created-elsewhere'
@@ -33,6 +42,8 @@ export type Caveat =
 export interface PastVersion extends SeenVersion {
   /** When it entered the history; undefined for the current version. */
   readonly keptAt?: bigint | undefined
+  /** Set if the history may lack versions between this one and that timestamp. */
+  readonly gapUntil?: bigint | undefined
 }
 
 export interface PathHistory {
@@ -64,6 +75,7 @@ class Planning {
   readonly #authors = new Map<string, Signature>()
   readonly #caveats = new Set<Caveat>()
   readonly #hasLostEdit: boolean
+  readonly #gaps: readonly { readonly after: bigint; readonly until: bigint }[]
 
   constructor({ versions: history, isTrimmed }: PathHistory, mistake: Mistake, nodeId: string) {
     this.#mistake = mistake
@@ -83,6 +95,9 @@ class Planning {
         (mistake.by === undefined || isExactlyBy(whole.author, mistake.by))
       return whole.stamp <= mistake.until && !isSelected
     })
+    this.#gaps = history.flatMap(({ entry, gapUntil: until }) =>
+      until ? { after: newestOf(assignmentsIn(entry))!.stamp, until } : [],
+    )
     const seen = history.filter((each) => !isLostDelivery(each))
     const { entry: oldest } = seen[0]!
     if (isCreation(versionIn(oldest).whole))
@@ -184,6 +199,10 @@ class Planning {
         if (this.#hasSimilarAuthor(write)) this.#leave('similar-author')
         if (!this.#isMistake(write)) continue
         if (isRight(standing) && standing.stamp > write.stamp) this.#leave('written-again')
+        const isInGap = this.#gaps.some(
+          ({ after, until }) => write.stamp > after && write.stamp <= until,
+        )
+        if (replaced.length > 0 && isInGap) this.#leave('history-gap')
         // A peer sends only its latest version, so this history may lack the one just before the mistake.
         const { origin, via = origin } = this.#authorOf(write) ?? write.author
         if (replaced.length > 0 && via !== this.#nodeId) this.#leave('made-elsewhere')

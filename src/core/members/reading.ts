@@ -26,6 +26,21 @@ export function assignmentsIn(entry: Entry): Stamped[] {
   return [whole, ...[...members.values()].flatMap(({ assignment }) => assignment ?? [])]
 }
 
+/**
+ * Finds the newest write in a received version that this node made or took from a client, but no longer had. The node
+ * has then lost data, as by a restore.
+ */
+export function returnedWrite(
+  nodeId: string,
+  entry: Entry,
+  before: Entry | undefined,
+): Stamped | undefined {
+  const own = assignmentsIn(entry).filter(({ author: { origin, via = origin } }) => via === nodeId)
+  if (own.length === 0) return undefined
+  const had = new Set(before && assignmentsIn(before).map(({ stamp }) => stamp))
+  return newestOf(own.filter(({ stamp }) => !had.has(stamp)))
+}
+
 /** Names the counts that may lack an addition, or have one twice. */
 export function doubtfulCounts(entry: Entry): string[] {
   const { members, pages } = versionIn(entry)

@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
-import { assignmentsIn, isMergedOrigin, stampOrigin } from '../../core/members/members.ts'
+import { isMergedOrigin, returnedWrite, stampOrigin } from '../../core/members/members.ts'
 import { hasLostEntries } from '../../store/disk-health.ts'
 import type { Change } from '../../store/entry-store.ts'
 import { JOINED } from '../../store/stored-version.ts'
@@ -47,7 +47,7 @@ export class Losses {
       for (const file of fresh) added.push(file)
       // A version that was merged here may bear this node's name beside a shop's new file.
       const isOwn = from !== JOINED && isWrittenAt(entry, store.nodeId)
-      const isBack = isOwn || returnsWriteOf(store.nodeId, entry, before)
+      const isBack = isOwn || returnedWrite(store.nodeId, entry, before) !== undefined
       // A peer's whole write leaves no trace of this node, so a restored store suspects all that it had to compare.
       const isRefill = store.beganEmpty === false && this.#peers.isComparing(from)
       // Without a loss, a leader's entries with this node's name are those that a new machine fetches. It has their files.
@@ -90,14 +90,6 @@ function isWrittenAt(entry: Entry, nodeId: string): boolean {
   const origin = stampOrigin(entry)
   // A merge on another node keeps the `via` of its last write, and may add that node's files.
   return origin === nodeId || (entry.via === nodeId && !isMergedOrigin(origin))
-}
-
-/** True if a version has a write that this node made or took from a client, but no longer had. */
-function returnsWriteOf(nodeId: string, entry: Entry, before: Entry | undefined): boolean {
-  const had = new Set(before && assignmentsIn(before).map(({ stamp }) => stamp))
-  return assignmentsIn(entry).some(
-    ({ stamp, author: { origin, via = origin } }) => via === nodeId && !had.has(stamp),
-  )
 }
 
 /** True if all peers are to be asked for a wanted file, since its sender lacks it or is not known. */

@@ -53,6 +53,8 @@ export interface PathVersion {
   readonly writer: string
   /** The time when this node added the version to its history, in Unix nanoseconds; undefined if still current. */
   readonly keptAt: bigint | undefined
+  /** Set if the history may lack versions that followed this one, since the node was restored or lost data. */
+  readonly precedesGap?: true
   /** The JSON fields changed by patches or increments since the entry was last written whole; absent if none. */
   readonly members?: readonly MemberChange[]
 }
@@ -263,7 +265,9 @@ export class HistoryReader {
       const visible = await show(kept.entry)
       const before =
         kept.entry.members && kept.kind === 'superseded' ? replacedAt(at + 1) : undefined
-      if (visible !== undefined) shown.push(this.#version(visible, kept, before))
+      if (visible === undefined) continue
+      const version = this.#version(visible, kept, before)
+      shown.push(kept.gapUntil ? { precedesGap: true, ...version } : version)
     }
     if (first && present !== undefined)
       shown.unshift(this.#version(present, { kind: 'current', keptAt: undefined }, replacedAt(0)))

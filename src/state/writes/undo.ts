@@ -66,9 +66,10 @@ export async function undoing(
   const refuse = (why: string, mayRevert = false): never => {
     throw skerryError('UNDO_IMPOSSIBLE', path, why, mayRevert)
   }
-  const { current, change, base } = await versionsAround(version, history)
+  const { current, change, base, hasGap } = await versionsAround(version, history)
   if (change === undefined) throw skerryError('VERSION_UNKNOWN', path, version)
   if (change.kind === 'overruled') refuse('it lost to another write, so nothing of it stands')
+  if (hasGap) refuse('the version before it may have been lost in a restore', true)
   if (change.entry.data !== null && (change.entry.updated === 0n || base?.data === null))
     refuse('it made the entry, so delete that instead')
   if (!base?.data) return refuse('the version before it is not kept')
@@ -146,13 +147,15 @@ function withResets(data: string, resets: readonly Reset[]): string {
 /** Finds the current version, the one that is sought, and the one before that which its writer has seen. */
 async function versionsAround(sought: string, history: AsyncIterable<PathVersion>) {
   let [current, change]: (PathVersion | undefined)[] = []
+  let hasGap = false
   for await (const each of history) {
+    if (change !== undefined && each.precedesGap) hasGap = true
     if (each.kind === 'current') current = each
     if (change !== undefined && each.kind !== 'overruled')
-      return { current, change, base: each.entry }
+      return { current, change, base: each.entry, hasGap }
     if (each.version === sought) change ??= each
   }
-  return { current, change, base: undefined }
+  return { current, change, base: undefined, hasGap }
 }
 
 /** Decides for each changed member how it gets its earlier value: by a JSON Patch, or for a count by an addition. */

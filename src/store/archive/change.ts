@@ -15,6 +15,7 @@ export type HistoryChange =
        * records such a version only once, even if it arrives repeatedly.
        */
       readonly offered?: true
+      readonly gapUntil?: KeptVersion['gapUntil']
     }
   /** Records that a deleted path's tombstone was garbage-collected. The path's earlier versions are kept. */
   | { readonly does: 'outlive'; readonly path: string; readonly tombstone: Entry }

@@ -68,16 +68,22 @@ export function unpackIndex(packed: Uint8Array): HistoryIndex {
   }
 }
 
-export function packKept({ entry, kind, keptAt }: Omit<KeptVersion, 'place'>): Uint8Array {
-  return pack([kind, keptAt, entryTuple(withoutPages(entry))])
+export function packKept({
+  entry,
+  kind,
+  keptAt,
+  gapUntil,
+}: Omit<KeptVersion, 'place'>): Uint8Array {
+  return pack([kind, keptAt, entryTuple(withoutPages(entry)), ...(gapUntil ? [gapUntil] : [])])
 }
 
 export function unpackKept(place: number, bytes: Uint8Array): KeptVersion {
-  const [kind, keptAt, entry] = readTuple(unpack(bytes), 'kept version')
+  const [kind, keptAt, entry, gapUntil] = readTuple(unpack(bytes), 'kept version')
   return {
     place,
     kind: readText(kind, 'kind') === 'overruled' ? 'overruled' : 'superseded',
     keptAt: readStamp(keptAt, 'time'),
     entry: readEntry(entry),
+    ...(gapUntil !== undefined && { gapUntil: readStamp(gapUntil, 'end of a gap') }),
   }
 }

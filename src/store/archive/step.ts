@@ -64,7 +64,7 @@ export class Step {
     }
   }
 
-  #keep({ path, entry, kind, by, offered }: HistoryChange & { does: 'keep' }): void {
+  #keep({ path, entry, kind, by, offered, gapUntil }: HistoryChange & { does: 'keep' }): void {
     const index = this.#index(path)
     if (kind === 'superseded' && this.#isAmidAdditions(index, entry, by)) {
       const trimmed = this.#trimmed(path, index)
@@ -74,7 +74,7 @@ export class Step {
     const before = offered ? withSeen(index.seen, by) : index.seen
     if (offered && wasSeen(before, entry)) return
     const seen = withSeen(withSeen(before, entry), by)
-    const added = this.#added(path, { ...index, seen }, { entry, kind })
+    const added = this.#added(path, { ...index, seen }, { entry, kind, gapUntil })
     this.#set(path, this.#trimmed(path, added))
   }
 
@@ -123,7 +123,7 @@ export class Step {
   #added(
     path: string,
     index: HistoryIndex,
-    version: Pick<KeptVersion, 'entry' | 'kind'>,
+    version: Pick<KeptVersion, 'entry' | 'kind' | 'gapUntil'>,
   ): HistoryIndex {
     const value = packKept({ keptAt: this.#parts.time(), ...version })
     this.#ops.set(keptKey(path, index.next), value)

@@ -2,7 +2,7 @@ import { compareVersions, type Entry, sizeOf, stampOf, tombstone } from '../../c
 import { skerryError } from '../../core/errors.ts'
 import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
-import { joinEntries, lossOf, restampedMembers } from '../../core/members/members.ts'
+import { joinEntries, lossOf, restampedMembers, returnedWrite } from '../../core/members/members.ts'
 import { conflictsOf } from '../archive/conflict.ts'
 import { deliveredEntry, editedEntry, reassertedEntry, restoredEntry } from './edits.ts'
 import { foldOps, recountedEntry } from './folds.ts'
@@ -347,6 +347,7 @@ export class Group extends Staging {
       if (held) contests.push(...conflictsOf(entry, held, winner, this.#context.nodeId))
       if (winner !== held?.entry) {
         this.#take(winner, winner === entry ? source.peer : JOINED, held)
+        this.#markGap(winner)
         changed++
       }
       if (winner !== entry && order !== 0) {
@@ -544,6 +545,14 @@ export class Group extends Staging {
     const { archive } = this.#context
     if (archive && old) this.history.push(...archive.changes(old, record))
     this.record(record, old)
+  }
+
+  /** Marks the version that a merge has just moved into the history, if this node has lost writes that followed it. */
+  #markGap(merged: Entry): void {
+    const last = this.history.at(-1)
+    if (last?.does !== 'keep' || last.by !== merged) return
+    const gapUntil = returnedWrite(this.#context.nodeId, merged, last.entry)?.stamp
+    if (gapUntil) this.history.splice(-1, 1, { gapUntil, ...last })
   }
 
   #recordLoser(entry: Entry, { entry: by }: StoredVersion): void {

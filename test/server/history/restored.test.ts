@@ -1,0 +1,59 @@
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import type { RevertPage } from '../../../src/core/revert-report.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { ALL_IS_WELL, Office, pricesAt } from '../../cli/office.ts'
+
+/** Begins a period after all writes so far, and returns a function that reverts it. */
+async function beginMistake(office: Office) {
+  const nowMs = () => Number(office.server.store.time() / 1_000_000n)
+  const sinceMs = nowMs() + 1
+  await expect.poll(nowMs, { interval: 1 }).toBeGreaterThan(sinceMs)
+  return async () => {
+    const since = new Date(sinceMs).toISOString()
+    const { code, stdout } = await office.ask('revert', 'prices/*', '--since', since, '--json')
+    const { paths } = JSON.parse(stdout) as RevertPage
+    return [code, Object.fromEntries(paths.map(({ path, caveats }) => [path, caveats]))]
+  }
+}
+
+test.each(['recover', 'import', 'sync'])(
+  'revert and undo know that a restored history lacks versions, if writes come back by %s',
+  async (way) => {
+    const office = await Office.open({ history: { 'prices/*': 20 } })
+    await office.shop('shop', way === 'sync' ? { keys: ['prices/*'] } : {})
+    const paths = ['prices/set', 'prices/patched', 'prices/deleted', 'prices/later']
+    for (const path of paths) await office.state.set(path, { cents: 1 })
+    const backup = await office.backup()
+    for (const path of paths) await office.state.patch(path, { cents: 2 })
+    const revert = await beginMistake(office)
+    await office.state.set('prices/set', { cents: 99 })
+    await office.state.patch('prices/patched', { cents: 99 })
+    // An export has no deletes.
+    if (way !== 'import') await office.state.delete('prices/deleted')
+    await office.saysSoon(ALL_IS_WELL)
+    const [today, file] = [await pricesAt(office.server), join(scratchDir(), 'today.ndjson')]
+    await office.ask('export', file)
+
+    const data = await office.restore(backup)
+    if (way === 'import') await office.ask('import', file)
+    if (way === 'recover')
+      await expect.poll(() => office.ask('recover', '--from', 'shop')).toMatchObject({ code: 0 })
+    await expect.poll(() => pricesAt(office.server)).toEqual(today)
+    await office.start(data)
+    await office.state.patch('prices/later', { cents: 99 })
+
+    const [current] = (await office.state.history('prices/set')).versions
+    await expect(office.state.undo('prices/set', current!.version)).rejects.toThrow('in a restore')
+    expect(await revert()).toEqual([
+      1,
+      {
+        'prices/set': ['history-gap'],
+        'prices/patched': ['history-gap'],
+        ...(way !== 'import' && { 'prices/deleted': ['history-gap'] }),
+        'prices/later': [],
+      },
+    ])
+    expect(await pricesAt(office.server)).toMatchObject({ 'prices/later': { cents: 2 } })
+  },
+)
