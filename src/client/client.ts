@@ -127,6 +127,7 @@ export class Client {
 
   /**
    * Signs a person in at each of the client's nodes, and goes on as that person in the place of the option `token`.
+   * A `token` function that returns what `onToken` has saved stays in charge, so removing that token signs the user out.
    * Resolves, once the client has connected anew or failed to, to the token of the first node that gave one.
    * @throws ClientError as {@link signIn} does; the client then stays as it was
    */

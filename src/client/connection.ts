@@ -10,6 +10,7 @@ import type { EventSource, Platform, SocketLike } from './platform.ts'
 import { Renewal } from './renewal.ts'
 import type { SignedIn } from './sign-in.ts'
 import { findRefusal } from './token-check.ts'
+import { afterSignIn, subjectOf, type TokenSource } from './token-source.ts'
 import { httpUrlOf } from './url.ts'
 
 /** The time to wait for a device's token. After that, the client opens the offline storage that was used last. */
@@ -77,10 +78,7 @@ export interface ConnectionHost {
   mayMove(): boolean
 }
 
-export interface Target extends DialTarget {
-  readonly tokens: () => Tokens | Promise<Tokens>
-  /** Hands the app a new token of the node with this live socket. */
-  readonly onToken: (signedIn: SignedIn, url: string) => void
+export interface Target extends DialTarget, TokenSource {
   /** True if the token identifies the device rather than a person. */
   readonly device?: boolean
 }
@@ -90,7 +88,11 @@ export class Connection {
   /** The HTTP address of the node, while there is a connection. */
   endpoint: Endpoint | undefined
   #ended: AbortController | undefined
+  readonly #configured: Target
+  /** Replaced at each change of user, which voids the steps that are under way. */
   #target: Target
+  /** The signed-in user of the latest connection attempt. */
+  #subject: string | undefined
   readonly #platform: Platform
   readonly #host: ConnectionHost
   readonly #unwatchPage: () => void
@@ -116,18 +118,19 @@ export class Connection {
   #refusal: ClientError | undefined
 
   constructor(target: Target, host: ConnectionHost) {
-    this.#target = target
+    this.#target = this.#configured = target
     this.#platform = target.platform
     this.#host = host
     this.#renewal = new Renewal(target.platform, target.urls, {
-      reload: () => this.#tokens(),
+      reload: () => this.#followUser(),
       changed: () => this.#updateToken?.(),
-      renewed: target.onToken,
+      renewed: (signedIn, url) => this.#target.onToken(signedIn, url),
     })
     this.#unwatchPage = watchLifecycle(
       target.platform,
       () => this.#freeze(),
       () => this.#wake(),
+      () => this.#checkSavedToken(),
     )
     void this.#dial()
   }
@@ -153,8 +156,7 @@ export class Connection {
    * @param answers those of all nodes, in their order; some may still be under way
    */
   use(tokens: Tokens, answers: readonly Promise<SignedIn>[]): void {
-    this.#joiner?.flush()
-    const target = (this.#target = { ...this.#target, tokens: () => tokens })
+    const target = afterSignIn(this.#configured, tokens)
     this.#renewal.track(tokens)
     for (const [at, answer] of answers.entries()) {
       const arrived = (signedIn: SignedIn): void => {
@@ -165,14 +167,38 @@ export class Connection {
       // One node's token is enough.
       answer.then(arrived, () => undefined)
     }
+    this.#switchUser(target, tokens)
+  }
+
+  #switchUser(target: Target, tokens: Tokens): void {
+    this.#joiner?.flush()
+    this.#target = target
     this.#refusal = undefined
     this.#dialing = false
     this.#retries = 0
     this.#drop()
     this.#host.lost(undefined)
     // At once, so that no later write gets into the outbox of the person before.
-    this.#host.identified(tokens(this.#target.urls[0]!))
+    this.#identify(tokens)
     void this.#dial()
+  }
+
+  #identify(tokens: Tokens): void {
+    this.#subject = subjectOf(this.#target, tokens)
+    this.#host.identified(tokens(this.#target.urls[0]!) ?? '')
+  }
+
+  /** Asks the app for its tokens, and connects anew if somebody has signed in or out. */
+  async #followUser(): Promise<void> {
+    const target = this.#target
+    const tokens = await this.#tokens()
+    if (target === this.#target && this.#renews && subjectOf(target, tokens) !== this.#subject)
+      this.#switchUser({ ...target }, tokens)
+  }
+
+  #checkSavedToken(): void {
+    // A token function that fails stands for the same user.
+    if (this.#target.savesTokens) this.#followUser().catch(() => undefined)
   }
 
   /** Hands the app no further token. */
@@ -210,7 +236,7 @@ export class Connection {
       const tokens = await this.#tokens()
       // Somebody may have signed in meanwhile.
       if (target !== this.#target) return
-      this.#host.identified(tokens(target.urls[0]!) ?? '')
+      this.#identify(tokens)
       if (this.#closed || this.#frozen || this.#socket || this.#cancelDial) return
       this.#cancelDial = dial(target, tokens, (dialed) => {
         if (dialed) return this.#use(dialed, tokens)
@@ -336,6 +362,7 @@ export class Connection {
   /** Pings the server, or reconnects if disconnected. Called when the web page resumes or the network changes. */
   #wake(): void {
     this.#frozen = false
+    this.#checkSavedToken()
     if (this.#socket) {
       this.#ping()
     } else if (this.#platform.globals.navigator?.onLine !== false) {
@@ -386,6 +413,7 @@ function watchLifecycle(
   { globals }: Platform,
   frozen: () => void,
   resumed: () => void,
+  storageChanged: () => void,
 ): () => void {
   const { document } = globals
   const window = globals.addEventListener === undefined ? undefined : (globals as EventSource)
@@ -401,6 +429,7 @@ function watchLifecycle(
     [window, 'pageshow', resumed],
     [window, 'online', resumed],
     [window, 'offline', resumed],
+    [window, 'storage', storageChanged],
   ]
   for (const [source, type, run] of followed) source?.addEventListener(type, run)
   return () => {

@@ -102,8 +102,12 @@ export function resolveClientOptions(
   return Object.freeze({
     urls,
     tokens: tokensOf(token, addresses, urls),
-    onToken: (signedIn: SignedIn, live: string) =>
-      notify(onToken ? [onToken] : [], signedIn, addresses[urls.indexOf(live)]!),
+    onToken: (signedIn: SignedIn, live: string) => {
+      let saving: unknown
+      notify([() => (saving = onToken?.(signedIn, addresses[urls.indexOf(live)]!))])
+      return saving
+    },
+    savesTokens: onToken !== undefined && typeof token === 'function',
     WebSocket,
     platform,
     directory,

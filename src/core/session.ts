@@ -22,6 +22,8 @@ export interface SessionToken {
   readonly token: string
   /** The same for all tokens that stem from one sign-in. */
   readonly session: string
+  /** The same for all tokens of one user. */
+  readonly subject: string
   readonly issuedMs: number
   readonly expiresMs: number
 }
@@ -32,7 +34,8 @@ export function sessionToken(token = ''): SessionToken | undefined {
     const [header, claims] = token.split('.', 2).map(decoded) as [{ alg?: string }, SessionClaims]
     const { signedInMs, issuedMs, expiresMs } = sessionTimes(claims)
     if (header.alg !== 'HS256' || !(expiresMs > issuedMs)) return undefined
-    return { token, session: [claims.aud, claims.sub, signedInMs].join(), issuedMs, expiresMs }
+    const session = [claims.aud, claims.sub, signedInMs].join()
+    return { token, session, subject: claims.sub, issuedMs, expiresMs }
   } catch {
     return undefined
   }

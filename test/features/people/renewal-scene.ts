@@ -17,12 +17,17 @@ export class Device {
   /** Runs between the node's answer and its arrival. */
   inTransit = (): unknown => undefined
   asked = 0
+  readonly window = new EventTarget()
   readonly #timers = new ManualEnv()
   #sleptMs = 0
 
   constructor(url: string | string[], options: ClientOptions = {}) {
     const platform: Platform = {
       ...system,
+      globals: {
+        addEventListener: this.window.addEventListener.bind(this.window),
+        removeEventListener: this.window.removeEventListener.bind(this.window),
+      },
       nowMs: () => this.#timers.monotonicMs() + this.#sleptMs,
       after: (delayMs, callback) => this.#timers.setTimer(delayMs, callback),
       fetch: async (address, request) => {

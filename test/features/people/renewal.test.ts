@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { connect, type SignedIn } from '../../../src/client.ts'
 import type { Server, ServerOptions } from '../../../src/index.ts'
@@ -176,6 +177,55 @@ describe('the client', () => {
       expect([device.answers, device.saved.map((each) => each.token)]).toEqual([[200], expected])
     },
   )
+
+  describe.each(['renewal', 'storage', 'pageshow'])(
+    'that has signed in, at the next %s',
+    (event) => {
+      test.each([
+        ['a sign-out', undefined, { online: false, lastError: { status: 401 } }],
+        ["another user's sign-in", 'bob', { online: true, principal: 'bob' }],
+      ])('follows %s in another tab', async (_, user, state) => {
+        const { office, pass } = await scene()
+        let stored = ''
+        const onToken = async ({ token }: SignedIn) => (stored = await setImmediate(token))
+        const device = new Device(office.url, { token: () => stored, onToken })
+        await device.client.signIn(as('ada'))
+        await device.wake()
+        pass(7)
+        const next = (stored = user ? await signedIn(office, user) : '')
+        if (event === 'renewal') await device.wake(7)
+        else device.window.dispatchEvent(new Event(event))
+        await expect
+          .poll(() => device.run(1).then(() => device.client.sync.state))
+          .toMatchObject(state)
+        expect(stored).toBe(next)
+      })
+    },
+  )
+
+  test('stays signed in if its token function never returns what onToken got', async () => {
+    const { office, pass, token } = await scene()
+    const device = new Device(office.url, { token: () => token })
+    await device.client.signIn(as('bob'))
+    pass(7)
+    await device.wake(7)
+    await device.client.set('notes/bob', 1)
+    expect(device.saved).toHaveLength(2)
+  })
+
+  test('fails over after a sign-in although the app saves only one token', async () => {
+    const scenes = [await scene({ id: 'one' }), await scene({ id: 'two' })]
+    const urls = scenes.map(({ office }) => office.url)
+    const saved = new Map<string, string>()
+    const device = new Device(urls, {
+      token: () => saved.get(urls[0]!) ?? '',
+      onToken: ({ token }, node) => saved.set(node, token),
+    })
+    await device.client.signIn(as('ada'))
+    await expect.poll(() => saved.size).toBe(2)
+    await scenes[0]!.office.close()
+    await expect.poll(() => device.run(100).then(() => device.client.node)).toBe('two')
+  })
 
   test('renews at each of its nodes, so that it can fail over after the first expiry', async () => {
     const scenes = [await scene({ id: 'one' }), await scene({ id: 'two' })]

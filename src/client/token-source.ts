@@ -1,0 +1,44 @@
+import { sessionToken } from '../core/session.ts'
+import type { Tokens } from './dial.ts'
+import type { SignedIn } from './sign-in.ts'
+
+export interface TokenSource {
+  readonly urls: readonly string[]
+  readonly tokens: () => Tokens | Promise<Tokens>
+  /** Hands the app a new token of the node with this live socket. May return a promise of its save. */
+  readonly onToken: (signedIn: SignedIn, url: string) => unknown
+  /** True if the app has both `onToken` and a token function, so that its tabs may share a saved token. */
+  readonly savesTokens?: boolean
+}
+
+/**
+ * Puts the tokens of a sign-in in the place of the app's. Once the app has saved one, they count only while it still
+ * has one. Otherwise the next renewal would undo a sign-out, or another user's sign-in, in another tab.
+ */
+export function afterSignIn<Source extends TokenSource>(app: Source, own: Tokens): Source {
+  let isSaved = false
+  const isOwnAt = (given: Tokens, url: string): boolean =>
+    sessionToken(given(url))?.session === sessionToken(own(url))?.session
+  const areOwn = (given: Tokens): boolean => app.urls.some((url) => isOwnAt(given, url))
+  const tokens = async (): Promise<Tokens> => {
+    if (!isSaved) return own
+    const given = await app.tokens()
+    if (!areOwn(given)) return given
+    // The saved token may have been renewed by another tab, but an app that saves just one lacks those of other nodes.
+    return (url) => (isOwnAt(given, url) ? given : own)(url)
+  }
+  const onToken = async (signedIn: SignedIn, url: string): Promise<void> => {
+    await app.onToken(signedIn, url)
+    try {
+      if (app.savesTokens && !isSaved && areOwn(await app.tokens())) isSaved = true
+    } catch {
+      // The token function does not supply this sign-in, so the client keeps its own tokens.
+    }
+  }
+  return { ...app, tokens, onToken }
+}
+
+/** Identifies the user who has signed in; undefined if no token is from a sign-in. */
+export function subjectOf({ urls }: TokenSource, tokens: Tokens): string | undefined {
+  return urls.map((url) => sessionToken(tokens(url))?.subject).find(Boolean)
+}
