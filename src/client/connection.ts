@@ -27,6 +27,13 @@ const RECEIPT_CHARACTERS = 8192
 /** The pause between two tries to return to a node that comes earlier in the list. */
 const RETURN_MS = 5000
 
+/**
+ * While all nodes refuse the token, only every tenth attempt opens a socket, and the others ask over HTTP. Firefox delays
+ * sockets by up to a minute after failed ones, which would hold up the next sign-in. HTTP alone won't do, since a proxy
+ * may refuse only that.
+ */
+const ATTEMPTS_PER_SOCKET = 10
+
 const PING = '{"id":0,"op":"ping"}'
 
 const OPEN = 1
@@ -237,6 +244,12 @@ export class Connection {
       // Somebody may have signed in meanwhile.
       if (target !== this.#target) return
       this.#identify(tokens)
+      if (this.#refusal && this.#retries % ATTEMPTS_PER_SOCKET > 0) {
+        cancel()
+        const isRefused = await this.#checkTokens(tokens)
+        if (target !== this.#target) return
+        if (isRefused) return this.#reconnectLater()
+      }
       if (this.#closed || this.#frozen || this.#socket || this.#cancelDial) return
       this.#cancelDial = dial(target, tokens, (dialed) => {
         if (dialed) return this.#use(dialed, tokens)
@@ -340,12 +353,14 @@ export class Connection {
     })
   }
 
-  async #checkTokens(tokens: Tokens): Promise<void> {
+  /** Reports a refusal of the tokens. Resolves to true if all nodes refuse them. */
+  async #checkTokens(tokens: Tokens): Promise<boolean> {
     const target = this.#target
     const found = await findRefusal(target, tokens, this.#acceptedTokens)
-    if (this.#socket || this.#closed || target !== this.#target || found === undefined) return
+    if (this.#socket || this.#closed || target !== this.#target || found === undefined) return false
     if (found.refusal?.message !== this.#refusal?.message) this.#refusal = found.refusal
     if (this.#refusal !== undefined) this.#host.refused(this.#refusal)
+    return found.isUnanimous === true
   }
 
   #resetIdleTimer(): void {

@@ -12,7 +12,7 @@ export async function findRefusal(
   { urls, platform }: DialTarget,
   tokens: Tokens,
   accepted: ReadonlyMap<string, string | undefined>,
-): Promise<{ refusal: ClientError | undefined } | undefined> {
+): Promise<{ refusal: ClientError | undefined; isUnanimous?: boolean } | undefined> {
   const ask = async (url: string) =>
     platform.fetch(url.replace('ws', 'http'), {
       headers: tokens(url) === undefined ? {} : { authorization: `Bearer ${tokens(url)}` },
@@ -29,7 +29,8 @@ export async function findRefusal(
     const isForeign = token
       ? sessionToken(token) && otherTokens.includes(token) && accepted.get(url) !== token
       : otherTokens.some(Boolean)
-    if (!isForeign || refusal.message.includes('expired')) return { refusal }
+    if (!isForeign || refusal.message.includes('expired'))
+      return { refusal, isUnanimous: otherTokens.length === 0 }
   }
   return { refusal: undefined }
 }

@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
+import { WebSocket } from 'ws'
 import { connect, type SignedIn } from '../../../src/client.ts'
 import type { Server, ServerOptions } from '../../../src/index.ts'
 import { directory } from '../../server/directory.ts'
@@ -254,6 +255,22 @@ describe('the client', () => {
       expect((await Device.online((await runningNode()).url, { token })).asked).toBe(0)
     },
   )
+
+  test('opens few sockets while its token is refused, and connects once it has a valid one', async () => {
+    const { office, token } = await scene()
+    let [stored, attempts, sockets] = ['withdrawn', 0, 0]
+    class Counted extends WebSocket {
+      readonly number = ++sockets
+    }
+    const device = new Device(office.url, { token: () => (attempts++, stored), WebSocket: Counted })
+    const { sync } = device.client
+    await expect.poll(() => sync.state.lastError?.status).toBe(401)
+    await expect.poll(() => device.run(30_000).then(() => attempts)).toBeGreaterThan(12)
+    expect([sockets, sync.state.lastError?.status]).toEqual([2, 401])
+    stored = token
+    await expect.poll(() => device.run(2000).then(() => sync.state.online)).toBe(true)
+    expect(attempts).toBeLessThan(20)
+  })
 
   test('refuses an onToken that is no function', () => {
     expect(() => connect('127.0.0.1:1', { onToken: 'save' as never })).toThrow('onToken')
