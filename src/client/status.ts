@@ -43,6 +43,8 @@ export interface Stranded {
   readonly storage: string
   /** The number of its pending writes, refused writes and unsent files. */
   readonly unsent: number
+  /** The id of the user who left it on this device; absent for the storage of another address. */
+  readonly user?: string
 }
 
 /** A frozen snapshot of a client's connection and pending writes. */
@@ -65,14 +67,14 @@ export interface SyncState {
   readonly refused: readonly RefusedWrite[]
   /** Writes that lost to newer ones, wholly or in part, oldest first. They stay on this device until dismissed. */
   readonly overruled: readonly OverruledWrite[]
-  /** Unsent work that this client will not deliver, as after a change of the address. It is found soon after the start. */
+  /** Unsent work that this client will not deliver, as after a change of address or user. It is found soon after the start. */
   readonly stranded: readonly Stranded[]
   /** True once this device has all entries of the option `keep`, as of some connection. False without that option, and while the node fails to send them. */
   readonly complete: boolean
   /** The progress in entries while kept globs are loaded or brought up to date; otherwise undefined. */
   readonly loading: { readonly loaded: number; readonly total: number } | undefined
   readonly files: FileProgress
-  /** The name under which the node knows this client's token, as of the last connection. */
+  /** The user's id or the token's name, which fills `{sub}` in permissions. Offline mode keeps it through a reload. */
   readonly principal: string | undefined
   readonly rights: Rights | undefined
   /** The server's replication state relative to its leader. Undefined if it has no leader or runs an old release. */

@@ -211,3 +211,25 @@ test('a person stays signed in while the only node that gave a token is out of r
   line.heal()
   expect(statuses).not.toContain(401)
 })
+
+test('without a connection, a shared device names its user and the unsent work of the others', async () => {
+  const { office } = await officeWith({ people })
+  const line = await lineTo(office.url)
+  const options = { offline: 'van', directory: await directory() }
+  const first = opened(line.url, options)
+  const [bob, ada] = [await first.signIn(as('bob')), await first.signIn(as('ada'))]
+  line.cut()
+  await expect.poll(() => first.sync.state.online).toBe(false)
+  await first.set('sales/1', await first.files.put(new Blob(['dent'])))
+  await first.close()
+
+  let { token } = ada
+  const { sync } = opened(line.url, { ...options, token: () => token })
+  await expect.poll(() => sync.state.ready).toBe(true)
+  expect(sync.state).toMatchObject({ principal: 'ada', pending: 1, stranded: [] })
+  token = bob.token
+  const stranded = [{ storage: 'van', user: 'ada', unsent: 2 }]
+  await expect.poll(() => sync.state).toMatchObject({ principal: 'bob', pending: 0, stranded })
+  token = ada.token
+  await expect.poll(() => sync.state).toMatchObject({ principal: 'ada', pending: 1, stranded: [] })
+})

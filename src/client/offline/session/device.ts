@@ -68,7 +68,7 @@ export class Device implements Users {
     this.#host = host
     this.#quota = new Quota(host.platform, host.status, () => this.#storages.all)
     this.#storages = new Storages(host, (write) => this.#quota.run(write))
-    this.#stranded = new StrandedWork(host)
+    this.#stranded = new StrandedWork(host, this.#storages)
     this.#reopenTimer = new Timer(host.platform)
     this.#tokenKey = token === undefined ? 'last' : tokenKey(token)
     if (token === undefined && !host.device) host.platform.globals.console?.warn(LAST_USER_SHOWN)
@@ -196,6 +196,7 @@ export class Device implements Users {
     )
     const session = await this.#activate(this.#opening)
     if (session === undefined || session === (await before)) return
+    this.#reportStranded()
     // The values shown so far belong to another user.
     for (const shared of this.#host.watches.values()) {
       shared.clear()
@@ -264,6 +265,10 @@ export class Device implements Users {
       failed: (error) => this.failed(error),
       erased: () => this.#isClosed || this.#host.erased(),
     })
+    // An app needs the user's id for its offline writes too.
+    const principal = ownerOf(this.#storages.map, stored.name)
+    if (!this.#host.isConnected() && principal !== this.#host.status.state.principal)
+      this.#host.status.change({ principal, rights: undefined })
     await session.load()
     return (this.#latest = session)
   }

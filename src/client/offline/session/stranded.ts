@@ -6,6 +6,8 @@ import type { Engine } from '../storage/engine.ts'
 import { type DatabaseFactory, IndexedEngine } from '../storage/indexeddb.ts'
 import { isNode } from '../storage/node.ts'
 import { rowsIn } from '../storage/schema.ts'
+import { ownerOf } from './storage-map.ts'
+import type { Storages } from './storages.ts'
 
 /** The name of a user's storage under `offline: true`. The group is the address. */
 const NAMED_BY_ADDRESS = /^skerry (wss?:\/\/.*\/_skerry\/live)( \d+)?$/
@@ -19,34 +21,56 @@ interface Catalogue {
 }
 
 /**
- * Reports unsent work in storages that are named after another address. It never takes that work over, since it may be
- * meant for other nodes.
+ * Reports unsent work of other users, and in storages that are named after another address. It never takes that work
+ * over, since it may be meant for other nodes.
  */
 export class StrandedWork {
   readonly #host: OfflineHost
+  readonly #storages: Storages
+  /** False once no storage of another address has unsent work. */
   #mayExist: boolean
+  /** Counts the reports, so that only the newest takes effect. */
+  #reports = 0
+  #isClosed = false
 
-  constructor(host: OfflineHost) {
+  constructor(host: OfflineHost, storages: Storages) {
+    this.#storages = storages
     this.#host = host
     // An app's own storages can't be listed.
     this.#mayExist = host.storage === undefined
     if (this.#mayExist) clients.add(host)
   }
 
-  /** Looks again, unless an earlier look has found nothing. */
   async report(): Promise<void> {
     const host = this.#host
-    if (!this.#mayExist) return
-    const stranded = await strandedIn(await catalogueOf(host))
-    this.#mayExist = stranded.length > 0
-    if (!clients.has(host) || stranded.length + host.status.state.stranded.length === 0) return
-    const [first] = stranded
+    const report = ++this.#reports
+    const moved = this.#mayExist ? await strandedIn(await catalogueOf(host)) : []
+    this.#mayExist = moved.length > 0
+    // A device's client delivers the work of other users.
+    const stranded = host.device ? moved : [...moved, ...(await this.#ofOtherUsers())]
+    if (this.#isClosed || report !== this.#reports) return
+    if (stranded.length + host.status.state.stranded.length === 0) return
+    const [first] = moved
     const error = first && clientError('WRITES_STRANDED', first.unsent, first.storage)
     host.status.change({ stranded, lastError: host.status.state.lastError ?? error })
   }
 
   close(): void {
+    this.#isClosed = true
     clients.delete(this.#host)
+  }
+
+  async #ofOtherUsers(): Promise<Stranded[]> {
+    const { map, all } = this.#storages
+    const storage = this.#host.name.replace('skerry ', '')
+    const found: Stranded[] = []
+    for (const stored of all) {
+      const user = ownerOf(map, stored.name)
+      if (this.#isClosed || user === undefined || stored.name === map['last']) continue
+      const unsent = await stored.storage.read(WRITE_TABLES, unsentIn)
+      if (unsent > 0) found.push({ storage, unsent, user })
+    }
+    return found
   }
 }
 
