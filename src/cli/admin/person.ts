@@ -46,7 +46,6 @@ export function addPerson(program: Command): void {
     .option(...AT, collect)
     .option(...STDIN)
     .option('--id <id>', 'the user id, such as the former one of somebody who returns')
-    .option(...UPGRADE)
     .action(add)
   fileCommand(
     person,
@@ -93,10 +92,14 @@ export function addPerson(program: Command): void {
 async function add(name: string, flags: PersonFlags): Promise<void> {
   const { tokenFile, id, role: roles = [], at } = flags
   const record = { name, id, roles, at, password: await newHash(flags) }
-  const { person, warning } = await changeAccounts(flags, (accounts) => ({
-    person: accounts.add(record),
-    warning: placeWarning(accounts.file, at),
-  }))
+  // Scripts for 0.3.0 add a removed name again, so this command only warns.
+  const { person, warning } = await changeAccounts(
+    { tokenFile, upgradeFile: true },
+    (accounts) => ({
+      person: accounts.add(record),
+      warning: placeWarning(accounts.file, at),
+    }),
+  )
   const where = at ? `at ${at.join(', ')}` : 'only at the node that reads this file'
   process.stderr.write(`Added to ${tokenFile}. ${warning || `'${name}' can sign in ${where}.\n`}`)
   if (id === undefined) process.stderr.write(newIdNote(person))

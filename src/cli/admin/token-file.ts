@@ -77,20 +77,27 @@ export async function changeAccounts<T>(
   change: (accounts: Accounts) => T,
 ): Promise<T> {
   const { editAccounts } = await import('../../features/people/server/accounts/files.ts')
-  return editAccounts(tokenFile, (accounts) => {
+  const { result, after } = await editAccounts(tokenFile, (accounts) => {
     const mayUpgrade = upgradeFile ?? isUpgraded(accounts.file)
     const result = change(accounts)
     if (!mayUpgrade && isUpgraded(accounts.file))
       throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, UPGRADE_ADVICE)
     const { revision } = accounts.file
     if (revision !== undefined) accounts.file = { ...accounts.file, revision: revision + 1 }
-    return result
+    return { result, after: accounts.file }
   })
+  // A revision shows that a newer node reads the file.
+  if (isUpgraded(after) && after.revision === undefined) {
+    process.stderr.write(
+      `Note: ${tokenFile} needs release 0.4.0. A node on 0.3.0 ignores all changes to it, removals too.\n`,
+    )
+  }
+  return result
 }
 
 /** A command can't tell which release reads the file, so the operator has to say. */
 const UPGRADE_ADVICE =
-  'a rename, an unlock, an id or the name of a former user needs release 0.4.0. A node on 0.3.0 would ignore this ' +
+  'a rename, an unlock or the name of a former user needs release 0.4.0. A node on 0.3.0 would ignore this ' +
   'change and all later ones, removals too. If no such node reads this file, repeat the command with --upgrade-file'
 
 /** True if the file has a field of user accounts that release 0.3.0 rejects. */

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { SkerryCommand } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
-import { bearer, tokenFileWith, tokenOf, trySignIn } from './fleet.ts'
+import { bearer, person, tokenFileWith, tokenOf, trySignIn } from './fleet.ts'
 
 test(
   'a password from stdin is hashed at the real cost, and sales overtake a flood of sign-ins',
@@ -42,3 +42,16 @@ test(
     await Promise.allSettled(flood)
   },
 )
+
+test('a script can add a removed name again, which gets a new id and a warning', async () => {
+  const { path } = await tokenFileWith({ people: [await person('sam')] })
+  const skerry = (words: string, stdin?: string) =>
+    new SkerryCommand([...words.split(' '), '--token-file', path], {}, stdin).ending()
+  await skerry('person remove sam')
+  const { code, stderr } = await skerry(
+    'person add sam --role cashier --password-stdin',
+    'a new password',
+  )
+  expect([code, stderr]).toEqual([0, expect.stringContaining('needs release 0.4.0')])
+  expect(await readFile(path, 'utf8')).toContain('"id": "sam-2"')
+})

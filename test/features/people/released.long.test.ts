@@ -116,7 +116,7 @@ test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies 
   ])
 })
 
-test('no command makes an office of 0.3.0 reject its file without --upgrade-file', async () => {
+test('no new command makes an office of 0.3.0 reject its file without --upgrade-file', async () => {
   const people = await Promise.all(['ada', 'eve', 'sam'].map((name) => person(name)))
   const { path } = await tokenFileWith({ people })
   const office = await oldNode({ tokenFile: path }, '26987e77')
@@ -129,6 +129,7 @@ test('no command makes an office of 0.3.0 reject its file without --upgrade-file
   }
   await skerry('remove eve')
   await expect.poll(() => admitted(office as never, ['ada', 'eve'])).toEqual(['ada'])
-  await skerry('change ada --name adele --upgrade-file')
+  for (const words of ['change ada --name adele --upgrade-file', 'remove adele'])
+    expect((await skerry(words)).stderr).toContain('ignores all changes to it, removals too')
   await expect.poll(() => office.status().accessErrors?.join()).toContain("unknown member 'id'")
 })
