@@ -46,6 +46,7 @@ import { isAlone, standingOf } from './links/standing.ts'
 import { type Logger, silent } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import type { AccessControl } from './access-control.ts'
+import { warnOfUnguardedRoutes } from './exposure.ts'
 import { operations } from './openapi/operations.ts'
 import { refuseUnlistedNarrowings } from './rest/narrowing.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
@@ -499,6 +500,7 @@ export class Server {
       done()
     })
     this.#accessControl.guard(app)
+    warnOfUnguardedRoutes(app, this.#options)
     addNodeHeader(app, this.id)
     app.server.on('upgrade', (request, stream, head) =>
       this.#upgrades.handle(request, stream, head),

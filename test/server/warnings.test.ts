@@ -5,6 +5,7 @@ import { skerryError } from '../../src/core/errors.ts'
 import { createServer, type ServerOptions } from '../../src/index.ts'
 import { LinkProxy } from '../../src/testing.ts'
 import { scratchDir } from '../cli/command.ts'
+import { person } from '../features/people/fleet.ts'
 import { runningNode } from './running.ts'
 
 // A valid setup that can lose or expose data says so.
@@ -90,6 +91,60 @@ test.for<[Record<string, number>, number]>([
 ])('public data with the history %j warns %i times', async ([history, times]) => {
   const tokenFile = fileWith(JSON.stringify({ tokens: [], anonymous: [readAll] }))
   expect((await created({ tokenFile, history })).count('covers public paths')).toBe(times)
+})
+
+test.for<[object, number]>([
+  [{}, 1],
+  [{ access: 'identity' }, 0],
+  [{ access: [['read', 'sales/*']] }, 0],
+  [{ open: true }, 0],
+])("a program's route with %j warns %i times", async ([config, times]) => {
+  const { node, count } = await created({ tokenFile: fileWith('{"tokens":[]}') })
+  node.app.get('/_mine/report', { config }, async () => 'report')
+  await node.listen()
+  expect(count('checks no permission')).toBe(times)
+})
+
+test('a removed user who is back in the token file causes one warning, also after a stop', async () => {
+  const [ada, sam] = await Promise.all([person('ada'), person('sam')])
+  const textOf = (...people: object[]) =>
+    JSON.stringify({
+      roles: { all: [readAll] },
+      people: people.map((one) => ({ ...one, roles: ['all'] })),
+    })
+  const tokenFile = fileWith(textOf(ada, sam))
+  const data = scratchDir()
+  const start = async () => {
+    const made = await created({ tokenFile, data, memory: false })
+    await made.node.listen()
+    return made
+  }
+  const first = await start()
+  writeFileSync(tokenFile, textOf())
+  await expect.poll(() => first.node.status().people).toBeUndefined()
+  writeFileSync(tokenFile, textOf(ada, { ...sam, id: 'sam-2' }))
+  await expect.poll(() => first.count('old data: ada;')).toBe(1)
+  await first.node.close()
+  writeFileSync(tokenFile, textOf(ada, sam))
+  const second = await start()
+  expect([second.count('removed users'), second.count('old data: sam;')]).toEqual([1, 1])
+  await second.node.close()
+  expect((await start()).count('removed users')).toBe(0)
+})
+
+test.for<[string, ServerOptions, number]>([
+  ['peers', {}, 1],
+  ['peers', { keepFiles: ['photos/*'] }, 0],
+  ['leader', {}, 0],
+])('files at a node with %s and %j warn %i times', async ([link, options, times]) => {
+  const { url } = await runningNode()
+  const { node, count } = await created({ ...options, [link]: link === 'peers' ? [url] : url })
+  await node.listen()
+  await node.state.set('photos/none', {})
+  expect(count('only copy')).toBe(0)
+  for (const name of ['a', 'b'])
+    await node.state.set(`photos/${name}`, { photo: await node.putFile(new Blob([name])) })
+  expect(count('only copy')).toBe(times)
 })
 
 test('a full store says that deletes replicate', () => {

@@ -3,6 +3,7 @@ import { skerryError } from '../../../core/errors.ts'
 import { UNKNOWN_TYPE } from '../../../core/file.ts'
 import { matches } from '../../../core/path.ts'
 import type { BuiltInFeature, NodeContext, NodeParts } from '../../../server/feature.ts'
+import { warnOperator } from '../../../server/log.ts'
 import { FolderVolume, hashOf } from '../../../store/folder-volume.ts'
 import { FILES, type Volume, volumeBackup } from '../../../store/volume.ts'
 import type { Link } from '../../../sync/link/link.ts'
@@ -46,6 +47,7 @@ export async function fileFeature(context: NodeContext): Promise<BuiltInFeature>
     )
   const isPulled = (path: string): boolean =>
     options.allKeys.some((key) => key.direction === 'pull' && matches(key.path, path))
+  const warnOfSingleCopy = singleCopyWarning(options)
   return {
     name: 'files',
     operations,
@@ -53,9 +55,11 @@ export async function fileFeature(context: NodeContext): Promise<BuiltInFeature>
       parts = given
       parts.links.extend((sync) => files?.extension((link) => isLeader(sync, link)) ?? REFUSING)
       if (files)
-        store.annotate!((entry, before, by) =>
-          files.parts.attachments.annotate(entry, before, () => bearerOf(by)),
-        )
+        store.annotate!((entry, before, by) => {
+          const annotation = files.parts.attachments.annotate(entry, before, () => bearerOf(by))
+          if (annotation !== undefined) warnOfSingleCopy()
+          return annotation
+        })
     },
     members: {
       async putFile(blob) {
@@ -87,6 +91,19 @@ export async function fileFeature(context: NodeContext): Promise<BuiltInFeature>
         : [],
     start: () => files?.start(),
     stop: () => files?.stop(),
+  }
+}
+
+/** Returns a function that warns once, if the node is one of equal peers that don't fetch each other's files. */
+function singleCopyWarning(options: NodeContext['options']): () => void {
+  const { peers, leader, keepFiles, logger } = options
+  let isPending = peers.length > 0 && leader === undefined && keepFiles.length === 0
+  return () => {
+    if (!isPending) return
+    isPending = false
+    const message =
+      'peers fetch a file only when somebody reads it there, so a lost disk can take its only copy; set --keep-files at each peer'
+    warnOperator(logger, {}, message)
   }
 }
 

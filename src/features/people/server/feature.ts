@@ -39,6 +39,7 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
     signed: (token) => signer.principalOf(token),
     reloaded() {
       lists.fileChanged()
+      void lists.checkRemovals()
       managed?.confirmCommands()
     },
   })

@@ -6,13 +6,14 @@ import type { NodeContext } from '../../../server/feature.ts'
 import type { Links } from '../../../server/links/links.ts'
 import { withoutBrackets } from '../../../server/options/addresses.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
-import type { TokenFile } from '../../../server/tokens/schema.ts'
+import { idOf, type TokenFile } from '../../../server/tokens/schema.ts'
 import { type FollowerList, Handout } from '../handout.ts'
 import { HeldList } from '../held-list.ts'
 import { noted, noteOf } from '../notes.ts'
 import type { PeopleStatus } from '../status.ts'
 import { Receiver } from '../receiver.ts'
 import { People } from './people.ts'
+import { Removals } from './removals.ts'
 import { Revision } from './revision.ts'
 
 /** The interval at which the ages of lists are saved. After a crash, they look older by this much at most. */
@@ -32,6 +33,7 @@ export class Lists {
   fileDiffers = false
   readonly #context: NodeContext
   readonly #held: HeldList | undefined
+  readonly #removals: Removals
   readonly #saving: PeriodicTask
   readonly #polling: PeriodicTask
   #links: Links | undefined
@@ -50,6 +52,7 @@ export class Lists {
     this.people = new People(this.authentication, env.hash, options.peopleFromLeader, this.revision)
     if (options.peopleFromLeader)
       this.#held = new HeldList(store, env.hash, (text) => this.people.apply(text))
+    this.#removals = new Removals(store, options.logger)
     this.#saving = new PeriodicTask(env, SAVE_INTERVAL_MS, () => this.#save().catch(this.failed))
     // A store that is out of reach is reported by the status, and the next poll tries again.
     this.#polling = new PeriodicTask(env, POLL_INTERVAL_MS, async () => {
@@ -83,11 +86,18 @@ export class Lists {
 
   async start(): Promise<void> {
     if (this.#context.store.lead !== undefined) void this.#polling.wake()
-    await this.#saving.wake()
+    await Promise.all([this.#saving.wake(), this.checkRemovals()])
   }
 
   async stop(): Promise<void> {
     await Promise.all([this.#saving.stop(), this.#polling.stop()])
+  }
+
+  /** Warns if the token file admits a user who was removed from it. */
+  async checkRemovals(): Promise<void> {
+    const file = this.authentication.file?.file
+    if (file === undefined || this.revision.isOutdated) return
+    await this.#removals.check((file.people ?? []).map(idOf)).catch(this.failed)
   }
 
   fileChanged(): void {
