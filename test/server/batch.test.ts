@@ -127,3 +127,18 @@ test('each write of a batch takes its own right: who may write but not delete de
   expect(store.seq).toBe(1)
   expect((await send(set)).status).toBe(200)
 })
+
+test.each(['', 'W/'])(
+  'a condition takes an ETag with its quotes and the prefix %j',
+  async (weak) => {
+    const { url, state } = await runningNode()
+    await state.set('a', 1)
+    const etag = weak + (await fetch(`${url}/a`, { method: 'HEAD' })).headers.get('etag')!
+    const statuses = []
+    for (const condition of [{ ifNoneMatch: [etag] }, { ifMatch: etag }, { ifMatch: etag }]) {
+      const body = JSON.stringify([{ op: 'set', path: 'a', data: 2, ...condition }])
+      statuses.push((await fetch(`${url}/_skerry/batch`, { method: 'POST', body })).status)
+    }
+    expect(statuses).toEqual([412, 200, 412])
+  },
+)

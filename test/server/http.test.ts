@@ -42,6 +42,7 @@ test('addresses keep their scheme, their prefix and their brackets', () => {
 test.each([
   ['count', {}],
   ['count=true', {}],
+  ['count=True', {}],
   ['count=false', undefined],
   ['sum=a', { sum: 'a' }],
   ['groupBy=a', { groupBy: 'a' }],

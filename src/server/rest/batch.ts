@@ -13,6 +13,7 @@ import { assertMay, assertMayTry, type Principal } from '../access/access.ts'
 import { writerIn } from '../access/policy.ts'
 import { redactedBatchError } from '../access/redaction.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
+import { bareVersion } from './conditions.ts'
 import { commitAskedBy, commitShortfall } from './commit.ts'
 
 /** The JSON fields that a write in a batch request may have, for each kind of write (`op`). */
@@ -162,7 +163,7 @@ function readVersions(
   if (texts.some((version) => jsonKind(version) !== 'string')) {
     throw invalid(`'${name}' must be *, a version or a list of versions`)
   }
-  const versions = texts.map((version) => JSON.parse(version) as string)
+  const versions = texts.map((version) => bareVersion(JSON.parse(version) as string))
   return jsonKind(text) === 'array' ? versions : versions[0]
 }
 

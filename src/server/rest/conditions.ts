@@ -10,6 +10,11 @@ export function etagOf(version: string): string {
   return `"${version}"`
 }
 
+/** Strips the quotes of an ETag, and leaves a bare version as it is. */
+export function bareVersion(text: string): string {
+  return text.replace(/^(?:W\/)?"([^"]*)"$/, '$1')
+}
+
 /**
  * Parses `If-Match` and `If-None-Match`; undefined if neither is sent.
  * @throws SKERRY_CONDITION_INVALID if they are not `*` or a list of quoted versions

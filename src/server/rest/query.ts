@@ -43,7 +43,8 @@ export function rangeOf(glob: string, query: URLSearchParams): Range {
  */
 export function countOf(query: URLSearchParams): CountOptions | undefined {
   const [count, groupBy, sum] = ['count', 'groupBy', 'sum'].map((name) => single(query, name))
-  const isAsked = count === '' || count === 'true' || groupBy !== undefined || sum !== undefined
+  const isAsked =
+    count === '' || count?.toLowerCase() === 'true' || groupBy !== undefined || sum !== undefined
   return isAsked ? { groupBy, sum } : undefined
 }
 
