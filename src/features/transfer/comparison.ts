@@ -20,6 +20,8 @@ export interface Comparison {
   readonly counts: readonly Names[]
   /** The stamp of the last write of the whole entry, in nanoseconds. A node of 0.3.0 does not tell it. */
   readonly written?: string | undefined
+  /** The stamp of its last write of any kind. A node of 0.3.0 does not tell it. */
+  readonly updated?: string | undefined
 }
 
 /** The unique values that a write takes and gives up, as `POST /_skerry/validate` tells them. */

@@ -214,6 +214,8 @@ test.each([
   ['2026-01-31', '31.01.2026', true],
   ['4006381333931', '4006381333900', false],
   ['01067', '1068', false],
+  ['12345678901234567890', '1.23456789012346E+019', true],
+  [1798709284127001, '1.798709284127E+015', true],
   ['2026-01-31T10:00:00Z', '2026/01/31 10:00:00', true],
   ['2026-01-31T10:00:00.123Z', '2026-01-31T10:00:00', true],
   ['2026-01', '2026/01/01', true],
@@ -452,4 +454,72 @@ test('an id that has lost its zeros is refused, unless the file has both ids', a
   expect(await held()).toHaveLength(3)
   await run(command('id,name\n42,Biro\n0042,Pen\n', '--update'))
   expect(await held()).toHaveLength(4)
+})
+
+test.each([[['--update']], [[]]])(
+  'an export from before a revert does not bring back the import with %j',
+  async (flags) => {
+    const { url, state, command, held } = await shop({ history: { 'articles/*': 10 } })
+    const { created } = (await state.get('articles/2'))!
+    const since = Number(BigInt(created) / 1_000_000n) + 1
+    await expect.poll(Date.now).toBeGreaterThan(since)
+    await run(command(JSON.stringify([{ ...MUG, price: 400 }]), ...flags))
+    const older = await editedExport(url, 'a.csv')
+    await run(['revert', 'articles/*', '--since', new Date(since).toISOString(), '--url', url])
+    const newer = (await editedExport(url, 'a.csv')).replace('Cup,4,', 'Cup,5,')
+    for (let sale = 0; sale < 8; sale++) await state.add('articles/2', { left: -1 })
+    expect((await run(command(older, '--update'))).stderr).toContain(
+      `"price" of 'articles/2' was written`,
+    )
+    await run(command(newer, '--update'))
+    expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup', price: 5, left: 22 }])
+  },
+)
+
+test('without --update, a table with times asks before it undoes later work', async () => {
+  const { url, state, command, held } = await shop()
+  const args = command(await editedExport(url, 'a.csv'))
+  await state.patch('articles/1', { price: 12 })
+  await state.delete('articles/2')
+  expect((await runAnswering('no', args)).stderr).toContain(
+    `"price" of 'articles/1' was written, 'articles/2' has no entry now`,
+  )
+  expect(await held()).toEqual([{ ...LAMP, price: 12 }])
+  await runAnswering('yes', args)
+  expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup' }])
+})
+
+test('a stocktake asks before it drops the sales since its export', async () => {
+  const { url, state, command, held } = await shop()
+  const table = (await editedExport(url, 'a.csv')).replace(',30,', ',28,')
+  const args = command(table, '--update', '--stocktake', 'left')
+  expect((await run([...args, '--dry-run'])).stderr).not.toContain('since the export')
+  await state.add('articles/1', { left: -1 })
+  expect((await runAnswering('no', args)).stderr).toContain('"left" in 1 entry changed since')
+  expect(await held()).toEqual([{ ...LAMP, left: 8 }, MUG])
+})
+
+test.each(['a.csv', 'a.ndjson'])('the times of %s do not apply to another glob', async (name) => {
+  const { url, state, command } = await shop()
+  await state.set('copies/2', { ...MUG, price: 1 })
+  await run(command(await editedExport(url, name), '--update', '--into', 'copies/*'))
+  expect((await state.get('copies/2'))!.data).toMatchObject({ price: 4 })
+})
+
+test.each([
+  ['01/02/2026', '2026-01-02', true],
+  ['1.2.3', '2003/01/02', true],
+  ['1/2', '01/02/26', true],
+  ['5 pm', '05:00:00 PM', true],
+  ['2026-01-31', '2026/02/15', true],
+  ['31.01.2026', '1.2.2026', false],
+  ['1.2', '1.2.1', false],
+  ['soon', '2026-01-31', false],
+])('over %j, the cell %s asks first, as a date in a new format: %s', async (code, cell, asks) => {
+  const { state, command } = await shop()
+  for (const flags of [['--update'], []]) {
+    await state.set('articles/3', { code })
+    await runAnswering('no', command(`id,code\n3,${cell}\n`, ...flags))
+    expect((await state.get('articles/3'))!.data).toMatchObject({ code: asks ? code : cell })
+  }
 })

@@ -1,7 +1,7 @@
 // A spreadsheet takes whatever looks like a number or a date for one, and saves it in its own way.
 
-/** A number as a spreadsheet saves it if it has more than 11 digits. */
-export const SCIENTIFIC = /^\d(?:[.,]\d+)?E\+\d\d$/i
+/** A number as a spreadsheet saves it if it has more than 11 digits. LibreOffice pads the exponent. */
+export const SCIENTIFIC = /^\d(?:[.,]\d+)?E\+0?\d\d$/i
 
 /** The significant digits that a spreadsheet keeps. */
 const PRECISION = 15
@@ -10,6 +10,8 @@ const PRECISION = 15
 const SHOWN_PRECISION = 9
 
 const NUMERAL = /^[+-]?\d+([.,]\d+)?$/
+
+const DATE_OR_TIME = /^"(?=\d)(\d{1,4}([-./])\d\d?\2\d{2,4})?([T ]?\d\d?(:\d\d){1,2}( [AP]M)?)?"$/
 
 /** True if a cell is what a spreadsheet makes of the stored value. Both are JSON texts. */
 export function isDamaged(stored: string, cell: string): boolean {
@@ -42,6 +44,12 @@ export function isDamaged(stored: string, cell: string): boolean {
     text.length < good.length &&
     (cell.startsWith('"') || /^[+0]\d/.test(good))
   )
+}
+
+/** True if a text with digits becomes a date or time in another format. That may be damage, or the user's intent. */
+export function isNewDateFormat(stored: string, cell: string): boolean {
+  const formatOf = (text: string) => text.replace(/\d{4}/g, 'Y').replace(/\d+|[AP]M/g, '0')
+  return /^".*\d/.test(stored) && DATE_OR_TIME.test(cell) && formatOf(stored) !== formatOf(cell)
 }
 
 /** True if a spreadsheet has read a text as a boolean, date, time or amount, or its apostrophe as a text marker. */

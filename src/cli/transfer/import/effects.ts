@@ -6,7 +6,7 @@ import { isObject, keyOf, MemberTree } from '../../../core/members/members.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import { count } from '../../output.ts'
 import { Conflicts } from './conflicts.ts'
-import { isDamaged } from './damage.ts'
+import { isDamaged, isNewDateFormat } from './damage.ts'
 import { FieldChanges } from './field-changes.ts'
 import { plainName } from './headings.ts'
 import type { PathRecord } from './placing.ts'
@@ -29,7 +29,7 @@ export interface Effects {
   readonly sentences: readonly string[]
   /** The lines of a table of what happens to each field. */
   readonly fields: readonly string[]
-  /** True if it takes away a member, or may set a count back. */
+  /** True if it takes away a member, or may undo a write or damage a value. */
   readonly takesAway: boolean
 }
 
@@ -43,7 +43,9 @@ const TYPE_FLAGS: Readonly<Record<string, string>> = { number: '--number', boole
 
 /** Finds what an import does that replaces each entry by its record. */
 export function replacing(records: readonly PathRecord[], compared: Compared): Effects {
-  const [removed, setBack] = [new Members(), new Members()]
+  const [removed, setBack, dates] = [new Members(), new Members(), new Members()]
+  // Only tables are checked: JSON replaces entries to restore their old values.
+  const conflicts = new Conflicts()
   const [damaged, fields] = [new Members(), new FieldChanges()]
   const writes: RecordWrite[] = []
   let changes = 0
@@ -52,6 +54,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
     const comparison = compared.get(record)
     if (comparison === undefined) {
       noteNew(fields, record)
+      if (record.isTableRow) conflicts.checkCreation(record)
       writes.push(record)
       continue
     }
@@ -66,6 +69,8 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
         tree.set(keyAt(names)!, before)
         continue
       }
+      if (record.isTableRow) conflicts.checkChange(record, change)
+      if (record.isTableRow && before && isNewDateFormat(before, after)) dates.add(names)
       changed.push(change)
       fields.add(was ? 'changed' : 'added', path, names, { before, after })
     }
@@ -81,6 +86,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
   }
   const losses = [...removed.told('removes the member'), ...setBack.told('sets back the count')]
   const advice = losses.length > 0 ? ['with --update, other members and all counts would stay'] : []
+  losses.push(...conflicts.warnings, ...datesIn(dates))
   return {
     writes,
     fields: fields.lines,
@@ -114,6 +120,7 @@ export function updating(
   const [spared, removed, set] = [new Members(), new Members(), new Members()]
   const conflicts = new Conflicts()
   const [outdated, undated] = [new Members(), new Members()]
+  const [staleCounts, dates] = [new Members(), new Members()]
   const [damaged, fields] = [new Members(), new FieldChanges()]
   const writes: RecordWrite[] = []
   for (const record of records) {
@@ -154,7 +161,9 @@ export function updating(
           : 'leave the column out by --columns'
         throw lineFault(file, line, `${quoted(names)} of '${path}' would become a text; ${advice}`)
       }
+      if (isTableRow && before && isNewDateFormat(before, value)) dates.add(names)
       if (!isTaken(names)) conflicts.checkChange(record, change)
+      else if (was && isTableRow && isChangedSinceExport(record, comparison)) staleCounts.add(names)
       if (isTaken(names)) set.add(names)
       else if (exported && was === 'number') {
         // A whole write ends a counter, so any number that it has set may be a stocktake.
@@ -177,9 +186,15 @@ export function updating(
     const advice = 'export again, leave the column out by --columns, or set it by --stocktake'
     throw skerryError('OPTION_INVALID', '--update', true, `${why}; ${advice}`)
   }
+  conflicts.refuseTable(file)
+  const recount = 'allow for sales since the count, and empty the cells that were not counted'
   const doubt = 'only the times of export --times tell whether that undoes a stocktake'
   const losses = [
-    ...conflicts.report(file),
+    ...conflicts.warnings,
+    ...datesIn(dates),
+    ...staleCounts
+      .told('overwrites the count')
+      .map((text) => `${text} changed since the export; ${recount}`),
     ...removed.told('removes the member'),
     ...undated.told('overwrites the number').map((text) => `${text}; ${doubt}`),
   ]
@@ -198,6 +213,10 @@ export function updating(
     ],
     takesAway: losses.length > 0,
   }
+}
+
+function isChangedSinceExport({ exported }: PathRecord, { updated }: Comparison): boolean {
+  return exported?.stamp !== undefined && updated !== undefined && BigInt(updated) > exported.stamp
 }
 
 function lacksTimes(records: readonly PathRecord[]): boolean {
@@ -223,6 +242,12 @@ function isDamagedCell(
 function damageIn(damaged: Members): string[] {
   const why = 'since a spreadsheet has rounded or reformatted the cells; open such columns as text'
   return damaged.told('keeps the stored value').map((text) => `${text}, ${why}`)
+}
+
+function datesIn(dates: Members): string[] {
+  const why =
+    'with a date or time in another format; if a spreadsheet did that, open such columns as text'
+  return dates.told('overwrites the text').map((text) => `${text} ${why}`)
 }
 
 /** Finds the member that `--stocktake` names. Case does not matter in the name of a column, as with other flags. */

@@ -13,9 +13,8 @@ export interface PathRecord {
   /** The members that an update leaves alone: those of empty cells, and the id, which only finds the entry. */
   readonly silent?: readonly string[] | undefined
   readonly isTableRow?: boolean
-  /** For an update from an export: the time of the entry's last write before it, if the file tells that. */
-  readonly exported?:
-    { readonly stamp: bigint | undefined; readonly isSamePath: boolean } | undefined
+  /** If it was exported from this path: the time of the entry's last write before it, if the file tells that. */
+  readonly exported?: { readonly stamp: bigint | undefined } | undefined
 }
 
 export interface RecordOptions extends ReadOptions {
@@ -77,7 +76,8 @@ class PathAssigner {
       const path = id === undefined ? into : this.#claim(row.line, this.pathOf(row.line, into, id))
       const { line, data, key, empty } = row
       const isTableRow = empty !== undefined
-      if (!this.#options.update) return { line, path, data, isTableRow }
+      const exported = row.siblings === into && id === key ? { stamp: row.stamp } : undefined
+      if (!this.#options.update) return { line, path, data, isTableRow, exported }
       if (isTableRow && SCIENTIFIC.test(id ?? ''))
         throw lineFault(
           this.#file,
@@ -94,10 +94,7 @@ class PathAssigner {
         data,
         silent: [...ids, ...(empty ?? [])],
         isTableRow,
-        exported:
-          row.siblings === undefined
-            ? undefined
-            : { stamp: row.stamp, isSamePath: row.siblings === into && id === key },
+        exported,
       }
     })
   }

@@ -117,7 +117,9 @@ async function effectsOf(
   if (
     [...compared.values()].some(({ changed }) => changed.some(({ was, before }) => was && !before))
   )
-    notes.push('the node is too old to tell whether a spreadsheet has damaged a value')
+    notes.push(
+      'the node is too old to tell whether a spreadsheet has damaged a value, or a field was written since an export',
+    )
   const effects = update
     ? updating(records, compared, stocktake, file)
     : replacing(records, compared)

@@ -1,10 +1,12 @@
 import type { FastifyInstance } from 'fastify'
 import { differencesOf } from '../../../core/differences.ts'
+import { stampOf } from '../../../core/entry.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { jsonKind } from '../../../core/json.ts'
 import {
   counterKeys,
   isObject,
+  isRevert,
   lastAssignment,
   MemberTree,
   namesOf,
@@ -67,12 +69,12 @@ async function compared(
     ...texts,
   }))
   const shown = new MemberTree(entry.data)
-  const { counters, version, stored } = await writesAt(state, path)
-  const written = version?.whole.stamp
+  const { counters, versions, stored } = await writesAt(state, path)
+  const written = versions[0]?.version.whole.stamp
   // The time of a field that a read filter hides stays hidden too.
   const assignedAt = (key: string | undefined) =>
-    version && key !== undefined && (stored === entry.data || shown.has(key))
-      ? lastAssignment(version, key).stamp
+    key !== undefined && (stored === entry.data || shown.has(key))
+      ? assignmentTime(versions, key)
       : written
   for (const { key, before } of differences) {
     if (key === undefined || before === undefined || jsonKind(before) !== 'number') continue
@@ -95,11 +97,24 @@ async function compared(
     }),
     counts: counters.filter((key) => shown.has(key)).map(namesOf),
     written: written?.toString(),
+    updated: stampOf(entry).toString(),
   }
 }
 
+/** Finds when a field was last set. A revert has the stamp of its mistake, so only the history tells its time. */
+function assignmentTime(
+  versions: readonly { version: ReturnType<typeof versionIn>; stamp: bigint }[],
+  key: string,
+): bigint | undefined {
+  const writes = versions.map(({ version }) => lastAssignment(version, key))
+  const [last] = writes
+  if (!last || !isRevert(last)) return last?.stamp
+  const before = writes.findIndex((write) => !isRevert(write) || write.stamp !== last.stamp)
+  return versions[before - 1]?.stamp ?? last.stamp
+}
+
 /**
- * Finds the counters of an entry, and its current version. A whole write or a revert leaves no trace of
+ * Finds the counters of an entry, and its recent versions, newest first. A whole write or a revert leaves no trace of
  * the counters, but the history may.
  */
 async function writesAt({ parts: { store } }: State, path: string) {
@@ -107,10 +122,12 @@ async function writesAt({ parts: { store } }: State, path: string) {
   const entries = page
     ? [page.current, ...page.versions.map(({ entry }) => entry)]
     : [await store.read(path)]
-  const versions = entries.map((entry) => entry && versionIn(entry))
+  const versions = entries.flatMap((entry) =>
+    entry ? { version: versionIn(entry), stamp: stampOf(entry) } : [],
+  )
   return {
-    counters: [...new Set(versions.flatMap((version) => (version ? counterKeys(version) : [])))],
-    version: versions[0],
+    counters: [...new Set(versions.flatMap(({ version }) => counterKeys(version)))],
+    versions,
     stored: entries[0]?.data,
   }
 }
