@@ -6,14 +6,7 @@ import { assignmentsIn } from './reading.ts'
 import type { Restoration } from './restoration.ts'
 import type { Signature } from './rule/tally.ts'
 import { dotted, isObject, wayTo } from './rule/tree.ts'
-import {
-  isRevert,
-  lastAssignment,
-  lastWrite,
-  newestOf,
-  type Stamped,
-  type Whole,
-} from './rule/writes.ts'
+import { isRevert, lastAssignment, lastWrite, type Stamped, type Whole } from './rule/writes.ts'
 import { type SeenVersion, Timeline } from './timeline.ts'
 
 // Selects the writes of a mistake in the history of one path, and decides what replaces those that still stand.
@@ -75,7 +68,7 @@ class Planning {
   readonly #authors = new Map<string, Signature>()
   readonly #caveats = new Set<Caveat>()
   readonly #hasLostEdit: boolean
-  readonly #gaps: readonly { readonly after: bigint; readonly until: bigint }[]
+  readonly #stampsInGaps: ReadonlySet<bigint>
 
   constructor({ versions: history, isTrimmed }: PathHistory, mistake: Mistake, nodeId: string) {
     this.#mistake = mistake
@@ -95,9 +88,7 @@ class Planning {
         (mistake.by === undefined || isExactlyBy(whole.author, mistake.by))
       return whole.stamp <= mistake.until && !isSelected
     })
-    this.#gaps = history.flatMap(({ entry, gapUntil: until }) =>
-      until ? { after: newestOf(assignmentsIn(entry))!.stamp, until } : [],
-    )
+    this.#stampsInGaps = stampsInGaps(history)
     const seen = history.filter((each) => !isLostDelivery(each))
     const { entry: oldest } = seen[0]!
     if (isCreation(versionIn(oldest).whole))
@@ -199,10 +190,7 @@ class Planning {
         if (this.#hasSimilarAuthor(write)) this.#leave('similar-author')
         if (!this.#isMistake(write)) continue
         if (isRight(standing) && standing.stamp > write.stamp) this.#leave('written-again')
-        const isInGap = this.#gaps.some(
-          ({ after, until }) => write.stamp > after && write.stamp <= until,
-        )
-        if (replaced.length > 0 && isInGap) this.#leave('history-gap')
+        if (replaced.length > 0 && this.#stampsInGaps.has(write.stamp)) this.#leave('history-gap')
         // A peer sends only its latest version, so this history may lack the one just before the mistake.
         const { origin, via = origin } = this.#authorOf(write) ?? write.author
         if (replaced.length > 0 && via !== this.#nodeId) this.#leave('made-elsewhere')
@@ -237,4 +225,21 @@ function isCreation({ created, stamp, instead }: Whole): boolean {
 
 function idOf({ stamp, author }: Stamped): string {
   return `${stamp} ${author.origin}`
+}
+
+/**
+ * Finds the writes that came back after a restore, perhaps without those before them. The order of arrival decides,
+ * since the version before a gap may have newer edits, made after the restore.
+ */
+function stampsInGaps(history: readonly PastVersion[]): Set<bigint> {
+  const [seen, returned] = [new Set<bigint>(), new Set<bigint>()]
+  let until = 0n
+  for (const { entry, gapUntil = 0n } of history) {
+    for (const { stamp } of assignmentsIn(entry)) {
+      if (stamp <= until && !seen.has(stamp)) returned.add(stamp)
+      seen.add(stamp)
+    }
+    if (gapUntil > until) until = gapUntil
+  }
+  return returned
 }

@@ -57,3 +57,24 @@ test.each(['recover', 'import', 'sync'])(
     expect(await pricesAt(office.server)).toMatchObject({ 'prices/later': { cents: 2 } })
   },
 )
+
+test.each(['edit', 'sales'])(
+  'revert knows of the gap in spite of work between the restore and the recovery: %s',
+  async (work) => {
+    const office = await Office.open({ history: { 'prices/*': 20 } })
+    await office.shop('shop')
+    await office.state.set('prices/lamp', { cents: 1, left: 9 })
+    const backup = await office.backup()
+    await office.state.patch('prices/lamp', { cents: 2 })
+    const revert = await beginMistake(office)
+    await office.state.patch('prices/lamp', { cents: 99 })
+    await office.saysSoon(ALL_IS_WELL)
+
+    await office.restore(backup)
+    if (work === 'edit') await office.state.patch('prices/lamp', { name: 'Lamp' })
+    else for (const left of [-1, -2]) await office.state.add('prices/lamp', { left })
+    await expect.poll(() => office.ask('recover', '--from', 'shop')).toMatchObject({ code: 0 })
+    expect(await pricesAt(office.server)).toMatchObject({ 'prices/lamp': { cents: 99 } })
+    expect(await revert()).toEqual([1, { 'prices/lamp': ['history-gap'] }])
+  },
+)
