@@ -2,6 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { pastTimeAt } from '../moment.ts'
 import type { Remote } from '../remote.ts'
+import { warnOfUserId } from './user-id.ts'
 
 export interface ChangesFlags {
   readonly origin?: string
@@ -25,8 +26,11 @@ export async function printChanges(
     since === undefined ? undefined : String(BigInt(pastTimeAt('--since', since)) * 1_000_000n)
   const most = limitOf(limit)
   let count = 0
+  let userId: string | undefined
   for await (const answer of remote.pages('/_skerry/changes', { key, origin, by, since: from })) {
-    const page = jsonElements(jsonMembers(answer).get('changes')!)
+    const fields = jsonMembers(answer)
+    if (fields.has('userId')) userId = JSON.parse(fields.get('userId')!) as string
+    const page = jsonElements(fields.get('changes')!)
     const changes = page.slice(0, most - count)
     const lines = changes.map((text) => {
       const path = JSON.parse(jsonMembers(text).get('path')!) as string
@@ -38,10 +42,17 @@ export async function printChanges(
     count += lines.length
     if (count >= most) break
   }
+  if (userId !== undefined) {
+    if (count === 0) process.exitCode = 1
+    return warnOfUserId(by!, userId)
+  }
   if (count > 0 || json === true) return
   const writer = [by, origin].filter((name) => name !== undefined).join(' at ')
   const when = since === undefined ? '' : ` since ${since}`
   process.stderr.write(`Nothing was written${writer && ` by ${writer}`}${when}.\n`)
+  // A node knows neither removed users, nor those of other places.
+  if (by !== undefined)
+    process.stderr.write("--by takes a user's id, which a rename does not change.\n")
 }
 
 function limitOf(text: string | undefined): number {

@@ -7,6 +7,7 @@ import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { endAt, pastTimeAt } from '../moment.ts'
 import { count, print } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
+import { warnOfUserId } from './user-id.ts'
 
 interface RevertFlags extends RemoteFlags {
   readonly since: string
@@ -26,7 +27,11 @@ interface Period {
 
 interface Report extends Omit<RevertPage, 'next'> {
   readonly until: string
+  readonly userId?: string | undefined
 }
+
+const NOTHING_FOUND =
+  "Unless you have reverted it already, compare the glob, the times and any --by with 'skerry history --since'. After a restore, first do what 'skerry status' says: other nodes may still have the mistake."
 
 const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
   'no-earlier-version': 'the history lacks the version before the change; take it from a backup',
@@ -58,7 +63,7 @@ export function addRevert(program: Command): void {
     .option('--json', 'print the report as JSON')
     .addHelpText(
       'after',
-      '\nAdditions to counters are never reverted. Exits with 1 if a change could not be reverted.',
+      '\nAdditions to counters are never reverted. Exits with 1 if a change could not be reverted, or none was found.',
     )
     .action(revert)
 }
@@ -77,6 +82,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     period = { ...period, until: preview.until }
     if (preview.paths.some(isWritten)) {
       process.stderr.write(`${linesOf(preview, true).join('\n')}\n`)
+      if (preview.userId !== undefined) warnOfUserId(by!, preview.userId)
       await confirm('Revert these changes?')
     }
   }
@@ -87,11 +93,10 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     process.stderr.write(
       `This node may have evicted entries of ${naming(report.evicted)} that changed in that period. Revert those at its leader.\n`,
     )
-  if (by !== undefined && report.paths.length === 0)
-    process.stderr.write(
-      "--by takes a user's id, which may differ from their name; see 'skerry person list'.\n",
-    )
-  if (report.paths.some(hasFailed) || isMisspelled(report) || report.evicted.length > 0)
+  const isEmpty = report.paths.length === 0
+  if (report.userId !== undefined) warnOfUserId(by!, report.userId)
+  else if (isEmpty) process.stderr.write(`${NOTHING_FOUND}\n`)
+  if (isEmpty || report.paths.some(hasFailed) || isMisspelled(report) || report.evicted.length > 0)
     process.exitCode = 1
 }
 
@@ -123,7 +128,7 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
     page = JSON.parse(text) as RevertPage & Report
     paths.push(...page.paths)
   } while (page.next !== undefined)
-  return { paths, evicted: page.evicted, until: page.until }
+  return { paths, evicted: page.evicted, until: page.until, userId: page.userId }
 }
 
 function isWritten({ outcome }: RevertedPath): boolean {
@@ -143,7 +148,7 @@ function isMisspelled({ paths }: Report): boolean {
 }
 
 function linesOf({ paths }: Pick<Report, 'paths'>, isDryRun: boolean): string[] {
-  if (paths.length === 0) return ['No change of that period is left to revert.']
+  if (paths.length === 0) return ['Found no change to revert.']
   const groups = (['restored', 'undeleted', 'deleted', 'left', 'refused'] as const)
     .map((outcome) => paths.filter((each) => each.outcome === outcome))
     .filter((group) => group.length > 0)

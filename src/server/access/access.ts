@@ -95,6 +95,8 @@ export interface TokenAuthenticator extends Authenticator {
   readonly fault: string | undefined
   /** Keeps the identity provider's last keys in the store, for a start while the provider is out of reach. */
   keepKeysIn(store: Store): Promise<void>
+  /** Returns the id of the user with this name, if the two differ, as after a rename. */
+  differingIdOf(name: string): string | undefined
   follow(open: Open): Session
   /** Aborts an unfinished HTTP response when its token becomes invalid. `answers` lists the unfinished responses. */
   followAnswers(answers: () => Iterable<Open>): void

@@ -7,7 +7,7 @@ import { TimeSlice } from '../../core/time-slice.ts'
 import type { PathVersion } from '../../state/reads/history-reader.ts'
 import type { State } from '../../state/state.ts'
 import type { Store } from '../../store/store.ts'
-import type { Principal } from '../access/access.ts'
+import type { Principal, TokenAuthenticator } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
 import { targetQuery } from '../http/address.ts'
 import { machineEnv } from '../machine/env.ts'
@@ -24,6 +24,8 @@ interface Asked {
   readonly key: string
   readonly origin: string | undefined
   readonly by: string | undefined
+  /** The id of the user whose name is `by`, if the two differ. */
+  readonly userId: string | undefined
   readonly since: bigint
   readonly principal: Principal
 }
@@ -33,14 +35,20 @@ interface Asked {
  * since a time. The list has each path's newest change, plus earlier changes if history is kept. To get the next page,
  * pass the response's `next` as `after`.
  */
-export function changesRoute(app: FastifyInstance, store: Store, state: State): void {
+export function changesRoute(
+  app: FastifyInstance,
+  store: Store,
+  state: State,
+  tokens: TokenAuthenticator | undefined,
+): void {
   const operators = { config: { access: OPERATORS } }
   app.get('/_skerry/changes', operators, async ({ raw, principal }, reply) => {
     const query = targetQuery(raw.url!)
     const [key = EVERYTHING, origin, by] = ['key', 'origin', 'by'].map((one) => single(query, one))
     assertKey(key)
     const [since, after] = [wholeIn(query, 'since'), wholeIn(query, 'after')]
-    const asked = { key, origin, by, since, principal }
+    const userId = by === undefined ? undefined : tokens?.differingIdOf(by)
+    const asked = { key, origin, by, userId, since, principal }
     return app.capacity.scan(reply, async () => {
       const pieces = await pagePieces(store, state, asked, Number(after))
       await app.capacity.hold(reply, lengthOf(pieces))
@@ -75,7 +83,8 @@ async function pagePieces(
   }
   if (slice.isOver) await slice.next()
   const next = upTo < store.seq && upTo > after ? `,"next":${upTo}` : ''
-  return ['{"changes":[', ...found, `]${next}}`]
+  const userId = asked.userId === undefined ? '' : `,"userId":${JSON.stringify(asked.userId)}`
+  return ['{"changes":[', ...found, `]${userId}${next}}`]
 }
 
 /** Returns a path's versions as JSON texts, filtered by the requested origin, author and start time. */

@@ -25,7 +25,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/revert': {
     summary:
-      'Takes `{"key","since","until","by"}` with times in RFC 3339, and reverts the writes and deletes of that period. Answers `{"paths":[…],"evicted","until","next"}`. Send `next` as `after` for the next page.',
+      'Takes `{"key","since","until","by"}` with times in RFC 3339, and reverts the writes and deletes of that period. Answers `{"paths":[…],"evicted","until","next"}`. Send `next` as `after` for the next page. If `by` is the name of a user with another id, `userId` has that id.',
     answers: { 200: ref('RevertPage') },
     errors: [413, 415, 501],
     query: ['dryRun'],
@@ -33,7 +33,7 @@ export const operations: Record<string, Operation> = {
   },
   'GET /_skerry/changes': {
     summary:
-      'Lists the writes and deletes of a node (`origin`) or user (`by`) since a time in nanoseconds, as `{"changes":[…],"next"}`. Pass `next` as `after` for the next page.',
+      'Lists the writes and deletes of a node (`origin`) or user (`by`) since a time in nanoseconds, as `{"changes":[…],"next"}`. Pass `next` as `after` for the next page. If `by` is the name of a user with another id, `userId` has that id.',
     answers: { 200: ref('Changes') },
     errors: [501],
     query: ['key', 'origin', 'by', 'since', 'after'],
@@ -42,7 +42,7 @@ export const operations: Record<string, Operation> = {
 
 /** Adds the routes that list, restore and clear earlier versions. History is kept even without this plugin. */
 export const history: Plugin = {
-  async open() {
+  async open({ accessControl: { tokens } }) {
     const { historyRoutes } = await import('./versions.ts')
     const { changesRoute } = await import('./changes.ts')
     const { revertRoute } = await import('./revert.ts')
@@ -52,8 +52,8 @@ export const history: Plugin = {
       operations,
       routes(app, { store, state }) {
         historyRoutes(app, state.text)
-        changesRoute(app, store, state.text)
-        revertRoute(app, store, state.text)
+        changesRoute(app, store, state.text, tokens)
+        revertRoute(app, store, state.text, tokens)
       },
     }
   },

@@ -4,7 +4,7 @@ import { assertKey } from '../../core/path.ts'
 import { momentOf } from '../../core/query/texts.ts'
 import type { State } from '../../state/state.ts'
 import type { Store } from '../../store/store.ts'
-import { assertMay } from '../access/access.ts'
+import { assertMay, type TokenAuthenticator } from '../access/access.ts'
 import { connectionOf } from '../access/client.ts'
 import { OPERATORS, writerIn } from '../access/policy.ts'
 import { targetQuery } from '../http/address.ts'
@@ -12,7 +12,12 @@ import { bodyMembers } from '../operator/body.ts'
 import { isDryRun, sendPage } from './versions.ts'
 
 /** Adds `POST /_skerry/revert`, which `skerry revert` calls for each page of paths. */
-export function revertRoute(app: FastifyInstance, store: Store, state: State): void {
+export function revertRoute(
+  app: FastifyInstance,
+  store: Store,
+  state: State,
+  tokens: TokenAuthenticator | undefined,
+): void {
   app.post('/_skerry/revert', { config: { access: OPERATORS } }, async (request, reply) => {
     const names = ['key', 'since', 'until', 'by', 'after']
     const fields = bodyMembers(request.body as Buffer | undefined, names)
@@ -30,7 +35,8 @@ export function revertRoute(app: FastifyInstance, store: Store, state: State): v
     const asked = { pattern, mistake, after, isDryRun: isDry, reverter: writerIn(request) }
     return app.capacity.scan(reply, async () => {
       const page = await state.parts.reverter.page({ ...asked, from: connectionOf(request) })
-      const text = JSON.stringify({ ...page, until: textOf(end) })
+      const userId = by === undefined ? undefined : tokens?.differingIdOf(by)
+      const text = JSON.stringify({ ...page, until: textOf(end), userId })
       await app.capacity.hold(reply, text.length)
       return sendPage(reply, [text])
     })

@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
+import { foldedName } from '../../core/author.ts'
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { EVERYTHING } from '../../core/path.ts'
@@ -31,6 +32,7 @@ export interface TokenSource {
    * @throws SKERRY_UNAUTHENTICATED
    */
   signed(token: string): Principal | Promise<Principal> | undefined
+  userIdOf(name: string): string | undefined
   /** Called after the token file was read again. */
   reloaded(): void
 }
@@ -80,6 +82,11 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
 
   async keepKeysIn(store: Store): Promise<void> {
     await this.#jwt?.keepKeysIn(store)
+  }
+
+  differingIdOf(name: string): string | undefined {
+    const id = this.#more?.userIdOf(name)
+    return id !== undefined && foldedName(id) !== foldedName(name) ? id : undefined
   }
 
   follow({ principal, end }: Open): Session {

@@ -36,6 +36,7 @@ test.each(['recover', 'import', 'sync'])(
     await office.ask('export', file)
 
     const data = await office.restore(backup)
+    if (way === 'recover') expect(await revert()).toEqual([1, {}])
     if (way === 'import') await office.ask('import', file)
     if (way === 'recover')
       await expect.poll(() => office.ask('recover', '--from', 'shop')).toMatchObject({ code: 0 })

@@ -1,6 +1,7 @@
+import { readFile, writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { stampOf } from '../../../src/core/entry.ts'
-import type { Server, ServerOptions } from '../../../src/index.ts'
+import { hashPassword, type Server, type ServerOptions } from '../../../src/index.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { runAnswering } from '../../cli/answering.ts'
 import { run } from '../../cli/in-process.ts'
@@ -57,7 +58,7 @@ test('the command shows what it will do, asks, keeps later work, and does nothin
   expect((await runAnswering('y', args)).code).toBe(0)
   expect(await held()).toEqual({ lamp: { price: 10, left: 98, name: 'Lamp' }, rug: LAMP })
   expect((await state.get('stock/rug'))!.created).toBe(created)
-  expect((await run(args)).stdout).toBe('No change of that period is left to revert.\n')
+  expect(await run(args)).toMatchObject({ code: 1, stdout: 'Found no change to revert.\n' })
 })
 
 test('paths that it can not restore are named, the others are restored, and the status is 1', async () => {
@@ -113,6 +114,32 @@ test('history --by ignores case, and revert --by only reports an author in anoth
   expect(await held()).toEqual({ lamp: LAMP, rug: 0 })
 })
 
+test('--by with the name of a user who has another id names that id, and fails if it finds nothing', async () => {
+  const rights = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
+  const tokenFile = await tokenFileOf({ boss: rights })
+  const user = { password: await hashPassword('a long password'), roles: ['clerk'] }
+  const people = [
+    { ...user, name: 'ada.king', id: 'ada' },
+    { ...user, name: 'ada', id: 'ada-2' },
+  ]
+  const tokens = JSON.parse(await readFile(tokenFile, 'utf8')) as object
+  await writeFile(tokenFile, JSON.stringify({ ...tokens, roles: { clerk: rights }, people }))
+  const { node, command } = await office({ tokenFile })
+  const entry = { ...(await node.store.read(PATH))!, updated: node.store.time(), data: '0' }
+  await node.store.merge([{ ...entry, origin: 'shop', by: 'ada' }], { peer: 'shop' })
+  const by = (name: string) => ['--by', name, '--token', 'boss-0123456789abcdef']
+  const list = ['history', '--url', node.url]
+
+  for (const args of [command(), command('--json'), list, [...list, '--json']]) {
+    const { code, stderr } = await run([...args, ...by('Ada.King')])
+    expect([code, stderr]).toEqual([1, expect.stringContaining("has the id 'ada'")])
+  }
+  const { code, stderr } = await run([...list, ...by('ada')])
+  expect([code, stderr]).toEqual([0, expect.stringContaining("has the id 'ada-2'")])
+  expect((await runAnswering('n', command(...by('ada')))).stderr).toContain("has the id 'ada-2'")
+  expect((await run(command(...by('nobody')))).code).toBe(1)
+})
+
 test('read filters hide paths and fields from the report, and write filters have their say', async () => {
   const read = (path: string, entry: { data: unknown }) =>
     path === PATH ? { ...entry, data: { price: (entry.data as typeof LAMP).price } } : undefined
@@ -127,7 +154,7 @@ test('read filters hide paths and fields from the report, and write filters have
     paths: [{ path: PATH, fields: ['price'], numbers: ['price'] }],
   })
   expect(JSON.parse(node.store.readNow!(PATH)!.data!)).toEqual({ ...LAMP, revision: 5 })
-  expect((await run(command())).stdout).toContain('No change')
+  expect((await run(command())).stdout).toContain('Found no change')
 })
 
 /** An office and a shop that both hold the lamp. `revert` takes back what was written since. */

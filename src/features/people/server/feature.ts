@@ -37,6 +37,7 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
   lists.authentication.extend({
     listed: (token) => people.principalOf(token),
     signed: (token) => signer.principalOf(token),
+    userIdOf: (name) => people.named(name)?.id,
     reloaded() {
       lists.fileChanged()
       void lists.checkRemovals()
