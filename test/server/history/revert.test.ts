@@ -100,7 +100,7 @@ test('history --by ignores case, and revert --by only reports an author in anoth
     ['stock/rug', 'ZO\u00cb'],
   ] as const) {
     const entry = { ...(await node.store.read(path))!, updated: node.store.time(), data: '0', by }
-    await node.store.merge([entry], { peer: 'shop' })
+    await node.store.merge([{ ...entry, origin: 'shop' }], { peer: 'shop' })
   }
   const pathsBy = async (name: string) =>
     (await run(['history', '--by', name, '--url', node.url])).stdout.match(/stock\/\w+/g)?.sort()
