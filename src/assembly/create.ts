@@ -14,7 +14,7 @@ import type { BuiltInFeature } from '../server/feature.ts'
 import { guarded, machineEnv } from '../server/machine/env.ts'
 import { SteadyClock } from '../server/machine/steady.ts'
 import { logConversion, logNewFormat, warnIfOnNetwork } from '../server/disk-log.ts'
-import { faultsTo, silent } from '../server/log.ts'
+import { faultsTo, silent, warnOperator } from '../server/log.ts'
 import type { ResolvedOptions, ServerConfig } from '../server/options/resolve.ts'
 import { plugins } from './plugins.ts'
 import { resolveOptions } from './options.ts'
@@ -86,7 +86,8 @@ async function openStore(options: ResolvedOptions, env: Env): Promise<Store> {
   const history = new HistoryRetention(options.history, options.filters)
   const node = { maxClockDriftMs, tombstoneTtlMs, history, ...(id !== undefined && { nodeId: id }) }
   if (store !== undefined) {
-    const opened = await store.open(env, node)
+    const warn = (message: string) => warnOperator(options.logger, {}, message)
+    const opened = await store.open(env, { ...node, warn })
     const lacksHistory = opened.history === undefined && history.keepsSome
     const [evicted] = opened.evict ? [] : options.evictAfterMs.keys()
     if (!lacksHistory && evicted === undefined) return opened

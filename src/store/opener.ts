@@ -13,6 +13,8 @@ export interface StoreNode {
   readonly tombstoneTtlMs?: number
   /** Selects the paths whose earlier versions are kept, and how many. Default: no history. */
   readonly history?: HistoryPolicy
+  /** Tells the operator of a setting that can lose data. */
+  readonly warn?: (message: string) => void
 }
 
 /** The settings of a store on the local disk or in memory. */

@@ -28,6 +28,7 @@ import {
   mastersOf,
   subscribe,
 } from '../../features/redis/connection.ts'
+import { FailoverWarning } from '../../features/redis/failover.ts'
 import type { ChainableCommander, Client, RedisOptions } from '../../features/redis/connection.ts'
 import { SCRIPT_KEYS, scripts } from './scripts.ts'
 import type { ScriptName } from './scripts.ts'
@@ -45,6 +46,7 @@ export class RedisRegistry implements Registry {
   #clients: readonly [commands: Client, subscriber: Client] | undefined
   readonly #listeners = new NoticeListeners()
   readonly #closing = new AbortController()
+  readonly #failover: FailoverWarning
   #slots = 0
   /**
    * True if the last change of work keys (job names) failed, although Redis may have applied it. The next change then
@@ -53,8 +55,14 @@ export class RedisRegistry implements Registry {
   #hasUncountedChange = false
   #settingFaults: readonly Error[] = []
 
-  constructor(options: RedisOptions, prefix: string, name: string) {
+  constructor(
+    options: RedisOptions,
+    prefix: string,
+    name: string,
+    warn?: (message: string) => void,
+  ) {
     this.#options = options
+    this.#failover = new FailoverWarning('registry', warn)
     // The braces are a hash tag: Redis Cluster keeps all these keys on one shard.
     this.#base = clientSettings(options).isCluster ? `${prefix}:{${name}}:` : `${prefix}:${name}:`
   }
@@ -102,7 +110,9 @@ export class RedisRegistry implements Registry {
 
   async head(): Promise<Head> {
     const answer = (await this.#script('skerryHead', this.#slots)) as string[]
-    const [run = '', version, recovering, monitor = '', term, beat, life = '', changes] = answer
+    const [run = '', version, recovering, monitor = '', term, beat, life = '', changes, unsafe] =
+      answer
+    this.#failover.note(unsafe === '1')
     const leadership = { monitor, term: Number(term), beat: Number(beat) }
     const about = { run, life, keysStamp: `${run} ${changes}`, version: Number(version) }
     return { ...about, recovering: recovering === '1', leadership }

@@ -3,6 +3,8 @@
  * implementation, `RegistryState`, and pass the same tests. No script iterates over all members or work keys.
  */
 
+import { UNSAFE_FAILOVER } from '../../features/redis/failover.ts'
+
 /** The Redis keys that every script receives, in this order. */
 export const SCRIPT_KEYS = [
   'head',
@@ -64,10 +66,11 @@ const verbs = {
    * Returns the cluster's version, leader and recovery state. Processes poll this script to detect changes.
    * Argument: the number of hash slots, which is stored again if Redis was emptied.
    */
-  skerryHead: `
+  skerryHead: `${UNSAFE_FAILOVER}
 redis.call('HSETNX', head, 'slots', ARGV[1])
 local leads = { field('monitor'), field('term'), field('beat') }
-return { run, field('version'), field('recovering'), leads[1], leads[2], leads[3], life, field('keyChanges') }
+return { run, field('version'), field('recovering'), leads[1], leads[2], leads[3], life, field('keyChanges'),
+  unsafeFailover() }
 `,
 
   /** Stores the number of hash slots unless it is set already. Returns the stored number. */

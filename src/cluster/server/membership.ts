@@ -16,7 +16,7 @@ import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { Deferred } from '../../core/deferred.ts'
 import { withoutPassword } from '../../features/redis/address.ts'
 import type { DamageHealth } from '../../store/disk-health.ts'
-import type { Logger } from '../../server/log.ts'
+import { type Logger, warnOperator } from '../../server/log.ts'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 import { addressOf, type ResolvedServerCluster } from './options.ts'
@@ -281,12 +281,13 @@ export class Membership {
   }
 
   #newRegistry(): Registry {
-    const { options, headers, tls } = this.#parts
+    const { options, headers, tls, logger } = this.#parts
     const { cluster, registry = this.#embedded! } = options
     if (isRegistry(registry)) return registry
     // Validates the options now, before the first attempt.
     void registryClient(registry, cluster).close()
-    return new ReopeningRegistry(() => registryClient(registry, cluster, { headers, tls }))
+    const warn = (message: string) => warnOperator(logger, {}, message)
+    return new ReopeningRegistry(() => registryClient(registry, cluster, { headers, tls }, warn))
   }
 
   /** True if `url` is this node's own health check, which is exempt from network restrictions. */

@@ -23,14 +23,16 @@ export interface ClusterNames {
 /**
  * Creates a client for the cluster registry (shared membership state), hosted on PostgreSQL, on Redis or on other nodes.
  * @param credentials sent with each request to another node
+ * @param warn gets warnings of settings that can lose data; by default they are process warnings
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
 export function registryClient(
   address: string | RedisOptions,
   { prefix, name }: ClusterNames,
   credentials: { readonly headers?: PeerHeaders; readonly tls?: PeerTls | undefined } = {},
+  warn?: (message: string) => void,
 ): Registry {
-  if (typeof address !== 'string') return new RedisRegistry(address, prefix, name)
+  if (typeof address !== 'string') return new RedisRegistry(address, prefix, name, warn)
   assertRegistryUrl(address)
   if (POSTGRES_URL.test(address))
     return new PostgresRegistry(machineEnv, address, `${prefix}:${name}`)
@@ -43,7 +45,7 @@ export function registryClient(
     return new KeepersClient(machineEnv, connectors)
   }
   if (/^https?:/.test(address)) return new RemoteRegistry({ url: address, name, ...credentials })
-  return new RedisRegistry({ url: address }, prefix, name)
+  return new RedisRegistry({ url: address }, prefix, name, warn)
 }
 
 /** Tells an application's own registry from the address of one. */

@@ -49,6 +49,8 @@ export interface Head extends Point {
   readonly sameRedis: boolean
   /** The creation-time index includes all changes up to this sequence number. */
   readonly indexedTo: number
+  /** True if Redis has replicas, but would accept writes without them. */
+  readonly isFailoverUnsafe: boolean
   /** Redis's memory use. Only the heartbeat script reports it. */
   readonly memory: Memory | undefined
 }
@@ -60,7 +62,8 @@ export interface Head extends Point {
 export function parseHead(fields: readonly (string | null)[]): Head | undefined {
   const [format, nodeId, epoch, runs, seq, released] = fields
   const [mark, rewinds, holder, term, beat, redis] = fields.slice(6)
-  const [formerly, acknowledgedTo, gcRevision, indexedTo, full, used, max] = fields.slice(12)
+  const [formerly, acknowledgedTo, gcRevision, indexedTo, unsafeFailover] = fields.slice(12)
+  const [full, used, max] = fields.slice(17)
   if (format === null || format === undefined) return undefined
   if (Number(format) > FORMAT) throw skerryError('DATA_DIR_NEWER', Number(format), FORMAT)
   return {
@@ -79,6 +82,7 @@ export function parseHead(fields: readonly (string | null)[]): Head | undefined 
     lease: { holder: holder!, term: term!, beat: beat! },
     sameRedis: redis === 'same',
     indexedTo: Number(indexedTo),
+    isFailoverUnsafe: unsafeFailover === '1',
     memory:
       full === undefined
         ? undefined

@@ -6,6 +6,7 @@
 import { STAMP_DIGITS } from '../../../store/layout.ts'
 import type { Client, RedisOptions } from '../connection.ts'
 import { newClient } from '../driver.ts'
+import { UNSAFE_FAILOVER } from '../failover.ts'
 import { COMMIT, EVEN_IF_FULL, INDEX_DELETES } from './commit-script.ts'
 
 /** The Redis keys that every script receives, in this order. */
@@ -75,7 +76,7 @@ end
 ${SAME_REDIS}`
 
 /** Lua function that returns the store's metadata, in the form that `parseHead` reads. */
-const HEAD = `
+const HEAD = `${UNSAFE_FAILOVER}
 local function tellHead()
   local told = redis.call('HMGET', head, 'format', 'nodeId', 'epoch', 'runs', 'seq', 'released',
     'mark', 'rewinds', 'holder', 'term', 'beat')
@@ -84,6 +85,7 @@ local function tellHead()
   told[14] = whole(number('acknowledgedTo'))
   told[15] = whole(number('remains'))
   told[16] = whole(number('indexedTo'))
+  told[17] = unsafeFailover()
   return told
 end
 `
@@ -224,8 +226,8 @@ if field('holder') == ARGV[1] and field('term') == ARGV[2] then
   if sameRedis() then redis.call('HSET', head, redisNow()) end
 end
 local told = tellHead()
-told[17], told[18] = refusal and 'full' or '', info('memory', 'used_memory')
-told[19] = info('memory', 'maxmemory')
+told[18], told[19] = refusal and 'full' or '', info('memory', 'used_memory')
+told[20] = info('memory', 'maxmemory')
 return told
 `,
 

@@ -5,6 +5,7 @@ import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../../core/hlc.ts'
 import { DeferredVersions } from '../../../store/clock/deferred.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import { PeerLedger } from '../../../store/epochs/peer-ledger.ts'
+import { FailoverWarning } from '../failover.ts'
 import { Committer } from './committer.ts'
 import { RedisDigests } from './digests.ts'
 import { checkDurability } from './durability.ts'
@@ -29,6 +30,7 @@ export interface Opened {
   readonly tombstoneTtlMs: number | undefined
   readonly head: Head
   readonly durable: boolean
+  readonly warn?: ((message: string) => void) | undefined
 }
 
 /**
@@ -49,6 +51,7 @@ export class NodeServer {
   readonly relay: RedisRelay
   readonly env: Env
   readonly #options: ResolvedRedisOptions
+  readonly #failover: FailoverWarning
   readonly #leadListeners = new Set<(leads: boolean) => void>()
   readonly gcMetadata: GcMetadata
   #ledger: PeerLedger
@@ -69,12 +72,14 @@ export class NodeServer {
   #mayHaveDeferred = false
   #closing: Promise<void> | undefined
 
-  constructor({ keyspace, options, env, maxClockDriftMs, tombstoneTtlMs, head, durable }: Opened) {
+  constructor(opened: Opened) {
+    const { keyspace, options, env, maxClockDriftMs, tombstoneTtlMs, head, durable } = opened
     this.id = randomId(env)
     this.env = env
     this.#options = options
     this.keyspace = keyspace
     this.#durable = durable
+    this.#failover = new FailoverWarning('store', opened.warn)
     this.health = new RedisHealth(env, options.leaseMs)
     this.relay = new RedisRelay(keyspace, env, options.timeoutMs)
     const drift = maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
@@ -119,6 +124,7 @@ export class NodeServer {
   }
 
   async begin(head: Head): Promise<void> {
+    this.#failover.note(head.isFailoverUnsafe)
     await this.follower.open({ seq: head.seq, released: head.released })
     this.keyspace.follow({
       back: () => this.#beatNow(),
@@ -318,6 +324,7 @@ export class NodeServer {
     if (head !== undefined) this.#seqAtLastBeat = head.seq
     if (head !== undefined && head.gcRevision !== this.gcMetadata.revision)
       await this.gcMetadata.load()
+    if (head !== undefined) this.#failover.note(head.isFailoverUnsafe)
     if (head?.memory) this.health.noteMemory(head.memory)
     await this.#restore()
     if (this.#isRewound) this.follower.publishRewind()

@@ -68,6 +68,7 @@ export class RedisStore implements port.Store {
         tombstoneTtlMs,
         head,
         durable,
+        warn: node.warn,
       })
       await server.begin(head)
       return new RedisStore(server)

@@ -1,0 +1,39 @@
+/**
+ * A Lua function that returns '1' if Redis has replicas, but would accept writes without them. `INFO` counts good
+ * replicas only while both `min-replicas-to-write` and `min-replicas-max-lag` are set. Unlike `CONFIG GET`, it is
+ * allowed on hosted servers.
+ */
+export const UNSAFE_FAILOVER = `
+local function unsafeFailover()
+  local text = redis.call('INFO', 'replication')
+  local isUnsafe = string.find(text, 'connected_slaves:[1-9]') and not string.find(text, 'min_slaves_good_slaves')
+  return isUnsafe and '1' or ''
+end
+`
+
+const RISKS = {
+  store: 'acknowledge writes that are then lost',
+  registry: 'lose job keys and checkpoints, and let a job run twice',
+}
+
+/** Warns each time that Redis becomes unsafe to fail over. Replicas and settings can change while it runs. */
+export class FailoverWarning {
+  readonly #use: keyof typeof RISKS
+  readonly #warn: (message: string) => void
+  #isUnsafe = false
+
+  constructor(use: keyof typeof RISKS, warn = (message: string) => process.emitWarning(message)) {
+    this.#use = use
+    this.#warn = warn
+  }
+
+  note(isUnsafe: boolean): void {
+    if (isUnsafe === this.#isUnsafe) return
+    this.#isUnsafe = isUnsafe
+    if (!isUnsafe) return
+    this.#warn(
+      `the Redis of the ${this.#use} has replicas, but accepts writes without them, so in a failover the old master ` +
+        `can ${RISKS[this.#use]}: run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 5 on all three`,
+    )
+  }
+}
