@@ -93,7 +93,10 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#local = { id, zone: undefined, region: undefined, available: true }
     const [store, peers] = [this.#store, this.#peers]
     peers.setLeaving(id, store?.isLeaving === true)
-    const heard = (id: string, page: ReplicaPage) => this.#conditions.note(id, page)
+    const heard = (id: string, page: ReplicaPage) => {
+      this.#conditions.note(id, page)
+      this.#consumers.notePeer(id, page.consumers ?? [])
+    }
     const nodes =
       store && transport && new Nodes({ options: this.#options, store, transport, peers, heard })
     this.#conditions = new PeerConditions({
@@ -146,6 +149,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
         isDroppingStore(storage) ? storage.startFor(wallMs(this.#options.env)) : '',
       start: () => this.#retention?.start ?? '',
       stuck: (name, key, error) => this.emit('consumerStuck', name, key, error),
+      duplicate: (name, peer) => this.emit('consumerDuplicate', name, peer),
+      replay: (name, key) => this.emit('consumerReplay', name, key),
+      isUp: (peer) => peers.get(peer)?.available === true,
       missed: (name, events) => this.emit('consumerMissed', name, events),
       runInBackground: (work) => this.#antiEntropy.runInBackground(work),
       failed: (error) => this.#failed(error),
@@ -344,6 +350,11 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   consume(name: string, handler: EventHandler, options: ConsumeOptions = {}): Consumer {
     this.#readerFor('consume')
     return this.#consumers.begin(name, handler, options)
+  }
+
+  /** Lists the consumers whose progress is on this node, whether they run or not. */
+  consumerNames(): Promise<string[]> {
+    return this.#consumers.names()
   }
 
   /**

@@ -261,7 +261,7 @@ function bodyOf(status: number, body: string): string {
 }
 
 function readPage(value: unknown): ReplicaPage {
-  const { rows, more, summary, log, isRefilling, isLeaving } = (value ?? {}) as Readonly<
+  const { rows, more, summary, log, isRefilling, isLeaving, consumers } = (value ?? {}) as Readonly<
     Record<keyof ReplicaPage, unknown>
   >
   const isRow = (row: unknown): row is ReplicaRow =>
@@ -276,6 +276,9 @@ function readPage(value: unknown): ReplicaPage {
     log: isLogExtent(log) ? log : undefined,
     ...(isRefilling === true && { isRefilling }),
     ...(isLeaving === true && { isLeaving }),
+    ...(Array.isArray(consumers) && {
+      consumers: consumers.filter((name) => typeof name === 'string'),
+    }),
   }
 }
 

@@ -82,6 +82,8 @@ export interface ReplicaPage {
   readonly isRefilling?: boolean
   /** True if the node is being decommissioned. It takes no replicas, and those that it has don't count. */
   readonly isLeaving?: boolean
+  /** The names of the consumers that run on the node. Nodes up to 0.3.0 don't send them. */
+  readonly consumers?: readonly string[] | undefined
 }
 
 export interface StoredReplica {

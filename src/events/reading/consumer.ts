@@ -2,7 +2,7 @@ import { backoffMs } from '../../core/backoff.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
 import { keyAt, keyTimeMs, wallMs } from '../log/key.ts'
-import type { RecordChange, Records } from '../log/records.ts'
+import { type RecordChange, type Records, under } from '../log/records.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
 import {
   consumerNames,
@@ -35,6 +35,8 @@ export interface ConsumerStatus {
   /** The event at which the handler has failed three times, or has been for a minute. No later one is handled. */
   readonly stuck?: { readonly key: string; readonly failures: number; readonly forMs: number }
   readonly expired?: ExpiredEvents
+  /** The other nodes that run a consumer of this name, and so handle the same events; absent if there are none. */
+  readonly alsoOn?: readonly string[]
 }
 
 export interface ConsumerHost {
@@ -49,6 +51,9 @@ export interface ConsumerHost {
   failed(error: unknown): void
   stuck(name: string, key: string, error: unknown): void
   missed(name: string, events: number): void
+  duplicate(name: string, peer: string): void
+  replay(name: string, key: string): void
+  isUp(peer: string): boolean
   runInBackground(work: () => Promise<unknown>): void
 }
 
@@ -67,6 +72,7 @@ export class Consumer {
   readonly name: string
   readonly #host: ConsumerHost
   readonly #unread: UnreadEvents
+  readonly #alsoOn: () => readonly string[]
   readonly #handler: EventHandler
   readonly #options: ConsumeOptions
   readonly #position: string
@@ -75,6 +81,8 @@ export class Consumer {
   readonly ended: Promise<void>
   /** The consumer's saved position: all events with lower keys have been handled. */
   #from: string
+  /** A first event below this key may have been handled on another disk. Empty if no check is due. */
+  #replayBelow: string
   #recent = ''
   #lateScanAt = -Infinity
   /** The event that is being handled, with the monotonic time of the first attempt. */
@@ -85,19 +93,25 @@ export class Consumer {
 
   /** Starts consuming events. */
   constructor(
-    host: ConsumerHost & { readonly unread: UnreadEvents },
+    host: ConsumerHost & {
+      readonly unread: UnreadEvents
+      readonly alsoOn: () => readonly string[]
+    },
     name: string,
     handler: EventHandler,
     options: ConsumeOptions,
   ) {
     this.#unread = host.unread
+    this.#alsoOn = host.alsoOn
     this.name = name
     this.#host = host
     this.#handler = handler
     this.#options = options
     this.#position = progressKeys(name).position
     this.#handledPrefix = progressKeys(name).handled
-    this.#from = host.records.get(this.#position) ?? options.from ?? ''
+    const from = host.records.get(this.#position) ?? options.from
+    this.#from = from ?? ''
+    this.#replayBelow = from === undefined ? keyAt(wallMs(host.env) - OVERLAP_MS) : ''
     this.ended = this.#run()
   }
 
@@ -117,11 +131,13 @@ export class Consumer {
     const forMs = Math.round(env.monotonicMs() - sinceMs)
     const isStuck = key !== undefined && (failures >= STUCK_FAILURES || forMs >= STUCK_MS)
     const expired = this.#unread.expired(this.#host.start())
+    const alsoOn = this.#alsoOn()
     return {
       name: this.name,
       lagMs: Math.max(0, nowMs - (this.#behindSinceMs ?? nowMs)),
       ...(isStuck && { stuck: { key, failures, forMs } }),
       ...(expired && { expired }),
+      ...(alsoOn.length > 0 && { alsoOn }),
     }
   }
 
@@ -179,11 +195,19 @@ export class Consumer {
     const { records } = this.#host
     for await (const batch of this.#host.scan(range)) {
       for (const event of batch) {
+        if (event.key < this.#replayBelow) await this.#checkReplay(event.key)
         if (this.#isClosed) return
         if (records.get(this.#handledPrefix + event.key) === undefined) await this.#handle(event)
         saw?.(event.key)
       }
     }
+  }
+
+  /** A new consumer looks the same as one whose disk was replaced, so this reports both, and stops neither. */
+  async #checkReplay(key: string): Promise<void> {
+    const handled = await this.#host.records.range({ ...under(this.#handledPrefix), limit: 1 })
+    this.#replayBelow = ''
+    if (handled.length === 0 && this.#from === '') this.#host.replay(this.name, key)
   }
 
   async #handle({ key, text }: StoredText): Promise<void> {
@@ -224,6 +248,8 @@ export class Consumers {
   readonly #host: ConsumerHost
   readonly #running = new Map<string, Consumer>()
   readonly #unread = new Map<string, UnreadEvents>()
+  /** For each running consumer, the peers that last said that they run one of its name. */
+  readonly #duplicates = new Map<string, Set<string>>()
 
   constructor(host: ConsumerHost) {
     this.#host = host
@@ -241,9 +267,15 @@ export class Consumers {
       throw skerryError('OPTION_INVALID', 'name', name, 'a consumer of this name runs already')
     }
     const unread = this.#unreadOf(name, options.from)
-    const consumer = new Consumer({ ...this.#host, unread }, name, handler, options)
+    const peers = new Set<string>()
+    const alsoOn = () => [...peers].filter((peer) => this.#host.isUp(peer)).sort()
+    const consumer = new Consumer({ ...this.#host, unread, alsoOn }, name, handler, options)
     this.#running.set(name, consumer)
-    void consumer.ended.then(() => this.#running.delete(name))
+    this.#duplicates.set(name, peers)
+    void consumer.ended.then(() => {
+      this.#running.delete(name)
+      this.#duplicates.delete(name)
+    })
     // Waits a turn, so that the caller can add listeners first.
     this.#host.runInBackground(async () => {
       await Promise.resolve()
@@ -254,6 +286,23 @@ export class Consumers {
 
   get status(): ConsumerStatus[] {
     return [...this.#running.values()].map((consumer) => consumer.status())
+  }
+
+  async names(): Promise<string[]> {
+    const names = new Set(this.#running.keys())
+    for await (const name of consumerNames(this.#host.records)) names.add(name)
+    return [...names]
+  }
+
+  /** Notes the consumers that a peer runs. They come with each page, so a duplicate is known before its first event. */
+  notePeer(peer: string, names: readonly string[]): void {
+    for (const [name, peers] of this.#duplicates) {
+      if (!names.includes(name)) peers.delete(peer)
+      else if (!peers.has(peer)) {
+        peers.add(peer)
+        this.#host.duplicate(name, peer)
+      }
+    }
   }
 
   /** Counts the unread events among those that are about to expire, also for consumers that don't run now. */

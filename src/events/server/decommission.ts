@@ -62,19 +62,21 @@ export class DecommissionJob {
       this.#state = state
       this.#begun = undefined
     }
-    this.#coordinator.decommission({ onProgress }).then(
-      (report) => {
-        const consumers = this.#coordinator.status().consumers?.map(({ name }) => name) ?? []
-        end({ id, phase: 'verified', consumers, ...report })
-        // A run that the program had started itself reports no progress here.
-        begun.resolve()
-      },
-      (error: Error) => {
-        const code = error instanceof SkerryError ? error.code : 'SKERRY_INTERNAL'
-        end({ id, phase: 'failed', code, message: messageOf(error) })
-        begun.reject(error)
-      },
-    )
+    this.#coordinator
+      .decommission({ onProgress })
+      .then(async (report) => ({ consumers: await this.#coordinator.consumerNames(), ...report }))
+      .then(
+        (report) => {
+          end({ id, phase: 'verified', ...report })
+          // A run that the program had started itself reports no progress here.
+          begun.resolve()
+        },
+        (error: Error) => {
+          const code = error instanceof SkerryError ? error.code : 'SKERRY_INTERNAL'
+          end({ id, phase: 'failed', code, message: messageOf(error) })
+          begun.reject(error)
+        },
+      )
     return begun.promise
   }
 }

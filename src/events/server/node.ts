@@ -21,7 +21,7 @@ import { EventDamage } from './damage.ts'
 import { inRounds } from './shares.ts'
 import { EventMembership } from './membership.ts'
 import { eventRoutes, refuseRepeats, unreachableOf } from './routes.ts'
-import type { Logger } from '../../server/log.ts'
+import { type Logger, warnOperator } from '../../server/log.ts'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 import type { Reach } from '../../runtime/http.ts'
@@ -88,6 +88,16 @@ export class EventNode {
     })
     this.coordinator.on('consumerMissed', (consumer, events) => {
       logger.error({ consumer, events }, 'events expired before a consumer had read them')
+    })
+    this.coordinator.on('consumerDuplicate', (consumer, peer) => {
+      const message = `the consumer '${consumer}' also runs on ${peer}, so each event is handled on both nodes: run it on one, or give each its own name`
+      warnOperator(logger, { consumer, peer }, message)
+    })
+    this.coordinator.on('consumerReplay', (consumer, key) => {
+      const message =
+        `the consumer '${consumer}' has no saved progress on this node, and starts at the oldest event, ${key}. ` +
+        "If it has run on another machine, it repeats those events: stop it, and restore that machine's backup or set its option 'from'"
+      warnOperator(logger, { consumer, key }, message)
     })
     this.log.on('error', (error) => logger.error({ err: error }, 'event log'))
     this.log.on('intervalClosed', (interval) => logger.info({ interval }, 'interval closed'))

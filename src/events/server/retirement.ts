@@ -72,7 +72,7 @@ export class Retirement {
   async auditEvents(): Promise<OnlyHere[]> {
     const { id, coordinator, replicationFactor, hasSweeps } = this.#parts
     const { onlyHere, atRisk, conflicts, unreachable } = await coordinator.audit()
-    const { hints, consumers = [], peers, leavingPeers = [] } = coordinator.status()
+    const { hints, peers, leavingPeers = [] } = coordinator.status()
     const isTooSmall = peers - leavingPeers.length < Math.max(1, replicationFactor - 1)
     // Sweeps make no copies in place of those on a node that is down.
     const stays = replicationFactor === 1 || unreachable.length > 0 || isTooSmall || !hasSweeps
@@ -90,8 +90,8 @@ export class Retirement {
       found.push({ what, stays: true })
     }
     if (hints > 0) found.push({ what: `${counted(hints, 'hint')} for other members` })
-    for (const { name } of consumers) {
-      found.push({ what: `the progress of the running consumer '${name}'`, stays: true })
+    for (const name of await coordinator.consumerNames()) {
+      found.push({ what: `the progress of the consumer '${name}'`, stays: true })
     }
     return found
   }

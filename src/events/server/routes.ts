@@ -121,7 +121,7 @@ function operatorRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesO
   })
 }
 
-function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void {
+function replicaRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesOptions): void {
   app.post<{ Body: string }>('/replicas', { bodyLimit: REPLICAS_BODY_LIMIT }, async (request) => {
     const { answers, valid } = readReplicas(request.body ?? '')
     const errors = await log.writeReplicas(valid)
@@ -156,7 +156,8 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
       const rows: ReplicaRow[] = []
       for (const [key, text] of page.rows)
         rows.push([key, text.length > most ? standInFor(text, machineEnv) : text])
-      return { ...page, rows }
+      const consumers = coordinator.status().consumers?.map(({ name }) => name)
+      return { ...page, rows, consumers }
     })
   })
 }
