@@ -90,8 +90,8 @@ export const UNCONNECTED: SyncState = Object.freeze({
   ...{ storage: undefined, noRoomFor: [], lastError: undefined },
 })
 
-/** The lists of the sync state with writes that did not take effect. */
-export type Undone = 'refused' | 'overruled'
+/** The fields of the sync state with work that did not take effect. */
+export type Undone = 'refused' | 'overruled' | 'files'
 
 type Decide = (
   what: 'retry' | 'dismiss' | 'catchUp',
@@ -157,7 +157,11 @@ export class SyncStatus {
     return this.#decide('retry', pattern)
   }
 
-  /** Discards refused and overruled writes: all, or those at a path or glob. `only` spares the other list. */
+  /**
+   * Permanently discards refused and overruled writes, refused files, and the warnings about unattached references:
+   * all, or those at a path or glob. A write that is being retried is pending, and stays.
+   * @param only `overruled` for just those writes, `refused` for all the rest, or `files` to spare all writes
+   */
   dismiss(pattern = EVERYTHING, only?: Undone): Promise<void> {
     return this.#decide('dismiss', pattern, only)
   }

@@ -141,3 +141,17 @@ test('a sale arrives whose refusal was lost, though a later one was taken and th
   cutter.mend()
   await expect.poll(sales).toEqual([2, 1])
 })
+
+test('a refused file can be dismissed without the refused writes', async () => {
+  const tokenFile = `${await directory()}/tokens.json`
+  await tokensFor(tokenFile, 'sales/*')
+  const server = await runningNode({ tokenFile, maxFileBytes: 10 })
+  const client = connected(server.url, { offline: true, token })
+  const { sync } = client
+  await untilOnline(client)
+  await expect(client.set('reports/1', 1)).rejects.toMatchObject({ status: 403 })
+  await client.set('sales/1', await client.files.put(new Uint8Array(11)))
+  await expect.poll(() => sync.state.files.error?.status).toBe(413)
+  await sync.dismiss('**', 'files')
+  await expect.poll(() => [sync.state.files.unsent, sync.state.refused.length]).toEqual([0, 1])
+})
