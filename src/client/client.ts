@@ -117,6 +117,7 @@ export class Client {
     }
     this.#connection = new Connection(resolved, {
       identified: (token) => this.#offline?.identify(token),
+      signedOut: () => this.#forgetUser(),
       opened: (hello) => void this.#opened(hello),
       message: (id, body) => this.#message(id, body),
       lost: (reason) => this.#lost(reason),
@@ -490,9 +491,7 @@ export class Client {
     this.#hello = hello
     this.#hasTriedConnecting = true
     const { principal, rights, leader } = hello
-    // Offline mode clears its watches when it changes storages.
-    if (this.#offline === undefined && principal !== (this.sync.state.principal ?? principal))
-      for (const shared of this.#watches.values()) shared.clear()
+    if (principal !== (this.sync.state.principal ?? principal)) this.#forgetUser()
     this.sync.change({ principal, rights: copyOf(rights), leader })
     this.#requests.opened()
     // Report `online` only once the outbox is read: online with no pending writes must mean delivered.
@@ -503,6 +502,13 @@ export class Client {
     if (this.#hello !== hello) return
     if (!this.sync.state.online) this.sync.change({ online: true })
     for (const shared of this.#watchesById.values()) this.#subscribe(shared)
+  }
+
+  #forgetUser(): void {
+    // Offline mode does this when it changes storages.
+    if (this.#offline) return
+    for (const shared of this.#watches.values()) shared.clear()
+    this.sync.change({ principal: undefined, rights: undefined })
   }
 
   #lost(reason: ClientError | undefined): void {

@@ -10,7 +10,7 @@ import type { EventSource, Platform, SocketLike } from './platform.ts'
 import { Renewal } from './renewal.ts'
 import type { SignedIn } from './sign-in.ts'
 import { findRefusal } from './token-check.ts'
-import { afterSignIn, subjectOf, type TokenSource } from './token-source.ts'
+import { afterSignIn, sessionOf, type TokenSource } from './token-source.ts'
 import { httpUrlOf } from './url.ts'
 
 /** The time to wait for a device's token. After that, the client opens the offline storage that was used last. */
@@ -29,8 +29,8 @@ const RETURN_MS = 5000
 
 /**
  * While all nodes refuse the token, only every tenth attempt opens a socket, and the others ask over HTTP. Firefox delays
- * sockets by up to a minute after failed ones, which would hold up the next sign-in. HTTP alone won't do, since a proxy
- * may refuse only that.
+ * sockets by up to a minute after failed ones, which would hold up the next sign-in. HTTP alone won't do, since a socket
+ * may carry credentials that a request lacks, such as a cookie.
  */
 const ATTEMPTS_PER_SOCKET = 10
 
@@ -75,6 +75,8 @@ export interface Hello {
 export interface ConnectionHost {
   /** Called before each connection attempt. `token` is empty if none is set, undefined if it is unavailable. */
   identified(token: string | undefined): void
+  /** Called when the tokens are no longer those of the user who had signed in. */
+  signedOut(): void
   opened(hello: Hello): void
   message(id: number, body: string): void
   /** Called when the connection is lost, or without a reason when it is left for another node. */
@@ -123,6 +125,8 @@ export class Connection {
   #cancelTimer: () => void = () => undefined
   /** The authentication error, while the node refuses the token. */
   #refusal: ClientError | undefined
+  /** True if that refusal came from all nodes at the last check, and from no proxy. */
+  #isUnanimous = false
 
   constructor(target: Target, host: ConnectionHost) {
     this.#target = this.#configured = target
@@ -191,15 +195,18 @@ export class Connection {
   }
 
   #identify(tokens: Tokens): void {
-    this.#subject = subjectOf(this.#target, tokens)
-    this.#host.identified(tokens(this.#target.urls[0]!) ?? '')
+    const [before, session] = [this.#subject, sessionOf(this.#target, tokens)]
+    this.#subject = session?.subject
+    this.#host.identified(tokens(this.#target.urls[0]!) || (session?.token ?? ''))
+    if (before !== undefined && before !== this.#subject) this.#host.signedOut()
   }
 
   /** Asks the app for its tokens, and connects anew if somebody has signed in or out. */
   async #followUser(): Promise<void> {
     const target = this.#target
     const tokens = await this.#tokens()
-    if (target === this.#target && this.#renews && subjectOf(target, tokens) !== this.#subject)
+    if (target !== this.#target || !this.#renews) return
+    if (sessionOf(target, tokens)?.subject !== this.#subject)
       this.#switchUser({ ...target }, tokens)
   }
 
@@ -244,11 +251,11 @@ export class Connection {
       // Somebody may have signed in meanwhile.
       if (target !== this.#target) return
       this.#identify(tokens)
-      if (this.#refusal && this.#retries % ATTEMPTS_PER_SOCKET > 0) {
+      if (this.#refusal && this.#isUnanimous && this.#retries % ATTEMPTS_PER_SOCKET > 0) {
         cancel()
-        const isRefused = await this.#checkTokens(tokens)
-        if (target !== this.#target) return
-        if (isRefused) return this.#reconnectLater()
+        await this.#checkTokens(tokens)
+        if (target !== this.#target || this.#socket) return
+        if (this.#isUnanimous) return this.#reconnectLater()
       }
       if (this.#closed || this.#frozen || this.#socket || this.#cancelDial) return
       this.#cancelDial = dial(target, tokens, (dialed) => {
@@ -353,14 +360,14 @@ export class Connection {
     })
   }
 
-  /** Reports a refusal of the tokens. Resolves to true if all nodes refuse them. */
-  async #checkTokens(tokens: Tokens): Promise<boolean> {
+  async #checkTokens(tokens: Tokens): Promise<void> {
     const target = this.#target
     const found = await findRefusal(target, tokens, this.#acceptedTokens)
-    if (this.#socket || this.#closed || target !== this.#target || found === undefined) return false
+    if (this.#socket || this.#closed || target !== this.#target) return
+    this.#isUnanimous = found?.isUnanimous === true
+    if (found === undefined) return
     if (found.refusal?.message !== this.#refusal?.message) this.#refusal = found.refusal
     if (this.#refusal !== undefined) this.#host.refused(this.#refusal)
-    return found.isUnanimous === true
   }
 
   #resetIdleTimer(): void {

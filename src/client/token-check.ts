@@ -24,24 +24,30 @@ export async function findRefusal(
   const otherTokens = urls.filter((_, at) => answers[at]?.status !== 401).map(tokens)
   for (const [at, url] of urls.entries()) {
     if (answers[at]?.status !== 401) continue
-    const [token, refusal] = [tokens(url), await refusalIn(answers[at])]
+    const [token, { refusal, isFromNode }] = [tokens(url), await refusalIn(answers[at])]
     // A sign-in holds only at the node that gave it. So this refusal is no news if another node may be that one.
     const isForeign = token
       ? sessionToken(token) && otherTokens.includes(token) && accepted.get(url) !== token
       : otherTokens.some(Boolean)
     if (!isForeign || refusal.message.includes('expired'))
-      return { refusal, isUnanimous: otherTokens.length === 0 }
+      return { refusal, isUnanimous: isFromNode && otherTokens.length === 0 }
   }
   return { refusal: undefined }
 }
 
-async function refusalIn(answer: HttpResponse): Promise<ClientError> {
+async function refusalIn(
+  answer: HttpResponse,
+): Promise<{ refusal: ClientError; isFromNode: boolean }> {
+  const code = 'SKERRY_UNAUTHENTICATED'
+  let isFromNode = false
   let message = 'the node needs a token that is valid; sign in again'
   try {
+    const body = (await answer.json()) as ClientError
+    isFromNode = body.code === code
     // Replace the node's advice, which is about HTTP headers.
-    message = ((await answer.json()) as Error).message.replace(/(;[^;]*)?$/, '; sign in again')
+    message = body.message.replace(/(;[^;]*)?$/, '; sign in again')
   } catch {
     // A proxy has answered in the node's place.
   }
-  return new ClientError({ code: 'SKERRY_UNAUTHENTICATED', status: 401, message })
+  return { refusal: new ClientError({ code, status: 401, message }), isFromNode }
 }

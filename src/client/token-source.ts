@@ -1,4 +1,4 @@
-import { sessionToken } from '../core/session.ts'
+import { type SessionToken, sessionToken } from '../core/session.ts'
 import type { Tokens } from './dial.ts'
 import type { SignedIn } from './sign-in.ts'
 
@@ -38,7 +38,7 @@ export function afterSignIn<Source extends TokenSource>(app: Source, own: Tokens
   return { ...app, tokens, onToken }
 }
 
-/** Identifies the user who has signed in; undefined if no token is from a sign-in. */
-export function subjectOf({ urls }: TokenSource, tokens: Tokens): string | undefined {
-  return urls.map((url) => sessionToken(tokens(url))?.subject).find(Boolean)
+/** Returns the first token that is from a sign-in. A node that was unreachable at that time has given none. */
+export function sessionOf({ urls }: TokenSource, tokens: Tokens): SessionToken | undefined {
+  return urls.map((url) => sessionToken(tokens(url))).find(Boolean)
 }

@@ -204,6 +204,20 @@ describe('the client', () => {
     },
   )
 
+  test('drops the values of its watches at a sign-out in another tab', async () => {
+    const { office, token } = await scene()
+    let stored = token
+    const device = await Device.online(office.url, { token: () => stored })
+    const { client, window } = device
+    await client.set('sales/1', 1)
+    const watch = client.watch('sales/*')
+    await expect.poll(() => watch.value).toHaveLength(1)
+    stored = ''
+    window.dispatchEvent(new Event('storage'))
+    await expect.poll(() => device.run(1).then(() => watch.failure?.status)).toBe(401)
+    expect([watch.value, client.sync.state.principal]).toEqual([undefined, undefined])
+  })
+
   test('stays signed in if its token function never returns what onToken got', async () => {
     const { office, pass, token } = await scene()
     const device = new Device(office.url, { token: () => token })
