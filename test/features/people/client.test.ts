@@ -233,3 +233,59 @@ test('without a connection, a shared device names its user and the unsent work o
   token = ada.token
   await expect.poll(() => sync.state).toMatchObject({ principal: 'ada', pending: 1, stranded: [] })
 })
+
+/** A device on which Ada has left an unsent write, and whose client has noticed that her token is gone. */
+async function afterSignOut() {
+  const { office } = await officeWith({ people })
+  const line = await lineTo(office.url)
+  const options = { offline: 'van', directory: await directory() }
+  let saved = ''
+  const client = opened(line.url, {
+    ...options,
+    token: () => saved,
+    onToken: ({ token }) => (saved = token),
+  })
+  const { token } = await client.signIn(as('ada'))
+  line.cut()
+  await expect.poll(() => client.sync.state.online).toBe(false)
+  await client.set('sales/1', 1)
+  saved = ''
+  await expect.poll(() => client.sync.state).toMatchObject({ principal: undefined, pending: 0 })
+  const pendingOfAda = async (): Promise<number> => {
+    const { sync } = opened(line.url, { ...options, token })
+    await expect.poll(() => sync.state.ready).toBe(true)
+    return sync.state.pending
+  }
+  return { client, pendingOfAda }
+}
+
+test("erase() covers the user's data although the app has removed the token first", async () => {
+  const { client, pendingOfAda } = await afterSignOut()
+  await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
+  await client.erase({ unsent: true })
+  expect(await pendingOfAda()).toBe(0)
+})
+
+test("erasing a guest's unsent writes spares those of the user before", async () => {
+  const { client, pendingOfAda } = await afterSignOut()
+  await client.set('sales/2', 2)
+  await client.erase({ unsent: true })
+  expect(await pendingOfAda()).toBe(1)
+})
+
+test('the data of a user who has a token for the second node only is hidden after the sign-out', async () => {
+  const { office } = await officeWith({ people })
+  const [first, second] = [await lineTo(office.url), await lineTo(office.url)]
+  first.cut()
+  const saved = new Map([[second.url, (await signIn(second.url, as('ada'))).token]])
+  const options = { offline: 'van', directory: await directory() }
+  const open = () =>
+    opened([first.url, second.url], { ...options, token: (node) => saved.get(node) ?? '' })
+  const ada = open()
+  await ada.sync.caughtUp()
+  await ada.set('sales/1', 1)
+  await ada.close()
+  second.cut()
+  saved.clear()
+  await expect(open().get('sales/1')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+})

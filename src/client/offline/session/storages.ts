@@ -25,6 +25,11 @@ export class Storages {
     return this.#map
   }
 
+  /** Reads the map with the changes of other tabs. */
+  readMap(): Promise<StorageMap> {
+    return this.#database(this.#host.name).read(['record'], mapIn)
+  }
+
   get all(): UserStorage[] {
     return [...new Set([this.#host.name, ...Object.values(this.#map)])].map((name) =>
       this.named(name),
