@@ -50,6 +50,7 @@ async function discouraged(): Promise<Connection> {
   const ignore = (): void => undefined
   const user = {
     identified: ignore,
+    signedOut: ignore,
     opened: ignore,
     message: ignore,
     lost: ignore,

@@ -1,4 +1,3 @@
-import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { connect, type SignedIn } from '../../../src/client.ts'
@@ -188,7 +187,8 @@ describe('the client', () => {
       ])('follows %s in another tab', async (_, user, state) => {
         const { office, pass } = await scene()
         let stored = ''
-        const onToken = async ({ token }: SignedIn) => (stored = await setImmediate(token))
+        const onToken = async ({ token }: SignedIn) =>
+          (stored = await new Promise<string>((resolve) => setImmediate(resolve, token)))
         const device = new Device(office.url, { token: () => stored, onToken })
         await device.client.signIn(as('ada'))
         await device.wake()
