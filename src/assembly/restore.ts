@@ -23,9 +23,9 @@ import {
   MANIFEST_FILE,
   RECORDS_FILE,
 } from '../server/backup/backup.ts'
+import { mayHaveFollowers } from '../server/backup/followers.ts'
 import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'
 import { lockDirectory } from '../store/sqlite/lock.ts'
-import { KnownPeers } from '../sync/peers/known.ts'
 
 /**
  * Restores the backup in `dir` into the data directory `data`. The node keeps its id. Its change feed gets a new epoch
@@ -113,12 +113,9 @@ async function restoreRecords(
     const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
     await store.renewEpoch()
     for (const plugin of plugins) await plugin.restored?.(engines)
-    const peers = new KnownPeers(store, [])
-    await peers.load()
+    const hasFollowers = await mayHaveFollowers(store)
     await store.close()
-    return {
-      hasFollowers: peers.all.some(({ follows, forgotten }) => follows !== false && !forgotten),
-    }
+    return { hasFollowers }
   } finally {
     for (const engine of engines.values()) await engine.close()
   }
