@@ -18,6 +18,8 @@ export interface RevertedPath {
 
 export interface RevertPage {
   readonly paths: readonly RevertedPath[]
+  /** The number of further paths, at which an earlier revert has left nothing to do. */
+  readonly alreadyReverted: number
   /** The globs of which this node may have evicted entries of the period. Those are not among the paths. */
   readonly evicted: readonly string[]
   readonly next?: string

@@ -77,7 +77,7 @@ export class Reverter {
     const slice = new TimeSlice(env)
     const candidates = await this.#changedSince(request, slice)
     const paths: RevertedPath[] = []
-    let [at, reported] = [0, 0]
+    let [at, reported, alreadyReverted] = [0, 0, 0]
     while (at < candidates.length && reported < PAGE_CHARACTERS) {
       const group: (() => Promise<RevertedPath>)[] = []
       let characters = 0
@@ -88,15 +88,18 @@ export class Reverter {
       ) {
         if (slice.isOver) await slice.next()
         const planned = await this.#plan(candidates[at++]!, request)
-        if (planned) group.push(planned.perform)
-        characters += planned?.characters ?? 0
+        if (planned === 'already-reverted') alreadyReverted++
+        else if (planned) {
+          group.push(planned.perform)
+          characters += planned.characters
+        }
       }
       const done = await Promise.all(group.map((perform) => perform()))
       paths.push(...done)
       reported += JSON.stringify(done).length
     }
     const isLast = at === candidates.length && at < PAGE_PATHS
-    const page = { paths, evicted: this.#evictedSince(request) }
+    const page = { paths, alreadyReverted, evicted: this.#evictedSince(request) }
     return isLast ? page : { ...page, next: candidates[at - 1]! }
   }
 
@@ -137,10 +140,16 @@ export class Reverter {
     const history = await this.#historyOf(path, request.mistake)
     const current = history.versions.at(-1)?.entry
     if (current === undefined) return undefined
-    const { restoration, ...found } = planRevert(history, request.mistake, this.#parts.store.nodeId)
-    if (restoration === undefined && found.caveats.length === 0) return undefined
+    const { restoration, isAffected, ...found } = planRevert(
+      history,
+      request.mistake,
+      this.#parts.store.nodeId,
+    )
+    const isSettled = restoration === undefined && found.caveats.length === 0
+    if (isSettled && !isAffected) return undefined
     const isShown = await this.#shownFields(path)
     if (isShown === undefined) return undefined
+    if (isSettled) return 'already-reverted'
     const left = { path, outcome: 'left', fields: [], numbers: [], ...found } as const
     const perform = async (): Promise<RevertedPath> => {
       const done = restoration ? await this.#restore(left, current, restoration, request) : left

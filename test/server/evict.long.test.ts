@@ -61,7 +61,7 @@ test('a shop sends a revert of evicted sales to its office, which takes the mist
     run(['revert', glob, '--since', since, '--url', url])
   const { code, stderr } = await revert(shop)
   expect([code, stderr]).toEqual([1, expect.stringMatching(/evicted .* sales.*at its leader/)])
-  expect((await revert(shop, 'other/*')).stderr).toMatch(/^Unless you have reverted it already/)
+  expect((await revert(shop, 'other/*')).stderr).toMatch(/^No write matches/)
   expect((await revert(office)).code).toBe(0)
   expect((await office.state.get('sales/1'))!.data).toEqual({ cents: 100 })
 })

@@ -31,7 +31,7 @@ interface Report extends Omit<RevertPage, 'next'> {
 }
 
 const NOTHING_FOUND =
-  "Unless you have reverted it already, compare the glob, the times and any --by with 'skerry history --since'. After a restore, first do what 'skerry status' says: other nodes may still have the mistake."
+  "No write matches. Compare the glob, the times and any --by with 'skerry history --since'. After a restore, first do what 'skerry status' says: other nodes may still have the mistake."
 
 const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
   'no-earlier-version': 'the history lacks the version before the change; take it from a backup',
@@ -93,7 +93,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     process.stderr.write(
       `This node may have evicted entries of ${naming(report.evicted)} that changed in that period. Revert those at its leader.\n`,
     )
-  const isEmpty = report.paths.length === 0
+  const isEmpty = report.paths.length + report.alreadyReverted === 0
   if (report.userId !== undefined) warnOfUserId(by!, report.userId)
   else if (isEmpty) process.stderr.write(`${NOTHING_FOUND}\n`)
   if (isEmpty || report.paths.some(hasFailed) || isMisspelled(report) || report.evicted.length > 0)
@@ -109,6 +109,7 @@ function untilOf(text: string): string {
 
 async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<Report> {
   const paths: RevertedPath[] = []
+  let alreadyReverted = 0
   let page: (RevertPage & Report) | undefined
   do {
     const body = JSON.stringify({
@@ -127,8 +128,9 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
     })
     page = JSON.parse(text) as RevertPage & Report
     paths.push(...page.paths)
+    alreadyReverted += page.alreadyReverted
   } while (page.next !== undefined)
-  return { paths, evicted: page.evicted, until: page.until, userId: page.userId }
+  return { paths, alreadyReverted, evicted: page.evicted, until: page.until, userId: page.userId }
 }
 
 function isWritten({ outcome }: RevertedPath): boolean {
@@ -148,7 +150,7 @@ function isMisspelled({ paths }: Report): boolean {
 }
 
 function linesOf({ paths }: Pick<Report, 'paths'>, isDryRun: boolean): string[] {
-  if (paths.length === 0) return ['Found no change to revert.']
+  if (paths.length === 0) return ['No change of that period is left to revert.']
   const groups = (['restored', 'undeleted', 'deleted', 'left', 'refused'] as const)
     .map((outcome) => paths.filter((each) => each.outcome === outcome))
     .filter((group) => group.length > 0)

@@ -52,6 +52,8 @@ export interface RevertPlan {
   readonly caveats: readonly Caveat[]
   /** The counters whose additions crossed the mistake, so that some may be missing or counted twice. */
   readonly uncertain: readonly string[]
+  /** True if the history has a write of the mistake, even one that is reverted. */
+  readonly isAffected: boolean
 }
 
 export function planRevert(history: PathHistory, mistake: Mistake, nodeId: string): RevertPlan {
@@ -69,6 +71,7 @@ class Planning {
   readonly #caveats = new Set<Caveat>()
   readonly #hasLostEdit: boolean
   readonly #stampsInGaps: ReadonlySet<bigint>
+  #isAffected = false
 
   constructor({ versions: history, isTrimmed }: PathHistory, mistake: Mistake, nodeId: string) {
     this.#mistake = mistake
@@ -109,6 +112,7 @@ class Planning {
     return {
       restoration: replaced.length > 0 ? { whole, fields } : undefined,
       caveats: [...this.#caveats],
+      isAffected: this.#isAffected,
       uncertain: replaced.length > 0 ? [...this.#timeline.uncertain].map(dotted) : [],
     }
   }
@@ -189,6 +193,7 @@ class Planning {
       for (const [write, standing] of [[whole, current.whole] as const, ...writes]) {
         if (this.#hasSimilarAuthor(write)) this.#leave('similar-author')
         if (!this.#isMistake(write)) continue
+        this.#isAffected = true
         if (isRight(standing) && standing.stamp > write.stamp) this.#leave('written-again')
         if (replaced.length > 0 && this.#stampsInGaps.has(write.stamp)) this.#leave('history-gap')
         // A peer sends only its latest version, so this history may lack the one just before the mistake.

@@ -45,6 +45,7 @@ export const schemas = {
         caveats: listOf(text),
       }),
     ),
+    alreadyReverted: whole,
     evicted: listOf(text),
     until: text,
   }),

@@ -58,7 +58,11 @@ test('the command shows what it will do, asks, keeps later work, and does nothin
   expect((await runAnswering('y', args)).code).toBe(0)
   expect(await held()).toEqual({ lamp: { price: 10, left: 98, name: 'Lamp' }, rug: LAMP })
   expect((await state.get('stock/rug'))!.created).toBe(created)
-  expect(await run(args)).toMatchObject({ code: 1, stdout: 'Found no change to revert.\n' })
+  expect(await run(args)).toMatchObject({
+    code: 0,
+    stdout: 'No change of that period is left to revert.\n',
+    stderr: '',
+  })
 })
 
 test('paths that it can not restore are named, the others are restored, and the status is 1', async () => {
@@ -154,7 +158,7 @@ test('read filters hide paths and fields from the report, and write filters have
     paths: [{ path: PATH, fields: ['price'], numbers: ['price'] }],
   })
   expect(JSON.parse(node.store.readNow!(PATH)!.data!)).toEqual({ ...LAMP, revision: 5 })
-  expect((await run(command())).stdout).toContain('Found no change')
+  expect((await run(command())).stdout).toContain('No change')
 })
 
 /** An office and a shop that both hold the lamp. `revert` takes back what was written since. */
