@@ -33,7 +33,8 @@ export class FailoverWarning {
     if (!isUnsafe) return
     this.#warn(
       `the Redis of the ${this.#use} has replicas, but accepts writes without them, so in a failover the old master ` +
-        `can ${RISKS[this.#use]}: run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 5 on all three`,
+        `can ${RISKS[this.#use]}: run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 5 on all three; ` +
+        'for a planned failover, stop the master by SHUTDOWN',
     )
   }
 }
