@@ -1,7 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 import type { Plugin } from '../../server/feature.ts'
 import { warnOperator } from '../../server/log.ts'
-import { hasAttachments } from '../../store/backup/attached.ts'
 import { postgresStore } from './server/create.ts'
 import { postgresFeature } from './server/feature.ts'
 import { postgresOptions } from './server/table.ts'
@@ -22,8 +21,10 @@ export const postgres: Plugin = {
   async checkData(engine, directory, options) {
     const { assertNoCopy, labelIn } = await import('./store/label.ts')
     assertNoCopy(engine, directory, options?.leavePostgres)
+    if (labelIn(engine) === undefined) return
+    const { hasAttachments } = await import('../../store/backup/attached.ts')
+    if (!(await hasAttachments(engine))) return
     // Don't refuse: if the database is lost, this is the only way to rescue the entries.
-    if (labelIn(engine) === undefined || !(await hasAttachments(engine))) return
     const message =
       "the files of this store stay behind in PostgreSQL, so don't drop that database; to move out with them, stop this node, start a server with --postgres on an empty directory, and restore a backup of that server"
     warnOperator(options?.logger, { directory }, message)
