@@ -50,7 +50,7 @@ describe('the sender of a large text', () => {
 function mirrorOf(store: LocalStore): Mirror {
   const sharing = { followsAt: () => true, follows: () => true, taken: ['*'] }
   const handover = { peerHorizon: () => 0n }
-  return new Mirror({ store, peer: { nodeId: 'leader' }, sharing, handover } as never)
+  return new Mirror({ store, peer: { nodeId: 'leader' }, sharing, handover, host: {} } as never)
 }
 
 test('a follower overwrites its own version by the older one of its leader, but not a later write', async () => {

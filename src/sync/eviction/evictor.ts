@@ -212,6 +212,7 @@ export class LocalEvictor {
       const old = `${leader} runs a version before 0.4.0`
       const [newest] = this.#witnesses.get(this.#nameOf(rule)) ?? []
       if (newest === undefined) return old
+      // eslint-disable-next-line no-restricted-globals -- formats a given time, and reads no clock
       const time = new Date(Number(newest.stamp / NS_PER_MS)).toISOString()
       return `${old}, and won't notice if it lacks the entries that are evicted already. If it has gone back to a backup, check that it has those written up to ${time}`
     }

@@ -24,7 +24,7 @@ describe('tokens', () => {
     await writeFile(jwks, JSON.stringify({ keys: [await exportJWK(publicKey)] }))
     const jwt = { jwks, issuer: 'issuer', audience: 'skerry' }
     const all = await new Authentication(
-      { tokenFile, jwt, tokenGraceMs: 0, logger } as never,
+      { tokenFile, jwt, tokenGraceMs: 0, askedHistory: {}, logger } as never,
       env,
     ).start()
     onTestFinished(() => all.close())
