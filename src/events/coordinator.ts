@@ -352,6 +352,16 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return this.#consumers.begin(name, handler, options)
   }
 
+  /**
+   * Deletes the progress of a stopped consumer from this node. Resolves to false if there was none.
+   * @throws SKERRY_OPTION_INVALID if the consumer is running
+   * @example
+   * await server.events.forgetConsumer('billing')
+   */
+  forgetConsumer(name: string): Promise<boolean> {
+    return this.#consumers.forget(name)
+  }
+
   /** Lists the consumers whose progress is on this node, whether they run or not. */
   consumerNames(): Promise<string[]> {
     return this.#consumers.names()

@@ -1,5 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { keyAt } from '../../src/events/log/key.ts'
+import { Records } from '../../src/events/log/records.ts'
+import { namesWithProgress } from '../../src/events/reading/unread.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Server } from '../../src/index.ts'
 import { run } from '../cli/in-process.ts'
 import { LONG_LEASE_MS } from '../cluster/leases.ts'
@@ -29,7 +32,7 @@ const skerry = (at: Server, line: string) => run([...line.split(' '), '--url', a
 const alsoOn = ({ events }: Server) => events.status().consumers?.flatMap((one) => one.alsoOn ?? [])
 
 test.for(['consumer', 'node'])(
-  'one name on two nodes warns before the first repeat, and is a finding until one %s stops',
+  'one name on two nodes warns before the first repeat, and shows as `alsoOn` until one %s stops',
   async (what) => {
     const { a, b, count } = await pair()
     for (const name of ['billing', 'mail']) a.events.consume(name, vi.fn(), FAST)
@@ -37,7 +40,8 @@ test.for(['consumer', 'node'])(
     const second = b.events.consume('billing', handler, FAST)
     await until(() => handler.mock.calls.length > 0 && alsoOn(a)?.length === 1)
     expect(handler).toHaveReturnedWith(1)
-    expect((await skerry(a, 'status')).stdout).toContain(`'billing', that also runs on b`)
+    // A program may want every event on each node, so this is no finding.
+    expect((await skerry(a, 'status')).stdout).not.toContain('has a consumer')
     expect(alsoOn(b)).toEqual(['a'])
     await (what === 'node' ? b : second).close()
     await until(() => alsoOn(a)?.length === 0)
@@ -55,6 +59,30 @@ test('retire and decommission name the progress of a stopped consumer', async ()
   const { code, stdout } = await skerry(a, 'retire b')
   expect([code, stdout]).toEqual([1, expect.stringContaining(`progress of the consumer 'billing'`)])
   expect((await skerry(a, 'cluster decommission b')).stderr).toContain(`'billing' stays on b`)
+})
+
+test('retire passes once a stopped consumer is forgotten, and its name starts over', async () => {
+  const { a, b } = await pair()
+  const handler = vi.fn()
+  const consumer = b.events.consume('billing', handler, FAST)
+  await until(() => handler.mock.calls.length === 1)
+  await expect(b.events.forgetConsumer('billing')).rejects.toThrow('runs already')
+  await consumer.close()
+  expect((await skerry(a, 'retire b')).stdout).toContain('forgetConsumer')
+  expect(await b.events.forgetConsumer('bill')).toBe(false)
+  const forgetting = b.events.forgetConsumer('billing')
+  expect(() => b.events.consume('billing', handler)).toThrow('being deleted')
+  expect(await forgetting).toBe(true)
+  expect(await skerry(a, 'retire b')).toMatchObject({ code: 0 })
+  b.events.consume('billing', handler, FAST)
+  await until(() => handler.mock.calls.length === 2)
+})
+
+test('progress is also found for consumers that last ran on 0.3.0', async () => {
+  const records = new Records(new MemoryEngine())
+  const keys = ['at/a', 'at/a-b', 'done/c/1', 'done/c/2', 'done/c-d/1', 'done/c0/1', 'unread/e']
+  await records.write(keys.map((key) => ({ key, value: '' })))
+  expect(await namesWithProgress(records)).toEqual(new Set(['a', 'a-b', 'c', 'c-d', 'c0', 'e']))
 })
 
 test('a consumer reports a start at old events only without progress and without `from`', async () => {

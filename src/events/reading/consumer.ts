@@ -8,6 +8,7 @@ import {
   consumerNames,
   type ExpiredEvents,
   type Expiring,
+  namesWithProgress,
   progressKeys,
   UnreadEvents,
 } from './unread.ts'
@@ -248,6 +249,7 @@ export class Consumers {
   readonly #host: ConsumerHost
   readonly #running = new Map<string, Consumer>()
   readonly #unread = new Map<string, UnreadEvents>()
+  readonly #forgetting = new Set<string>()
   /** For each running consumer, the peers that last said that they run one of its name. */
   readonly #duplicates = new Map<string, Set<string>>()
 
@@ -260,12 +262,7 @@ export class Consumers {
    * @throws SKERRY_OPTION_INVALID if the name is invalid or already in use
    */
   begin(name: string, handler: EventHandler, options: ConsumeOptions): Consumer {
-    if (typeof name !== 'string' || name === '') {
-      throw skerryError('OPTION_INVALID', 'name', name, 'it tells consumers apart')
-    }
-    if (this.#running.has(name)) {
-      throw skerryError('OPTION_INVALID', 'name', name, 'a consumer of this name runs already')
-    }
+    this.#assertIdle(name)
     const unread = this.#unreadOf(name, options.from)
     const peers = new Set<string>()
     const alsoOn = () => [...peers].filter((peer) => this.#host.isUp(peer)).sort()
@@ -289,9 +286,33 @@ export class Consumers {
   }
 
   async names(): Promise<string[]> {
-    const names = new Set(this.#running.keys())
-    for await (const name of consumerNames(this.#host.records)) names.add(name)
-    return [...names]
+    const saved = await namesWithProgress(this.#host.records)
+    return [...new Set([...this.#running.keys(), ...saved])]
+  }
+
+  async forget(name: string): Promise<boolean> {
+    this.#assertIdle(name)
+    const { records } = this.#host
+    const { position, handled } = progressKeys(name)
+    this.#forgetting.add(name)
+    try {
+      const hadProgress = (await namesWithProgress(records)).has(name)
+      await this.#unreadOf(name).delete()
+      for await (const page of records.pages(under(handled)))
+        await records.write(page.map(([key]) => ({ key })))
+      await records.write([{ key: position }])
+      return hadProgress
+    } finally {
+      this.#unread.delete(name)
+      this.#forgetting.delete(name)
+    }
+  }
+
+  #assertIdle(name: string): void {
+    const invalid = (why: string) => skerryError('OPTION_INVALID', 'name', name, why)
+    if (typeof name !== 'string' || name === '') throw invalid('it tells consumers apart')
+    if (this.#running.has(name)) throw invalid('a consumer of this name runs already')
+    if (this.#forgetting.has(name)) throw invalid('its progress is being deleted')
   }
 
   /** Notes the consumers that a peer runs. They come with each page, so a duplicate is known before its first event. */

@@ -40,8 +40,26 @@ export function progressKeys(name: string): { position: string; handled: string 
 /** Yields the names of the consumers that have run on this node. */
 export async function* consumerNames(records: Records): AsyncGenerator<string, void> {
   for await (const page of records.pages(under(PREFIX))) {
-    for (const [key] of page) yield unsegment(key.slice(PREFIX.length))
+    for (const [key] of page) {
+      // A consumer may be forgotten while the caller works on an earlier one.
+      if (records.latest(key) !== undefined) yield unsegment(key.slice(PREFIX.length))
+    }
   }
+}
+
+/** Like {@link consumerNames}, but includes those that last ran on 0.3.0, and so have no count of unread events. */
+export async function namesWithProgress(records: Records): Promise<Set<string>> {
+  const names = new Set<string>()
+  for (const prefix of [PREFIX, 'at/', 'done/']) {
+    for (let from = prefix; ;) {
+      const [record] = await records.range({ ...under(prefix), from, limit: 1 })
+      if (record === undefined) break
+      const [, name = '', event] = record[0].split('/')
+      names.add(unsegment(name))
+      from = event === undefined ? `${record[0]}\0` : under(`${prefix}${name}/`).below
+    }
+  }
+  return names
 }
 
 /**
@@ -53,6 +71,7 @@ export class UnreadEvents {
   readonly #key: string
   readonly #progress: ReturnType<typeof progressKeys>
   readonly #saved: Saved
+  #isDeleted = false
 
   /** @param from the first key of a consumer that has not run yet */
   constructor(records: Records, name: string, from = '') {
@@ -114,7 +133,13 @@ export class UnreadEvents {
   }
 
   save(): Promise<void> {
-    return this.#records.write([this.#change])
+    return this.#isDeleted ? Promise.resolve() : this.#records.write([this.#change])
+  }
+
+  /** Deletes the count. One that is in progress is not saved. */
+  delete(): Promise<void> {
+    this.#isDeleted = true
+    return this.#records.write([{ key: this.#key }])
   }
 
   get #change(): RecordChange {

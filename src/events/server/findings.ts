@@ -58,16 +58,8 @@ function leaving(node: string, status: CoordinatorStatus): Finding[] {
 }
 
 function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Finding[] {
-  const { name, stuck, expired, alsoOn } = consumer
+  const { name, stuck, expired } = consumer
   const findings: Finding[] = []
-  if (alsoOn) {
-    findings.push({
-      ...{ kind: 'consumer', urgency: 'now', node },
-      says: `has a consumer, '${name}', that also runs on ${listed(alsoOn)}, so each event is handled more than once.`,
-      advice:
-        'Keep it only on the node that ran it first. If every node should get all events, give each consumer its own name.',
-    })
-  }
   if (stuck) {
     const why =
       stuck.failures > 0

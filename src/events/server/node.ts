@@ -90,7 +90,7 @@ export class EventNode {
       logger.error({ consumer, events }, 'events expired before a consumer had read them')
     })
     this.coordinator.on('consumerDuplicate', (consumer, peer) => {
-      const message = `the consumer '${consumer}' also runs on ${peer}, so each event is handled on both nodes: run it on one, or give each its own name`
+      const message = `the consumer '${consumer}' also runs on ${peer}, so each event is handled on both nodes: unless that is intended, keep it only on the node that ran it first`
       warnOperator(logger, { consumer, peer }, message)
     })
     this.coordinator.on('consumerReplay', (consumer, key) => {

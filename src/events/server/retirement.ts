@@ -91,7 +91,8 @@ export class Retirement {
     }
     if (hints > 0) found.push({ what: `${counted(hints, 'hint')} for other members` })
     for (const name of await coordinator.consumerNames()) {
-      found.push({ what: `the progress of the consumer '${name}'`, stays: true })
+      const what = `the progress of the consumer '${name}' (events.forgetConsumer deletes it)`
+      found.push({ what, stays: true })
     }
     return found
   }
