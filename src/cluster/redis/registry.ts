@@ -47,6 +47,9 @@ export class RedisRegistry implements Registry {
   readonly #listeners = new NoticeListeners()
   readonly #closing = new AbortController()
   readonly #failover: FailoverWarning
+  readonly #warn: (message: string) => void
+  /** The run id of the Redis process that answered last. */
+  #runId: string | undefined
   #slots = 0
   /**
    * True if the last change of work keys (job names) failed, although Redis may have applied it. The next change then
@@ -59,9 +62,10 @@ export class RedisRegistry implements Registry {
     options: RedisOptions,
     prefix: string,
     name: string,
-    warn?: (message: string) => void,
+    warn = (message: string) => process.emitWarning(message),
   ) {
     this.#options = options
+    this.#warn = warn
     this.#failover = new FailoverWarning('registry', warn)
     // The braces are a hash tag: Redis Cluster keeps all these keys on one shard.
     this.#base = clientSettings(options).isCluster ? `${prefix}:{${name}}:` : `${prefix}:${name}:`
@@ -113,6 +117,7 @@ export class RedisRegistry implements Registry {
     const [run = '', version, recovering, monitor = '', term, beat, life = '', changes, unsafe] =
       answer
     this.#failover.note(unsafe === '1')
+    this.#noteRunId(run.split(' ')[0]!)
     const leadership = { monitor, term: Number(term), beat: Number(beat) }
     const about = { run, life, keysStamp: `${run} ${changes}`, version: Number(version) }
     return { ...about, recovering: recovering === '1', leadership }
@@ -300,6 +305,17 @@ export class RedisRegistry implements Registry {
 
   subscribe(listener: (notice: Notice) => void): () => void {
     return this.#listeners.subscribe(listener)
+  }
+
+  /** Redis replicates asynchronously, so no setting rules out a loss in a failover. */
+  #noteRunId(runId: string): void {
+    const hasChanged = this.#runId !== undefined && this.#runId !== runId
+    this.#runId = runId
+    if (!hasChanged) return
+    this.#warn(
+      'the Redis of the registry has failed over or restarted, and may have lost its last writes: ' +
+        'repeat any recent distribute or release; a job whose last checkpoint was lost may repeat that work',
+    )
   }
 
   async #updateSets(

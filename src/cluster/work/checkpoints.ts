@@ -3,6 +3,7 @@ import { Deferred } from '../../core/deferred.ts'
 import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { sleep } from '../../core/sleep.ts'
 import type { Registry, Right } from '../registry/registry.ts'
+import type { Lease } from './lease.ts'
 
 /** Maximum length of a checkpoint's JSON, in characters. */
 const CHECKPOINT_MAX = 65_536
@@ -31,6 +32,7 @@ export interface CheckpointContext {
   readonly env: Env
   readonly registry: Registry
   readonly leaseMs: number
+  readonly lease: Pick<Lease, 'generation' | 'isReasserting'>
   /** Returns the worker's session id, or undefined if the worker has lost `right`, its lease on a hash slot. */
   sessionFor(right: Right): string | undefined
   /** Sends the worker's heartbeat at once, so that it quickly restores a session lost in a registry restart. */
@@ -65,7 +67,11 @@ export class Checkpoints {
     const answer = await this.#retried(async () => {
       const session = worker.sessionFor(right)
       if (session === undefined) return 'moved'
+      const { generation, isReasserting } = worker.lease
       const saved = await worker.registry.saveCheckpoint?.(session, right, { key, text })
+      // After a restart, the registry gets the slots back in batches, and refuses those that are still to come.
+      const mayLackSlot = isReasserting || generation !== worker.lease.generation
+      if (saved === 'moved' && mayLackSlot) return undefined
       if (saved !== 'unknown') return saved
       worker.beatNow()
       return undefined

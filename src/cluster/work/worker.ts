@@ -164,6 +164,7 @@ export class Worker extends EventStream<WorkerEvent> {
       {
         ...{ env, registry, health, leaseMs, handoverTimeoutMs },
         keysOf: (slot) => this.#keys.of(slot),
+        lease: this.#lease,
         sessionFor: ({ slot, epoch }) =>
           this.#leased.get(slot) === epoch ? this.#lease.session : undefined,
         beatNow: () => this.look(),

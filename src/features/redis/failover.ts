@@ -1,11 +1,12 @@
 /**
  * A Lua function that returns '1' if Redis has replicas, but would accept writes without them. `INFO` counts good
- * replicas only while both `min-replicas-to-write` and `min-replicas-max-lag` are set. Unlike `CONFIG GET`, it is
- * allowed on hosted servers.
+ * replicas only while both `min-replicas-to-write` and `min-replicas-max-lag` are set. Hosted servers often forbid
+ * `CONFIG GET`. If this section of `INFO` is forbidden too, there is no warning.
  */
 export const UNSAFE_FAILOVER = `
 local function unsafeFailover()
-  local text = redis.call('INFO', 'replication')
+  local text = redis.pcall('INFO', 'replication')
+  if type(text) ~= 'string' then return '' end
   local isUnsafe = string.find(text, 'connected_slaves:[1-9]') and not string.find(text, 'min_slaves_good_slaves')
   return isUnsafe and '1' or ''
 end

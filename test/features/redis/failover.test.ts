@@ -1,6 +1,8 @@
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { createCluster } from '../../../src/cluster.ts'
 import { RedisRegistry } from '../../../src/cluster/redis/registry.ts'
+import { slotOf } from '../../../src/cluster/ring/slots.ts'
+import type { Job } from '../../../src/cluster/work/jobs.ts'
 import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 import { until, whyNoRedis } from '../../redis-server.ts'
 import { runningNode } from '../../server/running.ts'
@@ -14,13 +16,16 @@ beforeEach((context) => {
 async function master() {
   const kind = new RedisKind()
   onTestFinished(() => kind.stop())
-  const { url, port } = await kind.start()
+  const server = await kind.start()
+  const { url, port } = server
   const admin = kind.admin(port)
   const addReplica = async () => {
     await kind.start('--replicaof', '127.0.0.1', `${port}`)
     await until(async () => (await admin.info('replication')).includes('state=online'))
   }
-  return { url, admin, addReplica }
+  // A registry tells both a restart and a failover by the new run id.
+  const restart = () => server.kill().then(() => server.start())
+  return { url, admin, addReplica, restart }
 }
 
 /** Returns `store` or `registry` for each warning of a failover. */
@@ -69,4 +74,60 @@ test('Redis is safe only with both settings, and each lapse warns once', async (
   expect(await warningsWith(0, 0)).toBe(1)
   expect(await warningsWith(1, 600)).toBe(1)
   expect(await warningsWith(0, 600)).toBe(2)
+})
+
+test('a registry needs neither CONFIG nor INFO replication', async () => {
+  const { url, admin } = await master()
+  await admin.call('ACL', 'SETUSER', 'default', '-config', '-info', '+info|server')
+  const registry = new RedisRegistry({ url }, 'skerry', 'test')
+  onTestFinished(() => registry.close())
+  await registry.open(8)
+  expect(await registry.head()).toMatchObject({ version: 0 })
+})
+
+test('a registry warns once when another Redis process answers', async () => {
+  const { url, restart } = await master()
+  const warn = vi.fn()
+  const registry = new RedisRegistry({ url }, 'skerry', 'test', warn)
+  onTestFinished(() => registry.close())
+  await registry.open(8)
+  await registry.head()
+  expect(warn).not.toHaveBeenCalled()
+  await restart()
+  await until(() => registry.head().then(Boolean, () => false))
+  await registry.head()
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('has failed over or restarted')]])
+})
+
+test('a checkpoint waits until its worker has registered its slot again', async () => {
+  const { url, admin, restart } = await master()
+  const registry = new RedisRegistry({ url }, 'skerry', 'test', vi.fn())
+  const slots = 600
+  const cluster = createCluster({ registry, slots, leaseMs: LONG_LEASE_MS, monitor: false })
+  onTestFinished(() => cluster.destroy())
+  await cluster.on('error', vi.fn()).start()
+  // Skips the wait of a new cluster.
+  await admin.hset('skerry:test:head', 'recovering', '')
+  await cluster.join({ id: 'a', address: '127.0.0.1', port: 1 })
+  const keys = Array.from({ length: 12 }, (_, at) => `feed-${at}`)
+  await cluster.distribute(keys)
+  const [worker, jobs] = [cluster.worker('a'), new Map<string, Job>()]
+  await worker.on('error', vi.fn()).run((key, job) => {
+    jobs.set(key, job)
+    return new Promise<void>((end) => job.signal.addEventListener('abort', () => end()))
+  })
+  await until(() => jobs.size === keys.length)
+
+  let saving: Promise<unknown> | undefined
+  const reassert = registry.reassert.bind(registry)
+  vi.spyOn(registry, 'reassert').mockImplementation(async (session, rights) => {
+    const kept = await reassert(session, rights)
+    const pending = keys.find((key) => !kept.includes(slotOf(key, slots)))!
+    const { checkpoint } = jobs.get(pending)!
+    saving ??= checkpoint.set(7).then(() => checkpoint.get(), String)
+    return kept
+  })
+  await restart()
+  await until(() => (worker.look(), saving !== undefined))
+  expect(await saving).toBe(7)
 })
