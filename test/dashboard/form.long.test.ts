@@ -132,7 +132,7 @@ test('in Chromium: the CSV has all pages of the search in its order, and formula
   const download = page.waitForEvent('download')
   await page.getByRole('button', { name: 'Download CSV' }).click()
   const table = await readFile(await (await download).path(), 'utf8')
-  expect(table.replace(/,at 2[\d-]+T[\d:.]+Z/g, ',TIME').split('\r\n')).toEqual([
+  expect(table.replace(/,at 2[\d-]+T[\d:.]+Z \w{18}/g, ',TIME').split('\r\n')).toEqual([
     '\ufeff$path,n:number,name,$updated',
     "a/big,9007199254740993,'=1+1,TIME",
     ...numbers.slice(0, -1).map((n) => `a/${n},${n},x,TIME`),

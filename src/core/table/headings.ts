@@ -9,17 +9,27 @@ export const DATA_HEADING = '$data'
 /** The heading of the time of each entry's last write. An update tells by it whether a row is out of date. */
 export const UPDATED_HEADING = '$updated'
 
-/** Formats a stamp in ISO form with nanoseconds. The prefix keeps a spreadsheet from rounding it as a date. */
-export function stampCell(stamp: bigint): string {
-  const fraction = String(stamp % 1_000_000n).padStart(6, '0')
-  return `at ${new Date(Number(stamp / 1_000_000n)).toISOString().slice(0, -1)}${fraction}Z`
+/** What an export tells of the version of an entry. */
+export interface ExportedVersion {
+  /** The time of the entry's last write. */
+  readonly stamp?: bigint | undefined
+  /** The checksums of its fields. Only a table has them. */
+  readonly checksums?: string | undefined
 }
 
-/** Reads what {@link stampCell} wrote; undefined for any other cell. */
-export function stampInCell(cell = ''): bigint | undefined {
-  const [, time, fraction] = /^at (\d{4}-.{5}T.{8}\.\d{3})(\d{6})Z$/.exec(cell) ?? []
+/** Formats a stamp in ISO form with nanoseconds, and checksums. The prefix keeps a spreadsheet from reading a date. */
+export function versionCell(stamp: bigint, checksums: string): string {
+  const fraction = String(stamp % 1_000_000n).padStart(6, '0')
+  return `at ${new Date(Number(stamp / 1_000_000n)).toISOString().slice(0, -1)}${fraction}Z ${checksums}`
+}
+
+/** Reads what {@link versionCell} wrote; nothing from any other cell. */
+export function versionInCell(cell = ''): ExportedVersion {
+  const [, time, fraction, checksums] =
+    /^at (\d{4}-.{5}T.{8}\.\d{3})(\d{6})Z (\w+)$/.exec(cell) ?? []
   const ms = Date.parse(`${time}Z`)
-  return fraction && Number.isFinite(ms) ? BigInt(ms) * 1_000_000n + BigInt(fraction) : undefined
+  if (!fraction || !Number.isFinite(ms)) return {}
+  return { stamp: BigInt(ms) * 1_000_000n + BigInt(fraction), checksums }
 }
 
 /** `optional` is text too. In an export, an empty cell of any type but `text` is a member that the entry lacks. */

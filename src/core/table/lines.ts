@@ -1,4 +1,5 @@
 import { jsonKind, membersIn } from '../json.ts'
+import { entryChecksums } from './checksums.ts'
 import { csvCell } from './csv-cell.ts'
 import {
   type ColumnType,
@@ -6,8 +7,8 @@ import {
   type Heading,
   headingText,
   PATH_HEADING,
-  stampCell,
   UPDATED_HEADING,
+  versionCell,
 } from './headings.ts'
 
 /** Limit on the columns. Entries with ids as member names would give a vast table of empty cells. */
@@ -42,7 +43,8 @@ export function* tableLines(
   for (const [path, data] of entries) {
     const members = membersOf(data)
     const cells = headings.map(({ name, type }) => cellOf(members?.get(name), type))
-    yield lineOf(path, cells, members === undefined ? data : '', stampCell(stamps?.get(path) ?? 0n))
+    const version = stamps ? versionCell(stamps.get(path) ?? 0n, entryChecksums(data)) : ''
+    yield lineOf(path, cells, members === undefined ? data : '', version)
   }
 }
 

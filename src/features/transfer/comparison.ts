@@ -13,6 +13,8 @@ export interface Comparison {
     readonly before?: string | undefined
     /** The stamp of the last write that set or removed it, in nanoseconds. A node of 0.3.0 does not tell it. */
     readonly assigned?: string | undefined
+    /** The checksum of the stored value, if there is one and the entry's checksum is told. */
+    readonly checksum?: string | undefined
   }[]
   /** The members that the entry has and the record lacks. */
   readonly removed: readonly Names[]
@@ -20,8 +22,8 @@ export interface Comparison {
   readonly counts: readonly Names[]
   /** The stamp of the last write of the whole entry, in nanoseconds. A node of 0.3.0 does not tell it. */
   readonly written?: string | undefined
-  /** The stamp of its last write of any kind. A node of 0.3.0 does not tell it. */
-  readonly updated?: string | undefined
+  /** The checksum of the stored data, if the caller may see all of it. A node of 0.3.0 does not tell it. */
+  readonly checksum?: string | undefined
 }
 
 /** The unique values that a write takes and gives up, as `POST /_skerry/validate` tells them. */

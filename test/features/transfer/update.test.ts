@@ -261,9 +261,9 @@ test.each(['patch', 'set'] as const)('a counter stays one after a stocktake by %
 })
 
 /** Exports the articles, and returns the text with the mug renamed. */
-async function editedExport(url: string, name: string) {
+async function editedExport(url: string, name: string, ...flags: string[]) {
   const file = `${scratchDir()}/${name}`
-  await run(['export', file, '--times', '--key', 'articles/*', '--url', url])
+  await run(['export', file, '--times', '--key', 'articles/*', '--url', url, ...flags])
   return readFileSync(file, 'utf8').replace('Mug', 'Cup')
 }
 
@@ -420,7 +420,7 @@ test.each([
   )
   expect((await runAnswering('no', command(json, '--update'))).stderr).toContain(why)
   expect(await held()).toEqual(before)
-  await run(command(table.replace(/at \S+Z/, ''), '--update'))
+  await run(command(table.replace(/at \S+Z \w+/, ''), '--update'))
   expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup' }])
 })
 
@@ -434,7 +434,7 @@ test('a table with times can be imported after sales, twice, and into another gl
   expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup', left: 29 }])
 })
 
-test('times protect a table that has only texts, and one without times warns', async () => {
+test('times protect a table that has only texts, and other exports warn', async () => {
   const { url, state, command, held } = await shop()
   await state.delete('articles/*')
   await state.set('articles/2', { name: 'Mug' })
@@ -442,8 +442,11 @@ test('times protect a table that has only texts, and one without times warns', a
   await state.patch('articles/2', { name: 'Pot' })
   await run(command(table, '--update'))
   expect(await held()).toEqual([{ name: 'Pot' }])
-  const { stderr } = await run(command('$path,name\narticles/2,Cup\n', '--update'))
-  expect(stderr).toContain('changes since the export may be overwritten')
+  const json = (await editedExport(url, 'a.ndjson')).replace('Pot', 'Jug')
+  for (const text of [json, '$path,name\narticles/2,Cup\n']) {
+    const { stderr } = await run(command(text, '--update'))
+    expect(stderr).toContain('changes since the export may be overwritten')
+  }
 })
 
 test('an id that has lost its zeros is refused, unless the file has both ids', async () => {
@@ -467,12 +470,15 @@ test.each([[['--update']], [[]]])(
     const older = await editedExport(url, 'a.csv')
     await run(['revert', 'articles/*', '--since', new Date(since).toISOString(), '--url', url])
     const newer = (await editedExport(url, 'a.csv')).replace('Cup,4,', 'Cup,5,')
-    for (let sale = 0; sale < 8; sale++) await state.add('articles/2', { left: -1 })
+    for (let sale = 0; sale < 8; sale++) {
+      await state.add('articles/2', { left: -1 })
+      await state.patch('articles/2', { sale })
+    }
     expect((await run(command(older, '--update'))).stderr).toContain(
       `"price" of 'articles/2' was written`,
     )
     await run(command(newer, '--update'))
-    expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup', price: 5, left: 22 }])
+    expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup', price: 5, left: 22, sale: 7 }])
   },
 )
 
@@ -522,4 +528,66 @@ test.each([
     await runAnswering('no', command(`id,code\n3,${cell}\n`, ...flags))
     expect((await state.get('articles/3'))!.data).toMatchObject({ code: asks ? code : cell })
   }
+})
+
+const WIDE = Object.fromEntries(Array.from({ length: 2000 }, (_, n) => [`n${n}`, n]))
+
+test.each([
+  ['price', { price: 12 }, {}],
+  ['price', { price: null }, {}],
+  ['sizes.m', { sizes: { m: 1 } }, {}],
+  ['sizes', { sizes: null }, {}],
+  ['wide.n1999', { wide: { n1999: 0 } }, { wide: WIDE }],
+  ['wide.n1999', { wide: { n1999: null } }, { wide: WIDE }],
+])('a table keeps %s after the older edit %j arrives late', async (field, data, more) => {
+  const { url, state, store, command, held } = await shop()
+  const path = 'articles/1'
+  await state.set(path, { ...LAMP, ...more })
+  const away = await runningNode()
+  await away.store.merge([(await store.read(path))!], { peer: store.nodeId })
+  await away.state.batch([{ op: 'patch', path, data, form: 'merge-patch' }])
+  const late = (await away.store.read(path))!
+  await expect.poll(() => store.nextStamp!()).toBeGreaterThan(late.updated)
+  await state.patch(path, { name: 'Light' })
+  const table = await editedExport(url, 'a.csv')
+  await store.merge([late], { peer: away.store.nodeId })
+  const before = await held()
+  const { stderr } = await run(command(table, '--update'))
+  expect(stderr).toContain(`Conflicts: "${field}" of '${path}' was written`)
+  expect(await held()).toEqual(before)
+  const fresh = (await editedExport(url, 'a.csv')).replace(':1998', ':5')
+  expect(/,at .*/.exec(fresh)![0].length).toBeLessThan(6100)
+  expect((await run(command(fresh, '--update'))).code).toBe(0)
+})
+
+test('a table edits and adds fields beside those that have changed since its export', async () => {
+  const { url, state, command, held } = await shop()
+  await state.text.set('articles/1', '{\n"tags": [\n1\n], "sizes": {"m":3,"l":4}}\n')
+  const table = await editedExport(url, 'a.csv')
+  await state.add('articles/1', { sizes: { m: -1 } })
+  await run(command(table.replace(':4}', ':5,""s"":1}').replace(/\[\s*1/, '[2'), '--update'))
+  expect((await held())[0]).toEqual({ tags: [2], sizes: { m: 2, l: 5, s: 1 } })
+})
+
+test('a field that a read filter hides is protected, but only an admin gets its checksum', async () => {
+  const { url, state, command } = await shop({
+    filters: { 'articles/*': { read: () => ({ data: { id: 2 } }) } },
+    tokenFile: await tokenFileOf({
+      admin: [{ verbs: ['admin', 'read', 'write'] }],
+      clerk: [{ verbs: ['read', 'write'] }],
+    }),
+  })
+  const admin = ['--token', 'admin-0123456789abcdef']
+  const table = await editedExport(url, 'a.csv', ...admin)
+  await state.patch('articles/2', { price: 5 })
+  expect((await run(command(table, '--update', ...admin))).stderr).toContain(
+    `Conflicts: "price" of 'articles/2' was written`,
+  )
+  const response = await fetch(`${url}/_skerry/compare`, {
+    method: 'POST',
+    headers: { authorization: 'Bearer clerk-0123456789abcdef' },
+    body: JSON.stringify([{ op: 'set', path: 'articles/2', data: MUG }]),
+  })
+  expect(response.status).toBe(200)
+  expect(await response.text()).not.toContain('checksum')
 })

@@ -1,10 +1,31 @@
 import { naming } from '../../../core/errors/excerpt.ts'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
+import { fieldChecksum, isTruncated } from '../../../core/table/checksums.ts'
 import { UPDATED_HEADING } from '../../../core/table/headings.ts'
-import type { Comparison } from '../../../features/transfer/comparison.ts'
+import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import type { PathRecord } from './placing.ts'
 
 const WHY = 'it would undo changes since the export'
+
+/**
+ * True if a field has changed since the record's export. Checksums decide where there are any, since a write that
+ * arrives late has an old timestamp, and so has a revert.
+ * @param value the record's value of the field
+ */
+export function isChangedSinceExport(
+  { exported: { stamp, checksums } = {} }: PathRecord,
+  entry: Comparison,
+  { names, assigned, checksum }: Comparison['changed'][number],
+  value: string,
+): boolean {
+  if (checksums !== undefined && entry.checksum !== undefined) {
+    if (checksums.startsWith(entry.checksum)) return false
+    if (checksum !== undefined) return !checksums.includes(checksum)
+    // The entry lacks the field, so it was removed if the export had it.
+    if (isTruncated(checksums) || checksums.includes(fieldChecksum(names, value))) return true
+  }
+  return stamp !== undefined && assigned !== undefined && BigInt(assigned) > stamp
+}
 
 /** Collects the writes since an export that its import would undo. */
 export class Conflicts {
@@ -16,10 +37,7 @@ export class Conflicts {
     if (record.exported?.stamp !== undefined) this.#add(record, `'${record.path}' has no entry now`)
   }
 
-  /** Checks a field that the import would write. */
-  checkChange(record: PathRecord, { names, assigned }: Comparison['changed'][number]): void {
-    const stamp = record.exported?.stamp
-    if (stamp === undefined || assigned === undefined || BigInt(assigned) <= stamp) return
+  addField(record: PathRecord, names: Names): void {
     const field = names.length === 0 ? '' : `${JSON.stringify(names.join('.'))} of `
     this.#add(record, `${field}'${record.path}' was written`)
   }

@@ -5,7 +5,7 @@ import { jsonKind, membersIn } from '../../../core/json.ts'
 import { isObject, keyOf, MemberTree } from '../../../core/members/members.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import { count } from '../../output.ts'
-import { Conflicts } from './conflicts.ts'
+import { Conflicts, isChangedSinceExport } from './conflicts.ts'
 import { isDamaged, isNewDateFormat } from './damage.ts'
 import { FieldChanges } from './field-changes.ts'
 import { plainName } from './headings.ts'
@@ -69,7 +69,8 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
         tree.set(keyAt(names)!, before)
         continue
       }
-      if (record.isTableRow) conflicts.checkChange(record, change)
+      if (record.isTableRow && isChangedSinceExport(record, comparison, change, after))
+        conflicts.addField(record, names)
       if (record.isTableRow && before && isNewDateFormat(before, after)) dates.add(names)
       changed.push(change)
       fields.add(was ? 'changed' : 'added', path, names, { before, after })
@@ -162,8 +163,10 @@ export function updating(
         throw lineFault(file, line, `${quoted(names)} of '${path}' would become a text; ${advice}`)
       }
       if (isTableRow && before && isNewDateFormat(before, value)) dates.add(names)
-      if (!isTaken(names)) conflicts.checkChange(record, change)
-      else if (was && isTableRow && isChangedSinceExport(record, comparison)) staleCounts.add(names)
+      if (isChangedSinceExport(record, comparison, change, value)) {
+        if (!isTaken(names)) conflicts.addField(record, names)
+        else if (was && isTableRow) staleCounts.add(names)
+      }
       if (isTaken(names)) set.add(names)
       else if (exported && was === 'number') {
         // A whole write ends a counter, so any number that it has set may be a stocktake.
@@ -206,8 +209,8 @@ export function updating(
       ...set.told('takes stock of the count'),
       ...spared.told('leaves alone the count').map((text) => `${text}; --stocktake would set that`),
       ...damageIn(damaged),
-      ...(writes.length > 0 && lacksTimes(records)
-        ? ['changes since the export may be overwritten; export --times protects them']
+      ...(writes.length > 0 && lacksChecksums(records)
+        ? ['changes since the export may be overwritten; a table from export --times protects them']
         : []),
       ...losses,
     ],
@@ -215,14 +218,10 @@ export function updating(
   }
 }
 
-function isChangedSinceExport({ exported }: PathRecord, { updated }: Comparison): boolean {
-  return exported?.stamp !== undefined && updated !== undefined && BigInt(updated) > exported.stamp
-}
-
-function lacksTimes(records: readonly PathRecord[]): boolean {
+function lacksChecksums(records: readonly PathRecord[]): boolean {
   return (
     records.some(({ exported }) => exported) &&
-    records.every(({ exported }) => exported?.stamp === undefined)
+    records.every(({ exported }) => exported?.checksums === undefined)
   )
 }
 

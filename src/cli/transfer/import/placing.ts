@@ -1,5 +1,6 @@
 import { jsonKind, membersIn } from '../../../core/json.ts'
 import { isReserved, pathFault } from '../../../core/path.ts'
+import type { ExportedVersion } from '../../../core/table/headings.ts'
 import { contentsOf, type ReadOptions } from './contents.ts'
 import { SCIENTIFIC } from './damage.ts'
 import { collectionsIn, elementRows, jsonRows } from './json.ts'
@@ -13,8 +14,8 @@ export interface PathRecord {
   /** The members that an update leaves alone: those of empty cells, and the id, which only finds the entry. */
   readonly silent?: readonly string[] | undefined
   readonly isTableRow?: boolean
-  /** If it was exported from this path: the time of the entry's last write before it, if the file tells that. */
-  readonly exported?: { readonly stamp: bigint | undefined } | undefined
+  /** Present if it was exported from this path. */
+  readonly exported?: ExportedVersion | undefined
 }
 
 export interface RecordOptions extends ReadOptions {
@@ -74,9 +75,9 @@ class PathAssigner {
     return rows.map((row) => {
       const id = this.#idOf(row)
       const path = id === undefined ? into : this.#claim(row.line, this.pathOf(row.line, into, id))
-      const { line, data, key, empty } = row
+      const { line, data, key, empty, stamp, checksums } = row
       const isTableRow = empty !== undefined
-      const exported = row.siblings === into && id === key ? { stamp: row.stamp } : undefined
+      const exported = row.siblings === into && id === key ? { stamp, checksums } : undefined
       if (!this.#options.update) return { line, path, data, isTableRow, exported }
       if (isTableRow && SCIENTIFIC.test(id ?? ''))
         throw lineFault(

@@ -1,7 +1,8 @@
 import { skerryError } from '../../../core/errors.ts'
 import { lastSegment } from '../../../core/path.ts'
+import type { ExportedVersion } from '../../../core/table/headings.ts'
 
-export interface Row {
+export interface Row extends ExportedVersion {
   /** The record's first line, counted from 1. */
   readonly line: number
   /** The record as JSON, with its numbers exactly as written. */
@@ -10,8 +11,6 @@ export interface Row {
   readonly key?: string
   /** For an exported entry: the glob of it and its siblings, such as `prices/*`. */
   readonly siblings?: string
-  /** For an exported entry: the time of its last write, if the file tells it. */
-  readonly stamp?: bigint | undefined
   /** For a row of a table: the columns whose cell is empty. */
   readonly empty?: readonly string[] | undefined
 }

@@ -3,8 +3,8 @@ import {
   DATA_HEADING,
   headingIn,
   PATH_HEADING,
-  stampInCell,
   UPDATED_HEADING,
+  versionInCell,
 } from '../../../core/table/headings.ts'
 import { type Column, chosenColumns, type Fields } from './columns.ts'
 import { isExport, layoutOf, type LayoutOptions } from './layout.ts'
@@ -105,7 +105,7 @@ function exportedRows(
     const { [pathAt]: path, [dataAt]: whole, [updatedAt]: updated } = records[at]!.cells
     if (whole && members !== '{}') throw lineFault(file, line, `it has ${DATA_HEADING} and members`)
     const data = whole ? jsonIn(whole, DATA_HEADING, line, file) : members
-    return { line, data, empty, stamp: stampInCell(updated), ...(path && exportedFrom(path)) }
+    return { line, data, empty, ...versionInCell(updated), ...(path && exportedFrom(path)) }
   })
 }
 

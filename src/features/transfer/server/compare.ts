@@ -1,12 +1,10 @@
 import type { FastifyInstance } from 'fastify'
 import { differencesOf } from '../../../core/differences.ts'
-import { stampOf } from '../../../core/entry.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { jsonKind } from '../../../core/json.ts'
 import {
   counterKeys,
   isObject,
-  isRevert,
   lastAssignment,
   MemberTree,
   namesOf,
@@ -14,13 +12,14 @@ import {
   versionIn,
 } from '../../../core/members/members.ts'
 import { scanData } from '../../../core/json-scan.ts'
+import { fieldChecksum } from '../../../core/table/checksums.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import { assertMay } from '../../../server/access/access.ts'
 import { allowedBatch } from '../../../server/rest/batch.ts'
 import { bodyText, JSON_TYPE } from '../../../server/rest/body.ts'
 import type { State } from '../../../state/state.ts'
 import { FormerCounters } from '../../../store/commit/former-counters.ts'
-import type { Comparison } from '../comparison.ts'
+import type { Comparison, Names } from '../comparison.ts'
 
 /** The length from which an answer takes no further record. The caller asks again for the rest. */
 const FULL_CHARACTERS = 1024 * 1024
@@ -44,7 +43,8 @@ export function compareRoute(app: FastifyInstance, state: State): void {
       let characters = 0
       for (const { path, data } of records) {
         if (slice.isOver) await slice.next()
-        texts.push(JSON.stringify(await compared(state, former, path, data)))
+        const mayExport = principal.may('admin', path)
+        texts.push(JSON.stringify(await compared(state, former, { path, data }, mayExport)))
         if ((characters += texts.at(-1)!.length) >= FULL_CHARACTERS) break
       }
       await app.capacity.hold(reply, characters)
@@ -57,8 +57,8 @@ export function compareRoute(app: FastifyInstance, state: State): void {
 async function compared(
   state: State,
   former: FormerCounters,
-  path: string,
-  data: string,
+  { path, data }: { path: string; data: string },
+  mayExport: boolean,
 ): Promise<Comparison | null> {
   scanData(data)
   const entry = await state.get(path)
@@ -69,13 +69,20 @@ async function compared(
     ...texts,
   }))
   const shown = new MemberTree(entry.data)
-  const { counters, versions, stored } = await writesAt(state, path)
-  const written = versions[0]?.version.whole.stamp
+  const { counters, version, stored } = await writesAt(state, path)
+  const written = version?.whole.stamp
   // The time of a field that a read filter hides stays hidden too.
   const assignedAt = (key: string | undefined) =>
-    key !== undefined && (stored === entry.data || shown.has(key))
-      ? assignmentTime(versions, key)
+    version && key !== undefined && (stored === entry.data || shown.has(key))
+      ? lastAssignment(version, key).stamp
       : written
+  // An export bypasses read filters, but a checksum must not reveal to others what those hide.
+  const exportable =
+    stored === entry.data ? shown : mayExport && stored ? new MemberTree(stored) : undefined
+  const checksumAt = (key: string | undefined, names: Names) => {
+    const value = exportable && (key === undefined ? stored : exportable.get(key))
+    return value ? fieldChecksum(names, value) : undefined
+  }
   for (const { key, before } of differences) {
     if (key === undefined || before === undefined || jsonKind(before) !== 'number') continue
     if (!counters.includes(key) && (await former.has(entry, key))) counters.push(key)
@@ -89,6 +96,7 @@ async function compared(
             was: before === undefined ? undefined : jsonKind(before),
             before: before?.slice(0, SHOWN_CHARACTERS),
             assigned: assignedAt(key)?.toString(),
+            checksum: checksumAt(key, names),
           },
     ),
     removed: differences.flatMap(({ names, before, after }) => {
@@ -97,24 +105,12 @@ async function compared(
     }),
     counts: counters.filter((key) => shown.has(key)).map(namesOf),
     written: written?.toString(),
-    updated: stampOf(entry).toString(),
+    checksum: checksumAt(undefined, []),
   }
 }
 
-/** Finds when a field was last set. A revert has the stamp of its mistake, so only the history tells its time. */
-function assignmentTime(
-  versions: readonly { version: ReturnType<typeof versionIn>; stamp: bigint }[],
-  key: string,
-): bigint | undefined {
-  const writes = versions.map(({ version }) => lastAssignment(version, key))
-  const [last] = writes
-  if (!last || !isRevert(last)) return last?.stamp
-  const before = writes.findIndex((write) => !isRevert(write) || write.stamp !== last.stamp)
-  return versions[before - 1]?.stamp ?? last.stamp
-}
-
 /**
- * Finds the counters of an entry, and its recent versions, newest first. A whole write or a revert leaves no trace of
+ * Finds the counters of an entry, and its stored version. A whole write or a revert leaves no trace of
  * the counters, but the history may.
  */
 async function writesAt({ parts: { store } }: State, path: string) {
@@ -122,12 +118,10 @@ async function writesAt({ parts: { store } }: State, path: string) {
   const entries = page
     ? [page.current, ...page.versions.map(({ entry }) => entry)]
     : [await store.read(path)]
-  const versions = entries.flatMap((entry) =>
-    entry ? { version: versionIn(entry), stamp: stampOf(entry) } : [],
-  )
+  const versions = entries.flatMap((entry) => (entry ? versionIn(entry) : []))
   return {
-    counters: [...new Set(versions.flatMap(({ version }) => counterKeys(version)))],
-    versions,
+    counters: [...new Set(versions.flatMap((version) => counterKeys(version)))],
+    version: versions[0],
     stored: entries[0]?.data,
   }
 }
