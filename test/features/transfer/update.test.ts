@@ -216,17 +216,6 @@ test.each([
   ['01067', '1068', false],
   ['12345678901234567890', '1.23456789012346E+019', true],
   [1798709284127001, '1.798709284127E+015', true],
-  ['2026-01-31T10:00:00Z', '2026/01/31 10:00:00', true],
-  ['2026-01-31T10:00:00.123Z', '2026-01-31T10:00:00', true],
-  ['2026-01', '2026/01/01', true],
-  ['9:05', '09:05:00', true],
-  ['14:30', '2:30:00 PM', true],
-  ['1/2', '2026/01/02', true],
-  ['7%', '0.07', true],
-  ['$1,000', '1000', true],
-  ['12E3', '12000', true],
-  ['true', 'TRUE', true],
-  ["'t Hof", 't Hof', true],
   [0.3333333333333333, '0.333333333333333', true],
   [0.30000000000000004, '0.3', true],
   ['2026-01-02T10:00:00Z', '2026-02-01T10:00:00', false],
@@ -449,13 +438,16 @@ test('times protect a table that has only texts, and other exports warn', async 
   }
 })
 
-test('an id that has lost its zeros is refused, unless the file has both ids', async () => {
+test('an id that has lost its zeros asks first, unless the file has both ids', async () => {
   const { state, command, held } = await shop()
   await state.set('articles/0042', { name: 'Pen' })
-  const { stderr } = await run(command('id,name\n42,Biro\n', '--update'))
-  expect(stderr).toContain("shortened the id '0042' to '42'")
+  const args = command('id,name\n42,Biro\n', '--update')
+  expect((await runAnswering('no', args)).stderr).toContain("creates '42' beside '0042'")
   expect(await held()).toHaveLength(3)
-  await run(command('id,name\n42,Biro\n0042,Pen\n', '--update'))
+  expect((await run(args)).code).toBe(0)
+  expect(await held()).toHaveLength(4)
+  await state.delete('articles/42')
+  await runAnswering('no', command('id,name\n42,Biro\n0042,Pen\n', '--update'))
   expect(await held()).toHaveLength(4)
 })
 
@@ -590,4 +582,31 @@ test('a field that a read filter hides is protected, but only an admin gets its 
   })
   expect(response.status).toBe(200)
   expect(await response.text()).not.toContain('checksum')
+})
+
+test.each([
+  ['9:05', '09:05'],
+  ['2026-01-31T10:00:00Z', '2026/01/31 10:00:00'],
+  ['2026-01-31T10:00:00.123Z', '2026-01-31T10:00:00'],
+  ['2026-01', '2026/01/01'],
+  ['9:05', '09:05:00'],
+  ['14:30', '2:30:00 PM'],
+  ['1/2', '2026/01/02'],
+  ['7%', '0.07'],
+  ['$1,000', '1000'],
+  ['12E3', '12000'],
+  ['true', 'TRUE'],
+  ["'t Hof", 't Hof'],
+])('over %j, the cell %s is damage in an export, and a warning elsewhere', async (code, cell) => {
+  const { state, command, held } = await shop()
+  for (const flags of [['--update'], []]) {
+    await state.set('articles/3', { code })
+    const { stderr } = await run(command(`$path,code,name\narticles/3,${cell},Biro\n`, ...flags))
+    expect(stderr).toMatch(/keeps the stored value "code" .* import JSON or use skerry patch/)
+    const args = command(`id,code,name\n3,${cell},Biro\n`, ...flags)
+    await runAnswering('no', args)
+    expect((await held())[2]).toEqual({ code, name: 'Biro' })
+    expect((await run(args)).stderr).toContain('in another format')
+    expect((await held())[2]).toMatchObject({ code: cell })
+  }
 })

@@ -13,12 +13,15 @@ const NUMERAL = /^[+-]?\d+([.,]\d+)?$/
 
 const DATE_OR_TIME = /^"(?=\d)(\d{1,4}([-./])\d\d?\2\d{2,4})?([T ]?\d\d?(:\d\d){1,2}( [AP]M)?)?"$/
 
-/** True if a cell is what a spreadsheet makes of the stored value. Both are JSON texts. */
-export function isDamaged(stored: string, cell: string): boolean {
+/**
+ * True if a cell is what a spreadsheet makes of the stored value. Both are JSON texts.
+ * @param isExported false for a user's own table, in which a new format may be intended
+ */
+export function isDamaged(stored: string, cell: string, isExported: boolean): boolean {
   const [good, text] = [textOf(stored), textOf(cell)]
   if (good === text) return false
   if (/^\d{4}-\d\d-\d\d$/.test(good)) return isSameDate(good, text)
-  if (stored.startsWith('"') && cell.startsWith('"') && isReformatted(good, text)) return true
+  if (isExported && isReformatted(stored, cell)) return true
   if (!NUMERAL.test(good)) return false
   const [exact, read] = [good, text].map((each) => Number(each.replace(',', '.'))) as [
     number,
@@ -46,14 +49,17 @@ export function isDamaged(stored: string, cell: string): boolean {
   )
 }
 
-/** True if a text with digits becomes a date or time in another format. That may be damage, or the user's intent. */
-export function isNewDateFormat(stored: string, cell: string): boolean {
+/** True if a text is reformatted, or becomes a date or time in another format. That may be damage, or the user's intent. */
+export function isNewFormat(stored: string, cell: string): boolean {
+  if (isReformatted(stored, cell)) return true
   const formatOf = (text: string) => text.replace(/\d{4}/g, 'Y').replace(/\d+|[AP]M/g, '0')
   return /^".*\d/.test(stored) && DATE_OR_TIME.test(cell) && formatOf(stored) !== formatOf(cell)
 }
 
 /** True if a spreadsheet has read a text as a boolean, date, time or amount, or its apostrophe as a text marker. */
-function isReformatted(good: string, text: string): boolean {
+function isReformatted(stored: string, cell: string): boolean {
+  if (!stored.startsWith('"') || !cell.startsWith('"')) return false
+  const [good, text] = [textOf(stored), textOf(cell)]
   if (good === `'${text}`) return true
   if (/^(true|false)$/i.test(good)) return good.toLowerCase() === text.toLowerCase()
   if (/^\d{4}-\d\d$/.test(good)) return text === `${good}-01` || isSameDate(`${good}-01`, text)

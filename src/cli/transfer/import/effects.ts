@@ -6,7 +6,7 @@ import { isObject, keyOf, MemberTree } from '../../../core/members/members.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import { count } from '../../output.ts'
 import { Conflicts, isChangedSinceExport } from './conflicts.ts'
-import { isDamaged, isNewDateFormat } from './damage.ts'
+import { isDamaged, isNewFormat } from './damage.ts'
 import { FieldChanges } from './field-changes.ts'
 import { plainName } from './headings.ts'
 import type { PathRecord } from './placing.ts'
@@ -43,7 +43,7 @@ const TYPE_FLAGS: Readonly<Record<string, string>> = { number: '--number', boole
 
 /** Finds what an import does that replaces each entry by its record. */
 export function replacing(records: readonly PathRecord[], compared: Compared): Effects {
-  const [removed, setBack, dates] = [new Members(), new Members(), new Members()]
+  const [removed, setBack, formats] = [new Members(), new Members(), new Members()]
   // Only tables are checked: JSON replaces entries to restore their old values.
   const conflicts = new Conflicts()
   const [damaged, fields] = [new Members(), new FieldChanges()]
@@ -71,7 +71,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
       }
       if (record.isTableRow && isChangedSinceExport(record, comparison, change, after))
         conflicts.addField(record, names)
-      if (record.isTableRow && before && isNewDateFormat(before, after)) dates.add(names)
+      if (record.isTableRow && before && isNewFormat(before, after)) formats.add(names)
       changed.push(change)
       fields.add(was ? 'changed' : 'added', path, names, { before, after })
     }
@@ -87,7 +87,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
   }
   const losses = [...removed.told('removes the member'), ...setBack.told('sets back the count')]
   const advice = losses.length > 0 ? ['with --update, other members and all counts would stay'] : []
-  losses.push(...conflicts.warnings, ...datesIn(dates))
+  losses.push(...conflicts.warnings, ...formatsIn(formats))
   return {
     writes,
     fields: fields.lines,
@@ -121,7 +121,7 @@ export function updating(
   const [spared, removed, set] = [new Members(), new Members(), new Members()]
   const conflicts = new Conflicts()
   const [outdated, undated] = [new Members(), new Members()]
-  const [staleCounts, dates] = [new Members(), new Members()]
+  const [staleCounts, formats] = [new Members(), new Members()]
   const [damaged, fields] = [new Members(), new FieldChanges()]
   const writes: RecordWrite[] = []
   for (const record of records) {
@@ -162,7 +162,7 @@ export function updating(
           : 'leave the column out by --columns'
         throw lineFault(file, line, `${quoted(names)} of '${path}' would become a text; ${advice}`)
       }
-      if (isTableRow && before && isNewDateFormat(before, value)) dates.add(names)
+      if (isTableRow && before && isNewFormat(before, value)) formats.add(names)
       if (isChangedSinceExport(record, comparison, change, value)) {
         if (!isTaken(names)) conflicts.addField(record, names)
         else if (was && isTableRow) staleCounts.add(names)
@@ -194,7 +194,7 @@ export function updating(
   const doubt = 'only the times of export --times tell whether that undoes a stocktake'
   const losses = [
     ...conflicts.warnings,
-    ...datesIn(dates),
+    ...formatsIn(formats),
     ...staleCounts
       .told('overwrites the count')
       .map((text) => `${text} changed since the export; ${recount}`),
@@ -231,22 +231,27 @@ function noteNew(fields: FieldChanges, { path, data }: PathRecord): void {
 }
 
 function isDamagedCell(
-  { isTableRow }: PathRecord,
+  { isTableRow, exported }: PathRecord,
   { names, before }: Change,
   cell: string,
 ): boolean {
-  return isTableRow === true && names.length > 0 && before !== undefined && isDamaged(before, cell)
+  return (
+    isTableRow === true &&
+    names.length > 0 &&
+    before !== undefined &&
+    isDamaged(before, cell, exported !== undefined)
+  )
 }
 
 function damageIn(damaged: Members): string[] {
-  const why = 'since a spreadsheet has rounded or reformatted the cells; open such columns as text'
+  const why =
+    'since a spreadsheet has rounded or reformatted the cells; open such columns as text, or if you mean the change, import JSON or use skerry patch'
   return damaged.told('keeps the stored value').map((text) => `${text}, ${why}`)
 }
 
-function datesIn(dates: Members): string[] {
-  const why =
-    'with a date or time in another format; if a spreadsheet did that, open such columns as text'
-  return dates.told('overwrites the text').map((text) => `${text} ${why}`)
+function formatsIn(formats: Members): string[] {
+  const why = 'with a value in another format; if a spreadsheet did that, open such columns as text'
+  return formats.told('overwrites the text').map((text) => `${text} ${why}`)
 }
 
 /** Finds the member that `--stocktake` names. Case does not matter in the name of a column, as with other flags. */

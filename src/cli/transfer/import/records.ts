@@ -7,7 +7,7 @@ import { Progress } from '../../progress.ts'
 import type { Remote } from '../../remote.ts'
 import { type Compared, type Effects, type RecordWrite, replacing, updating } from './effects.ts'
 import { matchedHeadings, withFields } from './headings.ts'
-import { assertIdsIntact } from './ids.ts'
+import { shortenedIdWarnings } from './ids.ts'
 import { entryPages } from './listing.ts'
 import { type PathRecord, pathRecords, type RecordOptions } from './placing.ts'
 import { allBytes } from './source.ts'
@@ -95,7 +95,9 @@ async function effectsOf(
       takesAway: true,
     }
   }
-  if (update) await assertIdsIntact(records, compared, entryPages(into, remote), file)
+  const warnings = update
+    ? await shortenedIdWarnings(records, compared, entryPages(into, remote))
+    : []
   const notes: string[] = []
   // JSON that replaces its entries is taken as it is, and the collections of one file have fields of their own.
   if (records.some(({ isTableRow }) => isTableRow) || (update && into !== '*')) {
@@ -123,7 +125,11 @@ async function effectsOf(
   const effects = update
     ? updating(records, compared, stocktake, file)
     : replacing(records, compared)
-  return { ...effects, sentences: [...notes, ...effects.sentences] }
+  return {
+    ...effects,
+    sentences: [...notes, ...effects.sentences, ...warnings],
+    takesAway: effects.takesAway || warnings.length > 0,
+  }
 }
 
 /**
