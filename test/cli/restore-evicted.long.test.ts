@@ -77,3 +77,29 @@ test('the restore of a leader warns of followers on 0.3.0 without a terminal too
   expect(JSON.parse(stdout)).toMatchObject({ event: 'restored' })
   expect(stderr).toContain('go back to this backup once it starts')
 })
+
+test('recover --done is refused after an import of one glob of two, and says what it can not check', async () => {
+  const office = await Office.open()
+  const globs = ['refunds/shop/*', SALES]
+  const shop = await office.shop('shop', {
+    keys: globs.map((path) => ({ path, direction: 'push' })),
+    evict: Object.fromEntries(globs.map((glob) => [glob, '1s'])),
+  })
+  await office.saysSoon(ALL_IS_WELL)
+  const older = await office.backup()
+  for (const glob of globs) await shop.state.set(glob.replace('*', '1'), 1)
+  for (const glob of globs) await expect.poll(() => shop.state.keys(glob)).toEqual([])
+  const [sales, all] = [join(scratchDir(), 'sales.ndjson'), join(scratchDir(), 'all.ndjson')]
+  await office.ask('export', sales, '--key', SALES)
+  await office.ask('export', all)
+  const data = await office.restore(older)
+  await office.saysSoon(/lacks entries that shop has evicted/)
+  await shop.close()
+  await office.start(data)
+
+  await office.ask('import', sales)
+  expect((await office.ask('recover', '--done')).stderr).toContain("such as 'refunds/shop/1'")
+  await office.ask('import', all)
+  const { code, stderr } = await office.ask('recover', '--done')
+  expect([code, stderr]).toEqual([0, expect.stringMatching(/evicted by shop.*can't be checked/)])
+})

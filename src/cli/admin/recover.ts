@@ -38,7 +38,14 @@ async function recover(flags: RecoverFlags): Promise<void> {
     throw skerryError('REQUEST_INVALID', 'give --from NODE or --done; skerry status says which')
   const text = await post(flags, { from, dryRun, drop, done })
   if (done) {
-    const { wasReported } = JSON.parse(text) as { wasReported: boolean }
+    const { wasReported, sampled } = JSON.parse(text) as {
+      wasReported: boolean
+      sampled?: string[]
+    }
+    if (sampled)
+      process.stderr.write(
+        `The last entries evicted by ${listed(sampled)} are back, but earlier ones can't be checked. They are missing if an export was partial, or a backup too old. Keep your backups and data directories until you have compared the counts.\n`,
+      )
     const said = wasReported
       ? 'The data is accepted as it is. The node no longer reports a loss.'
       : 'The node reports neither that it began empty nor that it lacks evicted entries, so nothing has changed.'

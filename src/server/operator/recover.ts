@@ -21,7 +21,9 @@ export function recoverRoute(app: FastifyInstance, links: Links): void {
           throw skerryError('REQUEST_INVALID', "'done' must be true, and goes only with 'drop'")
         const missing = drop ? undefined : await links.recovery.findUnrecovered()
         if (missing) throw refusalOf(missing, principal.may('read', missing.path))
-        return { wasReported: await links.recovery.acceptLosses() }
+        const gaps = drop ? undefined : links.sync.status().lacksEvicted
+        const sampled = gaps?.map(({ peer }) => peer)
+        return { wasReported: await links.recovery.acceptLosses(), sampled }
       }
       if (typeof from !== 'string') throw skerryError('REQUEST_INVALID', "'from' must be an id")
       const verbs = dryRun ? (['read'] as const) : (['read', 'write', 'delete'] as const)

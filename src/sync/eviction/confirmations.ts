@@ -7,7 +7,7 @@ import { TimeSlice } from '../../core/time-slice.ts'
 import { withheldVersions } from '../../store/reading.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
-import { flag, record, stamp, text } from '../protocol/fields.ts'
+import { flag, list, namedVersion, optional, record, stamp, text } from '../protocol/fields.ts'
 import {
   type Confirm,
   type Evicted,
@@ -34,9 +34,16 @@ export interface UnrecoveredEntry {
 
 interface Noted extends NamedVersion {
   readonly isAccepted: boolean
+  /** The other missing versions that the follower has named. It names some of each glob. */
+  readonly others?: readonly NamedVersion[] | undefined
 }
 
-const NOTED = record<Noted>({ path: text, stamp, isAccepted: flag })
+const NOTED = record<Noted>({
+  path: text,
+  stamp,
+  isAccepted: flag,
+  others: optional(list(namedVersion)),
+})
 
 /** The leader's side of eviction: confirms that it holds a follower's entries, and notices if it lacks evicted ones. */
 export class Confirmations {
@@ -83,26 +90,30 @@ export class Confirmations {
     const { nodeId: peer } = link.peer!
     assertFew(versions)
     await this.load()
-    let newest: NamedVersion | undefined
+    const lost: NamedVersion[] = []
     for (const version of versions.filter(({ path }) => link.session!.sharing.takes(path))) {
       // A tombstone shows that the entry was here, and was deleted on purpose.
-      const isLost = (await this.#notOlder(link, version)) === undefined
-      if (isLost && version.stamp > (newest?.stamp ?? 0n)) newest = version
+      if ((await this.#notOlder(link, version)) === undefined) lost.push(version)
     }
+    const [newest, ...others] = lost.sort((a, b) => Number(b.stamp - a.stamp))
+    const noted = this.#gaps.get(peer)
+    const known = noted ? versionsOf(noted).map(({ stamp }) => stamp) : []
     // The follower names the same versions on each link, until it has evicted others.
-    if (newest === undefined || newest.stamp === this.#gaps.get(peer)?.stamp) return false
-    await this.#gaps.save(peer, { ...newest, isAccepted: false })
+    if (newest === undefined || lost.every(({ stamp }) => known.includes(stamp))) return false
+    await this.#gaps.save(peer, { ...newest, others, isAccepted: false })
     return true
   }
 
-  /** Looks for proof that a gap is still open. Of the evicted entries that are missing, it knows only the newest. */
+  /** Looks for proof that a gap is still open. Of the evicted entries that are missing, it knows only the last few. */
   async findUnrecovered(): Promise<UnrecoveredEntry | undefined> {
     await this.load()
-    for (const [peer, { path, stamp, isAccepted }] of this.#gaps) {
-      if (isAccepted) continue
-      const entry = await this.#context.store.newest(path)
-      if (entry === undefined || stampOf(entry) < stamp) return { peer, path, lacks: 'entry' }
-      const withoutFile = await this.#findWithoutFile(peer, { path, stamp })
+    for (const [peer, gap] of this.#gaps) {
+      if (gap.isAccepted) continue
+      for (const { path, stamp } of versionsOf(gap)) {
+        const entry = await this.#context.store.newest(path)
+        if (entry === undefined || stampOf(entry) < stamp) return { peer, path, lacks: 'entry' }
+      }
+      const withoutFile = await this.#findWithoutFile(peer, gap)
       if (withoutFile !== undefined) return { peer, path: withoutFile, lacks: 'file' }
     }
     return undefined
@@ -139,6 +150,10 @@ export class Confirmations {
     const entry = await store.newest(path)
     return entry && stampOf(entry) >= stamp ? entry : undefined
   }
+}
+
+function versionsOf(gap: Noted): NamedVersion[] {
+  return [gap, ...(gap.others ?? [])]
 }
 
 function assertFew({ length }: readonly NamedVersion[]): void {
