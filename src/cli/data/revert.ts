@@ -27,11 +27,12 @@ interface Period {
 
 interface Report extends Omit<RevertPage, 'next'> {
   readonly until: string
+  readonly unrecovered: readonly string[]
   readonly userId?: string | undefined
 }
 
 const NOTHING_FOUND =
-  "No write matches. Compare the glob, the times and any --by with 'skerry history --since'. After a restore, first do what 'skerry status' says: other nodes may still have the mistake."
+  "No write matches. Compare the glob, the times and any --by with 'skerry history --since'."
 
 const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
   'no-earlier-version': 'the history lacks the version before the change; take it from a backup',
@@ -83,6 +84,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     if (preview.paths.some(isWritten)) {
       process.stderr.write(`${linesOf(preview, true).join('\n')}\n`)
       if (preview.userId !== undefined) warnOfUserId(by!, preview.userId)
+      warnOfRestore(preview)
       await confirm('Revert these changes?')
     }
   }
@@ -93,11 +95,20 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     process.stderr.write(
       `This node may have evicted entries of ${naming(report.evicted)} that changed in that period. Revert those at its leader.\n`,
     )
+  warnOfRestore(report)
+  const isPartial = report.evicted.length + report.unrecovered.length > 0
   const isEmpty = report.paths.length + report.alreadyReverted === 0
   if (report.userId !== undefined) warnOfUserId(by!, report.userId)
   else if (isEmpty) process.stderr.write(`${NOTHING_FOUND}\n`)
-  if (isEmpty || report.paths.some(hasFailed) || isMisspelled(report) || report.evicted.length > 0)
+  if (isEmpty || report.paths.some(hasFailed) || isMisspelled(report) || isPartial)
     process.exitCode = 1
+}
+
+function warnOfRestore({ unrecovered }: Report): void {
+  if (unrecovered.length === 0) return
+  process.stderr.write(
+    `This node may have lost writes in a restore, so a part of the mistake may remain at ${naming(unrecovered)}. Do what 'skerry status' says, and then revert again.\n`,
+  )
 }
 
 /** A time includes its whole millisecond, since `skerry history` prints no finer one. A date includes its whole day. */
@@ -109,6 +120,7 @@ function untilOf(text: string): string {
 
 async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<Report> {
   const paths: RevertedPath[] = []
+  const unrecovered: string[] = []
   let alreadyReverted = 0
   let page: (RevertPage & Report) | undefined
   do {
@@ -128,9 +140,11 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
     })
     page = JSON.parse(text) as RevertPage & Report
     paths.push(...page.paths)
+    unrecovered.push(...page.unrecovered)
     alreadyReverted += page.alreadyReverted
   } while (page.next !== undefined)
-  return { paths, alreadyReverted, evicted: page.evicted, until: page.until, userId: page.userId }
+  const { evicted, until, userId } = page
+  return { paths, alreadyReverted, evicted, unrecovered, until, userId }
 }
 
 function isWritten({ outcome }: RevertedPath): boolean {
@@ -145,8 +159,9 @@ function hasFailed({ outcome, caveats }: RevertedPath): boolean {
 }
 
 /** True if --by has selected nothing, and another spelling would have. */
-function isMisspelled({ paths }: Report): boolean {
-  return !paths.some(isWritten) && paths.some(({ caveats }) => caveats.includes('similar-author'))
+function isMisspelled({ paths, alreadyReverted }: Report): boolean {
+  if (alreadyReverted > 0 || paths.some(isWritten)) return false
+  return paths.some(({ caveats }) => caveats.includes('similar-author'))
 }
 
 function linesOf({ paths }: Pick<Report, 'paths'>, isDryRun: boolean): string[] {

@@ -1,5 +1,5 @@
 import { nothingToReport } from '../../core/fleet/findings.ts'
-import type { Plugin } from '../feature.ts'
+import type { NodeParts, Plugin } from '../feature.ts'
 import { JSON_BODY, type Operation, ref } from '../operation.ts'
 
 export const operations: Record<string, Operation> = {
@@ -25,7 +25,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/revert': {
     summary:
-      'Takes `{"key","since","until","by"}` with times in RFC 3339, and reverts the writes and deletes of that period. Answers `{"paths":[…],"alreadyReverted","evicted","until","next"}`. Send `next` as `after` for the next page. If `by` is the name of a user with another id, `userId` has that id.',
+      'Takes `{"key","since","until","by"}` with times in RFC 3339, and reverts the writes and deletes of that period. Answers `{"paths":[…],"alreadyReverted","evicted","unrecovered","until","next"}`. Send `next` as `after` for the next page. On the first, `unrecovered` names the peers that may have writes which a restore has lost. If `by` is the name of a user with another id, `userId` has that id.',
     answers: { 200: ref('RevertPage') },
     errors: [413, 415, 501],
     query: ['dryRun'],
@@ -46,14 +46,16 @@ export const history: Plugin = {
     const { historyRoutes } = await import('./versions.ts')
     const { changesRoute } = await import('./changes.ts')
     const { revertRoute } = await import('./revert.ts')
+    let parts: NodeParts
     return {
       name: 'history',
       diagnose: nothingToReport,
       operations,
+      attach: (given) => (parts = given),
       routes(app, { store, state }) {
         historyRoutes(app, state.text)
         changesRoute(app, store, state.text, tokens)
-        revertRoute(app, store, state.text, tokens)
+        revertRoute(app, parts, tokens)
       },
     }
   },

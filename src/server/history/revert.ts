@@ -2,22 +2,22 @@ import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import { assertKey } from '../../core/path.ts'
 import { momentOf } from '../../core/query/texts.ts'
-import type { State } from '../../state/state.ts'
-import type { Store } from '../../store/store.ts'
 import { assertMay, type TokenAuthenticator } from '../access/access.ts'
 import { connectionOf } from '../access/client.ts'
 import { OPERATORS, writerIn } from '../access/policy.ts'
+import type { NodeParts } from '../feature.ts'
 import { targetQuery } from '../http/address.ts'
 import { bodyMembers } from '../operator/body.ts'
+import { unrecoveredPeers } from './unrecovered.ts'
 import { isDryRun, sendPage } from './versions.ts'
 
 /** Adds `POST /_skerry/revert`, which `skerry revert` calls for each page of paths. */
 export function revertRoute(
   app: FastifyInstance,
-  store: Store,
-  state: State,
+  { node, links }: NodeParts,
   tokens: TokenAuthenticator | undefined,
 ): void {
+  const [store, state] = [node.store, node.state.text]
   app.post('/_skerry/revert', { config: { access: OPERATORS } }, async (request, reply) => {
     const names = ['key', 'since', 'until', 'by', 'after']
     const fields = bodyMembers(request.body as Buffer | undefined, names)
@@ -33,10 +33,12 @@ export function revertRoute(
     if (mistake.since > end)
       throw skerryError('REQUEST_INVALID', 'the period ends before it begins')
     const asked = { pattern, mistake, after, isDryRun: isDry, reverter: writerIn(request) }
+    // Ask before the first page, since the scan may miss writes that return during it.
+    const unrecovered = after === undefined ? await unrecoveredPeers(links, pattern) : []
     return app.capacity.scan(reply, async () => {
       const page = await state.parts.reverter.page({ ...asked, from: connectionOf(request) })
       const userId = by === undefined ? undefined : tokens?.differingIdOf(by)
-      const text = JSON.stringify({ ...page, until: textOf(end), userId })
+      const text = JSON.stringify({ ...page, unrecovered, until: textOf(end), userId })
       await app.capacity.hold(reply, text.length)
       return sendPage(reply, [text])
     })

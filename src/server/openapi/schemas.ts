@@ -47,6 +47,7 @@ export const schemas = {
     ),
     alreadyReverted: whole,
     evicted: listOf(text),
+    unrecovered: listOf(text),
     until: text,
   }),
   Short: {

@@ -79,3 +79,39 @@ test.each(['edit', 'sales'])(
     expect(await revert()).toEqual([1, { 'prices/lamp': ['history-gap'] }])
   },
 )
+
+test('revert fails at a restored node while a shop may have the rest of the mistake', async () => {
+  const [office, data] = [await Office.open({ history: { 'prices/*': 20 } }), scratchDir()]
+  let shop = await office.shop('shop', { data })
+  const revert = () => office.ask('revert', 'prices/*', '--since', '1h')
+  const warned = { code: 1, stderr: expect.stringContaining('may remain at shop') as string }
+  await office.state.set('prices/lamp', 99)
+  await office.saysSoon(ALL_IS_WELL)
+  const backup = await office.backup()
+  await office.state.set('prices/rug', 99)
+  await office.saysSoon(ALL_IS_WELL)
+  await shop.close()
+
+  await office.restore(backup)
+  expect(await revert()).toMatchObject(warned)
+  shop = await office.shop('shop', { data })
+  expect(await revert()).toMatchObject(warned)
+  await office.saysSoon(/recover --from shop/)
+  expect(await revert()).toMatchObject(warned)
+
+  await office.ask('recover', '--from', 'shop')
+  expect(await revert()).toMatchObject({ code: 0, stderr: '' })
+  await expect.poll(() => pricesAt(shop)).toEqual({})
+})
+
+test('a shop that has linked since the restore may be away during a revert', async () => {
+  const office = await Office.open({ history: { 'prices/*': 20 } })
+  const shop = await office.shop('shop')
+  await office.state.set('prices/lamp', 99)
+  await office.saysSoon(ALL_IS_WELL)
+  const data = await office.restore(await office.backup())
+  await office.saysSoon(ALL_IS_WELL)
+  await shop.close()
+  await office.start(data)
+  expect(await office.ask('revert', 'prices/*', '--since', '1h')).toMatchObject({ code: 0 })
+})

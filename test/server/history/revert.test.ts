@@ -115,6 +115,8 @@ test('history --by ignores case, and revert --by only reports an author in anoth
   const { code, stdout } = await run(command('--by', 'zo\u00eb'))
   expect([code, stdout]).toEqual([1, expect.stringContaining('spelled differently')])
   expect(await run(command('--by', 'Zoe\u0308'))).toMatchObject({ code: 0 })
+  // A repeated run succeeds too.
+  expect(await run(command('--by', 'Zoe\u0308'))).toMatchObject({ code: 0 })
   expect(await held()).toEqual({ lamp: LAMP, rug: 0 })
 })
 
