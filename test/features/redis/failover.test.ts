@@ -122,7 +122,7 @@ test('a checkpoint waits until its worker has registered its slot again', async 
   const reassert = registry.reassert.bind(registry)
   vi.spyOn(registry, 'reassert').mockImplementation(async (session, rights) => {
     const kept = await reassert(session, rights)
-    const pending = keys.find((key) => !kept.includes(slotOf(key, slots)))!
+    const pending = keys.find((key) => rights.every(({ slot }) => slot !== slotOf(key, slots)))!
     const { checkpoint } = jobs.get(pending)!
     saving ??= checkpoint.set(7).then(() => checkpoint.get(), String)
     return kept
