@@ -115,6 +115,7 @@ export class Connection {
   /** Ends the running try to reach a node, or the wait for a return to a preferred one. */
   #cancelDial: (() => void) | undefined
   #cancelReceipt: (() => void) | undefined
+  #cancelSaveCheck: (() => void) | undefined
   #unconfirmedCharacters = 0
   /** Joins the requests of one event-loop turn into one message; undefined if the node does not support that. */
   #joiner: Joining | undefined
@@ -167,7 +168,11 @@ export class Connection {
    * @param answers those of all nodes, in their order; some may still be under way
    */
   use(tokens: Tokens, answers: readonly Promise<SignedIn>[]): void {
-    const target = afterSignIn(this.#configured, tokens)
+    const target = afterSignIn(this.#configured, tokens, (delayMs, run) => {
+      if (target !== this.#target || !this.#renews) return
+      this.#cancelSaveCheck?.()
+      this.#cancelSaveCheck = this.#platform.after(delayMs, run)
+    })
     this.#renewal.track(tokens)
     for (const [at, answer] of answers.entries()) {
       const arrived = (signedIn: SignedIn): void => {
@@ -218,6 +223,7 @@ export class Connection {
   /** Hands the app no further token. */
   stopRenewal(): void {
     this.#renews = false
+    this.#cancelSaveCheck?.()
     this.#renewal.stop()
   }
 

@@ -2,6 +2,10 @@ import { type SessionToken, sessionToken } from '../core/session.ts'
 import type { Tokens } from './dial.ts'
 import type { SignedIn } from './sign-in.ts'
 
+/** An `onToken` may save without returning its promise, so the client looks for the token again after these pauses. */
+const FIRST_SAVE_CHECK_MS = 250
+const LAST_SAVE_CHECK_MS = 16_000
+
 export interface TokenSource {
   readonly urls: readonly string[]
   readonly tokens: () => Tokens | Promise<Tokens>
@@ -15,7 +19,11 @@ export interface TokenSource {
  * Puts the tokens of a sign-in in the place of the app's. Once the app has saved one, they count only while it still
  * has one. Otherwise the next renewal would undo a sign-out, or another user's sign-in, in another tab.
  */
-export function afterSignIn<Source extends TokenSource>(app: Source, own: Tokens): Source {
+export function afterSignIn<Source extends TokenSource>(
+  app: Source,
+  own: Tokens,
+  setTimer: (delayMs: number, run: () => void) => void,
+): Source {
   let isSaved = false
   const isOwnAt = (given: Tokens, url: string): boolean =>
     sessionToken(given(url))?.session === sessionToken(own(url))?.session
@@ -27,13 +35,18 @@ export function afterSignIn<Source extends TokenSource>(app: Source, own: Tokens
     // The saved token may have been renewed by another tab, but an app that saves just one lacks those of other nodes.
     return (url) => (isOwnAt(given, url) ? given : own)(url)
   }
-  const onToken = async (signedIn: SignedIn, url: string): Promise<void> => {
-    await app.onToken(signedIn, url)
+  const checkSave = async (pauseMs: number): Promise<void> => {
     try {
-      if (app.savesTokens && !isSaved && areOwn(await app.tokens())) isSaved = true
+      if (areOwn(await app.tokens())) isSaved = true
     } catch {
       // The token function does not supply this sign-in, so the client keeps its own tokens.
     }
+    if (!isSaved && pauseMs <= LAST_SAVE_CHECK_MS)
+      setTimer(pauseMs, () => void checkSave(pauseMs * 2))
+  }
+  const onToken = async (signedIn: SignedIn, url: string): Promise<void> => {
+    await app.onToken(signedIn, url)
+    if (app.savesTokens && !isSaved) await checkSave(FIRST_SAVE_CHECK_MS)
   }
   return { ...app, tokens, onToken }
 }

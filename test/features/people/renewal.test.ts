@@ -204,6 +204,20 @@ describe('the client', () => {
     },
   )
 
+  test('follows a sign-out although onToken saves late and returns no promise', async () => {
+    const { office, pass } = await scene()
+    let stored = ''
+    const device = new Device(office.url, { token: () => stored })
+    const { token } = await device.client.signIn(as('ada'))
+    await device.run(1000)
+    stored = token
+    await device.wake()
+    stored = ''
+    pass(7)
+    await device.wake(7)
+    expect([device.saved.length, device.client.sync.state.online]).toEqual([1, false])
+  })
+
   test('drops the values of its watches at a sign-out in another tab', async () => {
     const { office, token } = await scene()
     let stored = token
