@@ -355,6 +355,7 @@ export class Client {
    * @param options.unsent true to erase undelivered writes too
    * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost. The client then stays open, unless they were
    * made during this call.
+   * @throws SKERRY_ERASE_INCOMPLETE if nobody is signed in, and the last user's data stays because of unsent work
    * @throws SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
    */
   async erase({ unsent = false }: { readonly unsent?: boolean } = {}): Promise<void> {

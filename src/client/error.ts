@@ -1,6 +1,9 @@
 import { clientErrors } from '../core/errors/client.ts'
 
-type Table = typeof clientErrors
+interface ErrorKind {
+  readonly status: number
+  readonly message: (...given: never[]) => string
+}
 
 /** A node's error response. */
 export interface Refusal {
@@ -44,14 +47,18 @@ export class ClientError extends Error {
   }
 }
 
-export function clientError<N extends keyof Table>(
-  name: N,
-  ...given: Parameters<Table[N]['message']>
-): ClientError {
-  const { status, message } = clientErrors[name]
-  const text = (message as (...args: unknown[]) => string)(...given)
-  return new ClientError({ code: `SKERRY_${name}`, status, message: text })
+/** Returns a function that creates the errors of a table. */
+export function errorsOf<Table extends Record<keyof Table, ErrorKind>>(table: Table) {
+  return <N extends keyof Table & string>(
+    name: N,
+    ...given: Parameters<Table[N]['message']>
+  ): ClientError => {
+    const { status, message } = table[name]
+    return new ClientError({ code: `SKERRY_${name}`, status, message: message(...given) })
+  }
 }
+
+export const clientError = /* @__PURE__ */ errorsOf(clientErrors)
 
 /** Parses the JSON of a node's error. */
 export function errorIn(json: string): ClientError {

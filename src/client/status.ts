@@ -159,8 +159,9 @@ export class SyncStatus {
 
   /**
    * Permanently discards refused and overruled writes, refused files, and the warnings about unattached references:
-   * all, or those at a path or glob. A write that is being retried is pending, and stays.
+   * all, or those at a path or glob. Waits for an automatic retry that is in flight, which the node may still accept.
    * @param only `overruled` for just those writes, `refused` for all the rest, or `files` to spare all writes
+   * @throws SKERRY_RETRY_PENDING if that retry gets no answer
    */
   dismiss(pattern = EVERYTHING, only?: Undone): Promise<void> {
     return this.#decide('dismiss', pattern, only)

@@ -2,6 +2,7 @@ import { shownAddresses, shownOption } from './address.ts'
 import { clientErrors } from './errors/client.ts'
 import { clusterErrors } from './errors/cluster.ts'
 import { commandErrors } from './errors/commands.ts'
+import { deviceErrors } from './errors/device.ts'
 import { eventErrors } from './errors/events.ts'
 import { limitErrors } from './errors/limits.ts'
 import { linkErrors } from './errors/links.ts'
@@ -22,6 +23,7 @@ const table = {
   ...clientErrors,
   ...commandErrors,
   ...clusterErrors,
+  ...deviceErrors,
   ...eventErrors,
   ...limitErrors,
   ...linkErrors,

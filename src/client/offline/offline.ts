@@ -186,8 +186,8 @@ export class Offline {
   /** Counts the undelivered writes and files, also writes that are still being stored. */
   async unsent(): Promise<number> {
     await this.#queued
-    return this.#withSession((session) => this.#device!.countUnsent(session)).catch(
-      (error: unknown) => Promise.reject(storageError(error)),
+    return this.#withSession((session) => session.countUnsent()).catch((error: unknown) =>
+      Promise.reject(storageError(error)),
     )
   }
 

@@ -10,10 +10,6 @@ export const clientErrors = {
     message: () =>
       'a write with a condition needs a connection and no pending writes; nothing was written, try again after sync.caughtUp()',
   },
-  KEEP_FAILED: {
-    status: 502,
-    message: (glob: string) => `the node can't send '${glob}' of the option keep; see its log`,
-  },
   CONNECTION_LOST: {
     status: 503,
     message: () =>
@@ -67,11 +63,6 @@ export const clientErrors = {
     message: (limit: number) =>
       `the write has more than ${limit} bytes, and no node takes it; split it over several paths`,
   },
-  CLIENT_OUTBOX_FULL: {
-    status: 507,
-    message: (limit: number) =>
-      `${limit} writes are kept on this device already, as there was no connection or a node refused them; look at sync.state before you write more`,
-  },
   APPLIED_UNSUPPORTED: {
     status: 501,
     message: () => 'the node is too old to take reports; update it',
@@ -83,10 +74,6 @@ export const clientErrors = {
   FEED_UNSUPPORTED: {
     status: 501,
     message: () => 'the node is too old to be followed; update it',
-  },
-  FILE_UNATTACHED: {
-    status: 409,
-    message: (path: string) => `'${path}' is written without its file; put it, or ask an operator`,
   },
   FILE_DAMAGED: {
     status: 422,
@@ -109,11 +96,6 @@ export const clientErrors = {
     status: 409,
     message: (count: number) =>
       `this device has the only copy of unsent writes or files (${count}); have them delivered first, or remove them with { unsent: true }`,
-  },
-  WRITES_STRANDED: {
-    status: 409,
-    message: (count: number, storage: string) =>
-      `unsent writes or files (${count}) wait in a storage that is named after another address; if they are this app's, connect with { offline: '${storage}' } to deliver them, and always name the storage, as in { offline: 'name' }`,
   },
   STORAGE_FAILED: {
     status: 507,

@@ -155,3 +155,42 @@ test('a refused file can be dismissed without the refused writes', async () => {
   await sync.dismiss('**', 'files')
   await expect.poll(() => [sync.state.files.unsent, sync.state.refused.length]).toEqual([0, 1])
 })
+
+/** A client with a refused sale, on a line that holds back its retry. */
+async function beforeRetry() {
+  const tokenFile = `${await directory()}/tokens.json`
+  await tokensFor(tokenFile, 'reports/*')
+  const { url } = await runningNode({ tokenFile })
+  const cutter = await Cutter.open(Number(new URL(url).port))
+  const client = connected(cutter.host, { offline: true, token })
+  await untilOnline(client)
+  await expect(client.set('sales/1', 1)).rejects.toMatchObject({ status: 403 })
+  cutter.stall()
+  return { client, sync: client.sync, cutter }
+}
+
+test('dismiss() discards a write whose automatic retry is in flight, but none that is refused later', async () => {
+  const { client, sync, cutter } = await beforeRetry()
+  await expect.poll(() => sync.state.pending).toBe(1)
+  const calls = [sync.dismiss(), expect(client.set('sales/2', 2)).rejects.toThrow()]
+  await expect.poll(() => sync.state.pending).toBe(2)
+  cutter.mend()
+  await Promise.all(calls)
+  expect(sync.state).toMatchObject({ pending: 0, refused: [{ write: { path: 'sales/2' } }] })
+})
+
+test('dismiss() fails if that retry gets no answer', async () => {
+  const { sync, cutter } = await beforeRetry()
+  await expect.poll(() => sync.state.pending).toBe(1)
+  const dismissed = sync.dismiss()
+  cutter.cut()
+  await expect(dismissed).rejects.toMatchObject({ code: 'SKERRY_RETRY_PENDING' })
+  expect(sync.state.pending).toBe(1)
+})
+
+test('dismiss() spares a write that the app has chosen to retry', async () => {
+  const { sync } = await beforeRetry()
+  await sync.retry('sales/1')
+  await sync.dismiss()
+  expect(sync.state.pending).toBe(1)
+})

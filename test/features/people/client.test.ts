@@ -1,6 +1,6 @@
 import { text } from 'node:stream/consumers'
 import { runInThisContext } from 'node:vm'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Client, type ClientOptions, connect, signIn } from '../../../src/client.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
@@ -234,44 +234,75 @@ test('without a connection, a shared device names its user and the unsent work o
   await expect.poll(() => sync.state).toMatchObject({ principal: 'ada', pending: 1, stranded: [] })
 })
 
-/** A device on which Ada has left an unsent write, and whose client has noticed that her token is gone. */
-async function afterSignOut() {
-  const { office } = await officeWith({ people })
+/** A device on which Bob and then Ada have made a sale, and whose client has noticed that her token is gone. */
+async function afterSignOut({ isDelivered }: { isDelivered: boolean }) {
+  const anonymous = [{ verbs: ['read'], paths: ['news/*'] }] as const
+  const { office } = await officeWith({ people, anonymous })
   const line = await lineTo(office.url)
-  const options = { offline: 'van', directory: await directory() }
+  const options = { offline: 'van', directory: await directory(), keep: ['sales/*'] }
   let saved = ''
-  const client = opened(line.url, {
-    ...options,
-    token: () => saved,
-    onToken: ({ token }) => (saved = token),
-  })
-  const { token } = await client.signIn(as('ada'))
+  const open = () =>
+    opened(line.url, { ...options, token: () => saved, onToken: ({ token }) => (saved = token) })
+  const client = open()
+  const tokens = new Map<string, string>()
+  for (const name of ['bob', 'ada']) {
+    tokens.set(name, (await client.signIn(as(name))).token)
+    await client.set(`sales/${name}`, 'delivered')
+    await client.sync.caughtUp()
+  }
   line.cut()
   await expect.poll(() => client.sync.state.online).toBe(false)
-  await client.set('sales/1', 1)
+  if (!isDelivered) await client.set('sales/ada', 'unsent')
   saved = ''
   await expect.poll(() => client.sync.state).toMatchObject({ principal: undefined, pending: 0 })
-  const pendingOfAda = async (): Promise<number> => {
-    const { sync } = opened(line.url, { ...options, token })
-    await expect.poll(() => sync.state.ready).toBe(true)
-    return sync.state.pending
+  const storedSaleOf = async (name: string): Promise<unknown> => {
+    line.cut()
+    saved = tokens.get(name) ?? ''
+    const reader = open()
+    const found = await reader.get(`sales/${name}`).then(
+      (entry) => entry?.data,
+      ({ code }: { code: string }) => code,
+    )
+    await reader.close()
+    return found
   }
-  return { client, pendingOfAda }
+  const after = async (event: string): Promise<Client> => {
+    if (event === 'a reload') return client.close().then(open)
+    if (event === "a guest's write") await client.set('sales/guest', 1)
+    if (event === 'an anonymous connection') {
+      // As from `localStorage.token`. An empty token opens no connection.
+      saved = undefined as never
+      line.heal()
+      await expect.poll(() => client.sync.state.online).toBe(true)
+    }
+    return client
+  }
+  return { after, storedSaleOf }
 }
 
-test("erase() covers the user's data although the app has removed the token first", async () => {
-  const { client, pendingOfAda } = await afterSignOut()
-  await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
-  await client.erase({ unsent: true })
-  expect(await pendingOfAda()).toBe(0)
-})
+describe.each(['nothing else', 'a reload', 'an anonymous connection', "a guest's write"])(
+  'erase() after the removal of the token and %s',
+  (event) => {
+    test('erases the data of the last user only', async () => {
+      const { after, storedSaleOf } = await afterSignOut({ isDelivered: true })
+      await (await after(event)).erase({ unsent: event === "a guest's write" })
+      expect(await storedSaleOf('ada')).toBe('SKERRY_OFFLINE')
+      expect(await storedSaleOf('bob')).toBe('delivered')
+    })
 
-test("erasing a guest's unsent writes spares those of the user before", async () => {
-  const { client, pendingOfAda } = await afterSignOut()
-  await client.set('sales/2', 2)
-  await client.erase({ unsent: true })
-  expect(await pendingOfAda()).toBe(1)
-})
+    test("keeps that user's unsent writes, and says so", async () => {
+      const { after, storedSaleOf } = await afterSignOut({ isDelivered: false })
+      const failure = await (
+        await after(event)
+      )
+        .erase({ unsent: true })
+        .catch((error: unknown) => error)
+      expect(await storedSaleOf('ada')).toBe('unsent')
+      expect(await storedSaleOf('guest')).toBe('SKERRY_OFFLINE')
+      expect(failure).toMatchObject({ code: 'SKERRY_ERASE_INCOMPLETE' })
+    })
+  },
+)
 
 test('the data of a user who has a token for the second node only is hidden after the sign-out', async () => {
   const { office } = await officeWith({ people })

@@ -7,6 +7,7 @@ import { FileTransport } from '../../files/transport.ts'
 import type { LocalFiles } from '../../files/transfers.ts'
 import type { FileProgress } from '../../status.ts'
 import type { Draft, PendingWrite, Written } from '../../writes.ts'
+import { deviceError } from '../device-error.ts'
 import { isFull, storageError } from '../error.ts'
 import { awaitsWrite, type FileStore, isCopied, isDraft } from './file-store.ts'
 import { claimKey, claimsOf, type IsKnown, queuedClaims } from '../outbox/references.ts'
@@ -366,7 +367,7 @@ export class DeviceFiles implements LocalFiles {
         const isFollowed = this.#unattached.has(key) || this.#unattached.size < MAX_UNATTACHED
         if (isFollowed && (await this.#lacksFile(transport, claim).catch(ignoreUnsupported))) {
           this.#unattached.add(key)
-          throw clientError('FILE_UNATTACHED', path)
+          throw deviceError('FILE_UNATTACHED', path)
         }
         await this.store.removeClaims([claim])
         this.#unattached.delete(key)

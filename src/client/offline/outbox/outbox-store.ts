@@ -35,6 +35,9 @@ interface StoredSettlement extends Settlement {
   readonly mustSync?: boolean
 }
 
+/** Chooses the writes to discard. */
+export type Dismissal = (kept: RefusedWrite | OverruledWrite) => boolean
+
 /** Builds a write, and advances the client's clock. */
 type Mint = (record: ClientRecord) => [ClientRecord, PendingWrite]
 
@@ -168,10 +171,14 @@ export class OutboxStore {
     return this.storage.read(['record'], (tables) => readReceipts(tables, keys))
   }
 
-  dismiss(chosen: (kept: RefusedWrite | OverruledWrite) => boolean): Promise<void> {
-    return this.storage.change(['record', 'refused'], async ({ overruled, refused }) => {
+  /** Resolves to the chosen writes that stay, because they are being retried. */
+  dismiss(chosen: Dismissal): Promise<PendingWrite[]> {
+    return this.storage.change(WRITE_TABLES, async (tables) => {
+      const { overruled, refused } = tables
+      const pending = await pendingIn(tables)
       for (const row of await overruled.all()) if (chosen(row)) overruled.delete(row.key)
       for (const row of await refused.all()) if (chosen(row)) refused.delete(row.key)
+      return pending.filter((write) => write.refusal && chosen({ write, error: write.refusal }))
     })
   }
 

@@ -1,8 +1,9 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { copyOf } from '../../../core/isolated.ts'
 import type { Hello } from '../../connection.ts'
-import { ClientError, clientError } from '../../error.ts'
-import type { Broadcast } from '../../platform.ts'
+import { ClientError } from '../../error.ts'
+import type { Broadcast, Platform } from '../../platform.ts'
+import { delivered } from '../../status.ts'
 import type {
   Draft,
   OverruledWrite,
@@ -10,11 +11,12 @@ import type {
   RefusedWrite,
   WriteOutcome,
 } from '../../writes.ts'
+import { deviceError } from '../device-error.ts'
 import { storageError } from '../error.ts'
 import { byStamp, partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
 import { Timer } from '../timer.ts'
 import { assertDrafts, stamped } from './draft.ts'
-import type { OutboxStore } from './outbox-store.ts'
+import type { Dismissal, OutboxStore } from './outbox-store.ts'
 import { Outcomes } from './outcomes.ts'
 import { Sender, type SenderHost } from './sender.ts'
 import type { Settlement } from './settlement.ts'
@@ -65,6 +67,8 @@ export class Outbox {
   readonly #sender: Sender
   readonly #refreshTimer: Timer
   readonly #requeueTimer: Timer
+  /** The client ids of the retries that the app has asked for. A dismissal of the rest must spare those. */
+  readonly #manualRetries = new Set<string | undefined>()
   #broadcast: Broadcast | undefined
   #contents: Contents = { writes: [], refused: [], overruled: [] }
   #requeues = 0
@@ -86,7 +90,7 @@ export class Outbox {
   /** Reads the stored writes, and begins to follow the other tabs. */
   async load(): Promise<void> {
     await this.#store.storage.open()
-    this.#broadcast = this.#openChannel()
+    this.#broadcast = openChannel(this.#host.platform, this.#host.name)
     this.#broadcast?.addEventListener('message', () =>
       this.#refreshTimer.set(REFRESH_DELAY_MS, () => void this.#followOtherTab()),
     )
@@ -117,7 +121,7 @@ export class Outbox {
   ): Promise<{ paths: string[]; outcome: WriteOutcome }> {
     assertDrafts(drafts)
     if (this.writes.length + this.refused.length >= MAX_PENDING)
-      throw clientError('CLIENT_OUTBOX_FULL', MAX_PENDING)
+      throw deviceError('CLIENT_OUTBOX_FULL', MAX_PENDING)
     const write = await this.#outcomes.whileStoring(this.#append(drafts))
     let outcome = this.#outcomes.takeEarly(write.stamp)
     if (outcome === undefined) {
@@ -187,8 +191,13 @@ export class Outbox {
     if (this.writes.length > 0) this.#sender.wake()
   }
 
-  async retry(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
-    if ((await this.#store.requeue(chosen, this.#host.platform.randomHex(32))) === 0) return
+  async retry(
+    chosen: (refused: RefusedWrite) => boolean,
+    { isManual = false } = {},
+  ): Promise<void> {
+    const client = this.#host.platform.randomHex(32)
+    if ((await this.#store.requeue(chosen, client)) === 0) return
+    if (isManual) this.#manualRetries.add(client)
     await this.refresh()
     this.#announce()
     this.#sender.wake()
@@ -203,18 +212,30 @@ export class Outbox {
     if (this.refused.some(waits)) await this.retry(waits)
   }
 
-  async dismiss(chosen: (kept: RefusedWrite | OverruledWrite) => boolean): Promise<void> {
-    await this.#store.dismiss(chosen)
-    await this.refresh()
-    this.#announce()
+  /**
+   * Discards the chosen writes. An automatic retry can't be called back, so this waits for the node to refuse it again.
+   * @throws SKERRY_RETRY_PENDING
+   */
+  async dismiss(chosen: Dismissal): Promise<void> {
+    const { platform, status } = this.#host
+    const wasSending = this.#sender.isReady
+    const retried = (await this.#discard(chosen)).filter(
+      ({ client }) => !this.#manualRetries.has(client),
+    )
+    if (!wasSending || retried.length === 0) return
+    const stamps = new Set(retried.flatMap(partsOf).map(({ stamp }) => stamp))
+    const isInFlight = () =>
+      this.#sender.isReady && this.writes.some(({ stamp }) => stamps.has(stamp))
+    if (isInFlight()) await delivered(platform, status, isInFlight)
+    const isRetried: Dismissal = (kept) => stamps.has(kept.write.stamp) && chosen(kept)
+    if (this.#isClosed || (await this.#discard(isRetried)).length > 0)
+      throw deviceError('RETRY_PENDING')
   }
 
   /** Makes the other tabs read the storage again, also after {@link Outbox.close}. */
   tellTabs(): void {
-    if (this.#broadcast) return this.#announce()
-    const channel = this.#openChannel()
-    channel?.postMessage('outbox')
-    channel?.close()
+    if (this.#broadcast) this.#announce()
+    else tellTabs(this.#host.platform, this.#host.name)
   }
 
   close(): void {
@@ -224,6 +245,13 @@ export class Outbox {
     this.#sender.close()
     this.#broadcast?.close()
     this.#broadcast = undefined
+  }
+
+  async #discard(chosen: Dismissal): Promise<PendingWrite[]> {
+    const retried = await this.#store.dismiss(chosen)
+    await this.refresh()
+    this.#announce()
+    return retried
   }
 
   async #append(drafts: readonly Draft[]): Promise<PendingWrite> {
@@ -302,11 +330,6 @@ export class Outbox {
     }
   }
 
-  #openChannel(): Broadcast | undefined {
-    const { BroadcastChannel: Channel } = this.#host.platform.globals
-    return Channel && new Channel(this.#host.name)
-  }
-
   #announce(): void {
     this.#broadcast?.postMessage('outbox')
   }
@@ -316,6 +339,17 @@ export class Outbox {
     this.#host.status.change({ lastError })
     return lastError
   }
+}
+
+/** Makes all tabs read the storage with this name again. */
+export function tellTabs(platform: Platform, name: string): void {
+  const channel = openChannel(platform, name)
+  channel?.postMessage('outbox')
+  channel?.close()
+}
+
+function openChannel({ globals }: Platform, name: string): Broadcast | undefined {
+  return globals.BroadcastChannel && new globals.BroadcastChannel(name)
 }
 
 function shownOf({ writes, refused }: Contents): ShownWrite[] {

@@ -7,7 +7,8 @@ import {
   type Question,
 } from '../../../core/hash-tree.ts'
 import { patternOf } from '../../../core/query/target.ts'
-import { type ClientError, clientError, errorIn } from '../../error.ts'
+import { type ClientError, errorIn } from '../../error.ts'
+import { deviceError } from '../device-error.ts'
 import type { OfflineHost } from '../host.ts'
 import type { Intake } from './intake.ts'
 import type { KeptTrees } from './kept-trees.ts'
@@ -122,7 +123,7 @@ export class KeptGlob {
 
   /** The node ends a subscription after any error. Only a repeated one counts as a failure. */
   #ended(): void {
-    this.#retry(this.#failures > 0 ? clientError('KEEP_FAILED', this.glob) : undefined)
+    this.#retry(this.#failures > 0 ? deviceError('KEEP_FAILED', this.glob) : undefined)
   }
 
   #retry(failure?: ClientError): void {

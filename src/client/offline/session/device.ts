@@ -4,10 +4,11 @@ import type { Hello } from '../../connection.ts'
 import type { Entry } from '../../entry.ts'
 import { clientError } from '../../error.ts'
 import { readOf } from '../../find.ts'
+import { deviceError } from '../device-error.ts'
 import { storageError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
 import { checkRequest } from '../node-requests.ts'
-import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { tellTabs } from '../outbox/outbox.ts'
 import { Quota } from '../storage/quota.ts'
 import type { StorageMap } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
@@ -60,8 +61,6 @@ export class Device implements Users {
   #latest: UserSession | undefined
   /** The same, but undefined while a switch is under way. */
   #current: UserSession | undefined
-  /** The user whose token the app has removed, until the next token or connection. */
-  #signedOut: { key: string; session: UserSession | undefined } | undefined
   #sync: SyncSession | undefined
   #highestStampRead = 0n
   #isClosed = false
@@ -99,14 +98,12 @@ export class Device implements Users {
   /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
   identify(token: string | undefined): void {
     if (this.#isClosed || token === undefined || tokenKey(token) === this.#tokenKey) return
-    this.#signedOut = token ? undefined : { key: this.#tokenKey, session: this.#latest }
     this.#tokenKey = tokenKey(token)
     void this.#switch(selectByToken)
   }
 
   /** Handles a new connection. Resolves once the storage of its user is open, or has failed to open. */
   connect(greeting: Hello): Promise<void> {
-    this.#signedOut = undefined
     this.#sync = new SyncSession(this.#host, this, greeting)
     // A new connection has cleared the last error.
     void this.#sync.started.then(() => this.#reportStranded())
@@ -169,12 +166,6 @@ export class Device implements Users {
     return lasts()
   }
 
-  /** Counts the writes and files that an erase would lose. */
-  async countUnsent(open: UserSession): Promise<number> {
-    const former = await this.#formerSession(open)
-    return former ? former.stored.storage.read(WRITE_TABLES, unsentIn) : open.countUnsent()
-  }
-
   async close(erase?: EraseOptions): Promise<void> {
     this.#isClosed = true
     this.#stranded.close()
@@ -184,12 +175,9 @@ export class Device implements Users {
       const session = this.#current ?? (await this.#opening)
       await session.close()
       if (!erase) return
-      const former = await this.#formerSession(session)
-      for (const { stored, outbox } of former ? [former, session] : [session]) {
-        await stored.erase(erase)
-        outbox.tellTabs()
-        await this.#storages.unassign(stored.name)
-      }
+      const map = await this.#storages.readMap()
+      await this.#erase(session.stored, erase)
+      if (storagesOfNobody(map).includes(session.stored.name)) await this.#eraseSignedOut()
     } finally {
       this.#quota.close()
       this.#storages.close()
@@ -201,16 +189,23 @@ export class Device implements Users {
     if (!this.#isClosed) this.#host.status.change({ lastError: storageError(error) })
   }
 
-  /**
-   * Returns the session that an erase must cover too, since an app may remove the token before it erases. There is none
-   * once a guest has written.
-   */
-  async #formerSession({ stored }: UserSession): Promise<UserSession | undefined> {
-    const former = this.#signedOut
-    if (!former || (await stored.storage.read(WRITE_TABLES, unsentIn)) > 0) return undefined
-    // Another tab may have erased that storage, and given it to the next user.
-    const name = (await this.#storages.readMap())[former.key]
-    return name !== stored.name && name === former.session?.stored.name ? former.session : undefined
+  async #erase(stored: UserStorage, options: EraseOptions): Promise<void> {
+    await stored.erase(options)
+    tellTabs(this.#host.platform, stored.name)
+    await this.#storages.unassign(stored.name)
+  }
+
+  /** An app may remove the token before it erases. But the caller may be a guest too, so unsent work always stays. */
+  async #eraseSignedOut(): Promise<void> {
+    const { signedOut } = await this.#storages.readMap()
+    if (signedOut === undefined) return
+    try {
+      await this.#erase(this.#storages.named(signedOut), { unsent: false })
+    } catch (error) {
+      throw storageError(error).code === 'SKERRY_WRITES_UNSENT'
+        ? deviceError('ERASE_INCOMPLETE')
+        : error
+    }
   }
 
   /** Switches to the storage that `choose` selects, once all earlier switches have ended. */

@@ -41,6 +41,16 @@ export function storagesOfNobody(storageMap: StorageMap): string[] {
 }
 
 /**
+ * Keeps the last user's storage under the key `signedOut`, for as long as nobody is signed in.
+ * @param previous the storage that was in use before `last`
+ */
+export function withSignedOut({ signedOut, ...storageMap }: StorageMap, previous = ''): StorageMap {
+  const name = ownerOf(storageMap, previous) === undefined ? signedOut : previous
+  const isNobody = storagesOfNobody(storageMap).includes(storageMap['last']!)
+  return name && isNobody ? { ...storageMap, signedOut: name } : storageMap
+}
+
+/**
  * Chooses the offline database for a newly authenticated user.
  * @param holder the user's name; empty if anonymous
  * @param name the database that was in use before the server identified the user

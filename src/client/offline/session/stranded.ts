@@ -1,5 +1,5 @@
-import { clientError } from '../../error.ts'
 import type { Stranded } from '../../status.ts'
+import { deviceError } from '../device-error.ts'
 import type { OfflineHost } from '../host.ts'
 import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import type { Engine } from '../storage/engine.ts'
@@ -51,7 +51,7 @@ export class StrandedWork {
     if (this.#isClosed || report !== this.#reports) return
     if (stranded.length + host.status.state.stranded.length === 0) return
     const [first] = moved
-    const error = first && clientError('WRITES_STRANDED', first.unsent, first.storage)
+    const error = first && deviceError('WRITES_STRANDED', first.unsent, first.storage)
     host.status.change({ stranded, lastError: host.status.state.lastError ?? error })
   }
 

@@ -105,8 +105,10 @@ export class UserSession {
     const isChosen = (kept: { readonly write: PendingWrite }): boolean =>
       (!only || only === ('error' in kept ? 'refused' : 'overruled')) &&
       partsOf(kept.write).some(({ path }) => matches(pattern, path))
-    if (what === 'retry') await this.#host.quota.retry()
-    await this.outbox[what](isChosen)
+    if (what === 'retry') {
+      await this.#host.quota.retry()
+      await this.outbox.retry(isChosen, { isManual: true })
+    } else await this.outbox.dismiss(isChosen)
     if (only !== 'overruled') await this.files[what](pattern)
   }
 

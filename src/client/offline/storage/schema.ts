@@ -31,7 +31,8 @@ export const STORAGE_MAP_KEY = 'places'
 
 /**
  * Maps each user of this device to the name of their offline storage. A key starts with `t` for a token, `j` for a JWT
- * subject, or `h` for a user name reported by the server. The special key `last` names the most recently used storage.
+ * subject, or `h` for a user name reported by the server. The special key `last` names the most recently used storage,
+ * and `signedOut` that of the last user while nobody is signed in.
  */
 export type StorageMap = Readonly<Record<string, string>>
 

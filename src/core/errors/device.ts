@@ -1,0 +1,30 @@
+/** Errors of the client's offline mode. They are separate so that they load only with it. */
+export const deviceErrors = {
+  KEEP_FAILED: {
+    status: 502,
+    message: (glob: string) => `the node can't send '${glob}' of the option keep; see its log`,
+  },
+  CLIENT_OUTBOX_FULL: {
+    status: 507,
+    message: (limit: number) =>
+      `${limit} writes are kept on this device already, as there was no connection or a node refused them; look at sync.state before you write more`,
+  },
+  FILE_UNATTACHED: {
+    status: 409,
+    message: (path: string) => `'${path}' is written without its file; put it, or ask an operator`,
+  },
+  ERASE_INCOMPLETE: {
+    status: 409,
+    message: () =>
+      'the last user has unsent writes or files, so their data stays; erase it with their token',
+  },
+  RETRY_PENDING: {
+    status: 409,
+    message: () => 'a write is being retried; dismiss it if it is refused again',
+  },
+  WRITES_STRANDED: {
+    status: 409,
+    message: (count: number, storage: string) =>
+      `unsent writes or files (${count}) wait in a storage that is named after another address; if they are this app's, connect with { offline: '${storage}' } to deliver them, and always name the storage, as in { offline: 'name' }`,
+  },
+} as const
