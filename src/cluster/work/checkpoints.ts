@@ -3,7 +3,6 @@ import { Deferred } from '../../core/deferred.ts'
 import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { sleep } from '../../core/sleep.ts'
 import type { Registry, Right } from '../registry/registry.ts'
-import type { Lease } from './lease.ts'
 
 /** Maximum length of a checkpoint's JSON, in characters. */
 const CHECKPOINT_MAX = 65_536
@@ -32,7 +31,8 @@ export interface CheckpointContext {
   readonly env: Env
   readonly registry: Registry
   readonly leaseMs: number
-  readonly lease: Pick<Lease, 'generation' | 'isReasserting'>
+  /** Tells whether the registry may have forgotten the worker's slots. */
+  readonly lease: { readonly generation: number; readonly isReasserting: boolean }
   /** Returns the worker's session id, or undefined if the worker has lost `right`, its lease on a hash slot. */
   sessionFor(right: Right): string | undefined
   /** Sends the worker's heartbeat at once, so that it quickly restores a session lost in a registry restart. */
