@@ -582,6 +582,10 @@ test('a field that a read filter hides is protected, but only an admin gets its 
   })
   expect(response.status).toBe(200)
   expect(await response.text()).not.toContain('checksum')
+  const clerk = ['--token', 'clerk-0123456789abcdef']
+  expect((await run(command(table, '--update', '--dry-run', ...clerk))).stderr).toContain(
+    "under a read filter the permission 'admin'",
+  )
 })
 
 test.each([

@@ -209,20 +209,22 @@ export function updating(
       ...set.told('takes stock of the count'),
       ...spared.told('leaves alone the count').map((text) => `${text}; --stocktake would set that`),
       ...damageIn(damaged),
-      ...(writes.length > 0 && lacksChecksums(records)
-        ? ['changes since the export may be overwritten; a table from export --times protects them']
-        : []),
+      ...(writes.length > 0 ? missingChecksumsIn(records, compared) : []),
       ...losses,
     ],
     takesAway: losses.length > 0,
   }
 }
 
-function lacksChecksums(records: readonly PathRecord[]): boolean {
-  return (
-    records.some(({ exported }) => exported) &&
-    records.every(({ exported }) => exported?.checksums === undefined)
-  )
+/** Warns if an export, or the node, lacks the checksums that find changes since the export. */
+function missingChecksumsIn(records: readonly PathRecord[], compared: Compared): string[] {
+  const risk = 'changes since the export may be overwritten'
+  if (!records.some(({ exported }) => exported)) return []
+  if (records.every(({ exported }) => exported?.checksums === undefined))
+    return [`${risk}; a table from export --times protects them`]
+  return [...compared.values()].some(({ checksum }) => checksum === undefined)
+    ? [`${risk}; the check needs a node on 0.4.0, and under a read filter the permission 'admin'`]
+    : []
 }
 
 function noteNew(fields: FieldChanges, { path, data }: PathRecord): void {
