@@ -66,6 +66,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['rollout', 'a'],
   ['file', 'put', 'ENTRIES'],
   ['file', 'get', 'a', 'FILE'],
+  ['file', 'attach', 'a', 'f'.repeat(64)],
   ['export', 'FILE'],
   ['import', 'ENTRIES'],
   ['import', 'RECORDS', '--into', 'a/*'],

@@ -39,8 +39,10 @@ test('each part of the runbook is rehearsed', () => {
   expect([...page.matchAll(/^## (.*)$/gm)].map(([, title]) => title)).toEqual([
     // The table of findings is tried in test/features/status.
     ...['Findings', 'The disk is full', 'The disk fails', 'Data on the disk is damaged'],
-    ...['The node is lost', 'The leader is lost', 'A mistaken delete or import'],
-    'Restoring a backup',
+    ...['The node is lost', 'The leader is lost'],
+    // This part is tried in test/cli/restore-evicted.long.test.ts.
+    'Evicted entries are missing',
+    ...['A mistaken delete or import', 'Restoring a backup'],
   ])
 })
 

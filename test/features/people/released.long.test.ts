@@ -117,7 +117,7 @@ test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies 
 })
 
 test('no new command makes an office of 0.3.0 reject its file without --upgrade-file', async () => {
-  const people = await Promise.all(['ada', 'eve', 'sam'].map((name) => person(name)))
+  const people = await Promise.all(['ada', 'bob', 'eve', 'sam'].map((name) => person(name)))
   const { path } = await tokenFileWith({ people })
   const office = await oldNode({ tokenFile: path }, '26987e77')
   const skerry = (words: string) => run(['person', ...words.split(' '), '--token-file', path])
@@ -129,7 +129,7 @@ test('no new command makes an office of 0.3.0 reject its file without --upgrade-
   }
   await skerry('remove eve')
   await expect.poll(() => admitted(office as never, ['ada', 'eve'])).toEqual(['ada'])
-  for (const words of ['change ada --name adele --upgrade-file', 'remove adele'])
+  for (const words of ['change ada --name adele --upgrade-file', 'remove bob'])
     expect((await skerry(words)).stderr).toContain('ignores all changes to it, removals too')
   await expect.poll(() => office.status().accessErrors?.join()).toContain("unknown member 'id'")
 })
