@@ -41,6 +41,9 @@ const ROOMY_HEAP = [
   '--initial-old-space-size=512',
 ]
 
+/** Tests set up unsafe nodes on purpose, and their warnings would bury the report. */
+const QUIET = '--disable-warning=SKERRY_WARNING'
+
 /** What a plain `npx vitest` runs with: any file, on the sources. */
 const everyRun: TestUserConfig = {
   include: ['test/**/*.test.ts'],
@@ -60,7 +63,7 @@ const everyRun: TestUserConfig = {
   execArgv: knownFlags(
     ...['--no-turbo-inlining', '--interrupt-budget=150000', '--no-flush-bytecode'],
     ...ROOMY_HEAP,
-  ),
+  ).concat(QUIET),
   // CommonJS packages look to the tests as Node shows them to the product.
   deps: { interopDefault: false },
   // Nor is what is built compiled once more.
@@ -82,7 +85,7 @@ const modes: Record<string, TestUserConfig> = {
     env: Object.fromEntries(Object.entries(MANY_SEEDS).filter(([name]) => !(name in process.env))),
     globalSetup: ['./test/install.ts', ...GLOBAL_SETUP],
     // Long simulations repay V8's optimising.
-    execArgv: knownFlags(...ROOMY_HEAP),
+    execArgv: knownFlags(...ROOMY_HEAP).concat(QUIET),
   },
   // Alone, since it waits for alerts in real time.
   day: { include: ['test/operation/day.ts'], disableConsoleIntercept: true },

@@ -16,7 +16,7 @@ export function faultsTo(logger: Logger | undefined): (error: unknown) => void {
 /** Warns of a risk to data: in the log, or without a logger as a process warning. */
 export function warnOperator(logger: Logger | undefined, fields: object, message: string): void {
   if (logger && logger !== silent) logger.warn(fields, message)
-  else process.emitWarning(message)
+  else process.emitWarning(message, { code: 'SKERRY_WARNING' })
 }
 
 export const silent: Logger = { info() {}, warn() {}, error() {} }

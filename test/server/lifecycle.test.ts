@@ -142,7 +142,9 @@ test.each([
   for (const more of [{ logger }, {}])
     await (await createServer({ memory: true, ...options, ...more })).close()
   expect(lines).toMatchObject(parts.map((part) => ['warn', containing(part), {}]))
-  expect(warn.mock.calls).toEqual(parts.map((part) => [containing(part)]))
+  expect(warn.mock.calls).toEqual(
+    parts.map((part) => [containing(part), { code: 'SKERRY_WARNING' }]),
+  )
 })
 
 test('a shutdown refuses new sockets, and cuts off one that does not answer its closing', async () => {
