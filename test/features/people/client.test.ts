@@ -320,3 +320,22 @@ test('the data of a user who has a token for the second node only is hidden afte
   saved.clear()
   await expect(open().get('sales/1')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
 })
+
+test('a jump of the clock during a renewal does not extend the session', async () => {
+  let aheadNs = 0n
+  const env = new ManualEnv()
+  const now = env.now.bind(env)
+  env.now = () => now() + aheadNs
+  const { office } = await officeWith({ people }, {}, env)
+  const { token } = await signIn(office.url, as('ada'))
+  // The node looks for its key between the check and the signature.
+  const notes = office.store.notes.bind(office.store)
+  vi.spyOn(office.store, 'notes').mockImplementation((prefix) => {
+    if (prefix.includes('people/key/')) aheadNs = 13n * 3_600_000_000_000n
+    return notes(prefix)
+  })
+  const headers = { authorization: `Bearer ${token}` }
+  const response = await fetch(`${office.url}/_skerry/refresh`, { method: 'POST', headers })
+  const renewed = (await response.json()) as { token: string }
+  expect([response.status, await statusWith(office, renewed.token)]).toEqual([200, 401])
+})

@@ -57,15 +57,17 @@ export class Signer {
   }
 
   /** @param signedInMs when the password was checked; default now */
-  async sign({ id, name, password }: Person, signedInMs?: number): Promise<IssuedToken> {
+  async sign(
+    { id, name, password }: Person,
+    nowMs = this.#nowMs(),
+    signedInMs = nowMs,
+  ): Promise<IssuedToken> {
     const { options, store } = this.#context
     if (this.#keys.size === 0)
       this.#keys.set(randomBytes(6).toString('hex'), randomBytes(32).toString('hex'))
     const [kid = ''] = this.#keys.keys()
     // People must get in on a full disk too. They then sign in again after a restart.
     await this.#save(kid).catch(this.#failed)
-    const nowMs = this.#nowMs()
-    signedInMs ??= nowMs
     const expiresMs = Math.min(nowMs + options.sessionMs, this.#endOf(signedInMs))
     const times = { auth_time: signedInMs / 1000, iat: nowMs / 1000, exp: expiresMs / 1000 }
     const token = await new SignJWT({ sub: id, aud: store.nodeId, ...times })
@@ -82,8 +84,10 @@ export class Signer {
     if (token === undefined) throw skerryError('UNAUTHENTICATED', 'it brings none')
     if (!claimsOf(token))
       throw skerryError('REQUEST_INVALID', 'only the token of a sign-in can be renewed')
-    const { person, signedInMs } = await this.#verify(token, this.#nowMs())
-    return this.sign(person, signedInMs)
+    // Read the clock once, or a jump between check and signature would renew an expired token.
+    const nowMs = this.#nowMs()
+    const { person, signedInMs } = await this.#verify(token, nowMs)
+    return this.sign(person, nowMs, signedInMs)
   }
 
   /**
