@@ -504,7 +504,8 @@ export class Sync {
     if (nodeId === this.#options.store.nodeId) return true
     const session = this.#admitted.get(nodeId)?.session
     return (
-      (session?.has(changes, seq) ?? this.#options.unlinkedReplicas?.has(nodeId, changes)) === true
+      (session?.confirm(changes, seq) ?? this.#options.unlinkedReplicas?.has(nodeId, changes)) ===
+      true
     )
   }
 

@@ -254,10 +254,13 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
 
   /**
    * True if all `changes` are durable and readable on the peer. A newer version of the same path also counts.
+   * Otherwise requests the missing acknowledgements, since the write may have begun to wait before this link.
    * @param seq the highest sequence number among `changes`
    */
-  has(changes: ReadonlyMap<string, number>, seq: number): boolean {
-    return this.#outgoing?.has(changes, seq) === true && !this.#hidden.hides(changes)
+  confirm(changes: ReadonlyMap<string, number>, seq: number): boolean {
+    if (this.#outgoing?.has(changes, seq)) return !this.#hidden.hides(changes)
+    if (this.open) this.#outgoing!.confirm(changes, seq)
+    return false
   }
 
   /** True if no repair is due, and the peer has acknowledged all changes up to `seq` that it shares. */
@@ -325,7 +328,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     const arrival = new Arrival(this, resume, this.#handshake.forgotten)
     await arrival.lowerAcknowledgements()
     const { keys } = arrival
-    // A write that waits for its commit level counts only if the stream carries it, also at the very first link.
+    // Stream the writes that wait for their commit level, or they would wait for the whole initial sync.
     const isFirst = keys.every(({ staleness }) => staleness === 'unknown')
     const start = isFirst ? Math.min(store.seq, this.host.awaitedAfter()) : store.seq
     const floors = keys.map(({ resumes, checkpoint }) => (resumes ? checkpoint! : start))
@@ -415,7 +418,9 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (this.#outgoing === undefined) return
     this.#tails.acknowledged()
     this.#outgoing.acknowledge(upTo, seq)
-    this.#hidden.note(aside, Math.max(upTo, this.#outgoing.reached))
+    const { reached, seqAtStart } = this.#outgoing
+    // A resent change can lie beyond the stream's position.
+    this.#hidden.note(aside, Math.max(upTo, reached, seqAtStart))
     this.advanced()
   }
 

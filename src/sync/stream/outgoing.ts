@@ -41,6 +41,8 @@ interface SentFrame {
   readonly bytes: number
   /** The versions in this frame whose paths were postponed or skipped earlier, and are still owed to the peer. */
   readonly outstanding: readonly PostponedVersion[]
+  /** The paths in this frame that were resent for a write that waits for its commit level. */
+  readonly confirms: readonly string[]
   readonly ahead: LanePage | undefined
   /** The time of sending, if this frame filled the flow-control window. Its round trip then resizes the window. */
   readonly filledMs: number | undefined
@@ -64,8 +66,10 @@ export class Outgoing {
   readonly acknowledged: Acknowledged
   /** The highest sequence number that the peer should be asked to acknowledge without delay. */
   #ackRequested = 0
-  /** The paths to send to the peer again, because the peer no longer has their newest version. */
+  /** The paths to send to the peer again, because it has lost their newest version or must confirm it. */
   readonly #resends = new Set<string>()
+  /** The paths of waiting writes from before this stream, which are resent to get an acknowledgement. */
+  readonly #confirmations = new Map<string, 'requested' | 'acknowledged'>()
   /**
    * The sequence number at which this stream last reached the end of the change feed. Only at such a point does the
    * peer get every changed path, since the feed omits a change that a later one has replaced.
@@ -140,6 +144,7 @@ export class Outgoing {
       this.#caughtUpAcked = frame.caughtUpAt
       this.#reachedAcked = Math.max(frame.reached, this.#reachedAcked)
       this.#postponed.acknowledged(frame.outstanding)
+      for (const path of frame.confirms) this.#confirmations.set(path, 'acknowledged')
       if (frame.ahead) this.#lanes.acknowledge(frame.ahead)
       if (frame.filledMs) this.#window.adapt(this.#link.env.monotonicMs() - frame.filledMs)
       // Several frames may share a position, and each gets its own acknowledgement.
@@ -185,10 +190,30 @@ export class Outgoing {
     if (seq > this.#caughtUpAcked) return false
     // This stream can vouch only for changes that it carried itself.
     for (const [path, number] of changes) {
-      if (!this.#link.carrier.takes(path)) return false
-      if (!this.#isStreamed(path, number) || this.#postponed.lacks(path, number)) return false
+      if (!this.#link.carrier.takes(path) || this.#postponed.lacks(path, number)) return false
+      if (!this.#isStreamed(path, number) && this.#confirmations.get(path) !== 'acknowledged')
+        return false
     }
     return true
+  }
+
+  /**
+   * Asks the peer to acknowledge a waiting write, and resends those of its changes that precede this stream. The peer
+   * got them by a repair or an earlier link, but only an acknowledgement says whether it hides them.
+   */
+  confirm(changes: ReadonlyMap<string, number>, seq: number): void {
+    if (seq > this.#caughtUpAcked) return this.ask(seq)
+    const { sharing, repairs } = this.#link
+    const unrepaired = [...repairs.open]
+    for (const [path, number] of changes) {
+      if (this.#resends.size >= MAX_RESENDS) break
+      if (this.#confirmations.has(path) || this.#isStreamed(path, number)) continue
+      // The repair goes first, since it decides whether an old entry would undo a delete.
+      if (!sharing.sends(path) || unrepaired.some((key) => matches(key, path))) continue
+      this.#confirmations.set(path, 'requested')
+      this.#resends.add(path)
+    }
+    if (this.#resends.size > 0) this.wake()
   }
 
   /** Makes the peer acknowledge the changes up to `seq` promptly, by sending an empty frame if necessary. */
@@ -434,11 +459,21 @@ export class Outgoing {
       ...(newest > upTo && { reached: newest }),
     })
     const outstanding = this.#postponed.outstandingAmong(placed)
+    const confirms = entries.map(({ path }) => path).filter((path) => this.#confirmations.has(path))
     this.#sent = upTo
     this.#caughtUpSent = this.#caughtUpAt
     this.#bytesInFlight += bytes
     const filledMs = this.#hasRoom ? undefined : this.#link.env.monotonicMs()
     const caughtUpAt = this.#caughtUpAt
-    this.#inFlight.push({ upTo, reached, caughtUpAt, bytes, outstanding, ahead, filledMs })
+    this.#inFlight.push({
+      upTo,
+      reached,
+      caughtUpAt,
+      bytes,
+      outstanding,
+      confirms,
+      ahead,
+      filledMs,
+    })
   }
 }
