@@ -112,7 +112,7 @@ export class AccessControl {
         throw skerryError('REQUEST_INVALID', 'it names no host; send the header Host')
       }
       this.#hosts.assertPermitted(host)
-      this.#proxyWarning.check(request.headers)
+      this.#proxyWarning.check(request.raw)
       if (!this.#origins.guard(request, reply)) done()
     })
     this.certificates?.follow(app.server as HttpsServer)
@@ -133,7 +133,7 @@ export class AccessControl {
     const { origin, host } = headers
     await this.limits.count(socket.remoteAddress)
     this.#hosts.assertPermitted(host)
-    this.#proxyWarning.check(headers)
+    this.#proxyWarning.check(request)
     // Only browsers send an origin, and a web page must never pose as a peer.
     const permitted = from === 'pages' ? this.#origins.permits(origin, host) : !origin
     if (!permitted) throw skerryError('ORIGIN_REFUSED', origin!)

@@ -1,11 +1,18 @@
 import type { FastifyInstance } from 'fastify'
-import type { IncomingHttpHeaders } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import { httpUrl } from '../core/address.ts'
 import { warnOperator } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { isLocalHost } from './access/host.ts'
 
-const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip']
+const PROXY_HEADERS = [
+  'forwarded',
+  'via',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-proto',
+  'x-real-ip',
+]
 
 /**
  * Warns once if a node without authentication is behind a proxy, where listening on loopback protects nothing. It does
@@ -23,9 +30,12 @@ export class ProxyWarning {
   }
 
   /** Detects a proxy that rewrites `Host`, and so needs no allowed host name. */
-  check(headers: IncomingHttpHeaders): void {
-    if (this.#isPending && PROXY_HEADERS.some((name) => name in headers))
-      this.#warn('gets requests through a proxy')
+  check({ headers, httpVersion }: IncomingMessage): void {
+    if (!this.#isPending) return
+    if (PROXY_HEADERS.some((name) => name in headers)) this.#warn('gets requests through a proxy')
+    // A bare `proxy_pass` of nginx adds none of those. Simple health checks use HTTP/1.0 too, but name no host.
+    else if (httpVersion === '1.0' && 'host' in headers)
+      this.#warn('gets HTTP/1.0 requests, probably through a proxy such as nginx')
   }
 
   #warn(evidence: string): void {

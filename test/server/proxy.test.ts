@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { createGunzip } from 'node:zlib'
 import { generate } from 'selfsigned'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { PING_INTERVAL_MS } from '../../src/server/sockets/heartbeat.ts'
 import { connected } from '../client/connected.ts'
@@ -90,6 +90,12 @@ async function documented(language: string): Promise<string> {
   return page.split(`\`\`\`${language}\n`)[1]!.split('```')[0]!
 }
 
+async function kill(proxy: ChildProcess): Promise<void> {
+  // Told to stop, Caddy waits until a live stream has something to say again.
+  proxy.kill('SIGKILL')
+  if (proxy.exitCode === null && proxy.signalCode === null) await once(proxy, 'close')
+}
+
 /** Starts a node and the proxy before it, which `run` starts with the documented configuration. */
 async function behind(
   language: string,
@@ -114,11 +120,7 @@ async function behind(
   const configuration = await documented(language)
   const { host } = new URL(node.url)
   const proxy = await run(configuration.replaceAll('127.0.0.1:8800', host), place)
-  onTestFinished(async () => {
-    // Told to stop, Caddy waits until a live stream has something to say again.
-    proxy.kill('SIGKILL')
-    if (proxy.exitCode === null && proxy.signalCode === null) await once(proxy, 'close')
-  })
+  onTestFinished(() => kill(proxy))
   const front = new Front(port, cert)
   const status = () => front.ask('healthz').then((answer) => answer.status)
   await expect.poll(() => status().catch(() => 0)).toBe(200)
@@ -149,6 +151,28 @@ async function expectItServes(front: Front): Promise<string> {
   return read.headers.etag!
 }
 
+async function nginx(path: string, server: string): Promise<ChildProcess> {
+  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+    .map((name) => `${name}_temp_path ${path}/${name};`)
+    .join('\n')
+  const main = `daemon off; master_process off; pid ${path}/pid; error_log stderr;\nevents {}\n`
+  const file = join(path, 'nginx.conf')
+  await writeFile(file, `${main}http { access_log off;\n${temporary}\n${server}\n}`)
+  return spawn('nginx', ['-p', path, '-c', file], { stdio: ['ignore', 'ignore', 'inherit'] })
+}
+
+test('a node without tokens warns of an nginx that sends no forwarding headers', async (context) => {
+  if (spawnSync('nginx', ['-v']).status !== 0) return context.skip('nginx is not installed')
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+  const [{ url }, port] = [await runningNode({ logger }), await freePort()]
+  // This version is the default of Debian's nginx, but not of all releases.
+  const location = `location / { proxy_pass ${url}; proxy_http_version 1.0; }`
+  const proxy = await nginx(await directory(), `server { listen 127.0.0.1:${port}; ${location} }`)
+  onTestFinished(() => kill(proxy))
+  await expect.poll(async () => (await fetch(`http://127.0.0.1:${port}/users/*`)).status).toBe(200)
+  expect(logger.warn).toHaveBeenCalledWith({}, expect.stringContaining('no authentication'))
+})
+
 test('behind nginx as documented: TLS, a path prefix, WebSockets, gzip with conditions, live streams', async (context) => {
   if (spawnSync('nginx', ['-v']).status !== 0) return context.skip('nginx is not installed')
   const front = await behind('nginx', async (configuration, { path, port, certificate, key }) => {
@@ -156,13 +180,7 @@ test('behind nginx as documented: TLS, a path prefix, WebSockets, gzip with cond
       .replace('listen 443', `listen 127.0.0.1:${port}`)
       .replace(/ssl_certificate .*;/, `ssl_certificate ${certificate};`)
       .replace(/ssl_certificate_key .*;/, `ssl_certificate_key ${key};`)
-    const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
-      .map((name) => `${name}_temp_path ${path}/${name};`)
-      .join('\n')
-    const main = `daemon off; master_process off; pid ${path}/pid; error_log stderr;\nevents {}\n`
-    const file = join(path, 'nginx.conf')
-    await writeFile(file, `${main}http { access_log off;\n${temporary}\n${server}\n}`)
-    return spawn('nginx', ['-p', path, '-c', file], { stdio: ['ignore', 'ignore', 'inherit'] })
+    return nginx(path, server)
   })
   expect(await expectItServes(front)).toMatch(/^W\//)
 })
