@@ -16,6 +16,7 @@ import { Records } from './log/records.ts'
 import { MemoryEngine } from '../store/memory.ts'
 import { resolveOptions, type CoordinatorOptions, type ResolvedOptions } from './options.ts'
 import { PeerBook, type Peer, type PeerLocation, type PlacedPeer } from './peers/peers.ts'
+import type { ConsumerStatus } from './peers/consumer-status.ts'
 import { PeerConditions } from './peers/conditions.ts'
 import type { ReplicaAudit } from './repair/audit.ts'
 import {
@@ -220,6 +221,11 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#conditions.check(ids)
   }
 
+  /** Brings what {@link status} says of the peers up to date. Waits at most `withinMs` for their answers. */
+  askPeers(withinMs: number): Promise<void> {
+    return this.#conditions.askAll(withinMs)
+  }
+
   /**
    * Stores an event on `replicationFactor` nodes, and resolves once the commit level is reached. The remaining replicas
    * are written in the background.
@@ -412,9 +418,14 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return this.#puts.counts
   }
 
+  /** The consumers that run on this node. */
+  get consumers(): readonly ConsumerStatus[] {
+    return this.#consumers.status
+  }
+
   status(): CoordinatorStatus {
     const { refilling: refillingPeers, leaving: leavingPeers, unchecked } = this.#conditions
-    const consumers = this.#consumers.status
+    const [consumers, peerConsumers] = [this.consumers, this.#conditions.consumers]
     const isRestoring =
       this.#antiEntropy.isRestoring || (this.#antiEntropy.isFilling && !this.#store?.isRefilling)
     return {
@@ -436,6 +447,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       errors: this.#errors,
       log: this.#retention?.status,
       ...(consumers.length > 0 && { consumers }),
+      ...(peerConsumers.length > 0 && { peerConsumers }),
     }
   }
 

@@ -1,7 +1,7 @@
 import type { Peer } from './peers/peers.ts'
 import type { Answer } from './peers/storage.ts'
 import type { UnderReplicated } from './repair/under-replicated.ts'
-import type { ConsumerStatus } from './reading/consumer.ts'
+import type { ConsumerStatus } from './peers/consumer-status.ts'
 import type { PutCounts } from './put/puts.ts'
 import type { RepairCounts } from './repair/anti-entropy.ts'
 import type { RetentionStatus } from './retention/retention.ts'
@@ -61,4 +61,6 @@ export interface CoordinatorStatus {
   readonly log?: RetentionStatus | undefined
   /** The consumers that run on this node; absent if there are none. */
   readonly consumers?: readonly ConsumerStatus[]
+  /** The consumers of the peers that are up, as those last reported them; absent if there are none. */
+  readonly peerConsumers?: readonly (ConsumerStatus & { readonly node: string })[]
 }

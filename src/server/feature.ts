@@ -75,6 +75,8 @@ export interface Feature {
 export interface BuiltInFeature extends Feature {
   /** Required, so that no part is left out of the verdict. One that can't be unwell takes `nothingToReport`. */
   diagnose(): Diagnosis
+  /** Refreshes what `diagnose` knows of other nodes. `skerry status` waits for it. */
+  inquire?(): Promise<void>
   /** The getters and methods that this feature adds to the node's public object. */
   readonly members?: Partial<FeatureNode>
   /** Gives the feature the node's internals. Runs once before routes are added, so its hooks cover all routes. */

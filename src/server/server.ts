@@ -517,6 +517,7 @@ export class Server {
         const [linked, others = []] = await Promise.all([
           this.#links.inquire(),
           this.#protocol?.inquire(),
+          ...this.#builtIn.map(async (feature) => feature.inquire?.()),
         ])
         return () => [...linked(), ...others]
       },

@@ -41,7 +41,7 @@ test.for(['consumer', 'node'])(
     await until(() => handler.mock.calls.length > 0 && alsoOn(a)?.length === 1)
     expect(handler).toHaveReturnedWith(1)
     // A program may want every event on each node, so this is no finding.
-    expect((await skerry(a, 'status')).stdout).not.toContain('has a consumer')
+    expect((await skerry(a, 'status')).stdout).not.toContain('billing')
     expect(alsoOn(b)).toEqual(['a'])
     await (what === 'node' ? b : second).close()
     await until(() => alsoOn(a)?.length === 0)

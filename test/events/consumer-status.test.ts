@@ -7,7 +7,9 @@ const HOUR_MS = 3_600_000
 const SLOW = { pollMs: 600_000 }
 
 const findings = (site: Site) =>
-  diagnoseEvents('a1', site.at('a1').status(), wallMs(site.env)).findings!.map(({ says }) => says)
+  diagnoseEvents('a1', site.at('a1').status(), wallMs(site.env)).findings!.map(
+    ({ says, advice }) => `${says} ${advice}`,
+  )
 
 const never = () => new Promise(() => undefined)
 
@@ -22,7 +24,7 @@ test('a consumer names the event at which it fails, and its lag', async () => {
   await site.env.advance(10_000)
   expect(consumer.status()).toMatchObject({ lagMs: 10_000, stuck: { key: keys[3], forMs: 10_000 } })
   expect(stuck.mock.calls).toEqual([['billing', keys[3], error]])
-  expect(findings(site).join()).toContain(`'billing', that is stuck at the event ${keys[3]}`)
+  expect(findings(site).join()).toContain(`'billing' on a1 is stuck at the event ${keys[3]}`)
   error = undefined
   await site.env.advance(60_000)
   expect(site.at('a1').status().consumers).toEqual([{ name: 'billing', lagMs: 0 }])
@@ -36,7 +38,7 @@ test('a handler that does not return is stuck after a minute', async () => {
   await site.env.advance(59_000)
   expect(findings(site)).toEqual([])
   await site.env.advance(1_000)
-  expect(findings(site).join()).toContain('its handler has not returned for')
+  expect(findings(site).join()).toContain('Its handler has not returned for')
 })
 
 test('the lag grows while the events can’t be read', async () => {
@@ -58,7 +60,7 @@ test('events that expire behind a stuck consumer are counted, on whichever node 
   expect(keys.flatMap((key) => site.holders(key))).toEqual([])
   expect([stuck.status().expired?.events, prompt.status().expired]).toEqual([5, undefined])
   expect(missed.mock.calls).toEqual([['billing', 5]])
-  expect(findings(site).join()).toContain(`'billing', that has missed 5 events`)
+  expect(findings(site).join()).toContain(`'billing' on a1 has missed 5 events`)
 })
 
 test('a consumer learns at its start what expired while it was stopped', async () => {
@@ -92,4 +94,14 @@ test('events that are handled after they were counted are not reported', async (
   await site.env.advance(HOUR_MS)
   expect(site.log('a1').oldest).toBeUndefined()
   expect(consumer.status().expired).toBeUndefined()
+})
+
+test('a peer that does not answer an inquiry is a finding until it answers', async () => {
+  const site = await Site.of({}, 'a1', 'a2')
+  site.away.add('a2')
+  await Promise.all([site.at('a1').askPeers(1000), site.env.advance(1000)])
+  expect(findings(site).join()).toContain('It is not known')
+  site.away.clear()
+  await site.env.advance(60_000)
+  expect(findings(site)).toEqual([])
 })

@@ -3,6 +3,7 @@ import { getHeapStatistics } from 'node:v8'
 import { addressAt } from '../../core/address.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { isConsumerStatus } from '../peers/consumer-status.ts'
 import { AnswerCheck } from '../peers/identity.ts'
 import type { Peer } from '../peers/peers.ts'
 import type {
@@ -276,9 +277,7 @@ function readPage(value: unknown): ReplicaPage {
     log: isLogExtent(log) ? log : undefined,
     ...(isRefilling === true && { isRefilling }),
     ...(isLeaving === true && { isLeaving }),
-    ...(Array.isArray(consumers) && {
-      consumers: consumers.filter((name) => typeof name === 'string'),
-    }),
+    ...(Array.isArray(consumers) && { consumers: consumers.filter(isConsumerStatus) }),
   }
 }
 

@@ -1,5 +1,7 @@
 import { backoffSpanMs } from '../../core/backoff.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
+import { sleep } from '../../core/sleep.ts'
+import type { ConsumerStatus } from './consumer-status.ts'
 import type { PeerBook, PlacedPeer } from './peers.ts'
 import type { ReplicaPage } from './storage.ts'
 
@@ -14,10 +16,11 @@ export interface ConditionsHost {
 
 const FIRST_PAUSE_MS = 250
 
-/** Tracks which peers are refilling or leaving. Each page of a peer tells that, so it polls such peers until it ends. */
+/** Tracks which peers are refilling, leaving or running consumers. Each page of a peer tells that, so it polls such peers. */
 export class PeerConditions {
   readonly #host: ConditionsHost
   readonly #refilling = new Set<string>()
+  readonly #consumers = new Map<string, readonly ConsumerStatus[]>()
   /** The peers that have not answered since {@link check} was called for them; true once a request has failed. */
   readonly #unanswered = new Map<string, boolean>()
   #polls = 0
@@ -32,7 +35,7 @@ export class PeerConditions {
     return this.#host.peers.up.flatMap(({ id }) => (this.#refilling.has(id) ? id : []))
   }
 
-  /** The peers that count as up, but have failed to tell their condition since they started. */
+  /** The peers that count as up, but have failed to tell their condition. */
   get unchecked(): string[] {
     return this.#host.peers.up.flatMap(({ id }) => (this.#unanswered.get(id) ? id : []))
   }
@@ -42,17 +45,22 @@ export class PeerConditions {
     return peers.list.flatMap(({ id }) => (peers.isLeaving(id) ? id : []))
   }
 
-  note(
-    id: string,
-    { isRefilling, isLeaving }: Pick<ReplicaPage, 'isRefilling' | 'isLeaving'>,
-  ): void {
+  get consumers(): (ConsumerStatus & { readonly node: string })[] {
+    return this.#host.peers.up.flatMap(({ id }) =>
+      (this.#consumers.get(id) ?? []).map((consumer) => ({ ...consumer, node: id })),
+    )
+  }
+
+  note(id: string, { isRefilling, isLeaving, consumers = [] }: Partial<ReplicaPage>): void {
     const { peers } = this.#host
     if (peers.get(id) === undefined) return
     this.#unanswered.delete(id)
     if (isRefilling) this.#refilling.add(id)
     else this.#refilling.delete(id)
     peers.setLeaving(id, isLeaving === true)
-    if (isRefilling || isLeaving) this.#schedule()
+    if (consumers.length > 0) this.#consumers.set(id, consumers)
+    else this.#consumers.delete(id)
+    if (this.#isWatched(id)) this.#schedule()
   }
 
   /** Asks these peers now, since they may have come back with other disks. */
@@ -62,7 +70,20 @@ export class PeerConditions {
     this.#poll()
   }
 
+  /** Asks all peers that are up. Those that fail, or don't answer in time, are {@link unchecked} until they answer. */
+  async askAll(withinMs: number): Promise<void> {
+    const { env, peers, ask } = this.#host
+    if (ask === undefined) return
+    const [silent, answered] = [new Set(peers.up.map(({ id }) => id)), new AbortController()]
+    const answers = peers.up.map((peer) => ask(peer).then(() => silent.delete(peer.id)))
+    void Promise.allSettled(answers).then(() => answered.abort())
+    await sleep(env, withinMs, answered.signal)
+    for (const { id } of peers.up) if (silent.has(id)) this.#unanswered.set(id, true)
+    this.#schedule()
+  }
+
   forget(id: string): void {
+    this.#consumers.delete(id)
     this.#refilling.delete(id)
     this.#unanswered.delete(id)
   }
@@ -92,7 +113,12 @@ export class PeerConditions {
   }
 
   #isWatched(id: string): boolean {
-    return this.#refilling.has(id) || this.#unanswered.has(id) || this.#host.peers.isLeaving(id)
+    return (
+      this.#consumers.has(id) ||
+      this.#refilling.has(id) ||
+      this.#unanswered.has(id) ||
+      this.#host.peers.isLeaving(id)
+    )
   }
 
   #poll(): void {

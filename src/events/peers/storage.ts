@@ -2,6 +2,7 @@ import type { Env } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { scanJson } from '../../core/json-scan.ts'
 import { isSameJson } from '../../core/json.ts'
+import type { ConsumerStatus } from './consumer-status.ts'
 
 /** A completion callback, called with an error on failure and with no argument on success. */
 export type Answer = (error?: unknown) => void
@@ -82,8 +83,8 @@ export interface ReplicaPage {
   readonly isRefilling?: boolean
   /** True if the node is being decommissioned. It takes no replicas, and those that it has don't count. */
   readonly isLeaving?: boolean
-  /** The names of the consumers that run on the node. Nodes up to 0.3.0 don't send them. */
-  readonly consumers?: readonly string[] | undefined
+  /** The consumers that run on the node. Nodes up to 0.3.0 don't send them. */
+  readonly consumers?: readonly ConsumerStatus[] | undefined
 }
 
 export interface StoredReplica {

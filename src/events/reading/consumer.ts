@@ -3,10 +3,10 @@ import type { Env } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
 import { keyAt, keyTimeMs, wallMs } from '../log/key.ts'
 import { type RecordChange, type Records, under } from '../log/records.ts'
+import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
 import {
   consumerNames,
-  type ExpiredEvents,
   type Expiring,
   namesWithProgress,
   progressKeys,
@@ -24,20 +24,6 @@ export interface ConsumeOptions {
   readonly pollMs?: number | undefined
   /** Interval between scans for late events, in milliseconds; default 600,000. */
   readonly lateMs?: number | undefined
-}
-
-export interface ConsumerStatus {
-  readonly name: string
-  /**
-   * How far the consumer is behind, in milliseconds: the age of the event that it handles, or the time since it could
-   * last read. 0 once it has handled all events.
-   */
-  readonly lagMs: number
-  /** The event at which the handler has failed three times, or has been for a minute. No later one is handled. */
-  readonly stuck?: { readonly key: string; readonly failures: number; readonly forMs: number }
-  readonly expired?: ExpiredEvents
-  /** The other nodes that run a consumer of this name, and so handle the same events; absent if there are none. */
-  readonly alsoOn?: readonly string[]
 }
 
 export interface ConsumerHost {
@@ -316,9 +302,9 @@ export class Consumers {
   }
 
   /** Notes the consumers that a peer runs. They come with each page, so a duplicate is known before its first event. */
-  notePeer(peer: string, names: readonly string[]): void {
+  notePeer(peer: string, consumers: readonly ConsumerStatus[]): void {
     for (const [name, peers] of this.#duplicates) {
-      if (!names.includes(name)) peers.delete(peer)
+      if (!consumers.some((one) => one.name === name)) peers.delete(peer)
       else if (!peers.has(peer)) {
         peers.add(peer)
         this.#host.duplicate(name, peer)
@@ -335,7 +321,7 @@ export class Consumers {
 
   /** Reports the unread events that retention has just dropped. */
   async noticeExpired(): Promise<void> {
-    for (const name of [...this.#running.keys()]) await this.#notice(name)
+    for (const name of this.#running.keys()) await this.#notice(name)
   }
 
   async #notice(name: string): Promise<void> {

@@ -1,16 +1,7 @@
 import type { Env } from '../../core/env.ts'
 import { wallMs } from '../log/key.ts'
 import { type RecordChange, type Records, segment, under, unsegment } from '../log/records.ts'
-
-/** The events that retention has dropped before a consumer handled them. */
-export interface ExpiredEvents {
-  /** Their number since the consumer's first start. */
-  readonly events: number
-  /** All of them had keys below this one. */
-  readonly below: string
-  /** When the number last grew while the consumer ran, in milliseconds since the epoch. */
-  readonly noticedMs: number
-}
+import type { ExpiredEvents } from '../peers/consumer-status.ts'
 
 /** The events that are about to expire. */
 export interface Expiring {

@@ -2,6 +2,7 @@ import { SkerryError } from '../../core/errors.ts'
 import { reachOf } from '../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext } from '../../server/feature.ts'
 import { silent } from '../../server/log.ts'
+import { INQUIRY_MS } from '../../sync/fleet/inquiries.ts'
 import { streamsOf } from '../../cluster/server/streams.ts'
 import { wallMs } from '../log/key.ts'
 import { diagnoseEvents } from './findings.ts'
@@ -67,6 +68,7 @@ export async function eventsFeature(
     },
     status: () => events.coordinator.status(),
     diagnose: () => diagnoseEvents(store.nodeId, events.coordinator.status(), wallMs(env)),
+    inquire: () => events.coordinator.askPeers(INQUIRY_MS),
     audit: () => retirement.auditEvents(),
     auditMember: (id) => retirement.auditMember(id),
     damage: () => events.damage.found,

@@ -1,6 +1,6 @@
 import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
 import { counted, listed, spanOf } from '../../core/fleet/words.ts'
-import type { ConsumerStatus } from '../reading/consumer.ts'
+import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { CoordinatorStatus } from '../status.ts'
 
 /** The time for which expired events that a consumer has missed are a finding. */
@@ -13,6 +13,7 @@ export function diagnoseEvents(node: string, status: CoordinatorStatus, nowMs: n
   const { underReplicated: count, awaitsMembers } = status
   const findings = [...refilling(node, status), ...leaving(node, status)]
   for (const consumer of status.consumers ?? []) findings.push(...consuming(node, consumer, nowMs))
+  for (const one of status.peerConsumers ?? []) findings.push(...consuming(one.node, one, nowMs))
   if (awaitsMembers === true) {
     findings.push({
       ...{ kind: 'events', urgency: 'now', node },
@@ -57,25 +58,25 @@ function leaving(node: string, status: CoordinatorStatus): Finding[] {
   }))
 }
 
+/** All members say the same, whenever they last heard of the consumer, so that the verdict lists it once. */
 function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Finding[] {
   const { name, stuck, expired } = consumer
   const findings: Finding[] = []
   if (stuck) {
     const why =
       stuck.failures > 0
-        ? `its handler has failed ${counted(stuck.failures, 'time')}`
-        : `its handler has not returned for ${spanOf(stuck.forMs)}`
+        ? `Its handler has failed ${counted(stuck.failures, 'time')}`
+        : `Its handler has not returned for ${spanOf(stuck.forMs)}`
     findings.push({
-      ...{ kind: 'consumer', urgency: 'now', node, command: `skerry events get ${stuck.key}` },
-      says: `has a consumer, '${name}', that is stuck at the event ${stuck.key}: ${why}.`,
-      advice:
-        'No later event is handled. Mend the handler, or let it return for this event. The log has its errors.',
+      ...{ kind: 'consumer', urgency: 'now', command: `skerry events get ${stuck.key}` },
+      says: `The consumer '${name}' on ${node} is stuck at the event ${stuck.key}.`,
+      advice: `${why}, and no later event is handled. Fix the handler, or let it return for this event. The log of ${node} has its errors.`,
     })
   }
   if (expired && nowMs - expired.noticedMs < MISSED_MS) {
     findings.push({
-      ...{ kind: 'consumer', urgency: 'later', node },
-      says: `has a consumer, '${name}', that has missed ${counted(expired.events, 'event')}, which expired unread. Their keys are below ${expired.below}.`,
+      ...{ kind: 'consumer', urgency: 'later' },
+      says: `The consumer '${name}' on ${node} has missed ${counted(expired.events, 'event')}, which expired unread. Their keys are below ${expired.below}.`,
       advice:
         'Take them from the export of old events, if there is one. This finding ends after a day.',
     })

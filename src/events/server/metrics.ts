@@ -1,7 +1,7 @@
 import { Counter, Gauge } from 'prom-client'
 import type { Registry } from 'prom-client'
 import type { Coordinator } from '../coordinator.ts'
-import type { ConsumerStatus } from '../reading/consumer.ts'
+import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { CoordinatorStatus } from '../status.ts'
 
 type StatusMetric = readonly [

@@ -156,8 +156,8 @@ function replicaRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesOp
       const rows: ReplicaRow[] = []
       for (const [key, text] of page.rows)
         rows.push([key, text.length > most ? standInFor(text, machineEnv) : text])
-      const consumers = coordinator.status().consumers?.map(({ name }) => name)
-      return { ...page, rows, consumers }
+      const { consumers } = coordinator
+      return { ...page, rows, ...(consumers.length > 0 && { consumers }) }
     })
   })
 }

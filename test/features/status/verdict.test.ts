@@ -429,7 +429,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
       },
     }),
     [
-      "now consumer: office has a consumer, 'billing', that is stuck at the event K: its handler has failed 3 times. [What to do]",
+      "now consumer:  The consumer 'billing' on office is stuck at the event K. [What to do]",
       'later refilling:  Events are being copied to the new or restored disk of west. [What to do]',
       'later leaving:  The member east takes no events, since its decommission has begun. [What to do]',
     ],

@@ -1,0 +1,41 @@
+import { isObject } from '../../core/value.ts'
+
+/** The events that retention has dropped before a consumer handled them. */
+export interface ExpiredEvents {
+  /** Their number since the consumer's first start. */
+  readonly events: number
+  /** All of them had keys below this one. */
+  readonly below: string
+  /** When the number last grew while the consumer ran, in milliseconds since the epoch. */
+  readonly noticedMs: number
+}
+
+export interface ConsumerStatus {
+  readonly name: string
+  /**
+   * How far the consumer is behind, in milliseconds: the age of the event that it handles, or the time since it could
+   * last read. 0 once it has handled all events.
+   */
+  readonly lagMs: number
+  /** The event at which the handler has failed three times, or has been for a minute. No later one is handled. */
+  readonly stuck?: { readonly key: string; readonly failures: number; readonly forMs: number }
+  readonly expired?: ExpiredEvents
+  /** The other nodes that run a consumer of this name, and so handle the same events; absent if there are none. */
+  readonly alsoOn?: readonly string[]
+}
+
+/** Checks the status of a consumer that a peer has sent. */
+export function isConsumerStatus(value: unknown): value is ConsumerStatus {
+  if (!hasTypes(value, { name: 'string', lagMs: 'number' })) return false
+  const { stuck, expired } = value
+  return (
+    (!stuck || hasTypes(stuck, { key: 'string', failures: 'number', forMs: 'number' })) &&
+    (!expired || hasTypes(expired, { events: 'number', below: 'string', noticedMs: 'number' }))
+  )
+}
+
+function hasTypes(value: unknown, types: Record<string, string>): value is Record<string, unknown> {
+  return (
+    isObject(value) && Object.entries(types).every(([name, type]) => typeof value[name] === type)
+  )
+}
