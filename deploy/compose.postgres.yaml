@@ -8,7 +8,8 @@ x-server: &server
     SKERRY_TOKEN_FILE: /etc/skerry/tokens.json
     # For the Users page, set MANAGE_PEOPLE=true and TOKENS_MODE=rw.
     SKERRY_MANAGE_PEOPLE: ${MANAGE_PEOPLE:-false}
-    SKERRY_POSTGRES: postgres://skerry@database/skerry
+    # This database is on the same machine. For one elsewhere, set sslmode=verify-full.
+    SKERRY_POSTGRES: postgres://skerry@database/skerry?sslmode=disable
     PGPASSWORD: ${PGPASSWORD:?}
   depends_on:
     database:

@@ -16,7 +16,12 @@ export function faultsTo(logger: Logger | undefined): (error: unknown) => void {
 /** Warns of a risk to data: in the log, or without a logger as a process warning. */
 export function warnOperator(logger: Logger | undefined, fields: object, message: string): void {
   if (logger && logger !== silent) logger.warn(fields, message)
-  else process.emitWarning(message, { code: 'SKERRY_WARNING' })
+  else warnProcess(message)
+}
+
+/** Emits a process warning with a code, so that programs can tell it from others. */
+export function warnProcess(message: string): void {
+  process.emitWarning(message, { code: 'SKERRY_WARNING' })
 }
 
 export const silent: Logger = { info() {}, warn() {}, error() {} }

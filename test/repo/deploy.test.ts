@@ -22,7 +22,7 @@ test('containers are started with options that exist, and listen with tokens onl
   const shared = resolveSettings({}, { ...image, ...variables('deploy/compose.postgres.yaml') })
   expect(shared).toMatchObject({
     data: '/data',
-    postgres: 'postgres://skerry@database/skerry',
+    postgres: 'postgres://skerry@database/skerry?sslmode=disable',
     tokenFile,
   })
   const pods = { ...image, ...variables('deploy/kubernetes.yaml'), SKERRY_ID: 'skerry-1' }

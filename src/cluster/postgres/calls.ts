@@ -2,11 +2,17 @@ import { skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { Database, DURABLY, literal } from '../../features/postgres/database.ts'
 import { reasonOf } from '../../features/postgres/primary.ts'
 import { checkSettings } from '../../features/postgres/settings.ts'
+import { failoverWarning, PRIMARY_STATE, type PrimaryState } from './failover.ts'
 import { SCHEMA, type Verb } from './schema.ts'
 
 /** The size at which a transaction takes no further call. */
 const BATCH_CHARACTERS = 512 * 1024
 const MAX_WAITING = 100_000
+
+export interface CallOptions {
+  readonly timeoutMs?: number
+  readonly warn: (message: string) => void
+}
 
 interface Call {
   readonly text: string
@@ -18,18 +24,21 @@ interface Call {
 export class Calls {
   readonly #database: Database
   readonly #cluster: string
+  readonly #warn: CallOptions['warn']
   readonly #waiting: Call[] = []
   #sent: readonly Call[] = []
   #isSending = false
   /** False after any failure, since the next connection may reach another database. */
   #isPrepared = false
   #isFirstUse = true
+  #primary: PrimaryState | undefined
   slots = 0
   risks: readonly string[] = []
 
-  constructor(url: string, cluster: string, timeoutMs?: number) {
+  constructor(url: string, cluster: string, { timeoutMs, warn }: CallOptions) {
     this.#database = new Database(url, 'registry', timeoutMs)
     this.#cluster = cluster
+    this.#warn = warn
   }
 
   /** @throws SKERRY_REGISTRY_UNAVAILABLE */
@@ -66,12 +75,21 @@ export class Calls {
     const calls = (this.#sent = this.#waiting.splice(0, last === -1 ? Infinity : last + 1))
     const batch = literal(`[${calls.map(({ text }) => text).join()}]`)
     // One message without parameters is one transaction, which commits without another word from this process.
-    const rows = await this.#database.query<{ answer: never }>(
+    const rows = await this.#database.query<PrimaryState & { answer: never }>(
       `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SELECT ${DURABLY};
-      SELECT answer FROM skerry.cluster_call(${literal(this.#cluster)}, ${this.slots}, ${batch}::jsonb) answer`,
+      SELECT answer, ${PRIMARY_STATE}
+      FROM skerry.cluster_call(${literal(this.#cluster)}, ${this.slots}, ${batch}::jsonb) answer`,
     )
     this.#sent = []
     calls.forEach(({ resolve }, at) => resolve(rows[at]!.answer))
+    if (rows[0]) await this.#notePrimary(rows[0])
+  }
+
+  async #notePrimary({ started, synchronous }: PrimaryState): Promise<void> {
+    const before = this.#primary
+    this.#primary = { started, synchronous }
+    const warning = before && (await failoverWarning(this.#database, before, this.#primary))
+    if (warning) this.#warn(warning)
   }
 
   #fail(error: unknown): void {

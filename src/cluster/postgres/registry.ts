@@ -5,7 +5,7 @@ import { type Member, parseMember } from '../member.ts'
 import { NoticeListeners } from '../registry/notices.ts'
 import type * as port from '../registry/registry.ts'
 import { formatTable, readStoredTable } from '../ring/table.ts'
-import { Calls } from './calls.ts'
+import { type CallOptions, Calls } from './calls.ts'
 
 /** How often a process fetches notices. `LISTEN` would not work behind a pooler. */
 const NOTICES_MS = 200
@@ -35,8 +35,8 @@ export class PostgresRegistry implements port.Registry {
   #lastNotice = 0
   #lastHead: HeadRow | undefined
 
-  constructor(env: Env, url: string, cluster: string, timeoutMs?: number) {
-    this.#calls = new Calls(url, cluster, timeoutMs)
+  constructor(env: Env, url: string, cluster: string, options: CallOptions) {
+    this.#calls = new Calls(url, cluster, options)
     // Notices may be lost. The process learns of an outage from its other calls.
     const poll = () => this.#fetchNotices().catch(() => undefined)
     this.#polling = new PeriodicTask(env, NOTICES_MS, poll)

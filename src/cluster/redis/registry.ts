@@ -47,7 +47,7 @@ export class RedisRegistry implements Registry {
   readonly #listeners = new NoticeListeners()
   readonly #closing = new AbortController()
   readonly #failover: FailoverWarning
-  readonly #warn: (message: string) => void
+  readonly #warn: ((message: string) => void) | undefined
   /** The run id of the Redis process that answered last. */
   #runId: string | undefined
   #slots = 0
@@ -62,7 +62,7 @@ export class RedisRegistry implements Registry {
     options: RedisOptions,
     prefix: string,
     name: string,
-    warn = (message: string) => process.emitWarning(message),
+    warn?: (message: string) => void,
   ) {
     this.#options = options
     this.#warn = warn
@@ -312,7 +312,7 @@ export class RedisRegistry implements Registry {
     const hasChanged = this.#runId !== undefined && this.#runId !== runId
     this.#runId = runId
     if (!hasChanged) return
-    this.#warn(
+    this.#warn?.(
       'the Redis of the registry has failed over or restarted, and may have lost its last writes: ' +
         'repeat any recent distribute or release; a job whose last checkpoint was lost may repeat that work',
     )

@@ -3,6 +3,7 @@ import { EmbeddedRegistry } from '../registry/embedded.ts'
 import { HttpProber, type ProbeOptions } from '../health/http-prober.ts'
 import { resolveClusterOptions } from '../options.ts'
 import type { ClusterOptions as Options } from '../options.ts'
+import { warnOfAddress } from '../../features/postgres/server/warnings.ts'
 import type { RedisOptions } from '../../features/redis/connection.ts'
 import type { Registry } from '../registry/registry.ts'
 import { randomId } from '../../core/env.ts'
@@ -46,7 +47,10 @@ export function createCluster({ registry, probe, ...options }: ClusterOptions = 
 
 function registryOf(given: ClusterOptions['registry'], prefix: string, name: string): Registry {
   if (given === undefined) return new EmbeddedRegistry(machineEnv)
-  if (typeof given === 'string') return registryClient(given, { prefix, name })
+  if (typeof given === 'string') {
+    warnOfAddress(given, 'registry')
+    return registryClient(given, { prefix, name })
+  }
   if ('directory' in given) {
     const { directory } = given
     const openStore = async () => LocalStore.open(await openEngine(directory), machineEnv)

@@ -14,6 +14,7 @@ import { backoffSpanMs } from '../../core/backoff.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { Deferred } from '../../core/deferred.ts'
+import { warnOfAddress } from '../../features/postgres/server/warnings.ts'
 import { withoutPassword } from '../../features/redis/address.ts'
 import type { DamageHealth } from '../../store/disk-health.ts'
 import { type Logger, warnOperator } from '../../server/log.ts'
@@ -287,6 +288,7 @@ export class Membership {
     // Validates the options now, before the first attempt.
     void registryClient(registry, cluster).close()
     const warn = (message: string) => warnOperator(logger, {}, message)
+    if (typeof registry === 'string') warnOfAddress(registry, 'registry', warn)
     return new ReopeningRegistry(() => registryClient(registry, cluster, { headers, tls }, warn))
   }
 

@@ -9,6 +9,7 @@ import type { Registry } from '../registry/registry.ts'
 import { RemoteRegistry } from '../registry/remote.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { warnProcess } from '../../server/log.ts'
 import { machineEnv } from '../../server/machine/env.ts'
 import { openEngine } from '../../store/sqlite.ts'
 import { LocalStore } from '../../store/local.ts'
@@ -30,12 +31,12 @@ export function registryClient(
   address: string | RedisOptions,
   { prefix, name }: ClusterNames,
   credentials: { readonly headers?: PeerHeaders; readonly tls?: PeerTls | undefined } = {},
-  warn?: (message: string) => void,
+  warn = warnProcess,
 ): Registry {
   if (typeof address !== 'string') return new RedisRegistry(address, prefix, name, warn)
   assertRegistryUrl(address)
   if (POSTGRES_URL.test(address))
-    return new PostgresRegistry(machineEnv, address, `${prefix}:${name}`)
+    return new PostgresRegistry(machineEnv, address, `${prefix}:${name}`, { warn })
   const keepers = keepersIn(address)
   if (keepers.length > 1) {
     const timeoutMs = KEEPER_TIMEOUT_MS

@@ -1,5 +1,5 @@
 import type { QueryResult } from 'pg'
-import { parseAddress, warningOf } from './address.ts'
+import { parseAddress } from './address.ts'
 import { Pool, type Taken } from './pool.ts'
 import { codeOf, Primary } from './primary.ts'
 
@@ -28,7 +28,6 @@ export class Database implements Queryable {
   /** @throws SKERRY_OPTION_INVALID, which names `option` */
   constructor(url: string, option: string, timeoutMs = TIMEOUT_MS, connections = CONNECTIONS) {
     const address = parseAddress(url, option)
-    warnOnce(warningOf(address))
     this.#pool = new Pool(new Primary(address, timeoutMs), connections, timeoutMs)
   }
 
@@ -71,15 +70,6 @@ export class Database implements Queryable {
   close(): Promise<void> {
     return this.#pool.close()
   }
-}
-
-let lastWarning: string | undefined
-
-/** Entries, files and the registry each have a pool, mostly with one address. */
-function warnOnce(warning: string | undefined): void {
-  if (warning === undefined || warning === lastWarning) return
-  lastWarning = warning
-  process.emitWarning(warning)
 }
 
 /** A connection taken from the pool. Any failure closes it, which also ends its transaction. */

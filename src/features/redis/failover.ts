@@ -20,10 +20,10 @@ const RISKS = {
 /** Warns each time that Redis becomes unsafe to fail over. Replicas and settings can change while it runs. */
 export class FailoverWarning {
   readonly #use: keyof typeof RISKS
-  readonly #warn: (message: string) => void
+  readonly #warn: ((message: string) => void) | undefined
   #isUnsafe = false
 
-  constructor(use: keyof typeof RISKS, warn = (message: string) => process.emitWarning(message)) {
+  constructor(use: keyof typeof RISKS, warn: ((message: string) => void) | undefined) {
     this.#use = use
     this.#warn = warn
   }
@@ -32,7 +32,7 @@ export class FailoverWarning {
     if (isUnsafe === this.#isUnsafe) return
     this.#isUnsafe = isUnsafe
     if (!isUnsafe) return
-    this.#warn(
+    this.#warn?.(
       `the Redis of the ${this.#use} has replicas, but accepts writes without them, so in a failover the old master ` +
         `can ${RISKS[this.#use]}: run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 5 on all three; ` +
         'for a planned failover, stop the master by SHUTDOWN',

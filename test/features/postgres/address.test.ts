@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { parseAddress, warningOf } from '../../../src/features/postgres/address.ts'
+import { warnOfAddress } from '../../../src/features/postgres/server/warnings.ts'
 
 function parsed(url: string, variables: Record<string, string> = {}) {
   onTestFinished(() => void vi.unstubAllEnvs())
@@ -76,4 +77,21 @@ test.each([
   const parse = () => parsed(`postgres://${rest}`, variables)
   expect(parse).toThrow(why)
   expect(parse).not.toThrow('hush')
+})
+
+test.each([
+  ['h/db', 1],
+  ['localhost,h/db?sslmode=allow', 1],
+  ['h/db?ssl=true', 1],
+  ['h/db?sslrootcert=ca.pem', 1],
+  ['h/db?sslmode=require&sslrootcert=ca.pem', 0],
+  ['h/db?sslmode=verify-full', 0],
+  ['h/db?sslmode=disable', 0],
+  ['localhost,127.0.0.2,[::1],%2Frun/db', 0],
+])('postgres://%s causes %i warnings of an unverified host', (rest, times) => {
+  const [url, warn] = [`postgres://${rest}`, vi.fn()]
+  // Clears the PG variables.
+  parsed(url)
+  warnOfAddress(url, 'store', warn)
+  expect(warn).toHaveBeenCalledTimes(times)
 })

@@ -1,8 +1,9 @@
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createCluster } from '../../../src/cluster.ts'
 import { generateKey } from '../../../src/events.ts'
 import { PostgresRegistry } from '../../../src/cluster/postgres/registry.ts'
 import { createServer } from '../../../src/index.ts'
+import { postgresStore } from '../../../src/postgres.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { registrySuite } from '../../../src/testing.ts'
 import { newName, timeoutMs, withPostgres } from './scene.ts'
@@ -11,22 +12,23 @@ import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 
 const postgres = withPostgres()
 
-function registryOf(name: string, url = postgres.url): PostgresRegistry {
-  const registry = new PostgresRegistry(machineEnv, url, name, timeoutMs)
+function registryOf(name: string, url = postgres.url, warn = vi.fn()): PostgresRegistry {
+  const registry = new PostgresRegistry(machineEnv, url, name, { timeoutMs, warn })
   onTestFinished(() => registry.close())
   return registry
 }
 
 /** Opens a registry in which the session `s` holds slot 1. */
 async function working(name = newName(), url = postgres.url) {
-  const registry = registryOf(name, url)
+  const warn = vi.fn()
+  const registry = registryOf(name, url, warn)
   await registry.open(4)
   const head = await registry.head()
   await registry.endRecovery((await registry.campaign('m', head.leadership))!, head.run)
   await registry.openSession('s', 'w')
   const claimed = await registry.claim('s', 0, [1])
   if (typeof claimed === 'string') throw new Error(claimed)
-  return { registry, head, right: claimed.granted[0]! }
+  return { registry, head, warn, right: claimed.granted[0]! }
 }
 
 test('processes that start together on an empty database agree on one registry', async () => {
@@ -119,8 +121,20 @@ test('nodes find each other and replicate events by it, and show no password', a
   ).toEqual(['a', 'b'])
 })
 
+test('store and registry warn of their address once each, also without a logger', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  const url = `${postgres.url}?keepalives_count=3`
+  const cluster = { registry: url, name: newName(), slots: 8, leaseMs: LONG_LEASE_MS }
+  const store = postgresStore(url, { timeoutMs })
+  await (await createServer({ store, port: 0, cluster })).close()
+  await createCluster(cluster).destroy()
+  const warning = [expect.stringContaining('keepalives_count'), { code: 'SKERRY_WARNING' }]
+  expect(warn.mock.calls).toEqual([warning, warning, warning])
+})
+
 test('after a restart of the database, rights are registered again before any is granted', async () => {
-  const { registry, head, right } = await working(newName(), postgres.server.url)
+  const { registry, head, right, warn } = await working(newName(), postgres.server.url)
   await postgres.server.kill()
   await expect(registry.head()).rejects.toMatchObject({ code: 'SKERRY_REGISTRY_UNAVAILABLE' })
   await postgres.server.start()
@@ -133,4 +147,5 @@ test('after a restart of the database, rights are registered again before any is
   expect(await registry.claim('t', 0, [1])).toBe('recovering')
   await registry.endRecovery(leadership.term, run)
   expect(await registry.claim('t', 0, [1])).toEqual({ granted: [] })
+  expect(warn).not.toHaveBeenCalled()
 })

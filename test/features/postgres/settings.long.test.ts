@@ -34,7 +34,9 @@ test('an address with keepalives_interval works, and is warned of once', async (
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   onTestFinished(() => warn.mockRestore())
   await ready(await open(`${postgres.url}?keepalives_interval=10`))
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("can't apply keepalives_interval")]])
+  expect(warn.mock.calls).toEqual([
+    [expect.stringContaining("can't apply keepalives_interval"), { code: 'SKERRY_WARNING' }],
+  ])
 })
 
 test('the option storeLeaseMs sets the lease after which another server takes over', async () => {

@@ -43,6 +43,7 @@ test('store and registry warn at their start, also without a logger', async () =
   onTestFinished(() => cluster.destroy())
   await cluster.start()
   expect(usesIn(warn.mock.calls)).toEqual(['store', 'registry', 'registry'])
+  for (const [, kind] of warn.mock.calls) expect(kind).toEqual({ code: 'SKERRY_WARNING' })
 })
 
 test('a running node logs the warning once Redis gets a replica', async () => {
@@ -79,6 +80,9 @@ test('Redis is safe only with both settings, and each lapse warns once', async (
 test('a registry needs neither CONFIG nor INFO replication', async () => {
   const { url, admin } = await master()
   await admin.call('ACL', 'SETUSER', 'default', '-config', '-info', '+info|server')
+  // The driver says on the console that it skips its own INFO.
+  const noise = vi.spyOn(console, 'warn').mockReturnValue()
+  onTestFinished(() => noise.mockRestore())
   const registry = new RedisRegistry({ url }, 'skerry', 'test')
   onTestFinished(() => registry.close())
   await registry.open(8)

@@ -1,5 +1,6 @@
 import type { StoreOpener } from '../../../store/opener.ts'
 import { type PostgresStoreOptions, resolveSettings } from '../store/options.ts'
+import { warnOfAddress } from './warnings.ts'
 
 /**
  * Describes a store on the PostgreSQL at `url`, for {@link createServer} to open. Servers that share it act as one node.
@@ -26,6 +27,7 @@ export function postgresStore(url: string, options: PostgresStoreOptions = {}): 
       const { machineEnv } = await import('../../../server/machine/env.ts')
       const { LocalStore } = await import('../../../store/local.ts')
       const { openPostgresEngine } = await import('../store/engine.ts')
+      warnOfAddress(url, 'store', node.warn)
       // The database runs in real time, also under a node whose time is simulated.
       return LocalStore.open(await openPostgresEngine(machineEnv, settings), env, node)
     },

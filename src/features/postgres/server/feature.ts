@@ -1,6 +1,7 @@
 import { nothingToReport } from '../../../core/fleet/findings.ts'
 import { skerryError } from '../../../core/errors.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
+import { warnOperator } from '../../../server/log.ts'
 
 /** Matches the routes that read a store directly, such as exports. The data API catches up by itself. */
 const READS_STORE = /^\/(readyz|_skerry\/(?!status|batch|cluster|events))/
@@ -10,7 +11,8 @@ export function postgresFeature({ store, options }: NodeContext): BuiltInFeature
   const { disk } = store
   if (disk?.medium !== 'postgres') return { name: 'postgres', diagnose: nothingToReport }
   if (options.events !== undefined) assertOnlyServer(store)
-  for (const risk of disk.risks!) options.logger?.warn({ risk }, 'check the settings of PostgreSQL')
+  for (const risk of disk.risks!)
+    warnOperator(options.logger, { risk }, `check the settings of PostgreSQL: ${risk}`)
   return {
     name: 'postgres',
     diagnose: nothingToReport,

@@ -1,4 +1,5 @@
 import { RedisStore } from '../store/store.ts'
+import { warnProcess } from '../../../server/log.ts'
 import type { StoreOpener } from '../../../store/opener.ts'
 import { type RedisStoreOptions, resolveRedisOptions } from '../store/options.ts'
 
@@ -18,5 +19,5 @@ import { type RedisStoreOptions, resolveRedisOptions } from '../store/options.ts
  */
 export function redisStore(url: string, options: RedisStoreOptions = {}): StoreOpener {
   const resolved = resolveRedisOptions(url, options)
-  return { open: (env, node) => RedisStore.open(resolved, env, node) }
+  return { open: (env, node) => RedisStore.open(resolved, env, { warn: warnProcess, ...node }) }
 }
