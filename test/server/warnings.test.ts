@@ -5,7 +5,7 @@ import { skerryError } from '../../src/core/errors.ts'
 import { createServer, type ServerOptions } from '../../src/index.ts'
 import { LinkProxy } from '../../src/testing.ts'
 import { scratchDir } from '../cli/command.ts'
-import { person } from '../features/people/fleet.ts'
+import { bearer, person, ROLES, tokenOf } from '../features/people/fleet.ts'
 import { runningNode } from './running.ts'
 
 // A valid setup that can lose or expose data says so.
@@ -130,6 +130,30 @@ test('a removed user who is back in the token file causes one warning, also afte
   expect([second.count('removed users'), second.count('old data: sam;')]).toEqual([1, 1])
   await second.node.close()
   expect((await start()).count('removed users')).toBe(0)
+})
+
+test('a user who left before the node kept ids is recognised as the author of an entry', async () => {
+  const options = { data: scratchDir(), memory: false }
+  const tokens = ['sam', 'kim'].map((name) => ({
+    name,
+    token: tokenOf(name),
+    rights: [{ verbs: ['write'] }],
+  }))
+  const tokenFile = fileWith(JSON.stringify({ tokens }))
+  const before = await runningNode({ ...options, tokenFile })
+  for (const { name, token } of tokens)
+    await fetch(`${before.url}/notes/${name}`, {
+      method: 'POST',
+      headers: bearer(token),
+      body: '{}',
+    })
+  await before.close()
+  writeFileSync(tokenFile, JSON.stringify({ roles: ROLES, tokens: tokens.slice(1) }))
+  const { node, count } = await created({ ...options, tokenFile })
+  await node.listen()
+  const people = await Promise.all(['ada', 'kim', 'sam'].map((name) => person(name)))
+  writeFileSync(tokenFile, JSON.stringify({ roles: ROLES, people }))
+  await expect.poll(() => count('old data: sam;')).toBe(1)
 })
 
 test.for<[string, ServerOptions, number]>([

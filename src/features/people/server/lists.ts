@@ -52,7 +52,7 @@ export class Lists {
     this.people = new People(this.authentication, env.hash, options.peopleFromLeader, this.revision)
     if (options.peopleFromLeader)
       this.#held = new HeldList(store, env.hash, (text) => this.people.apply(text))
-    this.#removals = new Removals(store, options.logger)
+    this.#removals = new Removals(store, env, options.logger)
     this.#saving = new PeriodicTask(env, SAVE_INTERVAL_MS, () => this.#save().catch(this.failed))
     // A store that is out of reach is reported by the status, and the next poll tries again.
     this.#polling = new PeriodicTask(env, POLL_INTERVAL_MS, async () => {
@@ -90,14 +90,20 @@ export class Lists {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#saving.stop(), this.#polling.stop()])
+    await Promise.all([this.#saving.stop(), this.#polling.stop(), this.#removals.stop()])
   }
 
   /** Warns if the token file admits a user who was removed from it. */
   async checkRemovals(): Promise<void> {
     const file = this.authentication.file?.file
     if (file === undefined || this.revision.isOutdated) return
-    await this.#removals.check((file.people ?? []).map(idOf)).catch(this.failed)
+    const { people = [], tokens = [], roles } = file
+    const checked = this.#removals.check(people.map(idOf)).catch(this.failed)
+    // Without roles there are no users, and a shop's authors are its leader's users.
+    const hasOwnUsers = roles !== undefined && !this.#context.options.peopleFromLeader
+    // A start does not wait for the scan, but later checks do.
+    if (hasOwnUsers) this.#removals.addAuthors(tokens.map(({ name }) => name)).catch(this.failed)
+    await checked
   }
 
   fileChanged(): void {

@@ -1,5 +1,7 @@
+import type { Env } from '../../../core/env.ts'
 import { listed } from '../../../core/fleet/words.ts'
 import { serial } from '../../../core/serial.ts'
+import { TimeSlice } from '../../../core/time-slice.ts'
 import { type Logger, warnOperator } from '../../../server/log.ts'
 import { SECRET_NOTES } from '../../../store/layout.ts'
 import type { Store } from '../../../store/store.ts'
@@ -9,10 +11,15 @@ const NOTE = `${SECRET_NOTES}people/ids`
 
 const MAX_REMOVED_IDS = 10_000
 
+const MAX_AUTHORS = 100_000
+const PAGE_CHANGES = 1000
+
 interface KnownIds {
   readonly current: readonly string[]
   /** Oldest first. */
   readonly removed: readonly string[]
+  /** True once `removed` includes the authors of the entries that are older than this note. */
+  readonly hasAuthors?: boolean
 }
 
 /**
@@ -23,16 +30,19 @@ export class Removals {
   readonly #store: Store
   readonly #logger: Logger | undefined
   readonly #inTurn = serial()
+  readonly #env: Env
+  #isStopped = false
 
-  constructor(store: Store, logger: Logger | undefined) {
+  constructor(store: Store, env: Env, logger: Logger | undefined) {
     this.#store = store
+    this.#env = env
     this.#logger = logger
   }
 
   /** Compares the ids of the token file with those that it had before. */
   check(current: readonly string[]): Promise<void> {
     return this.#inTurn(async () => {
-      const known = (await noted<KnownIds>(this.#store, NOTE)) ?? { current: [], removed: [] }
+      const known = await this.#known()
       const ids = new Set(current)
       if (ids.size === known.current.length && known.current.every((id) => ids.has(id))) return
       const returned = known.removed.filter((id) => ids.has(id))
@@ -40,10 +50,49 @@ export class Removals {
         const message = `the token file lists removed users again, with access to their old data: ${listed(returned)}; if it was restored, repeat the removals, and if a name is now somebody else's, give that user a new 'id'`
         warnOperator(this.#logger, { ids: returned }, message)
       }
-      const removed = [...known.removed, ...known.current]
-        .filter((id) => !ids.has(id))
-        .slice(-MAX_REMOVED_IDS)
-      await this.#store.saveNotes([noteOf(NOTE, { current, removed })], 'any server')
+      const removed = [...known.removed, ...known.current].filter((id) => !ids.has(id))
+      await this.#save({ ...known, current, removed })
     })
+  }
+
+  /**
+   * Counts the authors of stored entries as removed users, unless they are listed. Release 0.3.0 and backups have no
+   * other record of who has left. This reads a store once in its life.
+   */
+  addAuthors(tokenNames: readonly string[]): Promise<void> {
+    return this.#inTurn(async () => {
+      if ((await this.#known()).hasAuthors) return
+      const authors = await this.#authors()
+      if (this.#isStopped) return
+      // Another server of the store may have changed the note meanwhile.
+      const { current, removed } = await this.#known()
+      for (const id of [...current, ...removed, ...tokenNames]) authors.delete(id)
+      await this.#save({ current, removed: [...authors, ...removed], hasAuthors: true })
+    })
+  }
+
+  stop(): Promise<void> {
+    this.#isStopped = true
+    return this.#inTurn(() => Promise.resolve())
+  }
+
+  async #authors(): Promise<Set<string>> {
+    const authors = new Set<string>()
+    const [end, slice] = [this.#store.seq, new TimeSlice(this.#env)]
+    for (let seq = 0; seq < end && authors.size < MAX_AUTHORS && !this.#isStopped;) {
+      const { changes, upTo } = await this.#store.changesAfter(seq, PAGE_CHANGES)
+      await slice.each(changes, ({ entry }) => entry.by && authors.add(entry.by))
+      seq = upTo > seq ? upTo : end
+    }
+    return authors
+  }
+
+  async #known(): Promise<KnownIds> {
+    return (await noted<KnownIds>(this.#store, NOTE)) ?? { current: [], removed: [] }
+  }
+
+  async #save(known: KnownIds): Promise<void> {
+    const removed = known.removed.slice(-MAX_REMOVED_IDS)
+    await this.#store.saveNotes([noteOf(NOTE, { ...known, removed })], 'any server')
   }
 }
