@@ -116,7 +116,7 @@ export class Client {
       })
     }
     this.#connection = new Connection(resolved, {
-      identified: (token) => this.#offline?.identify(token),
+      identified: (tokens) => this.#offline?.identify(tokens),
       signedOut: () => this.#forgetUser(),
       opened: (hello) => void this.#opened(hello),
       message: (id, body) => this.#message(id, body),
@@ -351,11 +351,11 @@ export class Client {
 
   /**
    * Closes the client, and erases the signed-in user's data from this device. The user's clients in other tabs close
-   * too, with SKERRY_CLIENT_ERASED as their `lastError`.
-   * @param options.unsent true to erase undelivered writes too
+   * too, with SKERRY_CLIENT_ERASED as their `lastError`. While nobody is signed in, erases the data of all users.
+   * @param options.unsent true to erase the caller's undelivered writes too
    * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost. The client then stays open, unless they were
    * made during this call.
-   * @throws SKERRY_ERASE_INCOMPLETE if nobody is signed in, and the last user's data stays because of unsent work
+   * @throws SKERRY_ERASE_INCOMPLETE if data stays because of another user's unsent work; the client is closed
    * @throws SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
    */
   async erase({ unsent = false }: { readonly unsent?: boolean } = {}): Promise<void> {

@@ -10,7 +10,7 @@ import type { EventSource, Platform, SocketLike } from './platform.ts'
 import { Renewal } from './renewal.ts'
 import type { SignedIn } from './sign-in.ts'
 import { findRefusal } from './token-check.ts'
-import { afterSignIn, sessionOf, type TokenSource } from './token-source.ts'
+import { afterSignIn, subjectOf, type TokenSource } from './token-source.ts'
 import { httpUrlOf } from './url.ts'
 
 /** The time to wait for a device's token. After that, the client opens the offline storage that was used last. */
@@ -72,9 +72,12 @@ export interface Hello {
   readonly time: bigint
 }
 
+/** The token for each node, in the order of the addresses. */
+export type NodeTokens = readonly (string | undefined)[]
+
 export interface ConnectionHost {
-  /** Called before each connection attempt. `token` is empty if none is set, undefined if it is unavailable. */
-  identified(token: string | undefined): void
+  /** Called before each connection attempt. `tokens` is undefined if they are unavailable. */
+  identified(tokens: NodeTokens | undefined): void
   /** Called when the tokens are no longer those of the user who had signed in. */
   signedOut(): void
   opened(hello: Hello): void
@@ -200,9 +203,9 @@ export class Connection {
   }
 
   #identify(tokens: Tokens): void {
-    const [before, session] = [this.#subject, sessionOf(this.#target, tokens)]
-    this.#subject = session?.subject
-    this.#host.identified(tokens(this.#target.urls[0]!) || (session?.token ?? ''))
+    const before = this.#subject
+    this.#subject = subjectOf(this.#target, tokens)
+    this.#host.identified(this.#target.urls.map(tokens))
     if (before !== undefined && before !== this.#subject) this.#host.signedOut()
   }
 
@@ -211,8 +214,7 @@ export class Connection {
     const target = this.#target
     const tokens = await this.#tokens()
     if (target !== this.#target || !this.#renews) return
-    if (sessionOf(target, tokens)?.subject !== this.#subject)
-      this.#switchUser({ ...target }, tokens)
+    if (subjectOf(target, tokens) !== this.#subject) this.#switchUser({ ...target }, tokens)
   }
 
   #checkSavedToken(): void {

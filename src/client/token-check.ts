@@ -3,6 +3,8 @@ import { ClientError } from './error.ts'
 import type { HttpResponse } from './platform.ts'
 import { sessionToken } from '../core/session.ts'
 
+const CODE = 'SKERRY_UNAUTHENTICATED'
+
 /**
  * Asks over HTTP whether the nodes refuse the client's tokens, since WebSockets hide the reason of a failure.
  * Resolves to undefined if no node answers.
@@ -21,6 +23,9 @@ export async function findRefusal(
   // A network failure is reported already.
   const answers = await Promise.all(urls.map((url) => ask(url).catch(() => undefined)))
   if (!answers.some(Boolean)) return undefined
+  // An anonymous connection would last, and so miss the token of the next sign-in.
+  if (urls.every((url) => tokens(url) === ''))
+    return { refusal: unauthenticated('the token is empty; sign in, or omit it') }
   const otherTokens = urls.filter((_, at) => answers[at]?.status !== 401).map(tokens)
   for (const [at, url] of urls.entries()) {
     if (answers[at]?.status !== 401) continue
@@ -38,16 +43,19 @@ export async function findRefusal(
 async function refusalIn(
   answer: HttpResponse,
 ): Promise<{ refusal: ClientError; isFromNode: boolean }> {
-  const code = 'SKERRY_UNAUTHENTICATED'
   let isFromNode = false
   let message = 'the node needs a token that is valid; sign in again'
   try {
     const body = (await answer.json()) as ClientError
-    isFromNode = body.code === code
+    isFromNode = body.code === CODE
     // Replace the node's advice, which is about HTTP headers.
     message = body.message.replace(/(;[^;]*)?$/, '; sign in again')
   } catch {
     // A proxy has answered in the node's place.
   }
-  return { refusal: new ClientError({ code, status: 401, message }), isFromNode }
+  return { refusal: unauthenticated(message), isFromNode }
+}
+
+function unauthenticated(message: string): ClientError {
+  return new ClientError({ code: CODE, status: 401, message })
 }

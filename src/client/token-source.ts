@@ -1,4 +1,4 @@
-import { type SessionToken, sessionToken } from '../core/session.ts'
+import { sessionToken } from '../core/session.ts'
 import type { Tokens } from './dial.ts'
 import type { SignedIn } from './sign-in.ts'
 
@@ -25,10 +25,12 @@ export function afterSignIn<Source extends TokenSource>(
   setTimer: (delayMs: number, run: () => void) => void,
 ): Source {
   let isSaved = false
+  let isOverdue = false
   const isOwnAt = (given: Tokens, url: string): boolean =>
     sessionToken(given(url))?.session === sessionToken(own(url))?.session
   const areOwn = (given: Tokens): boolean => app.urls.some((url) => isOwnAt(given, url))
   const tokens = async (): Promise<Tokens> => {
+    if (!isSaved && isOverdue) await checkSave(Infinity)
     if (!isSaved) return own
     const given = await app.tokens()
     if (!areOwn(given)) return given
@@ -41,17 +43,20 @@ export function afterSignIn<Source extends TokenSource>(
     } catch {
       // The token function does not supply this sign-in, so the client keeps its own tokens.
     }
-    if (!isSaved && pauseMs <= LAST_SAVE_CHECK_MS)
-      setTimer(pauseMs, () => void checkSave(pauseMs * 2))
+    isOverdue = pauseMs > LAST_SAVE_CHECK_MS
+    if (!isSaved && !isOverdue) setTimer(pauseMs, () => void checkSave(pauseMs * 2))
   }
   const onToken = async (signedIn: SignedIn, url: string): Promise<void> => {
+    const isUnsaved = app.savesTokens && !isSaved
+    // The token may have been saved and removed between two checks, so saving a renewed one could undo a sign-out.
+    if (isUnsaved && signedIn.token !== own(url)) return
     await app.onToken(signedIn, url)
-    if (app.savesTokens && !isSaved) await checkSave(FIRST_SAVE_CHECK_MS)
+    if (isUnsaved) await checkSave(FIRST_SAVE_CHECK_MS)
   }
   return { ...app, tokens, onToken }
 }
 
-/** Returns the first token that is from a sign-in. A node that was unreachable at that time has given none. */
-export function sessionOf({ urls }: TokenSource, tokens: Tokens): SessionToken | undefined {
-  return urls.map((url) => sessionToken(tokens(url))).find(Boolean)
+/** Returns the user of the first token that is from a sign-in. A node that was unreachable at that time has given none. */
+export function subjectOf({ urls }: TokenSource, tokens: Tokens): string | undefined {
+  return urls.map((url) => sessionToken(tokens(url))).find(Boolean)?.subject
 }

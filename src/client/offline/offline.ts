@@ -1,7 +1,7 @@
 import { backoffSpanMs } from '../../core/backoff.ts'
 import type { Count, Found } from '../../core/query/options.ts'
 import { patternOf } from '../../core/query/target.ts'
-import type { Hello } from '../connection.ts'
+import type { Hello, NodeTokens } from '../connection.ts'
 import type { Entry } from '../entry.ts'
 import { type ClientError, clientError } from '../error.ts'
 import { readOf } from '../find.ts'
@@ -37,8 +37,8 @@ export class Offline {
   #failedStarts = 0
   #identified!: { resolve(): void; reject(error: ClientError): void }
   #device: Device | undefined
-  /** The newest token and the open connection, for a device that starts after them. */
-  #token: string | undefined
+  /** The newest tokens and the open connection, for a device that starts after them. */
+  #tokens: NodeTokens | undefined
   #greeting: Hello | undefined
   /** Resolves once reads show all writes so far. */
   #queued: Promise<unknown> | undefined
@@ -54,10 +54,10 @@ export class Offline {
   }
 
   /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
-  identify(token: string | undefined): void {
-    this.#token = token ?? this.#token
+  identify(tokens: NodeTokens | undefined): void {
+    this.#tokens = tokens ?? this.#tokens
     this.#identified.resolve()
-    this.#device?.identify(token)
+    this.#device?.identify(tokens)
   }
 
   /**
@@ -231,7 +231,7 @@ export class Offline {
       host.platform.load(() => import('./session/device.ts'), 'Device'),
       this.#firstToken,
     ])
-    this.#device = new Device(host, this.#token)
+    this.#device = new Device(host, this.#tokens)
     if (this.#failedStarts > 0 && !this.#isClosed) {
       for (const shared of host.watches.values()) void this.openWatch(shared)
       host.reconnect()

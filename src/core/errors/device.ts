@@ -16,7 +16,7 @@ export const deviceErrors = {
   ERASE_INCOMPLETE: {
     status: 409,
     message: () =>
-      'the last user has unsent writes or files, so their data stays; erase it with their token',
+      "data stays on this device, since it includes another user's unsent writes or files; have them delivered, or erase with that user's token",
   },
   RETRY_PENDING: {
     status: 409,

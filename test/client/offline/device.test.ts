@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises'
-import { expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
@@ -93,4 +93,44 @@ test('a write made offline under a new token stays listed if the node refuses it
   await expect
     .poll(() => back.sync.state.refused)
     .toMatchObject([{ write: { path: 'prices/lamp' } }])
+})
+
+describe.each(['write', 'file'])('erase({ unsent: true }) with the %s of another user', (kind) => {
+  /** Has the holder of `token` take over what Ada has left, without being able to deliver it. */
+  async function takenOverBy(token: string) {
+    const rights = kind === 'file' ? SELLING : [{ verbs: ['read'] }]
+    // Writes go over the socket, so this holds back only the file.
+    const http = vi.spyOn(globalThis, 'fetch').mockRejectedValue(new Error('no network'))
+    onTestFinished(() => http.mockRestore())
+    const ada = { token: jwtOf('ada') }
+    const node = await nodeWith([
+      { name: 'ada', ...ada, rights },
+      { name: 'next', token, rights },
+    ])
+    const till = tablet({ device: true })
+    await till.visit(node, ada)
+    const offline = await till.start(undefined, ada)
+    await offline.set('sales/1', kind === 'file' ? await offline.files.put(new Blob(['dent'])) : 1)
+    const next = await till.visit(node, { token })
+    const unsent = async () => {
+      const { sync } = await till.start(undefined, { token })
+      await expect.poll(() => sync.state.ready).toBe(true)
+      return sync.state.pending + sync.state.refused.length + sync.state.files.unsent
+    }
+    return { next, unsent }
+  }
+
+  test('keeps it and fails, for a person', async () => {
+    const { next, unsent } = await takenOverBy(jwtOf('next'))
+    await expect(next.erase({ unsent: true })).rejects.toMatchObject({
+      code: 'SKERRY_ERASE_INCOMPLETE',
+    })
+    expect(await unsent()).toBe(1)
+  })
+
+  test("erases it under the device's own token", async () => {
+    const { next, unsent } = await takenOverBy(tokenOf('next'))
+    await next.erase({ unsent: true })
+    expect(await unsent()).toBe(0)
+  })
 })

@@ -157,16 +157,21 @@ test('a refused file can be dismissed without the refused writes', async () => {
 })
 
 /** A client with a refused sale, on a line that holds back its retry. */
-async function beforeRetry() {
+async function beforeRetry({ hasOtherTab = false } = {}) {
   const tokenFile = `${await directory()}/tokens.json`
   await tokensFor(tokenFile, 'reports/*')
   const { url } = await runningNode({ tokenFile })
   const cutter = await Cutter.open(Number(new URL(url).port))
-  const client = connected(cutter.host, { offline: true, token })
+  const options = { offline: true, token, directory: await directory() }
+  const [client, otherTab] = [
+    connected(cutter.host, options),
+    hasOtherTab ? connected(cutter.host, options) : undefined,
+  ]
   await untilOnline(client)
+  if (otherTab) await otherTab.sync.caughtUp()
   await expect(client.set('sales/1', 1)).rejects.toMatchObject({ status: 403 })
   cutter.stall()
-  return { client, sync: client.sync, cutter }
+  return { client, sync: client.sync, cutter, otherTab }
 }
 
 test('dismiss() discards a write whose automatic retry is in flight, but none that is refused later', async () => {
@@ -188,9 +193,10 @@ test('dismiss() fails if that retry gets no answer', async () => {
   expect(sync.state.pending).toBe(1)
 })
 
-test('dismiss() spares a write that the app has chosen to retry', async () => {
-  const { sync } = await beforeRetry()
+test('dismiss() spares a write that the app has chosen to retry, in any tab', async () => {
+  const { sync, otherTab } = await beforeRetry({ hasOtherTab: true })
   await sync.retry('sales/1')
+  await otherTab!.sync.dismiss()
   await sync.dismiss()
   expect(sync.state.pending).toBe(1)
 })

@@ -283,14 +283,14 @@ async function afterSignOut({ isDelivered }: { isDelivered: boolean }) {
 describe.each(['nothing else', 'a reload', 'an anonymous connection', "a guest's write"])(
   'erase() after the removal of the token and %s',
   (event) => {
-    test('erases the data of the last user only', async () => {
+    test('erases the data of all users', async () => {
       const { after, storedSaleOf } = await afterSignOut({ isDelivered: true })
       await (await after(event)).erase({ unsent: event === "a guest's write" })
       expect(await storedSaleOf('ada')).toBe('SKERRY_OFFLINE')
-      expect(await storedSaleOf('bob')).toBe('delivered')
+      expect(await storedSaleOf('bob')).toBe('SKERRY_OFFLINE')
     })
 
-    test("keeps that user's unsent writes, and says so", async () => {
+    test("keeps a user's unsent writes, and says so", async () => {
       const { after, storedSaleOf } = await afterSignOut({ isDelivered: false })
       const failure = await (
         await after(event)
@@ -298,6 +298,7 @@ describe.each(['nothing else', 'a reload', 'an anonymous connection', "a guest's
         .erase({ unsent: true })
         .catch((error: unknown) => error)
       expect(await storedSaleOf('ada')).toBe('unsent')
+      expect(await storedSaleOf('bob')).toBe('SKERRY_OFFLINE')
       expect(await storedSaleOf('guest')).toBe('SKERRY_OFFLINE')
       expect(failure).toMatchObject({ code: 'SKERRY_ERASE_INCOMPLETE' })
     })

@@ -218,6 +218,21 @@ describe('the client', () => {
     expect([device.saved.length, device.client.sync.state.online]).toEqual([1, false])
   })
 
+  test.each([
+    ['is still there', 2],
+    ['was removed again', 1],
+  ])('after a save that took minutes and %s, has called onToken %i times', async (what, calls) => {
+    const { office, pass } = await scene()
+    let stored = ''
+    const device = new Device(office.url, { token: () => stored })
+    const { token } = await device.client.signIn(as('ada'))
+    for (let round = 0; round < 8; round++) await device.wake()
+    if (what === 'is still there') stored = token
+    pass(7)
+    await device.wake(7)
+    expect(device.saved).toHaveLength(calls)
+  })
+
   test('drops the values of its watches at a sign-out in another tab', async () => {
     const { office, token } = await scene()
     let stored = token
@@ -239,7 +254,7 @@ describe('the client', () => {
     pass(7)
     await device.wake(7)
     await device.client.set('notes/bob', 1)
-    expect(device.saved).toHaveLength(2)
+    expect([device.answers.at(-1), device.saved.length]).toEqual([200, 1])
   })
 
   test('fails over after a sign-in although the app saves only one token', async () => {
@@ -299,6 +314,17 @@ describe('the client', () => {
     await expect.poll(() => device.run(2000).then(() => sync.state.online)).toBe(true)
     expect(attempts).toBeLessThan(20)
   })
+
+  test.each([true, false])(
+    'says why an empty token does not connect (node with tokens: %s)',
+    async (hasTokens) => {
+      const { url } = hasTokens ? (await scene()).office : await runningNode()
+      const device = new Device(url, { token: () => '' })
+      await expect
+        .poll(() => device.run(1).then(() => device.client.sync.state.lastError?.message))
+        .toContain('the token is empty')
+    },
+  )
 
   test('refuses an onToken that is no function', () => {
     expect(() => connect('127.0.0.1:1', { onToken: 'save' as never })).toThrow('onToken')

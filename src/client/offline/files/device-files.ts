@@ -433,7 +433,13 @@ export class DeviceFiles implements LocalFiles {
         (path) => !tried.includes(path) || this.#written.has(claimKey(hash, path)),
       )
       if (isCopied(row) && !now.isUnsent) return { paths: left }
-      return { paths: left, isUnsent: left.length > 0, atMs: this.#host.platform.nowMs() }
+      const isUnsent = left.length > 0
+      return {
+        paths: left,
+        isUnsent,
+        atMs: this.#host.platform.nowMs(),
+        ...(!isUnsent && { author: '' }),
+      }
     })
     this.#received.delete(hash)
     for (const claim of this.#claims) if (hashOf(claim) === hash) this.#failures.delete(claim.key)

@@ -307,6 +307,7 @@ export async function putFileRow({ files }: Tables, row: FileRow): Promise<void>
   files.delete(`draft ${row.id}`)
   files.put({
     ...row,
+    ...(known.author && { author: known.author }),
     isUnsent: row.isUnsent || known.isUnsent,
     paths: [...new Set([...row.paths, ...known.paths])],
   })

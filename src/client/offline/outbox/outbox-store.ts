@@ -5,6 +5,7 @@ import { partsOf } from '../parts.ts'
 import {
   CLIENT_KEY,
   type ClientRecord,
+  type FileRow,
   keyOf,
   type OutboxRow,
   outboxRowOf,
@@ -150,11 +151,15 @@ export class OutboxStore {
    * Moves the chosen refused writes back into the outbox, under the new client id `client`. Under the old id, the node
    * would skip them as duplicates, since it has already seen later timestamps from that id.
    */
-  requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
+  requeue(
+    chosen: (refused: RefusedWrite) => boolean,
+    client: string,
+    isManual = false,
+  ): Promise<number> {
     return this.storage.change(['outbox', 'refused'], async ({ outbox, refused }) => {
       const found = (await refused.all()).filter(chosen)
       for (const { key, write, error } of found) {
-        outbox.put(outboxRowOf({ ...write, client, refusal: error }))
+        outbox.put(outboxRowOf({ ...write, client, refusal: error, isManual }))
         refused.delete(key)
       }
       return found.length
@@ -171,14 +176,16 @@ export class OutboxStore {
     return this.storage.read(['record'], (tables) => readReceipts(tables, keys))
   }
 
-  /** Resolves to the chosen writes that stay, because they are being retried. */
+  /** Resolves to the chosen writes that stay, because they are being retried automatically. */
   dismiss(chosen: Dismissal): Promise<PendingWrite[]> {
     return this.storage.change(WRITE_TABLES, async (tables) => {
       const { overruled, refused } = tables
       const pending = await pendingIn(tables)
       for (const row of await overruled.all()) if (chosen(row)) overruled.delete(row.key)
       for (const row of await refused.all()) if (chosen(row)) refused.delete(row.key)
-      return pending.filter((write) => write.refusal && chosen({ write, error: write.refusal }))
+      return pending.filter(
+        (write) => write.refusal && !write.isManual && chosen({ write, error: write.refusal }),
+      )
     })
   }
 
@@ -250,10 +257,15 @@ export function putRecord({ client }: Tables, record: ClientRecord): void {
   client.put({ ...record, key: CLIENT_KEY })
 }
 
-/** Counts the writes and files of which the device has the only copy. */
-export async function unsentIn(tables: Tables): Promise<number> {
+/** Lists the writes and files of which the device has the only copy. */
+export async function unsentWorkIn(tables: Tables): Promise<(PendingWrite | FileRow)[]> {
   const files = (await tables.files.all()).filter(({ isUnsent }) => isUnsent)
-  return (await pendingIn(tables)).length + (await tables.refused.all()).length + files.length
+  const refused = (await tables.refused.all()).map(({ write }) => write)
+  return [...(await pendingIn(tables)), ...refused, ...files]
+}
+
+export async function unsentIn(tables: Tables): Promise<number> {
+  return (await unsentWorkIn(tables)).length
 }
 
 export async function pendingIn({ outbox }: Tables): Promise<OutboxRow[]> {

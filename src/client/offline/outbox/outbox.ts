@@ -67,8 +67,6 @@ export class Outbox {
   readonly #sender: Sender
   readonly #refreshTimer: Timer
   readonly #requeueTimer: Timer
-  /** The client ids of the retries that the app has asked for. A dismissal of the rest must spare those. */
-  readonly #manualRetries = new Set<string | undefined>()
   #broadcast: Broadcast | undefined
   #contents: Contents = { writes: [], refused: [], overruled: [] }
   #requeues = 0
@@ -196,8 +194,7 @@ export class Outbox {
     { isManual = false } = {},
   ): Promise<void> {
     const client = this.#host.platform.randomHex(32)
-    if ((await this.#store.requeue(chosen, client)) === 0) return
-    if (isManual) this.#manualRetries.add(client)
+    if ((await this.#store.requeue(chosen, client, isManual)) === 0) return
     await this.refresh()
     this.#announce()
     this.#sender.wake()
@@ -219,9 +216,7 @@ export class Outbox {
   async dismiss(chosen: Dismissal): Promise<void> {
     const { platform, status } = this.#host
     const wasSending = this.#sender.isReady
-    const retried = (await this.#discard(chosen)).filter(
-      ({ client }) => !this.#manualRetries.has(client),
-    )
+    const retried = await this.#discard(chosen)
     if (!wasSending || retried.length === 0) return
     const stamps = new Set(retried.flatMap(partsOf).map(({ stamp }) => stamp))
     const isInFlight = () =>

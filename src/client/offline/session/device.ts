@@ -1,6 +1,6 @@
 import { isGlob } from '../../../core/path.ts'
 import type { Found } from '../../../core/query/options.ts'
-import type { Hello } from '../../connection.ts'
+import type { Hello, NodeTokens } from '../../connection.ts'
 import type { Entry } from '../../entry.ts'
 import { clientError } from '../../error.ts'
 import { readOf } from '../../find.ts'
@@ -19,7 +19,7 @@ import {
   selectByToken,
   storagesOfNobody,
   type StorageUser,
-  tokenKey,
+  userOf,
 } from './storage-map.ts'
 import { Storages } from './storages.ts'
 import { StrandedWork } from './stranded.ts'
@@ -54,7 +54,7 @@ export class Device implements Users {
   readonly #stranded: StrandedWork
   readonly #reopenTimer: Timer
   /** Identifies the user of the newest token. */
-  #tokenKey: string
+  #user: StorageUser
   /** The end of the chain of all switches so far. */
   #opening: Promise<UserSession>
   /** The session that was opened last. It stays while the user is checked again. */
@@ -65,15 +65,15 @@ export class Device implements Users {
   #highestStampRead = 0n
   #isClosed = false
 
-  /** @param token undefined while it is unavailable, to open the storage that was used last */
-  constructor(host: OfflineHost, token: string | undefined) {
+  /** @param tokens undefined while they are unavailable, to open the storage that was used last */
+  constructor(host: OfflineHost, tokens: NodeTokens | undefined) {
     this.#host = host
     this.#quota = new Quota(host.platform, host.status, () => this.#storages.all)
     this.#storages = new Storages(host, (write) => this.#quota.run(write))
     this.#stranded = new StrandedWork(host, this.#storages)
     this.#reopenTimer = new Timer(host.platform)
-    this.#tokenKey = token === undefined ? 'last' : tokenKey(token)
-    if (token === undefined && !host.device) host.platform.globals.console?.warn(LAST_USER_SHOWN)
+    this.#user = tokens ? userOf(host.name, tokens) : { base: host.name, key: 'last' }
+    if (tokens === undefined && !host.device) host.platform.globals.console?.warn(LAST_USER_SHOWN)
     this.#opening = this.#openForToken()
     void this.#activate(this.#opening).then(() => this.#reportStranded())
   }
@@ -96,9 +96,10 @@ export class Device implements Users {
   }
 
   /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
-  identify(token: string | undefined): void {
-    if (this.#isClosed || token === undefined || tokenKey(token) === this.#tokenKey) return
-    this.#tokenKey = tokenKey(token)
+  identify(tokens: NodeTokens | undefined): void {
+    const user = tokens && userOf(this.#host.name, tokens)
+    if (this.#isClosed || user === undefined || user.key === this.#user.key) return
+    this.#user = user
     void this.#switch(selectByToken)
   }
 
@@ -174,10 +175,7 @@ export class Device implements Users {
     try {
       const session = this.#current ?? (await this.#opening)
       await session.close()
-      if (!erase) return
-      const map = await this.#storages.readMap()
-      await this.#erase(session.stored, erase)
-      if (storagesOfNobody(map).includes(session.stored.name)) await this.#eraseSignedOut()
+      if (erase) await this.#eraseFor(session.stored, erase)
     } finally {
       this.#quota.close()
       this.#storages.close()
@@ -189,23 +187,39 @@ export class Device implements Users {
     if (!this.#isClosed) this.#host.status.change({ lastError: storageError(error) })
   }
 
+  /**
+   * Erases the caller's storage. An app may remove the token first, so without one, any user may be meant. But the
+   * caller may be a guest too, so the unsent work of users then stays.
+   */
+  async #eraseFor(own: UserStorage, { unsent }: EraseOptions): Promise<void> {
+    const map = await this.#storages.readMap()
+    const isOwn = (author: string) =>
+      author === ownerOf(map, own.name) || this.#isOfDevice(map, own)
+    await this.#erase(own, { unsent, isOwn })
+    const ofNobody = storagesOfNobody(map)
+    if (!ofNobody.includes(own.name)) return
+    let isComplete = true
+    for (const name of new Set(Object.values(map))) {
+      if (name === own.name) continue
+      try {
+        await this.#erase(this.#storages.named(name), { unsent: unsent && ofNobody.includes(name) })
+      } catch (error) {
+        if (storageError(error).code !== 'SKERRY_WRITES_UNSENT') throw error
+        isComplete = false
+      }
+    }
+    if (!isComplete) throw deviceError('ERASE_INCOMPLETE')
+  }
+
   async #erase(stored: UserStorage, options: EraseOptions): Promise<void> {
     await stored.erase(options)
     tellTabs(this.#host.platform, stored.name)
     await this.#storages.unassign(stored.name)
   }
 
-  /** An app may remove the token before it erases. But the caller may be a guest too, so unsent work always stays. */
-  async #eraseSignedOut(): Promise<void> {
-    const { signedOut } = await this.#storages.readMap()
-    if (signedOut === undefined) return
-    try {
-      await this.#erase(this.#storages.named(signedOut), { unsent: false })
-    } catch (error) {
-      throw storageError(error).code === 'SKERRY_WRITES_UNSENT'
-        ? deviceError('ERASE_INCOMPLETE')
-        : error
-    }
+  /** True for the storage of the device's own token, which decides on the work of all users. */
+  #isOfDevice(map: StorageMap, { name }: UserStorage): boolean {
+    return this.#host.device && ownerOf(map, name) !== undefined && !isPersonal(map, name)
   }
 
   /** Switches to the storage that `choose` selects, once all earlier switches have ended. */
@@ -300,10 +314,6 @@ export class Device implements Users {
     this.#stranded.report().catch((error: unknown) => this.failed(error))
   }
 
-  get #user(): StorageUser {
-    return { base: this.#host.name, key: this.#tokenKey }
-  }
-
   /** Advances the client's logical clock past a stamp that was read, so that later writes win over it. */
   #observe(stamp: bigint): void {
     if (stamp > this.#highestStampRead) this.#highestStampRead = stamp
@@ -331,10 +341,10 @@ export class Device implements Users {
   }
 
   #takeOver(from: UserStorage, into: UserStorage, takesAll = false): Promise<number> {
-    const { platform, device } = this.#host
+    const { platform } = this.#host
     const { map } = this.#storages
     const [author, taker] = [ownerOf(map, from.name), ownerOf(map, into.name)]
-    const isDevice = device && taker !== undefined && !isPersonal(map, into.name)
+    const isDevice = this.#isOfDevice(map, into)
     return takeOver(from.storage, into.storage, { platform, author, taker, isDevice, takesAll })
   }
 }

@@ -1,3 +1,4 @@
+import type { NodeTokens } from '../../connection.ts'
 import type { StorageMap } from '../storage/schema.ts'
 
 export interface StorageUser {
@@ -5,6 +6,8 @@ export interface StorageUser {
   readonly base: string
   /** The lookup key derived from the client's access token by `tokenKey`. It does not reveal the token. */
   readonly key: string
+  /** True if the app supplies tokens for several nodes, but now has none for the first. */
+  readonly lacksFirstToken?: boolean
 }
 
 /** The maximum number of access tokens remembered for known users. The oldest tokens are dropped first. */
@@ -13,12 +16,36 @@ const MAX_TOKENS = 100
 /** The key of the empty token, with which a page starts before anybody has signed in. */
 const NO_TOKEN = 't0'
 
+/** Tells who is there by the first token that is set. */
+export function userOf(base: string, tokens: NodeTokens): StorageUser {
+  // An app that gives no token at all may identify its user by a cookie.
+  const lacksFirstToken =
+    tokens.length > 1 && !tokens[0] && tokens.some((token) => typeof token === 'string')
+  return { base, key: tokenKey(tokens.find(Boolean) ?? ''), lacksFirstToken }
+}
+
 /** Finds or assigns the offline database for an access token. Returns the map with `last` set to its name. */
-export function selectByToken(storageMap: StorageMap, { base, key }: StorageUser): StorageMap {
+export function selectByToken(
+  stored: StorageMap,
+  { base, key, lacksFirstToken }: StorageUser,
+): StorageMap {
+  const storageMap = lacksFirstToken ? withEmptyTokenFreed(stored, key) : stored
   // If no storage was used yet, `last` names nobody. A storage with only that key would be lost with the first token.
   const known = key === 'last' && storageMap[key] === undefined ? NO_TOKEN : key
   const name = storageMap[known] ?? unused(storageMap, base)
   return { ...storageMap, [known]: name, last: name }
+}
+
+/**
+ * Clients of 0.3.0 file a user under the empty token if the first node has none, so a guest would see their data. That
+ * storage passes to `key` if this may be its user's. Otherwise the user's next connection finds it by their name.
+ */
+function withEmptyTokenFreed(storageMap: StorageMap, key: string): StorageMap {
+  const { [NO_TOKEN]: name = '', ...rest } = storageMap
+  const owner = ownerOf(storageMap, name)
+  if (owner === undefined) return storageMap
+  const mayBeOwner = key[0] === 'j' ? key === `j${owner}` : key !== NO_TOKEN
+  return mayBeOwner ? { [key]: name, ...rest } : rest
 }
 
 /** Returns the name of the user whose storage this is; undefined if no node has named one. */
@@ -38,16 +65,6 @@ export function storagesOfNobody(storageMap: StorageMap): string[] {
   return [storageMap[NO_TOKEN], anonymous].filter(
     (name): name is string => name !== undefined && !isOwned(named, name),
   )
-}
-
-/**
- * Keeps the last user's storage under the key `signedOut`, for as long as nobody is signed in.
- * @param previous the storage that was in use before `last`
- */
-export function withSignedOut({ signedOut, ...storageMap }: StorageMap, previous = ''): StorageMap {
-  const name = ownerOf(storageMap, previous) === undefined ? signedOut : previous
-  const isNobody = storagesOfNobody(storageMap).includes(storageMap['last']!)
-  return name && isNobody ? { ...storageMap, signedOut: name } : storageMap
 }
 
 /**
@@ -93,7 +110,7 @@ function unused(storageMap: StorageMap, base: string): string {
 /**
  * Derives a lookup key from an access token, so that the token itself is not stored. JWTs of one subject share a key.
  */
-export function tokenKey(token: string): string {
+function tokenKey(token: string): string {
   try {
     const claims = atob(token.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/'))
     const { sub } = JSON.parse(claims) as { sub?: string }

@@ -3,7 +3,6 @@ import { BrowserDatabases } from '../storage/browser.ts'
 import { storageOf } from '../storage/open.ts'
 import { STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
 import type { Storage, WithEviction } from '../storage/storage.ts'
-import { withSignedOut } from './storage-map.ts'
 import { UserStorage } from './user-storage.ts'
 
 /** The databases of a device, and the stored map that tells whose they are. Each is opened at its first use. */
@@ -51,7 +50,7 @@ export class Storages {
 
   /** Updates the map, and returns the storage that it names under `last`. If the save fails, the choice still applies. */
   async select(change: (map: StorageMap) => StorageMap): Promise<UserStorage> {
-    await this.#update((before) => (this.#map = withSignedOut(change(before), before['last'])))
+    await this.#update((before) => (this.#map = change(before)))
     return this.named(this.#map['last']!)
   }
 

@@ -76,7 +76,9 @@ async function release(
   const hashes = new Set([...queued.values()].map(({ reference }) => reference.$file))
   const stays = (row: FileRow) =>
     !takesAll && awaitsWrite(row, platform.nowMs()) && !hashes.has(row.file.$file)
-  const files = (await tables.files.all()).filter((row) => row.isUnsent && !stays(row))
+  const files = (await tables.files.all())
+    .filter((row) => row.isUnsent && !stays(row))
+    .map((row) => ({ ...row, author: row.author || (author ?? '') }))
   const claims = (await tables.claims.all()).filter(({ key }) => takesAll || queued.has(key))
   if (pending.length + refused.length + files.length + claims.length === 0) return undefined
   const named = <W extends QueuedWrite>(write: W): W => ({

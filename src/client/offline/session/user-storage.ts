@@ -1,7 +1,8 @@
 import { clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
+import { deviceError } from '../device-error.ts'
 import { type ByteStorages, FileStore } from '../files/file-store.ts'
-import { OutboxStore, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { OutboxStore, unsentWorkIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
 import type { Tables } from '../storage/schema.ts'
@@ -10,6 +11,8 @@ import type { Storage } from '../storage/storage.ts'
 export interface EraseOptions {
   /** True to erase undelivered writes and files too. */
   readonly unsent: boolean
+  /** True if `unsent` also covers the work that was taken over from this user. Default for nobody. */
+  readonly isOwn?: (author: string) => boolean
 }
 
 /** What one user has stored on the device, whether or not they are signed in. */
@@ -48,12 +51,14 @@ export class UserStorage implements Evictable {
   /**
    * Removes everything. The bytes of files go first, since only their rows tell which are theirs. Another tab may write
    * at any time, so both steps look for unsent work in their own transaction.
-   * @throws SKERRY_WRITES_UNSENT
+   * @throws SKERRY_WRITES_UNSENT, SKERRY_ERASE_INCOMPLETE
    */
-  async erase({ unsent }: EraseOptions): Promise<void> {
+  async erase({ unsent, isOwn }: EraseOptions): Promise<void> {
     const check = async (tables: Tables): Promise<void> => {
-      const left = unsent ? 0 : await unsentIn(tables)
-      if (left > 0) throw clientError('WRITES_UNSENT', left)
+      const work = await unsentWorkIn(tables)
+      if (!unsent && work.length > 0) throw clientError('WRITES_UNSENT', work.length)
+      if (work.some(({ author }) => author && !isOwn?.(author)))
+        throw deviceError('ERASE_INCOMPLETE')
     }
     await this.files.abandon()
     const files = await this.storage.read(WRITE_TABLES, async (tables) => {

@@ -31,8 +31,7 @@ export const STORAGE_MAP_KEY = 'places'
 
 /**
  * Maps each user of this device to the name of their offline storage. A key starts with `t` for a token, `j` for a JWT
- * subject, or `h` for a user name reported by the server. The special key `last` names the most recently used storage,
- * and `signedOut` that of the last user while nobody is signed in.
+ * subject, or `h` for a user name reported by the server. The special key `last` names the most recently used storage.
  */
 export type StorageMap = Readonly<Record<string, string>>
 
@@ -44,6 +43,8 @@ interface StorageMapRow {
 export interface QueuedWrite extends PendingWrite {
   /** The last refusal, while the write is being retried. To another user it is still a refused write. */
   readonly refusal?: Refusal
+  /** True if the app has asked for this retry. A dismissal of the other refused writes must spare it. */
+  readonly isManual?: boolean
 }
 
 /** A pending write. Sorting the rows by `key` puts them in timestamp order. */
@@ -82,6 +83,8 @@ export interface FileRow {
   readonly atMs: number
   /** True until a node has the file, and has attached it to `paths`. */
   readonly isUnsent: boolean
+  /** The user from whom it was taken over, while it is unsent; otherwise empty or absent. */
+  readonly author?: string
   /** The paths at which this device has written references to it. */
   readonly paths: readonly string[]
   /** True from a put until a write refers to the file. */
@@ -233,8 +236,13 @@ export function keyOf({ stamp }: PendingWrite): string {
 }
 
 export function outboxRowOf(write: QueuedWrite): OutboxRow {
-  const { refusal } = write
-  return { key: keyOf(write), ...withoutRowFields(write), ...(refusal && { refusal }) }
+  const { refusal, isManual } = write
+  return {
+    key: keyOf(write),
+    ...withoutRowFields(write),
+    ...(refusal && { refusal }),
+    ...(isManual && { isManual }),
+  }
 }
 
 export function withoutRowFields(write: PendingWrite): PendingWrite {
