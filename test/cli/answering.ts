@@ -3,9 +3,20 @@ import { vi } from 'vitest'
 import type { Ending } from './command.ts'
 import { run } from './in-process.ts'
 
-/** Runs a command in this process as on a terminal, where somebody types this answer. */
-export async function runAnswering(answer: string, args: readonly string[]): Promise<Ending> {
-  const stdin = Object.assign(Readable.from([`${answer}\n`]), { isTTY: true })
+/**
+ * Runs a command in this process as on a terminal, where somebody types this answer.
+ * @param meanwhile runs while the question waits
+ */
+export async function runAnswering(
+  answer: string,
+  args: readonly string[],
+  meanwhile?: () => Promise<unknown>,
+): Promise<Ending> {
+  async function* typed() {
+    await meanwhile?.()
+    yield `${answer}\n`
+  }
+  const stdin = Object.assign(Readable.from(typed()), { isTTY: true })
   const spy = vi.spyOn(process, 'stdin', 'get').mockImplementation(() => {
     // `run` has replaced stderr by now.
     process.stderr.isTTY = true

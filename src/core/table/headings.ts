@@ -50,7 +50,10 @@ export function headingText({ name, type }: Heading): string {
 }
 
 export function headingIn(text: string): Heading {
-  const [, escaped = text, type = 'text'] = /^(.*):(text|optional|number|json)$/s.exec(text) ?? []
-  const name = escaped.replace(/\\u[\da-f]{4}/g, (escape) => JSON.parse(`"${escape}"`) as string)
-  return { name, type: type as ColumnType }
+  const [, escaped = text, type = 'text'] =
+    /^(.*):\s*(text|optional|number|json)$/is.exec(text) ?? []
+  const name = escaped
+    .trimEnd()
+    .replace(/\\u[\da-f]{4}/g, (escape) => JSON.parse(`"${escape}"`) as string)
+  return { name, type: type.toLowerCase() as ColumnType }
 }

@@ -24,6 +24,10 @@ export interface Comparison {
   readonly written?: string | undefined
   /** The checksum of the stored data, if the caller may see all of it. A node of 0.3.0 does not tell it. */
   readonly checksum?: string | undefined
+  /** The entry's version id, for `ifMatch`. A node of 0.3.0 does not tell it. */
+  readonly version?: string | undefined
+  /** True if the record may lack stored fields that a read filter hides. */
+  readonly removesHidden?: true | undefined
 }
 
 /** The unique values that a write takes and gives up, as `POST /_skerry/validate` tells them. */

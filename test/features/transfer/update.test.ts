@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import type { ServerOptions } from '../../../src/index.ts'
+import type { Server, ServerOptions } from '../../../src/index.ts'
 import { runAnswering } from '../../cli/answering.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
@@ -438,18 +438,21 @@ test('times protect a table that has only texts, and other exports warn', async 
   }
 })
 
-test('an id that has lost its zeros asks first, unless the file has both ids', async () => {
-  const { state, command, held } = await shop()
-  await state.set('articles/0042', { name: 'Pen' })
-  const args = command('id,name\n42,Biro\n', '--update')
-  expect((await runAnswering('no', args)).stderr).toContain("creates '42' beside '0042'")
-  expect(await held()).toHaveLength(3)
-  expect((await run(args)).code).toBe(0)
-  expect(await held()).toHaveLength(4)
-  await state.delete('articles/42')
-  await runAnswering('no', command('id,name\n42,Biro\n0042,Pen\n', '--update'))
-  expect(await held()).toHaveLength(4)
-})
+test.each([[['--update']], [[]]])(
+  'a shortened id asks first with %j, unless the file has both',
+  async (flags) => {
+    const { state, command, held } = await shop()
+    await state.set('articles/0042', { name: 'Pen' })
+    const args = command('id,name\n42,Biro\n', ...flags)
+    expect((await runAnswering('no', args)).stderr).toContain("creates '42' beside '0042'")
+    expect(await held()).toHaveLength(3)
+    expect((await run(args)).code).toBe(0)
+    expect(await held()).toHaveLength(4)
+    await state.delete('articles/42')
+    await runAnswering('no', command('id,name\n42,Biro\n0042,Pen\n', ...flags))
+    expect(await held()).toHaveLength(4)
+  },
+)
 
 test.each([[['--update']], [[]]])(
   'an export from before a revert does not bring back the import with %j',
@@ -583,9 +586,16 @@ test('a field that a read filter hides is protected, but only an admin gets its 
   expect(response.status).toBe(200)
   expect(await response.text()).not.toContain('checksum')
   const clerk = ['--token', 'clerk-0123456789abcdef']
-  expect((await run(command(table, '--update', '--dry-run', ...clerk))).stderr).toContain(
-    "under a read filter the permission 'admin'",
-  )
+  for (const flags of [['--update'], []])
+    expect((await run(command(table, ...flags, '--dry-run', ...clerk))).stderr).toContain(
+      "under a read filter the permission 'admin'",
+    )
+  const warning = 'fields that a read filter hides'
+  expect((await run(command(table, '--dry-run', ...admin))).stderr).not.toContain(warning)
+  for (const token of [admin, clerk])
+    expect((await runAnswering('no', command('[{"id":2}]', ...token))).stderr).toMatch(
+      new RegExp(`${warning}.*NOT_CONFIRMED`, 's'),
+    )
 })
 
 test.each([
@@ -613,4 +623,72 @@ test.each([
     expect((await run(args)).stderr).toContain('in another format')
     expect((await held())[2]).toMatchObject({ code: cell })
   }
+})
+
+test('a rounded id asks first without --update', async () => {
+  const { command, held } = await shop()
+  const { stderr } = await runAnswering('no', command('id,name\n4.00638E+12,Pot\n'))
+  expect([stderr, await held()]).toEqual([
+    expect.stringContaining('shortened the ids'),
+    [LAMP, MUG],
+  ])
+})
+
+test('an export whose headings have changed in case and spacing keeps its types and times', async () => {
+  const { url, state, command, held } = await shop()
+  const table = (await editedExport(url, 'a.csv')).replace(/.*/, (header) =>
+    header.toUpperCase().replace(/[,:]/g, ' $& '),
+  )
+  await run(command(table, '--update'))
+  expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup' }])
+  await state.patch('articles/1', { price: 12 })
+  expect((await run(command(table, '--update'))).stderr).toContain('Conflicts: "price"')
+})
+
+/** Asks first with and without `--update`. */
+const UNDATED = '$path,price:number\narticles/1,9\narticles/3,7\n'
+
+test.each([
+  [['--update'], { op: 'patch', path: 'articles/1', data: { price: 12 } }],
+  [['--update'], { op: 'delete', path: 'articles/1' }],
+  [['--update'], { op: 'set', path: 'articles/3', data: MUG }],
+  [[], { op: 'patch', path: 'articles/1', data: { note: 'new' } }],
+  [[], { op: 'set', path: 'articles/3', data: MUG }],
+] as const)('an import with %j stops after %j during its question', async (flags, write) => {
+  const { state, command, held } = await shop()
+  let before
+  const { code, stderr } = await runAnswering('yes', command(UNDATED, ...flags), async () => {
+    await state.batch([write])
+    before = await held()
+  })
+  expect([code, await held()]).toEqual([1, before])
+  expect(stderr).toContain(`'${write.path}' changed during the import`)
+})
+
+/** Runs a write before each batch request that reaches the node. */
+function beforeBatches({ text }: Server['state'], write: () => Promise<unknown>): void {
+  const performAll = text.performAll.bind(text)
+  text.performAll = (...args) => write().then(() => performAll(...args))
+}
+
+test('constant sales during an update are kept, and do not stop it', async () => {
+  const { state, command, held } = await shop()
+  let { left } = LAMP
+  beforeBatches(state, () => state.add('articles/1', { left: -1 }).then(() => left--))
+  const { stderr } = await runAnswering('yes', command(UNDATED, '--update'))
+  expect(stderr).not.toContain('during the import')
+  expect(await held()).toEqual([{ ...LAMP, price: 9, left }, MUG, { price: 7 }])
+})
+
+test('a script warns of a write during the import, and stops for a table with times', async () => {
+  const { url, state, command, held } = await shop()
+  const table = await editedExport(url, 'a.csv')
+  let name = 'Pot'
+  beforeBatches(state, () => state.patch('articles/2', { name }))
+  const { code } = await run(command(table, '--update'))
+  expect([code, await held()]).toEqual([1, [LAMP, { ...MUG, name }]])
+  name = 'Jug'
+  const { stderr } = await run(command('id,name\n2,Cup\n', '--update'))
+  expect(stderr).toContain("'articles/2' changed during the import")
+  expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup' }])
 })

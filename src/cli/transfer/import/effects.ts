@@ -8,7 +8,7 @@ import { count } from '../../output.ts'
 import { Conflicts, isChangedSinceExport } from './conflicts.ts'
 import { isDamaged, isNewFormat } from './damage.ts'
 import { FieldChanges } from './field-changes.ts'
-import { plainName } from './headings.ts'
+import { plainName } from './plain-name.ts'
 import type { PathRecord } from './placing.ts'
 import { lineFault } from './row.ts'
 
@@ -16,9 +16,13 @@ import { lineFault } from './row.ts'
 export interface RecordWrite {
   readonly line: number
   readonly path: string
-  /** The record, or with `isPatch` a JSON Patch. */
+  /** The record, or with `patched` a JSON Patch. */
   readonly data: string
-  readonly isPatch?: true
+  /** The fields that the patch writes. */
+  readonly patched?: readonly Names[]
+  /** The record as it was compared with its entry, if it was. */
+  readonly record?: PathRecord
+  readonly ifMatch?: string | undefined
   /** True if an entry that somebody makes meanwhile must not be replaced. */
   readonly onlyCreates?: true
 }
@@ -26,6 +30,8 @@ export interface RecordWrite {
 /** What an import does to the entries that are there. */
 export interface Effects {
   readonly writes: readonly RecordWrite[]
+  /** Absent if the node could not compare. */
+  readonly compared?: Compared
   readonly sentences: readonly string[]
   /** The lines of a table of what happens to each field. */
   readonly fields: readonly string[]
@@ -55,7 +61,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
     if (comparison === undefined) {
       noteNew(fields, record)
       if (record.isTableRow) conflicts.checkCreation(record)
-      writes.push(record)
+      writes.push({ line, path, data, record })
       continue
     }
     const { removed: lacking, counts } = comparison
@@ -75,9 +81,8 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
       changed.push(change)
       fields.add(was ? 'changed' : 'added', path, names, { before, after })
     }
-    writes.push(
-      changed.length < comparison.changed.length ? { line, path, data: tree.text } : record,
-    )
+    const isRepaired = changed.length < comparison.changed.length
+    writes.push({ line, path, data: isRepaired ? tree.text : data, record })
     for (const names of lacking) fields.add('removed', path, names)
     const touched = [...changed.map(({ names }) => names), ...lacking]
     if (touched.length > 0) changes++
@@ -86,12 +91,20 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
       if (touched.some((outer) => isWithin(names, outer))) setBack.add(names)
   }
   const losses = [...removed.told('removes the member'), ...setBack.told('sets back the count')]
+  if ([...compared.values()].some(({ removesHidden }) => removesHidden))
+    losses.push('it removes the fields that a read filter hides, unless the file has them')
   const advice = losses.length > 0 ? ['with --update, other members and all counts would stay'] : []
   losses.push(...conflicts.warnings, ...formatsIn(formats))
   return {
     writes,
     fields: fields.lines,
-    sentences: [totals(records, compared, changes), ...damageIn(damaged), ...losses, ...advice],
+    sentences: [
+      totals(records, compared, changes),
+      ...damageIn(damaged),
+      ...(records.some(hasChecksums) ? missingChecksumsIn(records, compared) : []),
+      ...losses,
+      ...advice,
+    ],
     takesAway: losses.length > 0,
   }
 }
@@ -130,7 +143,7 @@ export function updating(
     if (comparison === undefined) {
       noteNew(fields, record)
       conflicts.checkCreation(record)
-      writes.push({ line, path, data, onlyCreates: true })
+      writes.push({ line, path, data, record, onlyCreates: true })
       continue
     }
     const tree = new MemberTree(data)
@@ -143,6 +156,7 @@ export function updating(
       .filter((names) => !comparison.changed.some((each) => isWithin(names, each.names)))
       .map((names): Change => ({ names }))
     const operations: string[] = []
+    const patched: Names[] = []
     for (const change of [...comparison.changed, ...confirmed]) {
       const { names, was, before } = change
       const value = valueAt(names)
@@ -179,10 +193,11 @@ export function updating(
       }
       if (!confirmed.includes(change))
         fields.add(was ? 'changed' : 'added', path, names, { before, after: value })
+      patched.push(names)
       operations.push(operationOn('add', keyAt(names), value))
     }
     if (operations.length > 0)
-      writes.push({ line, path, data: `[${operations.join()}]`, isPatch: true })
+      writes.push({ line, path, data: `[${operations.join()}]`, record, patched })
   }
   for (const text of outdated.told('would overwrite the number')) {
     const why = `${text} written whole since the export, as by a stocktake`
@@ -205,7 +220,7 @@ export function updating(
     writes,
     fields: fields.lines,
     sentences: [
-      totals(records, compared, writes.filter(({ isPatch }) => isPatch).length),
+      totals(records, compared, writes.filter(({ patched }) => patched).length),
       ...set.told('takes stock of the count'),
       ...spared.told('leaves alone the count').map((text) => `${text}; --stocktake would set that`),
       ...damageIn(damaged),
@@ -220,11 +235,14 @@ export function updating(
 function missingChecksumsIn(records: readonly PathRecord[], compared: Compared): string[] {
   const risk = 'changes since the export may be overwritten'
   if (!records.some(({ exported }) => exported)) return []
-  if (records.every(({ exported }) => exported?.checksums === undefined))
-    return [`${risk}; a table from export --times protects them`]
+  if (!records.some(hasChecksums)) return [`${risk}; a table from export --times protects them`]
   return [...compared.values()].some(({ checksum }) => checksum === undefined)
     ? [`${risk}; the check needs a node on 0.4.0, and under a read filter the permission 'admin'`]
     : []
+}
+
+export function hasChecksums({ exported }: PathRecord): boolean {
+  return exported?.checksums !== undefined
 }
 
 function noteNew(fields: FieldChanges, { path, data }: PathRecord): void {
@@ -296,7 +314,7 @@ class Members {
   }
 }
 
-function isWithin(names: Names, outer: Names): boolean {
+export function isWithin(names: Names, outer: Names): boolean {
   return outer.every((name, at) => name === names[at])
 }
 

@@ -3,12 +3,8 @@ import { isObject, valuesOf } from '../../../core/members/members.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
 import type { EntryPages } from './listing.ts'
 import type { PathRecord } from './placing.ts'
+import { plainName } from './plain-name.ts'
 import { lineFault } from './row.ts'
-
-/** Reduces a name to what is left without case and spacing. */
-export function plainName(name: string): string {
-  return name.toLowerCase().replace(/[\s\p{Cf}]/gu, '')
-}
 
 /**
  * Finds the headings that no entry has, but that differ from a stored field only in case or spacing.

@@ -1,5 +1,6 @@
 import { skerryError } from '../../../core/errors.ts'
 import { PATH_HEADING } from '../../../core/table/headings.ts'
+import { plainName } from './plain-name.ts'
 import { type TableLine, lineFault } from './row.ts'
 
 export interface LayoutOptions {
@@ -47,9 +48,9 @@ export function layoutOf(
   return { header, records }
 }
 
-/** True for the header of a table that `export` wrote. */
+/** True for the header of a table that `export` wrote. Only in the first column is `$Path` taken for its mark. */
 export function isExport({ cells }: TableLine): boolean {
-  return cells.includes(PATH_HEADING)
+  return cells.includes(PATH_HEADING) || plainName(cells[0] ?? '') === PATH_HEADING
 }
 
 function unskipped(

@@ -5,7 +5,15 @@ import { canAsk, confirm } from '../../confirm.ts'
 import { count, print } from '../../output.ts'
 import { Progress } from '../../progress.ts'
 import type { Remote } from '../../remote.ts'
-import { type Compared, type Effects, type RecordWrite, replacing, updating } from './effects.ts'
+import { writeAsCompared } from './concurrent-writes.ts'
+import {
+  type Compared,
+  type Effects,
+  hasChecksums,
+  type RecordWrite,
+  replacing,
+  updating,
+} from './effects.ts'
 import { matchedHeadings, withFields } from './headings.ts'
 import { shortenedIdWarnings } from './ids.ts'
 import { entryPages } from './listing.ts'
@@ -51,7 +59,8 @@ export async function importRecords(
     const why = 'no record has an id by which to find its entry; name the column by --id'
     throw skerryError('OPTION_INVALID', '--update', true, why)
   }
-  const { writes, sentences, fields, takesAway } = await effectsOf(records, file, options, remote)
+  const effects = await effectsOf(records, file, options, remote)
+  const { writes, sentences, fields, takesAway } = effects
   const unchecked = await validate(writes, file, options, remote)
   const lines = [...(options.update || options.dryRun ? fields : []), ...sentences, ...unchecked]
   const [counted, said] = [count(records.length, 'record'), `${lines.join('\n')}\n`]
@@ -61,8 +70,16 @@ export async function importRecords(
     return
   }
   process.stderr.write(said)
-  if (takesAway && canAsk(options)) await confirm('Import all the same?')
-  await writeAll(writes, file, remote)
+  const isAttended = canAsk(options)
+  if (takesAway && isAttended) await confirm('Import all the same?')
+  // A script stops only where the same write would have stopped it before the comparison.
+  const protectsTables = options.update === true && !options.stocktake?.length
+  await writeAll(
+    effects,
+    file,
+    remote,
+    (record) => isAttended || (protectsTables && hasChecksums(record)),
+  )
   const fresh = records.filter(isFresh).length
   const added = fresh === 0 ? '' : `, ${fresh} of them without an id, under fresh indexes`
   process.stderr.write(`${counted} imported${added}\n`)
@@ -95,9 +112,7 @@ async function effectsOf(
       takesAway: true,
     }
   }
-  const warnings = update
-    ? await shortenedIdWarnings(records, compared, entryPages(into, remote))
-    : []
+  const warnings = await shortenedIdWarnings(records, compared, entryPages(into, remote))
   const notes: string[] = []
   // JSON that replaces its entries is taken as it is, and the collections of one file have fields of their own.
   if (records.some(({ isTableRow }) => isTableRow) || (update && into !== '*')) {
@@ -127,6 +142,7 @@ async function effectsOf(
     : replacing(records, compared)
   return {
     ...effects,
+    compared,
     sentences: [...notes, ...effects.sentences, ...warnings],
     takesAway: effects.takesAway || warnings.length > 0,
   }
@@ -202,14 +218,23 @@ async function compare(records: readonly PathRecord[], remote: Remote): Promise<
 }
 
 async function writeAll(
-  writes: readonly RecordWrite[],
+  { writes, compared }: Effects,
   file: string,
   remote: Remote,
+  stopsAt: (record: PathRecord) => boolean,
 ): Promise<void> {
   const progress = new Progress('records', writes.length)
   let done = 0
+  const send = (batch: readonly RecordWrite[]) => post(remote, '/_skerry/batch', batch)
   async function write(batch: readonly RecordWrite[]): Promise<void> {
-    await post(remote, '/_skerry/batch', batch).catch((error: unknown) => {
+    const written = compared
+      ? writeAsCompared(batch, compared, {
+          send,
+          stopsAt,
+          compare: (records) => compare(records, remote),
+        })
+      : send(batch)
+    await written.catch((error: unknown) => {
       throw stoppedAt(error, { file, batch, done })
     })
     progress.reach((done += batch.length))
@@ -227,8 +252,9 @@ function post(remote: Remote, route: string, batch: readonly RecordWrite[]): Pro
 }
 
 function writeJson(write: RecordWrite): string {
-  const members = `"path":${JSON.stringify(write.path)},"data":${write.data}`
-  if (write.isPatch) return `{"op":"patch",${members},"form":"json-patch"}`
+  const condition = write.ifMatch ? `,"ifMatch":${JSON.stringify(write.ifMatch)}` : ''
+  const members = `"path":${JSON.stringify(write.path)},"data":${write.data}${condition}`
+  if (write.patched) return `{"op":"patch",${members},"form":"json-patch"}`
   if (isFresh(write)) return `{"op":"push",${members}}`
   return `{"op":"set",${members}${write.onlyCreates ? ',"ifNoneMatch":"*"' : ''}}`
 }

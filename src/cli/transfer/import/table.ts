@@ -9,6 +9,7 @@ import {
 import { type Column, chosenColumns, type Fields } from './columns.ts'
 import { isExport, layoutOf, type LayoutOptions } from './layout.ts'
 import { type Decimals, NumberFormat } from './numbers.ts'
+import { plainName } from './plain-name.ts'
 import { assertNoSqlEntries, isJson } from './printouts.ts'
 import { exportedFrom, type TableLine, lineFault, type Row } from './row.ts'
 import { looksBoolean, looksNumeric, summaryOf } from './summary.ts'
@@ -99,8 +100,9 @@ function exportedRows(
   header: TableLine,
   file: string,
 ): Row[] {
-  const [pathAt, dataAt] = [header.cells.indexOf(PATH_HEADING), header.cells.indexOf(DATA_HEADING)]
-  const updatedAt = header.cells.indexOf(UPDATED_HEADING)
+  const headings = header.cells.map(plainName)
+  const [pathAt, dataAt] = [headings.indexOf(PATH_HEADING), headings.indexOf(DATA_HEADING)]
+  const updatedAt = headings.indexOf(UPDATED_HEADING)
   return rows.map(({ line, data: members, empty }, at) => {
     const { [pathAt]: path, [dataAt]: whole, [updatedAt]: updated } = records[at]!.cells
     if (whole && members !== '{}') throw lineFault(file, line, `it has ${DATA_HEADING} and members`)
@@ -115,7 +117,7 @@ function columnsIn(header: TableLine, file: string): Column[] {
     const name = cell.trim()
     if (name === '') return []
     if (!isOurs) return [{ at, name, type: 'text' }]
-    return [PATH_HEADING, DATA_HEADING, UPDATED_HEADING].includes(cell)
+    return [PATH_HEADING, DATA_HEADING, UPDATED_HEADING].includes(plainName(cell))
       ? []
       : [{ at, ...headingIn(name) }]
   })

@@ -63,8 +63,8 @@ export class Validator {
   }
 
   /** True if a write sets a value that is taken now, but no longer when its batch is written. */
-  #hasFreedValue({ data, isPatch }: RecordWrite): boolean {
-    const values = isPatch
+  #hasFreedValue({ data, patched }: RecordWrite): boolean {
+    const values = patched
       ? jsonElements(data).map((operation) => jsonMembers(operation).get('value')!)
       : [...jsonMembers(data).values()]
     return values.some((value) => this.#freed.has(value))

@@ -69,7 +69,9 @@ async function compared(
     ...texts,
   }))
   const shown = new MemberTree(entry.data)
-  const { counters, version, stored } = await writesAt(state, path)
+  const { counters, version, unfiltered } = await writesAt(state, path)
+  // A write between the two reads must not be taken for the work of a filter.
+  const stored = state.parts.rules.reader(path) ? unfiltered : entry.data
   const written = version?.whole.stamp
   // The time of a field that a read filter hides stays hidden too.
   const assignedAt = (key: string | undefined) =>
@@ -87,6 +89,13 @@ async function compared(
     if (key === undefined || before === undefined || jsonKind(before) !== 'number') continue
     if (!counters.includes(key) && (await former.has(entry, key))) counters.push(key)
   }
+  // Only an admin's record is tested, or others could probe for the hidden names.
+  const removesHidden =
+    stored &&
+    stored !== entry.data &&
+    differencesOf(stored, mayExport ? data : entry.data!).some(
+      ({ key, after }) => after === undefined && !shown.has(key!),
+    )
   return {
     changed: differences.flatMap(({ key, names, before, after }) =>
       after === undefined
@@ -106,6 +115,8 @@ async function compared(
     counts: counters.filter((key) => shown.has(key)).map(namesOf),
     written: written?.toString(),
     checksum: checksumAt(undefined, []),
+    version: state.versionOf(entry),
+    removesHidden: removesHidden ? true : undefined,
   }
 }
 
@@ -122,6 +133,6 @@ async function writesAt({ parts: { store } }: State, path: string) {
   return {
     counters: [...new Set(versions.flatMap((version) => counterKeys(version)))],
     version: versions[0],
-    stored: entries[0]?.data,
+    unfiltered: entries[0]?.data,
   }
 }
