@@ -1,6 +1,7 @@
 import { SkerryError, skerryError } from '../core/errors.ts'
 import type { IncomingHttpHeaders } from 'node:http'
 import { isGatewayFailure } from '../core/gateway.ts'
+import { PROXY_CREDENTIALS } from '../runtime/connection-advice.ts'
 import { proxyRemark } from '../runtime/proxy.ts'
 
 export interface ReadAnswer {
@@ -33,6 +34,10 @@ export function foreignError(url: string, answer: ReadAnswer): SkerryError {
   if (isGatewayFailure(status)) {
     const why = `a proxy answered ${status}, as if nothing ran behind it${pageIn(answer)}`
     return skerryError('NODE_UNREACHABLE', url, why + remark)
+  }
+  if (status === 407) {
+    const why = `a web proxy answered 407${remark}; check ${PROXY_CREDENTIALS}`
+    return new SkerryError('SKERRY_NODE_FOREIGN', 502, why)
   }
   if (status === 413) {
     const why = 'the proxy before the node takes no request of this length; raise its limit'

@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { addressAt } from '../core/address.ts'
 import { SkerryError, skerryError } from '../core/errors.ts'
 import { NODE_HEADER } from '../core/headers.ts'
+import { certificateCheck } from '../runtime/connection-advice.ts'
 import { proxyRemark, useEnvProxy } from '../runtime/proxy.ts'
 import { Answer } from './answer.ts'
 import { codeIn, foreignError, type ReadAnswer } from './foreign.ts'
@@ -160,6 +161,7 @@ export class Remote {
         'NODE_UNREACHABLE',
         this.url,
         reasonOf(error) + proxyRemark(new URL(this.url)),
+        certificateCheck(error),
       )
     })
     return { answer: new Answer(this.url, message), from }

@@ -163,7 +163,11 @@ function clones({ nodeId, clones, waiting }: SyncStatus): Finding[] {
   const about = { kind: 'cloned', urgency: 'now', advice: CLONE_ADVICE } as const
   const found = clones.map(({ peer: node, holders }) => {
     const places = holders.flatMap(({ address }) => address ?? [])
-    const says = `runs ${countOf(holders.length)} times${places.length > 0 ? `, at ${listed(places)}` : ''}: only one of them is linked.`
+    const at = places.length > 0 ? `, at ${listed(places)}` : ''
+    const says =
+      holders.length === 1
+        ? `was refused${at}, as another process with this id was linked then.`
+        : `runs ${countOf(holders.length)} times${at}: only one of them is linked.`
     return { ...about, node, says }
   })
   const refusing = waiting.filter(({ lastError }) => lastError?.includes('SKERRY_NODE_CLONED'))

@@ -14,6 +14,7 @@ import {
   SIGNATURE_WINDOW_MS,
   SignatureCheck,
 } from '../../src/server/trust/signature.ts'
+import { tokenFileOf } from '../rules/caller.ts'
 import { failure, runningNode } from './running.ts'
 
 const OLD = 'the first secret of the cluster, long enough'
@@ -158,6 +159,14 @@ test('a fleet is upgraded node by node: older signatures open links, and all els
   expect((await post(lenient, signed(), { called: null })).status).toBe(200)
   const elsewhere = await post(lenient, signed(), { called: '10.0.0.7:8800' })
   expect(await failure(elsewhere)).toEqual(UNAUTHENTICATED)
+})
+
+test('a node with another secret, or with none, advises the secret instead of a token', async () => {
+  const tokenFile = await tokenFileOf({ reader: [{ verbs: ['read'] }] })
+  for (const server of [await node([NEW]), await runningNode({ tokenFile })]) {
+    const response = await fetch(`${server.url}/a`, { headers: { authorization: signed() } })
+    expect(await response.text()).toMatch(/cluster secret(?!.*Bearer)/)
+  }
 })
 
 test('a signature for one route opens no other one', async () => {

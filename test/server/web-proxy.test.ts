@@ -101,7 +101,24 @@ test('a refusal by the proxy names it, but not its password', async () => {
   setEnvironment({ HTTPS_PROXY: proxy.url.replace('p%40ss', 'secret') })
   const { code, stderr } = await run(['get', 'a', '--url', 'https://a.example', '--use-env-proxy'])
   expect([code, stderr.includes('secret')]).toEqual([1, false])
-  expect(stderr).toContain(`answered 407: nothing (through the proxy ${proxy.host})`)
+  expect(stderr).toContain(`answered 407 (through the proxy ${proxy.host}); check the proxy's user`)
+})
+
+test('a link that the proxy refuses advises its password', async () => {
+  setEnvironment({ HTTPS_PROXY: `http://${(await webProxy()).host}`, NODE_USE_ENV_PROXY: '1' })
+  const shop = await runningNode({ leader: 'https://a.example' })
+  await expect
+    .poll(() => shop.status().sync.waiting[0]?.lastError)
+    .toContain("check the proxy's user")
+})
+
+test('commands and links say what is wrong with a certificate', async () => {
+  const { node, tls } = await office(true)
+  const get = ['get', 'a', '--url', node.url]
+  expect((await run(get)).stderr).toMatch(/no connection to .*check that --tls-ca/)
+  expect((await run([...get, '--tls-ca', tls.ca])).stderr).toContain('a name of the certificate')
+  const shop = await runningNode({ leader: node.url })
+  await expect.poll(() => shop.status().sync.waiting[0]?.lastError).toContain('check that --tls-ca')
 })
 
 test('the keys of tokens are fetched through the proxy', async () => {

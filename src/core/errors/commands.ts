@@ -3,8 +3,10 @@ import { excerpt } from './excerpt.ts'
 export const commandErrors = {
   NODE_UNREACHABLE: {
     status: 503,
-    message: (url: string, why: string) =>
-      `no node answers at ${excerpt(url)}: ${why}; start one, or name another with --url`,
+    message: (url: string, why: string, toCheck?: string) =>
+      toCheck
+        ? `no connection to ${excerpt(url)}: ${why}; check ${toCheck}`
+        : `no node answers at ${excerpt(url)}: ${why}; start one, or name another with --url`,
   },
   NODE_FOREIGN: {
     status: 502,

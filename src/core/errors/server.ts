@@ -34,8 +34,10 @@ export const serverErrors = {
   },
   UNAUTHENTICATED: {
     status: 401,
-    message: (why: string) =>
-      `the request needs a token that this node knows: ${excerpt(why)}; send 'Authorization: Bearer …'`,
+    message: (why: string, isSigned?: boolean) =>
+      isSigned
+        ? `the signed request is refused: ${excerpt(why)}`
+        : `the request needs a token that this node knows: ${excerpt(why)}; send 'Authorization: Bearer …'`,
   },
   FORBIDDEN: {
     status: 403,

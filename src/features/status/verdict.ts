@@ -224,10 +224,16 @@ function awayItem(node: FleetNode, { overview: { nodes, nowMs } }: Context): Ite
     urgency: awayMs >= LONG_AWAY_MS || behind > 0 ? 'now' : 'later',
     says: `${away}${awayDetail(node, behind)}.`,
     advice: isStranger
-      ? `Check the address, and whether a node runs there.${errorOf(node)}`
+      ? strangerAdvice(node)
       : `It links again by itself once it runs and has a connection: check its power, then its network. Nothing that was written there is lost.${errorOf(node)} Forget it only if it is gone for good.`,
     ...(!isStranger && { command: `skerry forget ${id}` }),
   }
+}
+
+/** An error that says what to check knows better, as for a certificate or a proxy. */
+function strangerAdvice(node: FleetNode): string {
+  if (node.lastError?.includes('; check ')) return errorOf(node).trimStart()
+  return `Check the address, and whether a node runs there.${errorOf(node)}`
 }
 
 function errorOf({ lastError }: FleetNode): string {

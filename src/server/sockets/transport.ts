@@ -4,6 +4,7 @@ import { type ClientOptions, WebSocket } from 'ws'
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { upgradeFault } from '../../core/upgrade.ts'
+import { certificateCheck, PROXY_CREDENTIALS } from '../../runtime/connection-advice.ts'
 import { proxyAgent, proxyRemark } from '../../runtime/proxy.ts'
 import type { Channel, Transport } from '../../sync/protocol/transport.ts'
 import { LINK_PATH, linkUrl } from '../http/address.ts'
@@ -18,6 +19,7 @@ const HANDSHAKE_TIMEOUT_MS = 10_000
 
 /** What to check if the address is not at fault. */
 const CREDENTIALS = 'the token or the cluster secret'
+const STATUS_CHECKS: Readonly<Record<number, string>> = { 401: CREDENTIALS, 407: PROXY_CREDENTIALS }
 
 /**
  * Opens links to other nodes as WebSockets.
@@ -65,14 +67,14 @@ function open(
       // Use a zero mask: masking protects proxies from browser scripts, and only costs time between nodes.
       generateMask: (mask) => mask.fill(0),
     })
-    const failed = (error: Error, toCheck?: string): void => {
+    const failed = (error: Error, toCheck = certificateCheck(error)): void => {
       const why = error.message + proxyRemark(new URL(url))
       reject(skerryErrorFrom(error, 'PEER_UNREACHABLE', address, why, toCheck))
     }
     socket.once('error', failed)
     socket.once('unexpected-response', (_request, response: IncomingMessage) => {
       void upgradeFault(response).then((why) => {
-        failed(new Error(why), response.statusCode === 401 ? CREDENTIALS : undefined)
+        failed(new Error(why), STATUS_CHECKS[response.statusCode!])
         socket.terminate()
       })
     })

@@ -12,6 +12,7 @@ import {
   type Principal,
   VERBS,
 } from '../access/access.ts'
+import { SIGNATURE_SCHEME } from '../trust/signature.ts'
 import { isSameRight } from './conditional.ts'
 import { isKeyFile } from './table.ts'
 import { Jwt } from './jwt.ts'
@@ -246,6 +247,12 @@ function tokenOf(headers: IncomingHttpHeaders): string | undefined {
   if (authorization !== undefined) {
     const [, token] = /^bearer +([^ ]+) *$/i.exec(authorization) ?? []
     if (token !== undefined) return token
+    if (authorization.startsWith(`${SIGNATURE_SCHEME} `))
+      throw skerryError(
+        'UNAUTHENTICATED',
+        'this node has no cluster secret; give it the same one',
+        true,
+      )
     throw skerryError('UNAUTHENTICATED', "'Authorization' must be 'Bearer' and a token")
   }
   const offered = headers['sec-websocket-protocol']

@@ -67,7 +67,10 @@ export class SignatureCheck {
   verify(authorization: string, { method, target }: Omit<Signed, 'body'>): string {
     const [, id, time, nonce = '', digest = '', mac = ''] = FORM.exec(authorization) ?? []
     const secret = this.#secrets().find((each) => each.id === id)
-    if (secret === undefined || time === undefined) throw refused('it is not signed with a secret')
+    if (secret === undefined || time === undefined)
+      throw refused(
+        'it is not signed with a secret of this node; give both nodes the same cluster secret',
+      )
     const expected = macOf(secret, [method, target, digest, time, nonce])
     if (!timingSafeEqual(Buffer.from(expected, 'hex'), Buffer.from(mac, 'hex'))) {
       throw refused('its signature does not fit the request')
@@ -114,5 +117,5 @@ function macOf(secret: Secret, parts: readonly string[]): string {
 }
 
 function refused(why: string) {
-  return skerryError('UNAUTHENTICATED', why)
+  return skerryError('UNAUTHENTICATED', why, true)
 }

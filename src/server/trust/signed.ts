@@ -28,7 +28,7 @@ export class ClusterPrincipal implements Principal {
    */
   may(): boolean {
     if (this.#destinationFault !== undefined)
-      throw skerryError('UNAUTHENTICATED', this.#destinationFault)
+      throw skerryError('UNAUTHENTICATED', this.#destinationFault, true)
     return true
   }
 }
@@ -64,7 +64,7 @@ function checked(digest: string): Transform {
 }
 
 function tampered() {
-  return skerryError('UNAUTHENTICATED', 'its body is not the one that was signed')
+  return skerryError('UNAUTHENTICATED', 'its body is not the one that was signed', true)
 }
 
 /** Authenticates cluster nodes by their signatures, and passes other requests to a second authenticator. */

@@ -138,6 +138,11 @@ test.each<[more: object, sync: object, items: object[]]>([
     { clones: [{ peer: 'a', holders: [{}, {}] }] },
     [{ says: 'runs 2 times: only one of them is linked.' }],
   ],
+  [
+    {},
+    { clones: [{ peer: 'a', holders: [{}] }] },
+    [{ says: containing('was refused, as another') }],
+  ],
   ...['server response: 403', 'SKERRY_NODE_ID_FOREIGN', 'the peer is not trusted'].map(
     (lastError): [object, object, object[]] => [
       {},
