@@ -91,19 +91,21 @@ test('a stocktake that confirms a number holds where no sale has arrived yet', a
   expect(await held()).toEqual([LAMP, MUG])
 })
 
-test.each([
-  [PRICES, ['--update'], '"price" of \'articles/1\' would become a text; say --number price'],
-  ['id,hidden\n2,true\n', ['--update'], 'say --boolean hidden'],
-  ['id,hidden\n2,perhaps\n', ['--boolean', 'hidden'], "'perhaps' in 'hidden' is no truth value"],
-  [PRICES, ['--update', '--stocktake', 'stock'], 'no record has this member'],
-  ['sku,name\n1,Pot\n', ['--update'], 'name the column by --id'],
-  ['id,name\n4.00638E+12,Pot\n', ['--update'], 'a spreadsheet has rounded the id'],
-  ['id,Name,name\n1,Pot,Pan\n', ['--update'], '"Name" would be a new field beside "name"'],
-  [PRICES, ['--stocktake', 'price'], 'it goes with --update'],
-])('%j with %j is refused, and writes nothing', async (text, flags, why) => {
+test('an unfit file or flag is refused, and writes nothing', async () => {
   const { command, held } = await shop()
-  expect((await run(command(text, ...flags))).stderr).toContain(why)
-  expect(await held()).toEqual([LAMP, MUG])
+  for (const [text, flags, why] of [
+    [PRICES, ['--update'], '"price" of \'articles/1\' would become a text; say --number price'],
+    ['id,hidden\n2,true\n', ['--update'], 'say --boolean hidden'],
+    ['id,hidden\n2,perhaps\n', ['--boolean', 'hidden'], "'perhaps' in 'hidden' is no truth value"],
+    [PRICES, ['--update', '--stocktake', 'stock'], 'no record has this member'],
+    ['sku,name\n1,Pot\n', ['--update'], 'name the column by --id'],
+    ['id,name\n4.00638E+12,Pot\n', ['--update'], 'a spreadsheet has rounded the id'],
+    ['id,Name,name\n1,Pot,Pan\n', ['--update'], '"Name" would be a new field beside "name"'],
+    [PRICES, ['--stocktake', 'price'], 'it goes with --update'],
+  ] as const) {
+    expect((await run(command(text, ...flags))).stderr, why).toContain(why)
+    expect(await held(), why).toEqual([LAMP, MUG])
+  }
 })
 
 test('truth values are read by a flag or a type', async () => {
@@ -202,42 +204,44 @@ test('a heading is taken as a field that only an old entry has', async () => {
   expect((await state.get('articles/n1'))!.data).toEqual({ id: 'n1', hidden: 'yes', Note: 'new' })
 })
 
-test.each([
-  ['4006381333931', '4.00638E+12', true],
-  ['4006381333931', '"4,00638E+12"', true],
-  [4006381333931, '4.00638E+12', true],
-  ['4006381333931', '4006380000000', true],
-  ['1234567890123456789', '1234567890123450000', true],
-  ['01067', '1067', true],
-  ['+4930123', '4930123', true],
-  ['1.10', '1.1', true],
-  ['2026-01-31', '31.01.2026', true],
-  ['4006381333931', '4006381333900', false],
-  ['01067', '1068', false],
-  ['12345678901234567890', '1.23456789012346E+019', true],
-  [1798709284127001, '1.798709284127E+015', true],
-  [0.3333333333333333, '0.333333333333333', true],
-  [0.30000000000000004, '0.3', true],
-  ['2026-01-02T10:00:00Z', '2026-02-01T10:00:00', false],
-  ['2026-01-31T10:00', '2026-01-31T10:00Z', false],
-  ['9:05', '9:05 PM', false],
-  ['1:02:03.2', '1:02:03.3', false],
-  ['1/2', '2/1', false],
-  ['7%', '7', false],
-  ['$5', '€5', false],
-  ['0.333', '0.33', false],
-  ['1067', '01067', false],
-  ['2026-01-31', '2026-02-01', false],
-])('over %j, the cell %s counts as damaged by a spreadsheet: %s', async (code, cell, isDamaged) => {
+test('only a cell that a spreadsheet has damaged leaves the stored value', async () => {
   const { state, command } = await shop()
-  for (const flags of [['--update'], []]) {
-    await state.set('articles/3', { code, name: 'Pen' })
-    const { stderr } = await run(command(`id,code,name\n3,${cell},Biro\n`, ...flags))
-    expect(stderr.includes('keeps the stored value "code" in 1 entry')).toBe(isDamaged)
-    expect((await state.get('articles/3'))!.data).toMatchObject({
-      code: isDamaged ? code : cell,
-      name: 'Biro',
-    })
+  for (const [code, cell, isDamaged] of [
+    ['4006381333931', '4.00638E+12', true],
+    ['4006381333931', '"4,00638E+12"', true],
+    [4006381333931, '4.00638E+12', true],
+    ['4006381333931', '4006380000000', true],
+    ['1234567890123456789', '1234567890123450000', true],
+    ['01067', '1067', true],
+    ['+4930123', '4930123', true],
+    ['1.10', '1.1', true],
+    ['2026-01-31', '31.01.2026', true],
+    ['4006381333931', '4006381333900', false],
+    ['01067', '1068', false],
+    ['12345678901234567890', '1.23456789012346E+019', true],
+    [1798709284127001, '1.798709284127E+015', true],
+    [0.3333333333333333, '0.333333333333333', true],
+    [0.30000000000000004, '0.3', true],
+    ['2026-01-02T10:00:00Z', '2026-02-01T10:00:00', false],
+    ['2026-01-31T10:00', '2026-01-31T10:00Z', false],
+    ['9:05', '9:05 PM', false],
+    ['1:02:03.2', '1:02:03.3', false],
+    ['1/2', '2/1', false],
+    ['7%', '7', false],
+    ['$5', '€5', false],
+    ['0.333', '0.33', false],
+    ['1067', '01067', false],
+    ['2026-01-31', '2026-02-01', false],
+  ] as const) {
+    for (const flags of [['--update'], []]) {
+      await state.set('articles/3', { code, name: 'Pen' })
+      const { stderr } = await run(command(`id,code,name\n3,${cell},Biro\n`, ...flags))
+      expect(stderr.includes('keeps the stored value "code" in 1 entry'), cell).toBe(isDamaged)
+      expect((await state.get('articles/3'))!.data, cell).toMatchObject({
+        code: isDamaged ? code : cell,
+        name: 'Biro',
+      })
+    }
   }
 })
 
@@ -507,21 +511,25 @@ test.each(['a.csv', 'a.ndjson'])('the times of %s do not apply to another glob',
   expect((await state.get('copies/2'))!.data).toMatchObject({ price: 4 })
 })
 
-test.each([
-  ['01/02/2026', '2026-01-02', true],
-  ['1.2.3', '2003/01/02', true],
-  ['1/2', '01/02/26', true],
-  ['5 pm', '05:00:00 PM', true],
-  ['2026-01-31', '2026/02/15', true],
-  ['31.01.2026', '1.2.2026', false],
-  ['1.2', '1.2.1', false],
-  ['soon', '2026-01-31', false],
-])('over %j, the cell %s asks first, as a date in a new format: %s', async (code, cell, asks) => {
+test('only a date in a new format asks first', async () => {
   const { state, command } = await shop()
-  for (const flags of [['--update'], []]) {
-    await state.set('articles/3', { code })
-    await runAnswering('no', command(`id,code\n3,${cell}\n`, ...flags))
-    expect((await state.get('articles/3'))!.data).toMatchObject({ code: asks ? code : cell })
+  for (const [code, cell, asks] of [
+    ['01/02/2026', '2026-01-02', true],
+    ['1.2.3', '2003/01/02', true],
+    ['1/2', '01/02/26', true],
+    ['5 pm', '05:00:00 PM', true],
+    ['2026-01-31', '2026/02/15', true],
+    ['31.01.2026', '1.2.2026', false],
+    ['1.2', '1.2.1', false],
+    ['soon', '2026-01-31', false],
+  ] as const) {
+    for (const flags of [['--update'], []]) {
+      await state.set('articles/3', { code })
+      await runAnswering('no', command(`id,code\n3,${cell}\n`, ...flags))
+      expect((await state.get('articles/3'))!.data, cell).toMatchObject({
+        code: asks ? code : cell,
+      })
+    }
   }
 })
 
@@ -598,30 +606,34 @@ test('a field that a read filter hides is protected, but only an admin gets its 
     )
 })
 
-test.each([
-  ['9:05', '09:05'],
-  ['2026-01-31T10:00:00Z', '2026/01/31 10:00:00'],
-  ['2026-01-31T10:00:00.123Z', '2026-01-31T10:00:00'],
-  ['2026-01', '2026/01/01'],
-  ['9:05', '09:05:00'],
-  ['14:30', '2:30:00 PM'],
-  ['1/2', '2026/01/02'],
-  ['7%', '0.07'],
-  ['$1,000', '1000'],
-  ['12E3', '12000'],
-  ['true', 'TRUE'],
-  ["'t Hof", 't Hof'],
-])('over %j, the cell %s is damage in an export, and a warning elsewhere', async (code, cell) => {
+test('a reformatted cell is damage in an export, and a warning elsewhere', async () => {
   const { state, command, held } = await shop()
-  for (const flags of [['--update'], []]) {
-    await state.set('articles/3', { code })
-    const { stderr } = await run(command(`$path,code,name\narticles/3,${cell},Biro\n`, ...flags))
-    expect(stderr).toMatch(/keeps the stored value "code" .* import JSON or use skerry patch/)
-    const args = command(`id,code,name\n3,${cell},Biro\n`, ...flags)
-    await runAnswering('no', args)
-    expect((await held())[2]).toEqual({ code, name: 'Biro' })
-    expect((await run(args)).stderr).toContain('in another format')
-    expect((await held())[2]).toMatchObject({ code: cell })
+  for (const [code, cell] of [
+    ['9:05', '09:05'],
+    ['2026-01-31T10:00:00Z', '2026/01/31 10:00:00'],
+    ['2026-01-31T10:00:00.123Z', '2026-01-31T10:00:00'],
+    ['2026-01', '2026/01/01'],
+    ['9:05', '09:05:00'],
+    ['14:30', '2:30:00 PM'],
+    ['1/2', '2026/01/02'],
+    ['7%', '0.07'],
+    ['$1,000', '1000'],
+    ['12E3', '12000'],
+    ['true', 'TRUE'],
+    ["'t Hof", 't Hof'],
+  ] as const) {
+    for (const flags of [['--update'], []]) {
+      await state.set('articles/3', { code })
+      const { stderr } = await run(command(`$path,code,name\narticles/3,${cell},Biro\n`, ...flags))
+      expect(stderr, cell).toMatch(
+        /keeps the stored value "code" .* import JSON or use skerry patch/,
+      )
+      const args = command(`id,code,name\n3,${cell},Biro\n`, ...flags)
+      await runAnswering('no', args)
+      expect((await held())[2], cell).toEqual({ code, name: 'Biro' })
+      expect((await run(args)).stderr, cell).toContain('in another format')
+      expect((await held())[2], cell).toMatchObject({ code: cell })
+    }
   }
 })
 
