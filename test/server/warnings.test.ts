@@ -46,6 +46,13 @@ test.for([false, true])('proxied requests warn once, except with tokens: %s', as
   expect(count('no authentication')).toBe(hasTokens ? 0 : 1)
 })
 
+test.for(['via', 'x-forwarded-host', 'x-forwarded-proto'])('%s reveals a proxy', async (name) => {
+  const { node, count } = await created({})
+  await node.listen()
+  await fetch(`${node.url}/healthz`, { headers: { [name]: 'any' } })
+  expect(count('no authentication')).toBe(1)
+})
+
 test.for<[ServerOptions, number]>([
   [{ leader: 'office.example:8800' }, 1],
   [{ peers: ['ws://a.example', 'http://b.example/state'] }, 2],
@@ -186,6 +193,11 @@ test.for(['set', 'patch', 'delete'] as const)(
     const shop = await runningNode({ leader: proxy.url })
     await shop.state.set('linked', true)
     await expect.poll(() => office.state.get('linked')).not.toBeNull()
+    // The shop's own write is not sent back, so without a later one it is acknowledged only with a heartbeat.
+    await office.state.set('answered', true)
+    for (const node of [office, shop])
+      await expect.poll(() => node.status().sync.links[0]?.unrepaired).toEqual([])
+    await expect.poll(() => shop.state.get('answered')).not.toBeNull()
     await expect.poll(() => office.status().sync.links[0]?.unacknowledged).toBe(0)
     proxy.cut()
     const push = ['sales/*', { cents: 1 }, { idempotencyKey: 'k' }] as const
