@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { Loop, loopNode } from './loop.ts'
+import { Loop, type LoopNode, loopNode } from './loop.ts'
 
 const disk = () => Object.assign(new MemoryEngine(), { durable: true })
 
 /** Virtual time in which nodes notice a silent link, and dial again. */
 const RECONNECT_MS = 60_000
 
-async function reconnect(loop: Loop, nodes) {
+async function reconnect(loop: Loop, nodes: LoopNode[]) {
   for (let ms = 0; ms < RECONNECT_MS; ms += 2000) {
     await loop.settled()
     loop.cut(false)
@@ -16,10 +16,10 @@ async function reconnect(loop: Loop, nodes) {
   }
 }
 
-async function write({ store, sync }, paths: string[]) {
+async function write({ store, sync }: LoopNode, paths: string[]) {
   const place = await sync.reserve({ level: 'ALL', timeoutMs: 10 * RECONNECT_MS })
   const written = await store.write(paths.map((path) => ({ path, decide: () => '1' })))
-  return place.wait(new Map(written.map(({ seq }, i) => [paths[i], seq])))
+  return place.wait(new Map(written.map(({ seq }, i) => [paths[i]!, seq])))
 }
 
 /** Links a shop that writes at ALL before and after the link, and cuts the connection once, at the given frame. */
@@ -34,7 +34,7 @@ async function interrupted(frame: number, { entries = 1, options = {} }) {
     if (['ping', 'pong'].includes(decodeFrame(bytes).message.kind)) return
     if (++frames === frame) loop.cut()
   }
-  const answers = []
+  const answers: unknown[] = []
   for (const name of ['first', 'second']) {
     const paths = Array.from({ length: entries }, (_, i) => `sales/${name}-${i}`)
     void write(shop, paths).then(async ({ reached }) => {
@@ -52,7 +52,7 @@ test.each([
   ['more entries than one round of resends takes', { entries: 1001 }],
 ])('a write of %s is confirmed wherever the link breaks', async (_, setup) => {
   const confirmed = { reached: true, isStored: true }
-  for (let frame = 1; ; frame += setup.entries ? 7 : 1) {
+  for (let frame = 1; ; frame += 'entries' in setup ? 7 : 1) {
     const { answers, wasCut } = await interrupted(frame, setup)
     expect(answers, `cut at frame ${frame}`).toEqual([confirmed, confirmed])
     if (!wasCut) break
@@ -65,7 +65,7 @@ test('a write that the peer defers is not confirmed by the next link either', as
   const shop = await loopNode(loop, 'shop', { engine: disk(), leader: 'office' })
   await loop.settled()
   await shop.store.write([{ path: 'model', decide: () => '1' }])
-  const model = await shop.store.read('model')
+  const model = (await shop.store.read('model'))!
   const future = { ...model, path: 'sales/1', updated: model.created * 2n, origin: 'till' }
   const place = await shop.sync.reserve({ level: 'ALL', timeoutMs: RECONNECT_MS })
   await shop.store.merge([future], { peer: 'till', checkpoints: [] })

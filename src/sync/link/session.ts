@@ -254,11 +254,15 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
 
   /**
    * True if all `changes` are durable and readable on the peer. A newer version of the same path also counts.
-   * Otherwise requests the missing acknowledgements, since the write may have begun to wait before this link.
    * @param seq the highest sequence number among `changes`
    */
+  has(changes: ReadonlyMap<string, number>, seq: number): boolean {
+    return this.#outgoing?.has(changes, seq) === true && !this.#hidden.hides(changes)
+  }
+
+  /** Like {@link Session.has}, but requests what is missing, since the write may have begun to wait before this link. */
   confirm(changes: ReadonlyMap<string, number>, seq: number): boolean {
-    if (this.#outgoing?.has(changes, seq)) return !this.#hidden.hides(changes)
+    if (this.has(changes, seq)) return true
     if (this.open) this.#outgoing!.confirm(changes, seq)
     return false
   }
