@@ -132,7 +132,12 @@ export class LocalStore implements port.Store {
     this.#deferred = new DeferredVersions(env, this.#engine, this.#clock, (run) =>
       this.#submit(run),
     )
-    const archived = { engine: this.#engine, ledger: opened.ledger, time: () => this.#clock.time() }
+    const archived = {
+      engine: this.#engine,
+      ledger: opened.ledger,
+      node: this,
+      time: () => this.#clock.time(),
+    }
     this.#archive = new Archive(archived, options.history ?? NO_HISTORY, opened.archived)
     this.#knowledge = { nodeId: this.nodeId, acknowledged: this.wasAcknowledged.bind(this) }
   }

@@ -42,3 +42,28 @@ test('a new shop keeps its prices beside a restored office of 0.3.0, which recov
   await office.saysSoon(ALL_IS_WELL)
   for (const node of [office.server, shop]) expect(await pricesAt(node)).toEqual(TODAY)
 })
+
+test('revert and undo find the gap that a restore under 0.3.0 has left in the history', async () => {
+  const { createServer } = await releasedBuild('26987e77')
+  const office = await Office.open({ history: { 'prices/*': 20 } }, createServer)
+  const ago = (minutes: bigint) => office.server.store.time() - minutes * 60_000_000_000n
+  const old = { created: ago(180n), updated: 0n, origin: 'office', data: '{"cents":1}' }
+  const [lamp, rug] = [
+    { ...old, path: 'prices/lamp' },
+    { ...old, path: 'prices/rug' },
+  ]
+  await office.server.store.merge([lamp, rug], { peer: '' })
+  const data = await office.restore(await office.backup(), {}, createServer)
+  // An import brings back the last of the writes since the backup.
+  await office.server.store.merge([{ ...lamp, updated: ago(1n), data: '{"cents":99}' }], {
+    peer: '',
+  })
+  await office.state.set(rug.path, { cents: 99 })
+
+  await office.start(data)
+  const [current] = (await office.state.history(lamp.path)).versions
+  await expect(office.state.undo(lamp.path, current!.version)).rejects.toThrow('in a restore')
+  const { code, stdout } = await office.ask('revert', 'prices/*', '--since', '1h', '--json')
+  const paths = [{ caveats: ['history-gap'] }, { caveats: [] }]
+  expect([code, JSON.parse(stdout)]).toMatchObject([1, { paths }])
+})

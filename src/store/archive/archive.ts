@@ -1,4 +1,6 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import { returnedWrite } from '../../core/members/members.ts'
 import { literalPrefix, matches } from '../../core/path.ts'
 import type { TimeSlice } from '../../core/time-slice.ts'
 import type { EngineOp } from '../engine.ts'
@@ -18,8 +20,12 @@ import { type ArchiveParts, oldestOf, readIndex, Step } from './step.ts'
 const CLEAR_BATCH = 1000
 const GONE_BATCH = 100
 
+/** Longer than a write takes from its timestamp to its commit, and shorter than a restore. */
+const RETURN_DELAY_NS = 2000n * NS_PER_MS
+
 interface ArchiveStore extends Omit<ArchiveParts, 'policy'> {
   readonly ledger: PeerLedger
+  readonly node: { readonly nodeId: string; readonly beganEmpty: boolean }
 }
 
 interface ArchiveGroup {
@@ -35,6 +41,7 @@ type Submit = (run: (group: ArchiveGroup) => void) => Promise<void>
 export class Archive {
   readonly #parts: ArchiveParts
   readonly #ledger: PeerLedger
+  readonly #node: ArchiveStore['node']
   /** False if history is disabled and none is stored, so writes can skip the archive. */
   readonly active: boolean
 
@@ -45,6 +52,7 @@ export class Archive {
   constructor(parts: ArchiveStore, policy: HistoryPolicy, holds: boolean) {
     this.#parts = { ...parts, policy }
     this.#ledger = parts.ledger
+    this.#node = parts.node
     this.active = holds || policy.keepsSome
   }
 
@@ -79,13 +87,34 @@ export class Archive {
       place--
       const bytes = this.#parts.engine.get(keptKey(path, place))
       if (bytes === undefined) continue
-      const kept = unpackKept(place, bytes)
+      const { marksGaps, ...kept } = unpackKept(place, bytes)
       if (stampOf(kept.entry) < oldest) continue
-      versions.push(kept)
+      const gapUntil = marksGaps ? undefined : this.#inferGap(kept, next, held)
+      versions.push(gapUntil ? { gapUntil, ...kept } : kept)
       characters += kept.entry.data?.length ?? 0
     }
     const page: HistoryPage = { current: currentOf(held), versions }
     return place > first ? { ...page, next: place } : page
+  }
+
+  /**
+   * Finds the end of a gap that an earlier release has not marked: in a restored store, a write of this node has
+   * replaced the version long after it was made. A device's late write looks the same.
+   */
+  #inferGap(kept: KeptVersion, end: number, held: StoredVersion | undefined): bigint | undefined {
+    if (this.#node.beganEmpty || kept.kind !== 'superseded') return undefined
+    const successor = this.#nextSuperseded(kept, end) ?? currentOf(held)
+    const write = successor && returnedWrite(this.#node.nodeId, successor, kept.entry)
+    return write && kept.keptAt - write.stamp > RETURN_DELAY_NS ? write.stamp : undefined
+  }
+
+  #nextSuperseded({ entry, place }: KeptVersion, end: number): Entry | undefined {
+    for (let at = place + 1; at < end; at++) {
+      const bytes = this.#parts.engine.get(keptKey(entry.path, at))
+      const later = bytes && unpackKept(at, bytes)
+      if (later?.kind === 'superseded') return later.entry
+    }
+    return undefined
   }
 
   /** Clears the history of a path or glob; resolves to the number of paths. */

@@ -74,16 +74,22 @@ export function packKept({
   keptAt,
   gapUntil,
 }: Omit<KeptVersion, 'place'>): Uint8Array {
-  return pack([kind, keptAt, entryTuple(withoutPages(entry)), ...(gapUntil ? [gapUntil] : [])])
+  return pack([kind, keptAt, entryTuple(withoutPages(entry)), gapUntil ?? null])
 }
 
-export function unpackKept(place: number, bytes: Uint8Array): KeptVersion {
+/** `marksGaps` is false for a record of a release before 0.4.0, which has no `gapUntil` even before a gap. */
+export function unpackKept(
+  place: number,
+  bytes: Uint8Array,
+): KeptVersion & { readonly marksGaps: boolean } {
   const [kind, keptAt, entry, gapUntil] = readTuple(unpack(bytes), 'kept version')
   return {
     place,
     kind: readText(kind, 'kind') === 'overruled' ? 'overruled' : 'superseded',
     keptAt: readStamp(keptAt, 'time'),
     entry: readEntry(entry),
-    ...(gapUntil !== undefined && { gapUntil: readStamp(gapUntil, 'end of a gap') }),
+    marksGaps: gapUntil !== undefined,
+    ...(gapUntil !== undefined &&
+      gapUntil !== null && { gapUntil: readStamp(gapUntil, 'end of a gap') }),
   }
 }
