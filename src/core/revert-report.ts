@@ -24,3 +24,11 @@ export interface RevertPage {
   readonly evicted: readonly string[]
   readonly next?: string
 }
+
+/** The peers that may have writes which a revert could not see, themselves or at the nodes behind them. */
+export interface UnseenPeers {
+  /** Those from which this node has yet to recover, after a known loss of data. */
+  readonly unrecovered: readonly string[]
+  /** The others that have not confirmed that they are in step. */
+  readonly unconfirmed: readonly string[]
+}

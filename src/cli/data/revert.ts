@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { assertKey } from '../../core/path.ts'
-import type { RevertedPath, RevertPage } from '../../core/revert-report.ts'
+import type { RevertedPath, RevertPage, UnseenPeers } from '../../core/revert-report.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { endAt, pastTimeAt } from '../moment.ts'
 import { count, print } from '../output.ts'
@@ -25,9 +25,8 @@ interface Period {
   readonly by: string | undefined
 }
 
-interface Report extends Omit<RevertPage, 'next'> {
+interface Report extends Omit<RevertPage, 'next'>, UnseenPeers {
   readonly until: string
-  readonly unrecovered: readonly string[]
   readonly userId?: string | undefined
 }
 
@@ -84,7 +83,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     if (preview.paths.some(isWritten)) {
       process.stderr.write(`${linesOf(preview, true).join('\n')}\n`)
       if (preview.userId !== undefined) warnOfUserId(by!, preview.userId)
-      warnOfRestore(preview)
+      warnOfUnseen(preview, since)
       await confirm('Revert these changes?')
     }
   }
@@ -95,7 +94,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     process.stderr.write(
       `This node may have evicted entries of ${naming(report.evicted)} that changed in that period. Revert those at its leader.\n`,
     )
-  warnOfRestore(report)
+  warnOfUnseen(report, since)
   const isPartial = report.evicted.length + report.unrecovered.length > 0
   const isEmpty = report.paths.length + report.alreadyReverted === 0
   if (report.userId !== undefined) warnOfUserId(by!, report.userId)
@@ -104,11 +103,17 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     process.exitCode = 1
 }
 
-function warnOfRestore({ unrecovered }: Report): void {
-  if (unrecovered.length === 0) return
-  process.stderr.write(
-    `This node may have lost writes in a restore, so a part of the mistake may remain at ${naming(unrecovered)}. Do what 'skerry status' says, and then revert again.\n`,
-  )
+/** Names the period, since the same flags would later take back the work in between too. */
+function warnOfUnseen({ unrecovered, unconfirmed, until }: Report, since: string): void {
+  const again = `revert again with --since ${since} --until ${new Date(until).toISOString()}`
+  if (unrecovered.length > 0)
+    process.stderr.write(
+      `This node may have lost writes in a restore, so a part of the mistake may remain at ${naming(unrecovered)}. Do what 'skerry status' says, and then ${again}\n`,
+    )
+  if (unconfirmed.length > 0)
+    process.stderr.write(
+      `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in step. If the mistake was made there, or a node has gone back to a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
+    )
 }
 
 /** A time includes its whole millisecond, since `skerry history` prints no finer one. A date includes its whole day. */
@@ -120,7 +125,7 @@ function untilOf(text: string): string {
 
 async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<Report> {
   const paths: RevertedPath[] = []
-  const unrecovered: string[] = []
+  let first: UnseenPeers | undefined
   let alreadyReverted = 0
   let page: (RevertPage & Report) | undefined
   do {
@@ -140,11 +145,12 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
     })
     page = JSON.parse(text) as RevertPage & Report
     paths.push(...page.paths)
-    unrecovered.push(...page.unrecovered)
+    first ??= page
     alreadyReverted += page.alreadyReverted
   } while (page.next !== undefined)
   const { evicted, until, userId } = page
-  return { paths, alreadyReverted, evicted, unrecovered, until, userId }
+  const { unrecovered, unconfirmed } = first
+  return { paths, alreadyReverted, evicted, unrecovered, unconfirmed, until, userId }
 }
 
 function isWritten({ outcome }: RevertedPath): boolean {

@@ -8,7 +8,7 @@ import { OPERATORS, writerIn } from '../access/policy.ts'
 import type { NodeParts } from '../feature.ts'
 import { targetQuery } from '../http/address.ts'
 import { bodyMembers } from '../operator/body.ts'
-import { unrecoveredPeers } from './unrecovered.ts'
+import { unseenPeers } from './unseen.ts'
 import { isDryRun, sendPage } from './versions.ts'
 
 /** Adds `POST /_skerry/revert`, which `skerry revert` calls for each page of paths. */
@@ -34,11 +34,12 @@ export function revertRoute(
       throw skerryError('REQUEST_INVALID', 'the period ends before it begins')
     const asked = { pattern, mistake, after, isDryRun: isDry, reverter: writerIn(request) }
     // Ask before the first page, since the scan may miss writes that return during it.
-    const unrecovered = after === undefined ? await unrecoveredPeers(links, pattern) : []
+    const unseen =
+      after === undefined ? await unseenPeers(links, pattern) : { unrecovered: [], unconfirmed: [] }
     return app.capacity.scan(reply, async () => {
       const page = await state.parts.reverter.page({ ...asked, from: connectionOf(request) })
       const userId = by === undefined ? undefined : tokens?.differingIdOf(by)
-      const text = JSON.stringify({ ...page, unrecovered, until: textOf(end), userId })
+      const text = JSON.stringify({ ...page, ...unseen, until: textOf(end), userId })
       await app.capacity.hold(reply, text.length)
       return sendPage(reply, [text])
     })

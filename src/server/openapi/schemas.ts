@@ -48,6 +48,7 @@ export const schemas = {
     alreadyReverted: whole,
     evicted: listOf(text),
     unrecovered: listOf(text),
+    unconfirmed: listOf(text),
     until: text,
   }),
   Short: {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { postgresStore } from '../../../src/postgres.ts'
 import { scratchDir } from '../../cli/command.ts'
+import { run } from '../../cli/in-process.ts'
 import { restoreBackup } from '../../../src/index.ts'
 import { ALL_IS_WELL, Office, pricesAt } from '../../cli/office.ts'
 import { arrives, stored } from '../files/scene.ts'
@@ -37,6 +38,9 @@ test('an office on PostgreSQL recovers from a restore and from an empty database
     expect(await pricesAt(second)).toEqual(today)
     await expect.poll(() => dataOf(second, 'sales/*/*')).toEqual({ 'sales/shop/today': 1 })
     await arrives(second, 'prices/vase', photo)
+    // This server does not run the links, so it can't ask the shop.
+    const revert = ['revert', 'prices/*', '--since', '1h', '--dry-run', '--url', second.url]
+    await expect.poll(async () => (await run(revert)).stderr).toContain('at or behind shop')
     await second.close()
   }
   await restoreBackup(backup, data)

@@ -1,3 +1,4 @@
+import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { RevertPage } from '../../../src/core/revert-report.ts'
@@ -114,4 +115,40 @@ test('a shop that has linked since the restore may be away during a revert', asy
   await shop.close()
   await office.start(data)
   expect(await office.ask('revert', 'prices/*', '--since', '1h')).toMatchObject({ code: 0 })
+})
+
+test('revert names the shops that are away, since it can not know of a rollback before they link', async () => {
+  const [data, snapshot] = [scratchDir(), scratchDir()]
+  const office = await Office.open({ data, history: { 'prices/*': 20 } })
+  const shops = [await office.shop('shop'), await office.shop('other', { keys: ['notes/*'] })]
+  await office.state.set('prices/lamp', 99)
+  await office.saysSoon(/All 3 nodes are linked and in step/)
+  await office.server.close()
+  await cp(data, snapshot, { recursive: true })
+  await office.start(data)
+  await office.state.set('prices/rug', 99)
+  await expect.poll(() => pricesAt(shops[0]!)).toHaveProperty('prices/rug')
+  for (const shop of shops) await shop.close()
+
+  await office.start(snapshot)
+  const { code, stderr } = await office.ask('revert', 'prices/*', '--since', '1h')
+  expect([code, stderr]).toEqual([0, expect.stringContaining('only at or behind shop,')])
+  // The second run must not take back the work in between.
+  const period = /--since \S+ --until \S+/.exec(stderr)![0].split(' ')
+  await beginMistake(office)
+  await office.state.set('prices/vase', 1)
+  expect(await office.ask('revert', 'prices/*', ...period)).toMatchObject({ code: 0 })
+  expect(await pricesAt(office.server)).toEqual({ 'prices/vase': 1 })
+})
+
+test('revert names a region only while a shop behind it is away', async () => {
+  const office = await Office.open({ history: { 'prices/*': 20 } })
+  const region = await office.shop('region', { keys: ['prices/*'] })
+  const shop = await office.shop('shop', { leader: region.url, keys: ['prices/*'] })
+  const said = async () => (await office.ask('revert', 'prices/*', '--since', '1h')).stderr
+  await office.state.set('prices/lamp', 99)
+  await office.saysSoon(/All 3 nodes are linked and in step/)
+  expect(await said()).toBe('')
+  await shop.close()
+  expect(await said()).toContain('only at or behind region,')
 })
