@@ -77,6 +77,7 @@ class Eviction {
     for (const shop of this.#shops) if (shop.isCutOff) shop.reconnect()
     await this.#passDay()
     this.#checkOffice()
+    await this.#finish(this.#office.sync.acceptLosses())
     await this.#finish(this.#office.store.resolveWithheld(this.#sales, 'drop'))
     while (this.#day < days + ageDays + 4) await this.#passDay()
     for (const shop of this.#shops) this.#checkEmptied(shop)

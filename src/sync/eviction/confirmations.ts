@@ -71,6 +71,9 @@ export class Confirmations {
   async confirm(link: Link, { id, versions }: Confirm): Promise<void> {
     const { store, env } = this.#context
     assertFew(versions)
+    await this.load()
+    // The remedy for a gap replaces this data. And further evictions would displace the versions that reveal the gap.
+    if (this.gaps.length > 0) return void link.wire.send({ kind: 'confirmed', id, held: [] })
     await store.catchUp?.()
     const [held, slice] = [[] as number[], new TimeSlice(env)]
     const unsure = new Set(store.disk?.damage.paths())
