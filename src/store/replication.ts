@@ -68,7 +68,12 @@ export interface MergeSource {
   /** True if the entries come from anti-entropy repair. They never release versions held back for an operator. */
   readonly repair?: boolean
   /** The entries that the peer may have evicted. A version that would replace one of them is withheld. */
-  readonly evicted?: readonly Cutoff[]
+  readonly evicted?: readonly EvictedRange[]
+}
+
+export interface EvictedRange extends Cutoff {
+  /** True if another follower has evicted them. The peer then still has the entries that it sent itself. */
+  readonly isForeign?: boolean
 }
 
 /** Stands for the versions under a glob up to a timestamp. */

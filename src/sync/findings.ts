@@ -23,6 +23,7 @@ export function diagnoseSync(status: SyncStatus): Diagnosis {
     findings: [
       ...emptyStart(status),
       ...lacksEvicted(status),
+      ...unprotected(status),
       ...eviction(status),
       ...peers.flatMap(poorLink),
       ...refusals(status),
@@ -139,6 +140,18 @@ function lacksEvicted({ nodeId: node, lacksEvicted = [] }: SyncStatus): Finding[
   }))
 }
 
+function unprotected({ nodeId: node, unprotected = [] }: SyncStatus): Finding[] {
+  return unprotected.map(({ peer, glob, writtenMs }) => {
+    // eslint-disable-next-line no-restricted-globals -- formats a given time, and reads no clock
+    const time = new Date(writtenMs).toISOString()
+    return {
+      ...{ kind: 'evict', urgency: 'now', node, paths: [glob] },
+      says: `has evicted entries of ${glob}, but ${peer} runs a version before 0.4.0, which does not protect the entries, and won't notice if it lacks them.`,
+      advice: `A write at ${node} to one of their paths replaces the only copy, so upgrade ${peer}. If it has gone back to a backup, check that it has the entries written up to ${time}.`,
+    }
+  })
+}
+
 function eviction({ nodeId: node, eviction = [] }: SyncStatus): Finding[] {
   return eviction.flatMap(({ glob, obstacle, unconfirmed }): Finding[] => {
     const about = { kind: 'evict', urgency: 'later', node, action: 'What to check' } as const
@@ -150,7 +163,7 @@ function eviction({ nodeId: node, eviction = [] }: SyncStatus): Finding[] {
     if (unconfirmed === undefined) return []
     const { count, path } = unconfirmed
     const says = `keeps ${counted(count, 'old entry', 'old entries')} that its leader has deleted or withholds, or whose files it lacks, such as ${path}.`
-    const advice = `These may be the only copies. First decide on those that skerry withheld lists at the leader, since an import would overwrite its entries. Export the rest at ${node} and import them at the leader. If they were deleted on purpose, delete them at ${node} too.`
+    const advice = `These may be the only copies. If the leader reports that it lacks evicted entries, it confirms no others until that is resolved. Otherwise, first decide on those that skerry withheld lists at the leader, since an import would overwrite its entries. Export the rest at ${node} and import them at the leader. If they were deleted on purpose, delete them at ${node} too.`
     return [{ ...about, says, advice, paths: [path] }]
   })
 }

@@ -1,7 +1,7 @@
 import { EVERYTHING } from '../core/path.ts'
 import type { CollectionStatus } from './collector.ts'
 import type { EvictedGap } from './eviction/confirmations.ts'
-import type { EvictionStatus } from './eviction/evictor.ts'
+import type { EvictionStatus, UnprotectedRange } from './eviction/evictor.ts'
 import type { CloneStatus } from './fleet/admission.ts'
 import type { RelocationStatus } from './leader/announcement.ts'
 import type { LeaderStatus } from './leader/leadership.ts'
@@ -128,6 +128,8 @@ export interface SyncStatus {
   readonly beganEmpty?: BeganEmpty
   /** The globs of the option `evict`. Absent without it. */
   readonly eviction?: readonly EvictionStatus[]
+  /** The evicted entries that a leader before 0.4.0 does not protect. Absent if there are none. */
+  readonly unprotected?: readonly UnprotectedRange[]
   /** The followers that have evicted entries which this node lacks, until `recover --done`. Absent if there are none. */
   readonly lacksEvicted?: readonly EvictedGap[]
   /** Number of entry versions held back for an operator's review, since they might resurrect deleted entries. */

@@ -16,6 +16,7 @@ import { commitGroups, Commits } from './commits/commits.ts'
 import type { SyncEvent } from './event.ts'
 import { Confirmations, type UnrecoveredEntry } from './eviction/confirmations.ts'
 import { LocalEvictor } from './eviction/evictor.ts'
+import { FollowerRanges } from './link/follower-ranges.ts'
 import { Admission } from './fleet/admission.ts'
 import { Fleet } from './fleet/fleet.ts'
 import { Inquiries } from './fleet/inquiries.ts'
@@ -167,6 +168,7 @@ export class Sync {
       evictor: options.evict?.size ? this.#evictor : undefined,
       maxClockDriftMs: options.maxClockDriftMs,
       evictedRanges: this.#evictor.ranges,
+      followerRanges: new FollowerRanges(store),
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
       measured: (link) => this.#correctClock(link),
@@ -250,6 +252,7 @@ export class Sync {
       })
     const { nodeId, epoch, run, seq, withheldCount } = store
     const beganEmpty = this.#emptyStart.status
+    const { unprotected } = this.#evictor
     const [eviction, lacksEvicted] = [this.#evictor.status, this.#confirmations.gaps]
     return {
       ...{ nodeId, epoch, run, seq, keys: this.#keys, links, waiting },
@@ -259,6 +262,7 @@ export class Sync {
       collection: this.#collector.status,
       ...(beganEmpty && { beganEmpty }),
       ...(eviction.length > 0 && { eviction }),
+      ...(unprotected.length > 0 && { unprotected }),
       ...(lacksEvicted.length > 0 && { lacksEvicted }),
       withheld: withheldCount,
       clones: this.#admission.clones,
@@ -486,7 +490,7 @@ export class Sync {
 
   /** Accepts a peer's link and records the peer. Refuses a duplicate link, or a second process with the same id. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
-    await Promise.all([this.fleet.load(), this.#evictor.load()])
+    await Promise.all([this.fleet.load(), this.#evictor.load(), this.#host.followerRanges.load()])
     await this.#admission.admit(link, hello, () => this.fleet.positions.begin(hello.nodeId))
     this.#clocks.note(link)
     // Record only the shared keys, so that nothing waits for acknowledgements of others.

@@ -21,7 +21,7 @@ async function afterEviction() {
   await expect.poll(() => shop.state.keys(SALES)).toEqual([])
   const files = async () => (await readdir(join(data, 'files'), { recursive: true })).join()
   await expect.poll(files).not.toContain(photo.$file)
-  return { office, shop, photo, older, newer: await office.backup() }
+  return { office, shop, data, photo, older, newer: await office.backup() }
 }
 
 test('recover --done is refused until the evicted entries and their files are back', async () => {
@@ -47,24 +47,40 @@ test('the remedy for lacks-evicted brings back the files, and keeps the writes s
   await office.restore(older)
   await office.saysSoon(/Export all entries here, start this node on that data, and import/)
   await office.state.set('notes/1', 1)
-  await shop.state.set('sales/shop/3', 3)
-  await expect.poll(() => shop.state.keys(SALES)).toEqual([])
+  const late = await stored(shop, 'sales/shop/3')
+  // The export would not bring its file back, so the shop must keep it.
+  await office.saysSoon(/keeps 1 old entry/)
   const all = join(scratchDir(), 'all.ndjson')
   await office.ask('export', all)
   await office.restore(newer)
-  await office.saysSoon(/up to sales.shop.3/)
   await office.ask('import', all)
   await office.ask('recover', '--done')
   await office.saysSoon(ALL_IS_WELL)
   expect(await office.state.keys(SALES)).toHaveLength(3)
   expect(await office.state.keys('notes/*')).toHaveLength(1)
   expect(await outcome(office.server, 'sales/shop/1', photo)).toBe('whole')
+  expect(await outcome(office.server, 'sales/shop/3', late)).toBe('whole')
 })
 
 test('a shop warns of its evicted entries when the office goes back to 0.3.0', async () => {
-  const { office, older } = await afterEviction()
+  const { office, shop, data, older } = await afterEviction()
   await office.restore(older, {}, (await releasedBuild('26987e77')).createServer)
-  await office.saysSoon(/won't notice if it lacks the entries that are evicted/)
+  const warning = /does not protect the entries.*won't notice if it lacks/s
+  await office.saysSoon(warning)
+  await shop.close()
+  const withoutEvict = await office.shop('shop', { data })
+  await expect
+    .poll(async () => (await run(['status', '--url', withoutEvict.url])).stdout)
+    .toMatch(warning)
+})
+
+test('the office protects the evicted entries of a shop that goes back to 0.3.0', async () => {
+  const { office, shop, data } = await afterEviction()
+  await shop.close()
+  const old = await office.shop('shop', { data }, (await releasedBuild('26987e77')).createServer)
+  await old.state.set('sales/shop/2', 0)
+  await expect.poll(() => office.server.store.withheldCount).toBe(1)
+  expect(await office.state.get('sales/shop/2')).toMatchObject({ data: 2 })
 })
 
 test('the restore of a leader warns of followers on 0.3.0 without a terminal too', async () => {

@@ -120,3 +120,52 @@ test('a version stays withheld when the shop goes on to share its path both ways
   expect(await total()).toEqual({ n: 1000 })
   await expect.poll(withheld).toEqual([{ n: 5 }])
 })
+
+test('a write before a two-way key has brought the evicted entry back is withheld', async () => {
+  const { office, shop, startOffice, startShop, total, withheld } = await evicted()
+  await Promise.all([shop.close(), office.close()])
+  await (await startShop({ pushKey: [], keys: ['sales/*'] })).state.set(PATH, { n: 0 })
+  const back = await startOffice()
+  await expect.poll(() => withheld(back)).toEqual([{ n: 0 }])
+  expect(await total(back)).toEqual({ n: 1000 })
+})
+
+test('a two-way key brings the evicted entries back at once, and the shop can delete them', async () => {
+  const { shop, startShop, total, command } = await evicted()
+  await shop.close()
+  const twoWay = await startShop({ pushKey: [], keys: ['sales/*'] })
+  await expect.poll(() => total(twoWay)).toEqual({ n: 1000 })
+  await expect.poll(async () => (await command('status')).stdout).toMatch(/^All is well.*in step/)
+  await twoWay.state.delete(PATH)
+  await expect.poll(total).toBeUndefined()
+})
+
+test.each(['its data', 'a new machine'])(
+  'a shop with another id, on %s, does not overwrite evicted entries',
+  async (place) => {
+    const { office, shop, startOffice, startShop, total, withheld } = await evicted()
+    await shop.close()
+    await office.close()
+    const back = await startOffice()
+    const { state } = await startShop({
+      id: 'renamed',
+      ...(place !== 'its data' && { data: await directory() }),
+    })
+    await state.set(PATH, { n: 0 })
+    await expect.poll(() => withheld(back)).toEqual([{ n: 0 }])
+    expect(await total(back)).toEqual({ n: 1000 })
+  },
+)
+
+test('a shop can delete its old entry under a glob in which another shop evicts', async () => {
+  const { office, shop, startShop } = await evicted()
+  const settings = { id: 'other', data: await directory() }
+  const other = await startShop(settings)
+  await other.state.set('sales/other', 1)
+  await expect.poll(() => office.state.get('sales/other')).toBeTruthy()
+  await shop.state.set('sales/later', 1)
+  await expect.poll(() => shop.state.keys('sales/*')).toEqual([])
+  await other.close()
+  await (await startShop(settings)).state.delete('sales/other')
+  await expect.poll(() => office.state.get('sales/other')).toBeFalsy()
+})

@@ -34,7 +34,7 @@ export const FINDINGS = {
   keep: row('can’t keep devices up to date'),
   files: row('has files that its leader does not get'),
   'space-low': row('has little space left', 'SkerrySpaceLow'),
-  evict: row('keeps old entries that it should evict'),
+  evict: row('keeps old entries that it should evict, or has unprotected evicted ones'),
   'long-reader': row('has a reader of its database that makes the write-ahead log grow'),
   flapping: row('loses a link again and again', 'SkerryLinkFlapping'),
   slow: row('has a peer that does not catch up', 'SkerryLinkSlow'),

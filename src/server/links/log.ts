@@ -53,6 +53,8 @@ const WITHHELD =
   'what the peer offers may undo forgotten deletes or replace evicted entries, and is withheld: see skerry withheld'
 const UNACCEPTED =
   'the peer withholds old entries of this node, since they may undo deletes or replace evicted ones: decide there with skerry withheld'
+const UNPROTECTED =
+  'the leader runs a version before 0.4.0, so a write here to the path of an evicted entry replaces its only copy: upgrade the leader'
 const CLONED =
   "a second node uses this peer's id, maybe from a copied data directory, and is kept out: start one of them with another --id"
 
@@ -93,6 +95,8 @@ function lineOf(event: SyncEvent): [level: keyof Logger, message: string, fields
     }
     case 'began-empty':
       return ['error', BEGAN_EMPTY, fields]
+    case 'evicted-unprotected':
+      return ['warn', UNPROTECTED, fields]
     case 'renewed':
       return ['warn', RENEWED, fields]
   }

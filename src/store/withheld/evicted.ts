@@ -30,8 +30,9 @@ export function replacesEvicted(
   if (held.data === null || offered.created === held.created) return false
   // After a correction here, the timestamp of the follower's version is no longer known.
   const written = from === peer ? stampOf(held) : held.created
+  const ranges = from === peer ? evicted?.filter(({ isForeign }) => !isForeign) : evicted
   return (
-    (isUndecided || isCutOff(held, evicted, written)) &&
+    (isUndecided || isCutOff(held, ranges, written)) &&
     wholeStamp(offered) > wholeStamp(held) &&
     !isExpiryOf(held, offered)
   )

@@ -46,6 +46,14 @@ export interface EvictionStatus {
   readonly obstacle?: string | undefined
 }
 
+/** Evicted entries whose leader has gone back to a release before 0.4.0. */
+export interface UnprotectedRange {
+  readonly peer: string
+  readonly glob: string
+  /** When the newest of them was written, in Unix milliseconds. */
+  readonly writtenMs: number
+}
+
 interface Rule {
   readonly glob: string
   readonly ageMs: number
@@ -94,7 +102,10 @@ export class LocalEvictor {
   constructor(context: SyncContext, host: EvictorHost) {
     this.#context = context
     this.#host = host
-    this.ranges = new EvictedRanges(context.store)
+    this.ranges = new EvictedRanges(context.store, (nodeId) => {
+      const link = context.admitted.get(nodeId)
+      return link !== undefined && host.isToLeader(link)
+    })
     this.#rules = Array.from(host.ages, ([glob, ageMs]) => ({ glob, ageMs, evicted: 0 }))
     this.#times = new DurableMap(context.store, 'acknowledged/', ACK_TIMES)
     this.#witnesses = new DurableMap(context.store, WITNESS_PREFIX, VERSIONS)
@@ -111,6 +122,13 @@ export class LocalEvictor {
   get status(): EvictionStatus[] {
     return this.#rules.map(({ glob, ageMs, evicted, unconfirmed, obstacle }) => {
       return { glob, ageMs, evicted, unconfirmed, obstacle }
+    })
+  }
+
+  get unprotected(): UnprotectedRange[] {
+    return [...this.#context.admitted].flatMap(([peer, { session }]) => {
+      const ranges = session && !supports(session.peer, 'evict') ? this.ranges.sentOn(session) : []
+      return ranges.map(({ glob, stamp }) => ({ peer, glob, writtenMs: Number(stamp / NS_PER_MS) }))
     })
   }
 
@@ -133,6 +151,8 @@ export class LocalEvictor {
   async opened(link: Link): Promise<void> {
     if (!this.#host.isToLeader(link)) return
     const { sharing, peer } = link.session!
+    if (this.unprotected.some((range) => range.peer === peer.nodeId))
+      this.#context.emit({ type: 'evicted-unprotected', peer: peer.nodeId })
     const versions = [...this.#witnesses.values()].flat().filter(({ path }) => sharing.sends(path))
     if (versions.length > 0 && supports(peer, 'evict'))
       link.wire.send({ kind: 'evicted', versions: versions.slice(-MAX_CONFIRMED) })
@@ -208,14 +228,7 @@ export class LocalEvictor {
   async #obstacleTo(rule: Rule, { peer }: Link): Promise<string | undefined> {
     const { known, unlinked } = this.#context
     const { nodeId: leader, durable } = peer!
-    if (!supports(peer!, 'evict')) {
-      const old = `${leader} runs a version before 0.4.0`
-      const [newest] = this.#witnesses.get(this.#nameOf(rule)) ?? []
-      if (newest === undefined) return old
-      // eslint-disable-next-line no-restricted-globals -- formats a given time, and reads no clock
-      const time = new Date(Number(newest.stamp / NS_PER_MS)).toISOString()
-      return `${old}, and won't notice if it lacks the entries that are evicted already. If it has gone back to a backup, check that it has those written up to ${time}`
-    }
+    if (!supports(peer!, 'evict')) return `${leader} runs a version before 0.4.0`
     if (!durable) return `${leader} keeps its data in memory only`
     await unlinked.load()
     const [follower] = unlinked.waitFor(this.#cutoffOf(rule))

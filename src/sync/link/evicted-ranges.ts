@@ -10,6 +10,13 @@ import { readDecodedNote } from '../protocol/records.ts'
 const NOTE = 'evicted up to'
 const CUTOFFS = list(cutoff)
 
+interface RangesLink extends Peering {
+  /** The ranges that the link's repairs leave out. */
+  readonly cutoffs: readonly Cutoff[] | undefined
+  ask(seq: number): void
+  isInStepAt(seq: number): boolean
+}
+
 /**
  * Remembers how far this node has evicted under each glob, and tells its leader. This node can't tell an evicted path
  * from an unused one, so the leader must protect those entries from writes that take them for missing.
@@ -17,8 +24,12 @@ const CUTOFFS = list(cutoff)
 export class EvictedRanges {
   readonly #store: Store
   readonly #stamps = new Map<string, bigint>()
+  readonly #isLeader: (nodeId: string) => boolean
+  /** The ranges whose entries a link has brought back, with this node's sequence number at that moment. */
+  readonly #returned = new WeakMap<RangesLink, { globs: readonly string[]; seq: number }>()
 
-  constructor(store: Store) {
+  constructor(store: Store, isLeader: (nodeId: string) => boolean) {
+    this.#isLeader = isLeader
     this.#store = store
   }
 
@@ -30,19 +41,53 @@ export class EvictedRanges {
   raise(cutoffs: readonly Cutoff[]): Note {
     for (const { glob, stamp } of cutoffs)
       if (stamp > (this.#stamps.get(glob) ?? 0n)) this.#stamps.set(glob, stamp)
-    return { name: NOTE, value: pack(CUTOFFS.write(this.cutoffs)) }
+    return this.#note
   }
 
-  /** Sends the ranges that the link does not bring back. `link.cutoffs` has those that its repairs leave out. */
-  announce(link: Peering & { readonly cutoffs: readonly Cutoff[] | undefined }): void {
-    const { sent, taken } = link.sharing
-    const cutoffs = this.cutoffs.filter(
-      ({ glob }) =>
-        sent.some((key) => intersect(key, glob) !== undefined) &&
-        (link.cutoffs !== undefined || !taken.some((key) => covers(key, glob))),
-    )
-    if (cutoffs.length > 0 && supports(link.peer, 'evict'))
-      link.send({ kind: 'evicted-up-to', cutoffs })
+  /** Lists the ranges in which this node's writes go over the link to a leader. */
+  sentOn({ sharing, peer }: Peering): Cutoff[] {
+    if (!this.#isLeader(peer.nodeId)) return []
+    return this.cutoffs.filter(({ glob }) => sharing.sent.some((key) => intersect(key, glob)))
+  }
+
+  announce(link: Peering): void {
+    if (this.sentOn(link).length > 0) this.#send(link)
+  }
+
+  /** Lists the keys whose repair brings evicted entries back, since they are no longer only pushed. */
+  returningKeys(link: RangesLink): string[] {
+    if (link.cutoffs !== undefined || !this.#isLeader(link.peer.nodeId)) return []
+    return link.sharing.taken.filter((key) => this.#globsUnder(key).length > 0)
+  }
+
+  repaired(link: RangesLink, key: string): void {
+    if (!this.returningKeys(link).includes(key)) return
+    const globs = [...(this.#returned.get(link)?.globs ?? []), ...this.#globsUnder(key)]
+    this.#returned.set(link, { globs, seq: this.#store.seq })
+  }
+
+  /** Ends the ranges whose entries are back, once the leader has checked all writes that were made without them. */
+  advanced(link: RangesLink): void {
+    const returned = this.#returned.get(link)
+    if (returned === undefined) return
+    if (!link.isInStepAt(returned.seq)) return link.ask(returned.seq)
+    this.#returned.delete(link)
+    for (const glob of returned.globs) this.#stamps.delete(glob)
+    this.#store.saveNotes([this.#note]).catch(link.fail)
+    this.#send(link)
+  }
+
+  #globsUnder(key: string): string[] {
+    return [...this.#stamps.keys()].filter((glob) => covers(key, glob))
+  }
+
+  #send(link: Peering): void {
+    if (supports(link.peer, 'evict'))
+      link.send({ kind: 'evicted-up-to', cutoffs: this.sentOn(link) })
+  }
+
+  get #note(): Note {
+    return { name: NOTE, value: pack(CUTOFFS.write(this.cutoffs)) }
   }
 
   get cutoffs(): Cutoff[] {

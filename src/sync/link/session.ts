@@ -3,6 +3,7 @@ import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { inFormat4 } from '../../core/members/members.ts'
 import { intersect, matches } from '../../core/path.ts'
+import type { EvictedRange } from '../../store/replication.ts'
 import type { Merged, SequencedEntry, Store } from '../../store/store.ts'
 import type { SyncEvent } from '../event.ts'
 import { EntryCarrier } from '../protocol/carrier.ts'
@@ -33,6 +34,7 @@ import { omittedIn, TailSender } from '../stream/tails.ts'
 import type { Waker } from '../stream/waker.ts'
 import { Handover } from '../tombstones/handover.ts'
 import type { EvictedRanges } from './evicted-ranges.ts'
+import type { FollowerRanges } from './follower-ranges.ts'
 import { NOTHING_WITHHELD, type WithheldCounts } from '../tombstones/withheld-counts.ts'
 import type { PushedKeyRecovery } from './recovery.ts'
 import type { Wire } from './wire.ts'
@@ -53,6 +55,7 @@ export interface SessionHost extends IntakeHost {
     (Pick<RepairLink, 'resending'> & { readonly cutoffs: readonly Cutoff[] }) | undefined
   /** Present also without `evictor`, since the node may have evicted entries before. */
   readonly evictedRanges: EvictedRanges
+  readonly followerRanges: FollowerRanges
   emit(event: SyncEvent): void
   acknowledged(nodeId: string): void
   /** Called if the peer knows this node's id with other data, before any of the peer's changes are merged. */
@@ -101,7 +104,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly repairs: Repairs
   /** The peer's latest report of the writes from this node that it quarantined, as they might undo a delete. */
   unaccepted = NOTHING_WITHHELD
-  evictedByPeer: readonly Cutoff[] = []
+  evictedByPeer: readonly EvictedRange[]
   readonly cutoffs: readonly Cutoff[] | undefined
   /** The count and sample paths of the peer's writes in quarantine on this node, as last reported to the peer. */
   #withheld = NOTHING_WITHHELD
@@ -130,6 +133,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.sharing = sharing
     this.keys = sharing.keys
     this.cutoffs = handshake.recovery?.isTaking ? host.evictor?.cutoffs : undefined
+    this.evictedByPeer = host.followerRanges.unannouncedOn(this)
     this.first = wire.terms.first
     this.carrier = new EntryCarrier(wire.uploads, peer)
     this.handover = new Handover(this.store, this.keys)
@@ -233,8 +237,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
         this.unaccepted = { count: message.count, named: message.named }
         return this.host.emit({ type: 'unaccepted', peer: this.peer.nodeId, count: message.count })
       case 'evicted-up-to':
-        this.evictedByPeer = message.cutoffs
-        return
+        this.evictedByPeer = [...message.cutoffs, ...this.host.followerRanges.unannouncedOn(this)]
+        return this.host.followerRanges.save(this, message.cutoffs)
       case 'progress':
         this.repairs.progress = {
           key: this.#keyOf(message),
@@ -275,6 +279,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
 
   /** Called when the peer may have come further than before. */
   advanced(): void {
+    this.host.evictedRanges.advanced(this)
     this.host.acknowledged(this.peer.nodeId)
   }
 
@@ -324,7 +329,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     const recovering = this.#handshake.recovery?.begin(this, resume)
     if (recovering !== undefined) await recovering
     // The old entries that a new machine does not fetch are as good as evicted.
-    if (this.cutoffs !== undefined)
+    if (this.cutoffs !== undefined && supports(this.peer, 'evict'))
       await store.saveNotes([this.host.evictedRanges.raise(this.cutoffs)])
     this.host.evictedRanges.announce(this)
     const mirroring = this.mirror.begin()
@@ -368,7 +373,12 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.#handshake.opened()
     this.advanced()
     const factor = this.wire.terms.metered ? METERED_REPAIR_FACTOR : 1
-    if (this.dialed) this.repairs.drive(this.host.repairIntervalMs * factor)
+    const due = [
+      ...this.repairs.open,
+      ...this.mirror.due,
+      ...this.host.evictedRanges.returningKeys(this),
+    ]
+    if (this.dialed) this.repairs.drive(this.host.repairIntervalMs * factor, due)
   }
 
   #mergeChanges(message: Changes, bytes: number): void {
@@ -446,6 +456,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   async repaired(key: string): Promise<void> {
     if (this.repairs.open.has(key)) await this.#adoptHorizon(key)
     else await this.#incoming?.repaired(key)
+    this.host.evictedRanges.repaired(this, key)
   }
 
   allRepaired(): Promise<void> | undefined {

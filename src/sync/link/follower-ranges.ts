@@ -1,0 +1,46 @@
+import { untilDone } from '../../core/once.ts'
+import { intersect } from '../../core/path.ts'
+import type { Cutoff, EvictedRange } from '../../store/replication.ts'
+import type { Store } from '../../store/store.ts'
+import { cutoff, list } from '../protocol/fields.ts'
+import { supports } from '../protocol/messages.ts'
+import type { Peering } from '../protocol/peering.ts'
+import { DurableMap } from '../protocol/records.ts'
+
+/** Limit on the ranges that are saved for one follower. */
+const MAX_RANGES = 500
+
+/**
+ * Remembers how far each follower has evicted. The next writer of those paths may be unable to tell: a new machine with
+ * another id, or the same follower on a release before 0.4.0.
+ */
+export class FollowerRanges {
+  readonly #ranges: DurableMap<readonly Cutoff[]>
+
+  constructor(store: Store) {
+    this.#ranges = new DurableMap(store, 'evicted by/', list(cutoff))
+  }
+
+  readonly load = untilDone(() => this.#ranges.load())
+
+  /** Saves what a follower has announced, as far as it may write there. */
+  save({ peer, sharing }: Peering, cutoffs: readonly Cutoff[]): Promise<void> {
+    return this.#ranges.save(peer.nodeId, within(sharing.taken, cutoffs).slice(0, MAX_RANGES))
+  }
+
+  /** Lists the ranges that a peer only pushes, and won't announce itself. Call {@link load} first. */
+  unannouncedOn({ peer, sharing }: Peering): EvictedRange[] {
+    const pushed = sharing.taken.filter((key) => !sharing.sent.includes(key))
+    return [...this.#ranges].flatMap(([nodeId, cutoffs]) => {
+      const isForeign = nodeId !== peer.nodeId
+      if (!isForeign && supports(peer, 'evict')) return []
+      return within(pushed, cutoffs).map((range) => ({ isForeign, ...range }))
+    })
+  }
+}
+
+function within(keys: readonly string[], cutoffs: readonly Cutoff[]): Cutoff[] {
+  return cutoffs.flatMap(({ glob, stamp }) =>
+    keys.flatMap((key) => intersect(key, glob) ?? []).map((shared) => ({ glob: shared, stamp })),
+  )
+}
