@@ -194,9 +194,11 @@ test('dismiss() fails if that retry gets no answer', async () => {
 })
 
 test('dismiss() spares a write that the app has chosen to retry, in any tab', async () => {
-  const { sync, otherTab } = await beforeRetry({ hasOtherTab: true })
+  const { sync, otherTab, cutter } = await beforeRetry({ hasOtherTab: true })
   await sync.retry('sales/1')
   await otherTab!.sync.dismiss()
   await sync.dismiss()
   expect(sync.state.pending).toBe(1)
+  // Otherwise each close waits for the delivery.
+  cutter.cut()
 })
