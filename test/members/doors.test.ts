@@ -67,7 +67,14 @@ test('a pushed sale that is repeated at a node that is apart is booked once', as
   for (const node of [north, south]) for (const key of ['both', node.url]) await book(node, key)
   cutter.mend()
   await inStep([office, north, south], { ...LAMP, left: -5 })
-  expect(await office.state.list('sales/*')).toHaveLength(6)
+  // A repair may bring the counter before the sales.
+  const sales = async ({ state }: Server) => (await state.list('sales/*')).map(({ path }) => path)
+  await expect
+    .poll(async () => {
+      const lists = await Promise.all([office, north, south].map(sales))
+      return [new Set(lists.flat()).size, ...lists.map(({ length }) => length)]
+    })
+    .toEqual([6, 6, 6, 6])
 })
 
 test('a retry runs no afterWrite, and does not count if a filter has changed the sum', async () => {
