@@ -76,7 +76,9 @@ test('a value that lost a conflict is for an admin only', async () => {
   await office.state.set(PATH, 'first')
   await expect.poll(() => node.state.get(PATH)).not.toBeNull()
   line.stall()
-  await node.state.set(PATH, { note: 'WITHDRAWN' })
+  const { updated } = await node.state.set(PATH, { note: 'WITHDRAWN' })
+  // Within one millisecond, either write may win.
+  await expect.poll(() => office.store.time()).toBeGreaterThan(updated)
   await office.state.set(PATH, { note: 'right' })
   line.mend()
   await expect.poll(() => new Caller(node, 'operator').ask('GET', '/?api=conflicts')).toMatch(PAST)
