@@ -94,7 +94,7 @@ test('the options of a node name its store on Redis, and may accept a Redis that
 })
 
 test('the option storeLeaseMs sets the lease after which another server takes over', async (context) => {
-  const options = { memory: false, redis: (await started(context)).url, storeLeaseMs: 60_000 }
+  const options = { memory: false, redis: (await started(context)).url, storeLeaseMs: 12_000 }
   const leases = vi.spyOn(LeaseWatch.prototype, 'observe')
   onTestFinished(() => leases.mockRestore())
   await runningNode(options)
@@ -102,7 +102,7 @@ test('the option storeLeaseMs sets the lease after which another server takes ov
   await expect.poll(() => leases.mock.contexts.length).toBeGreaterThan(0)
   const watch = leases.mock.contexts[0] as LeaseWatch
   const record = { holder: 'silent', term: 9, beat: 0 }
-  const isFree = [0, 59_000, 60_000].map((nowMs) => {
+  const isFree = [0, 11_999, 12_000].map((nowMs) => {
     watch.observe(record, nowMs)
     return watch.isFree(record)
   })
