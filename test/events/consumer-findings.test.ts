@@ -21,6 +21,7 @@ test('a stuck consumer is one finding at each member, linked or not, until it st
   const mentions = async ({ url }: { url: string }) =>
     (await run(['status', '--check', '--url', url])).stdout.split(`'billing'`).length - 1
   for (const node of nodes) await expect.poll(() => mentions(node)).toBe(1)
+  expect((await run(['status', '--url', a.url])).stdout).toMatch(/^Not checked: .* \(c\)\.$/m)
   await consumer.close()
   await expect.poll(() => mentions(unlinked)).toBe(0)
 })

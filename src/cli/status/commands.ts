@@ -36,7 +36,8 @@ async function showStatus(flags: StatusFlags): Promise<void> {
   const now = new Date()
   const verdict = verdictOf(status, now.getTime(), (ms) => momentOf(new Date(ms), now))
   const words = flags.check === true ? [] : ['', ...statusLines(status)]
-  const shown = flags.json === true ? text : [...verdictLines(verdict), ...words].join('\n')
+  const lines = [...verdictLines(verdict), ...unlinkedMemberLines(status, verdict), ...words]
+  const shown = flags.json === true ? text : lines.join('\n')
   process.stdout.write(`${shown}\n`)
   if (flags.check === true && verdict.items.length > 0) process.exitCode = 1
 }
@@ -280,6 +281,14 @@ function verdictLines({ headline, tally, items }: Verdict): string[] {
   const lines = [`${headline}. ${tally}`, ...items.slice(0, MAX_ITEMS).flatMap(itemLines)]
   if (items.length > MAX_ITEMS) lines.push(`and ${items.length - MAX_ITEMS} more`)
   return lines
+}
+
+/** Findings travel over links, and members of a cluster need none, so the verdict does not cover them all. */
+function unlinkedMemberLines({ cluster }: NodeStatus, { overview }: Verdict): string[] {
+  const covered = new Set(overview.nodes.map(({ id }) => id))
+  const others = (cluster?.members ?? []).map(({ id }) => id).filter((id) => !covered.has(id))
+  if (others.length === 0) return []
+  return [`Not checked: the disks and jobs of cluster members without a link (${listed(others)}).`]
 }
 
 function itemLines({ urgency, node, says, advice, command, from }: Item): string[] {
