@@ -4,6 +4,7 @@ import { serial } from '../../../core/serial.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import { type Logger, warnOperator } from '../../../server/log.ts'
 import { SECRET_NOTES } from '../../../store/layout.ts'
+import { feedPages } from '../../../store/reading.ts'
 import type { Store } from '../../../store/store.ts'
 import { noted, noteOf } from '../notes.ts'
 
@@ -78,11 +79,10 @@ export class Removals {
 
   async #authors(): Promise<Set<string>> {
     const authors = new Set<string>()
-    const [end, slice] = [this.#store.seq, new TimeSlice(this.#env)]
-    for (let seq = 0; seq < end && authors.size < MAX_AUTHORS && !this.#isStopped;) {
-      const { changes, upTo } = await this.#store.changesAfter(seq, PAGE_CHANGES)
+    const slice = new TimeSlice(this.#env)
+    for await (const { changes } of feedPages(this.#store, 0, PAGE_CHANGES)) {
       await slice.each(changes, ({ entry }) => entry.by && authors.add(entry.by))
-      seq = upTo > seq ? upTo : end
+      if (authors.size >= MAX_AUTHORS || this.#isStopped) break
     }
     return authors
   }
