@@ -100,6 +100,7 @@ export class Client {
         keep: resolved.keep,
         keptTargets: resolved.keptTargets,
         roams: resolved.urls.length > 1,
+        usesTokens: resolved.usesTokens,
         status: this.sync,
         watches: this.#watches,
         route,

@@ -63,6 +63,7 @@ interface ResolvedClientOptions extends Target {
   readonly keptTargets: readonly string[]
   readonly directory: string
   readonly device: boolean
+  readonly usesTokens: boolean
 }
 
 const NAMES: readonly string[] = [
@@ -107,6 +108,7 @@ export function resolveClientOptions(
       notify([() => (saving = onToken?.(signedIn, addresses[urls.indexOf(live)]!))])
       return saving
     },
+    usesTokens: token !== undefined,
     savesTokens: onToken !== undefined && typeof token === 'function',
     WebSocket,
     platform,

@@ -18,6 +18,8 @@ export interface OfflineHost extends Requester {
   readonly keptTargets: readonly string[]
   /** True if the client has the addresses of several nodes. */
   readonly roams: boolean
+  /** True if the option `token` is set. An app without it may identify its user by a cookie. */
+  readonly usesTokens: boolean
   /** True to also deliver the writes of earlier users of this device. */
   readonly device: boolean
   readonly status: SyncStatus

@@ -66,4 +66,14 @@ describe.each(['0.3.0', 'this version'])('on a device that was used with %s', (r
       expect(await node.state.get('sales/2')).toMatchObject({ data: 'unsent' })
     },
   )
+
+  test('that data is hidden too if the token function returns undefined', async () => {
+    const { node, before, start } = await scene(release)
+    const tokens = new Map([[node.url, ADA]])
+    const token = (address: string) => tokens.get(address)!
+    await (await before([NOWHERE, node.url], token)).sync.caughtUp()
+    tokens.clear()
+    const guest = await start([NOWHERE, `http://${NOWHERE}/second`], token)
+    await expect(guest.list('sales/*')).rejects.toMatchObject(OFFLINE)
+  })
 })

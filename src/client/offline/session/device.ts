@@ -72,7 +72,7 @@ export class Device implements Users {
     this.#storages = new Storages(host, (write) => this.#quota.run(write))
     this.#stranded = new StrandedWork(host, this.#storages)
     this.#reopenTimer = new Timer(host.platform)
-    this.#user = tokens ? userOf(host.name, tokens) : { base: host.name, key: 'last' }
+    this.#user = tokens ? userOf(host, tokens) : { base: host.name, key: 'last' }
     if (tokens === undefined && !host.device) host.platform.globals.console?.warn(LAST_USER_SHOWN)
     this.#opening = this.#openForToken()
     void this.#activate(this.#opening).then(() => this.#reportStranded())
@@ -97,7 +97,7 @@ export class Device implements Users {
 
   /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
   identify(tokens: NodeTokens | undefined): void {
-    const user = tokens && userOf(this.#host.name, tokens)
+    const user = tokens && userOf(this.#host, tokens)
     if (this.#isClosed || user === undefined || user.key === this.#user.key) return
     this.#user = user
     void this.#switch(selectByToken)

@@ -1,4 +1,5 @@
 import type { NodeTokens } from '../../connection.ts'
+import type { OfflineHost } from '../host.ts'
 import type { StorageMap } from '../storage/schema.ts'
 
 export interface StorageUser {
@@ -17,11 +18,9 @@ const MAX_TOKENS = 100
 const NO_TOKEN = 't0'
 
 /** Tells who is there by the first token that is set. */
-export function userOf(base: string, tokens: NodeTokens): StorageUser {
-  // An app that gives no token at all may identify its user by a cookie.
-  const lacksFirstToken =
-    tokens.length > 1 && !tokens[0] && tokens.some((token) => typeof token === 'string')
-  return { base, key: tokenKey(tokens.find(Boolean) ?? ''), lacksFirstToken }
+export function userOf({ name, roams, usesTokens }: OfflineHost, tokens: NodeTokens): StorageUser {
+  const lacksFirstToken = roams && usesTokens && !tokens[0]
+  return { base: name, key: tokenKey(tokens.find(Boolean) ?? ''), lacksFirstToken }
 }
 
 /** Finds or assigns the offline database for an access token. Returns the map with `last` set to its name. */
