@@ -134,3 +134,16 @@ describe.each(['write', 'file'])('erase({ unsent: true }) with the %s of another
     expect(await unsent()).toBe(0)
   })
 })
+
+test('the work of a user who signed in but never connected stays theirs after a takeover', async () => {
+  const next = { token: jwtOf('next') }
+  const node = await nodeWith([{ name: 'next', ...next, rights: [{ verbs: ['read'] }] }])
+  const till = tablet({ device: true })
+  await (await till.start(undefined, { token: jwtOf('zoë') })).set('sales/1', 1)
+  const client = await till.visit(node, next)
+  const { refused } = client.sync.state
+  await expect(client.erase({ unsent: true })).rejects.toMatchObject({
+    code: 'SKERRY_ERASE_INCOMPLETE',
+  })
+  expect(refused).toMatchObject([{ write: { author: 'zoë' } }])
+})

@@ -13,6 +13,7 @@ import { Quota } from '../storage/quota.ts'
 import type { StorageMap } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
 import {
+  authorOf,
   isPersonal,
   ownerOf,
   selectByPrincipal,
@@ -343,7 +344,7 @@ export class Device implements Users {
   #takeOver(from: UserStorage, into: UserStorage, takesAll = false): Promise<number> {
     const { platform } = this.#host
     const { map } = this.#storages
-    const [author, taker] = [ownerOf(map, from.name), ownerOf(map, into.name)]
+    const [author, taker] = [authorOf(map, from.name), ownerOf(map, into.name)]
     const isDevice = this.#isOfDevice(map, into)
     return takeOver(from.storage, into.storage, { platform, author, taker, isDevice, takesAll })
   }

@@ -43,7 +43,7 @@ function withEmptyTokenFreed(storageMap: StorageMap, key: string): StorageMap {
   const { [NO_TOKEN]: name = '', ...rest } = storageMap
   const owner = ownerOf(storageMap, name)
   if (owner === undefined) return storageMap
-  const mayBeOwner = key[0] === 'j' ? key === `j${owner}` : key !== NO_TOKEN
+  const mayBeOwner = key[0] === 'j' ? subjectIn(key) === owner : key !== NO_TOKEN
   return mayBeOwner ? { [key]: name, ...rest } : rest
 }
 
@@ -51,6 +51,24 @@ function withEmptyTokenFreed(storageMap: StorageMap, key: string): StorageMap {
 export function ownerOf(storageMap: StorageMap, name: string): string | undefined {
   const isOwner = (key: string) => key[0] === 'h' && key !== 'h' && storageMap[key] === name
   return Object.keys(storageMap).find(isOwner)?.slice(1)
+}
+
+/** Returns the user who writes to this storage. Before their first connection, only their JWT tells that. */
+export function authorOf(storageMap: StorageMap, name: string): string | undefined {
+  if (isOwned(storageMap, name)) return ownerOf(storageMap, name)
+  const key = Object.keys(storageMap).find((key) => key[0] === 'j' && storageMap[key] === name)
+  return key && subjectIn(key)
+}
+
+/** Decodes the key of a JWT, which has a character for each UTF-8 byte of the subject. */
+function subjectIn(key: string): string {
+  const escaped = (byte: string) => `%${byte.charCodeAt(0).toString(16)}`
+  try {
+    return decodeURIComponent(key.slice(1).replace(/[%\x80-\xff]/g, escaped))
+  } catch {
+    // The JWT had JSON escapes, which are decoded already.
+    return key.slice(1)
+  }
 }
 
 /** True if the storage's user has a JWT with a subject, as a sign-in or an identity provider gives it to a person. */
