@@ -688,8 +688,28 @@ test('constant sales during an update are kept, and do not stop it', async () =>
   let { left } = LAMP
   beforeBatches(state, () => state.add('articles/1', { left: -1 }).then(() => left--))
   const { stderr } = await runAnswering('yes', command(UNDATED, '--update'))
-  expect(stderr).not.toContain('during the import')
+  expect(stderr).not.toContain('overwritten ')
   expect(await held()).toEqual([{ ...LAMP, price: 9, left }, MUG, { price: 7 }])
+})
+
+test('among constant sales, an edit before any attempt stops an update', async () => {
+  const { state, command, held } = await shop()
+  let attemptsLeft = 0
+  beforeBatches(state, async () => {
+    await state.add('articles/2', { left: -1 })
+    if (--attemptsLeft === 0) await state.patch('articles/1', { price: 12 })
+  })
+  // The new field of the mug can't be tested, so the batch needs all attempts.
+  const table = '$path,price:number,note\narticles/1,9,\narticles/2,4,new\n'
+  for (const attempt of [2, 3, 4]) {
+    attemptsLeft = attempt
+    const { code } = await runAnswering('yes', command(table, '--update'))
+    expect([code, await held()]).toMatchObject([1, [{ price: 12 }, {}]])
+    await state.patch('articles/1', { price: 10 })
+  }
+  const { stderr } = await runAnswering('yes', command(table, '--update'))
+  expect(stderr).toContain("may have overwritten a simultaneous edit of 'articles/2'\n")
+  expect(await held()).toMatchObject([{ price: 9 }, { note: 'new' }])
 })
 
 test('a script warns of a write during the import, and stops for a table with times', async () => {

@@ -1,17 +1,25 @@
+import { operationOn } from '../../../core/differences.ts'
 import { naming } from '../../../core/errors/excerpt.ts'
 import { SkerryError } from '../../../core/errors.ts'
+import { isGlob } from '../../../core/path.ts'
+import { fieldChecksum } from '../../../core/table/checksums.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
-import { isWithin, type Compared, type RecordWrite } from './effects.ts'
+import { isWithin, keyAt, type Compared, type RecordWrite } from './effects.ts'
 import type { PathRecord } from './placing.ts'
 
 /**
- * Limit on the conditional attempts at one batch. Constant sales would fail them all, so the next attempt follows its
- * comparison without conditions.
+ * Limit on the attempts at one batch in which every write has a condition. Constant sales fail any condition on a
+ * version, so the next attempt drops those, with a warning.
  */
 const MAX_ATTEMPTS = 3
 
-/** The refusals of a write whose entry is no longer the compared one. */
-const OUTDATED = /^SKERRY_(PRECONDITION_FAILED|NOT_FOUND)$/
+/** Half of the operations that a node takes in one patch. */
+const MAX_TESTS = 500
+
+/** The refusals of a write whose entry is no longer the compared one. The test of a removed field is invalid. */
+const OUTDATED = /^SKERRY_(PRECONDITION_FAILED|NOT_FOUND|PATCH_TEST_FAILED|PATCH_INVALID)$/
+
+const UNCHECKED = 'entries kept changing, so the import may have overwritten a simultaneous edit of'
 
 interface Parts {
   readonly compare: (records: readonly PathRecord[]) => Promise<Compared>
@@ -21,8 +29,8 @@ interface Parts {
 }
 
 /**
- * Writes a batch if its entries still have the compared versions. If not, compares them again, since only a change of
- * the written fields is a conflict.
+ * Writes a batch if its entries still have the compared versions. If not, compares them again and tests
+ * only the written fields, since only a change of those is a conflict.
  * @throws SKERRY_PRECONDITION_FAILED at a conflict that stops the import, or the error of a request
  */
 export async function writeAsCompared(
@@ -34,8 +42,19 @@ export async function writeAsCompared(
   let conflicts: RecordWrite[] = []
   for (let attempt = 0; ; attempt++) {
     const isLast = attempt === MAX_ATTEMPTS
+    const unchecked: string[] = []
+    const writes = batch.map((write) => {
+      const entry = latest.get(write.record!)
+      const tested = attempt > 0 ? withTests(write, entry) : undefined
+      if (!isLast) return tested ?? withVersion(write, entry)
+      // A failed test now stops the import.
+      if (tested && stopsAt(write.record!)) return tested
+      if (!write.onlyCreates && !isGlob(write.path)) unchecked.push(`'${write.path}'`)
+      return write
+    })
     try {
-      await send(isLast ? batch : batch.map((write) => conditional(write, latest)))
+      await send(writes)
+      if (unchecked.length > 0) process.stderr.write(`${UNCHECKED} ${naming(unchecked)}\n`)
       break
     } catch (error) {
       if (isLast || !(error instanceof SkerryError && OUTDATED.test(error.code))) throw error
@@ -53,9 +72,22 @@ export async function writeAsCompared(
     process.stderr.write(`${described(conflicts)}, which has overwritten that\n`)
 }
 
-function conditional(write: RecordWrite, compared: Compared): RecordWrite {
-  const entry = compared.get(write.record!)
+function withVersion(write: RecordWrite, entry?: Comparison): RecordWrite {
   return entry ? { ifMatch: entry.version, ...write } : { onlyCreates: true, ...write }
+}
+
+/** Makes a patch test the compared values of its fields. Undefined if one is absent, long, or changed by a filter. */
+function withTests(write: RecordWrite, entry?: Comparison): RecordWrite | undefined {
+  const { patched, data } = write
+  if (!entry || !patched || patched.length > MAX_TESTS) return undefined
+  const changes = new Map(entry.changed.map((change) => [keyAt(change.names), change]))
+  const tests: string[] = []
+  for (const names of patched) {
+    const { before, checksum } = changes.get(keyAt(names)) ?? {}
+    if (before === undefined || checksum !== fieldChecksum(names, before)) return undefined
+    tests.push(operationOn('test', keyAt(names), before))
+  }
+  return { ...write, data: `[${tests.join()},${data.slice(1)}` }
 }
 
 /** True if a write would undo what has happened to its entry between two comparisons. */

@@ -318,7 +318,7 @@ export function isWithin(names: Names, outer: Names): boolean {
   return outer.every((name, at) => name === names[at])
 }
 
-function keyAt(names: Names): string | undefined {
+export function keyAt(names: Names): string | undefined {
   return names.reduce<string | undefined>((outer, name) => keyOf(name, outer), undefined)
 }
 
