@@ -604,6 +604,12 @@ test('a field that a read filter hides is protected, but only an admin gets its 
     expect((await runAnswering('no', command('[{"id":2}]', ...token))).stderr).toMatch(
       new RegExp(`${warning}.*NOT_CONFIRMED`, 's'),
     )
+  for (const token of [admin, clerk])
+    expect(
+      (await runAnswering('no', command('[{"id":2,"price":6}]', '--update', ...token))).stderr,
+    ).toMatch(/may overwrite the field "price".*NOT_CONFIRMED/s)
+  const harmless = command('[{"id":2,"price":5,"note":"new"}]', '--update', ...admin)
+  expect((await runAnswering('no', harmless)).code).toBe(0)
 })
 
 test('a reformatted cell is damage in an export, and a warning elsewhere', async () => {

@@ -3,6 +3,7 @@ import { naming } from '../../../core/errors/excerpt.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { jsonKind, membersIn } from '../../../core/json.ts'
 import { isObject, keyOf, MemberTree } from '../../../core/members/members.ts'
+import { fieldChecksum } from '../../../core/table/checksums.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import { count } from '../../output.ts'
 import { Conflicts, isChangedSinceExport } from './conflicts.ts'
@@ -134,7 +135,7 @@ export function updating(
   const [spared, removed, set] = [new Members(), new Members(), new Members()]
   const conflicts = new Conflicts()
   const [outdated, undated] = [new Members(), new Members()]
-  const [staleCounts, formats] = [new Members(), new Members()]
+  const [staleCounts, formats, hidden] = [new Members(), new Members(), new Members()]
   const [damaged, fields] = [new Members(), new FieldChanges()]
   const writes: RecordWrite[] = []
   for (const record of records) {
@@ -191,8 +192,10 @@ export function updating(
         removed.add(inner)
         fields.add('removed', path, inner)
       }
-      if (!confirmed.includes(change))
+      if (!confirmed.includes(change)) {
         fields.add(was ? 'changed' : 'added', path, names, { before, after: value })
+        if (mayOverwriteHidden(comparison, change, value)) hidden.add(names)
+      }
       patched.push(names)
       operations.push(operationOn('add', keyAt(names), value))
     }
@@ -214,6 +217,9 @@ export function updating(
       .told('overwrites the count')
       .map((text) => `${text} changed since the export; ${recount}`),
     ...removed.told('removes the member'),
+    ...hidden
+      .told('may overwrite the field')
+      .map((text) => `${text}, where a read filter hides values`),
     ...undated.told('overwrites the number').map((text) => `${text}; ${doubt}`),
   ]
   return {
@@ -229,6 +235,17 @@ export function updating(
     ],
     takesAway: losses.length > 0,
   }
+}
+
+/** True if a field that seems new may have another, hidden value. Only an admin gets the checksums that tell. */
+function mayOverwriteHidden(
+  entry: Comparison,
+  { names, was, checksum }: Change,
+  value: string,
+): boolean {
+  if (was !== undefined) return false
+  if (entry.checksum === undefined) return entry.removesHidden === true
+  return checksum !== undefined && checksum !== fieldChecksum(names, value)
 }
 
 /** Warns if an export, or the node, lacks the checksums that find changes since the export. */
