@@ -2,7 +2,7 @@ import { skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { Database, DURABLY, literal } from '../../features/postgres/database.ts'
 import { reasonOf } from '../../features/postgres/primary.ts'
 import { checkSettings } from '../../features/postgres/settings.ts'
-import { failoverWarning, PRIMARY_STATE, type PrimaryState } from './failover.ts'
+import { failoverWarning, primaryColumns, type PrimaryState } from './failover.ts'
 import { SCHEMA, type Verb } from './schema.ts'
 
 /** The size at which a transaction takes no further call. */
@@ -32,6 +32,7 @@ export class Calls {
   #isPrepared = false
   #isFirstUse = true
   #primary: PrimaryState | undefined
+  #primaryColumns = ''
   slots = 0
   risks: readonly string[] = []
 
@@ -67,6 +68,7 @@ export class Calls {
     if (!this.#isPrepared) {
       this.risks = await checkSettings(this.#database)
       await this.#database.install('clusters', SCHEMA, this.#isFirstUse)
+      this.#primaryColumns = await primaryColumns(this.#database)
       this.#isPrepared = true
       this.#isFirstUse = false
     }
@@ -77,18 +79,19 @@ export class Calls {
     // One message without parameters is one transaction, which commits without another word from this process.
     const rows = await this.#database.query<PrimaryState & { answer: never }>(
       `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SELECT ${DURABLY};
-      SELECT answer, ${PRIMARY_STATE}
+      SELECT answer, ${this.#primaryColumns}
       FROM skerry.cluster_call(${literal(this.#cluster)}, ${this.slots}, ${batch}::jsonb) answer`,
     )
     this.#sent = []
     calls.forEach(({ resolve }, at) => resolve(rows[at]!.answer))
-    if (rows[0]) await this.#notePrimary(rows[0])
+    if (rows[0]) this.#notePrimary(rows[0])
   }
 
-  async #notePrimary({ started, synchronous }: PrimaryState): Promise<void> {
+  #notePrimary(now: PrimaryState): void {
     const before = this.#primary
-    this.#primary = { started, synchronous }
-    const warning = before && (await failoverWarning(this.#database, before, this.#primary))
+    const earlier = before?.timeline === now.timeline ? before?.written : undefined
+    this.#primary = { ...now, written: now.written ?? earlier }
+    const warning = before && failoverWarning(before, now)
     if (warning) this.#warn(warning)
   }
 

@@ -19,21 +19,28 @@ async function connected(url: string) {
 
 test('a failover that loses a checkpoint warns once, and a synchronous one does not', async () => {
   const { server } = postgres
-  const replica = await server.replica()
-  onTestFinished(() => replica.stop())
-  const both = server.url.replace('@', `@127.0.0.1:${replica.port},`)
-  await server.set('synchronous_standby_names', '*')
-  const [safe, lossy] = [await connected(both), await connected(both)]
+  const [replica, other] = [await server.replica(), await server.replica()]
+  for (const each of [replica, other]) onTestFinished(() => each.stop())
+  const via = ({ port }: typeof server) => connected(server.url.replace('@', `@127.0.0.1:${port},`))
+  await server.set('synchronous_standby_names', 'ANY 2 (*)')
+  const [safe, behind] = [await via(other), await via(replica)]
+  const [lossy, late] = [await via(replica), await via(replica)]
+  await server.set('synchronous_standby_names', 'ANY 1 (*)')
+  await sql(replica.url, 'SELECT pg_promote()')
+  await behind.save()
+  await behind.read()
   await safe.save()
   await server.set('synchronous_standby_names', '')
-  await sql(replica.url, 'SELECT pg_promote()')
-  expect(await lossy.save()).toBe('done')
+  await sql(other.url, 'SELECT pg_promote()')
+  expect([await lossy.save(), await late.save()]).toEqual(['done', 'done'])
   await server.kill()
 
-  await expect.poll(lossy.read).toBeNull()
+  for (const each of [behind, lossy, late]) {
+    if (each === late) await replica.kill().then(() => replica.start())
+    await expect.poll(each.read).toBeNull()
+    await each.read()
+    expect(each.warn.mock.calls).toEqual([[expect.stringContaining('to an asynchronous replica')]])
+  }
   await expect.poll(safe.read).toBe('7')
-  // The check for a failover ends before the next call is sent.
-  await Promise.all([lossy.read(), safe.read()])
-  expect(lossy.warn.mock.calls).toEqual([[expect.stringContaining('to an asynchronous replica')]])
   expect(safe.warn).not.toHaveBeenCalled()
 })
