@@ -37,6 +37,18 @@ test.each([
   ])
 })
 
+test('a write keeps its real time if the clock is corrected in several steps', async () => {
+  const { env, start, store } = await scene()
+  env.stepClock(6 * HOUR_MS)
+  await set(store, 'a', '1')
+  for (const hours of [3n, 5n, 6n]) {
+    env.advance(5000)
+    store.correctClock(-hours * HOUR_NS)
+    await store.restamp()
+  }
+  expect(await stampIn(store, 'a')).toBe(start)
+})
+
 test('writes of a slow clock get their real times, once, and later writes stay as they are', async () => {
   const { env, start, store } = await scene()
   env.stepClock(-HOUR_MS)

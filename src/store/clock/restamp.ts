@@ -86,7 +86,7 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
     const stamp = stampOf(held.entry)
     const right = written.rightStamp(held.seq, stamp)
     if (right === undefined && !clock.isAhead(stamp)) continue
-    due.push({ held, stamp: right ?? likelyStamp(stamp, clock) })
+    due.push({ held, stamp: right ?? likelyStamp(stamp, written.likelyOffset(held.seq), clock) })
   }
   due.sort((a, b) => (stampOf(a.held.entry) < stampOf(b.held.entry) ? -1 : 1))
   if (clock.isAhead(clock.mark)) clock.lower(survey.highest)
@@ -98,10 +98,10 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
 }
 
 /**
- * Estimates the right timestamp of a write whose real time is unknown, by subtracting the clock's current error.
+ * Estimates the right timestamp of a write whose real time is unknown, by subtracting the clock's error.
  * Undefined if the clock is not fast, or if the estimate is still too far in the future.
  */
-function likelyStamp(stamp: bigint, clock: HybridClock): bigint | undefined {
-  const likely = stamp + clock.applied
-  return clock.applied < 0n && !clock.isAhead(likely) ? likely : undefined
+function likelyStamp(stamp: bigint, offset: bigint, clock: HybridClock): bigint | undefined {
+  const likely = stamp + offset
+  return offset < 0n && !clock.isAhead(likely) ? likely : undefined
 }

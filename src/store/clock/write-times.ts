@@ -29,6 +29,8 @@ export class WriteTimes {
   #samples: ClockSample[] = []
   /** The samples whose wall clock was furthest behind and furthest ahead of the uptime. If any is wrong, one of these is. */
   #extremes: ClockSample[] = []
+  /** The clocks at the last correction, which the timestamps of all writes with discarded samples follow. */
+  #corrected: ClockSample | undefined
   #stepMs = STEP_MS
   readonly #unsaved: EngineOp[] = []
 
@@ -99,8 +101,21 @@ export class WriteTimes {
     return right + (isByClock ? after : BigInt(seq - sample.seq))
   }
 
+  /** Estimates what to add to the timestamp of a write without a sample. An earlier correction must not count twice. */
+  likelyOffset(seq: number): bigint {
+    const last = this.#corrected
+    if (last === undefined || seq < last.seq || this.#sampleOf(seq)) return this.#clock.applied
+    return this.#rightTime(last) - last.time
+  }
+
   /** Discards all clock samples, after timestamps have been corrected. */
   clear(): void {
+    const first = this.#corrected ?? this.#samples[0]
+    this.#corrected = first && {
+      seq: first.seq,
+      monotonicMs: this.#elapsedMs(),
+      time: this.#clock.time(),
+    }
     this.#forget(this.#samples)
     this.#samples = []
     this.#extremes = []
