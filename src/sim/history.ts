@@ -13,6 +13,7 @@ import type { World } from './world.ts'
 /** The original of a version whose timestamp was lowered after a clock correction, and when that happened. */
 interface Restamp {
   readonly from: Entry
+  readonly to: Entry
   readonly atMs: number
 }
 
@@ -150,6 +151,13 @@ export class History {
     }
     const floor = this.#floors.get(entry.path)
     if (!floor || compareVersions(entry, floor, sha256) > 0) this.#floors.set(entry.path, entry)
+  }
+
+  /** Returns a write with its lowered timestamp, if its node has corrected that since `sinceMs`. */
+  corrected({ name }: Witness, entry: Entry, sinceMs: number): Entry {
+    const restamp = this.#restamped.get(name)!.get(entry.path)
+    const isLowered = restamp && restamp.atMs >= sinceMs && stampOf(restamp.to) < stampOf(entry)
+    return isLowered ? { ...restamp.to, data: entry.data } : entry
   }
 
   /** Checks a read against the node's disk. */
@@ -403,7 +411,11 @@ export class History {
     const earlier = restamped.get(entry.path)?.from
     // Keep the highest original, since a write may be answered only after several restamps.
     const first = earlier && compareVersions(earlier, before, sha256) > 0
-    restamped.set(entry.path, { from: first ? earlier : before, atMs: this.#world.nowMs })
+    restamped.set(entry.path, {
+      from: first ? earlier : before,
+      to: entry,
+      atMs: this.#world.nowMs,
+    })
   }
 
   /** Requires `entry` to survive in place of its original, if a clock correction has lowered its timestamp. */

@@ -278,7 +278,12 @@ export class Node {
       for (const { entry, changed } of written) {
         if (changed) this.#shared.history.acknowledgedWrite(this, entry!, sinceMs)
       }
-      done(written, commitment)
+      const corrected = written.map((each) =>
+        each.changed
+          ? { ...each, entry: this.#shared.history.corrected(this, each.entry!, sinceMs) }
+          : each,
+      )
+      done(corrected, commitment)
     }
     work().catch((error: unknown) => this.#refused(process, 'commit', error))
   }
