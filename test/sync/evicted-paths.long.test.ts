@@ -162,10 +162,15 @@ test('a shop can delete its old entry under a glob in which another shop evicts'
   const settings = { id: 'other', data: await directory() }
   const other = await startShop(settings)
   await other.state.set('sales/other', 1)
-  await expect.poll(() => office.state.get('sales/other')).toBeTruthy()
+  await other.state.set('sales/booked', { n: 1 })
+  await expect.poll(() => office.state.get('sales/booked')).toBeTruthy()
+  await office.state.patch('sales/booked', { isBooked: true })
   await shop.state.set('sales/later', 1)
   await expect.poll(() => shop.state.keys('sales/*')).toEqual([])
   await other.close()
-  await (await startShop(settings)).state.delete('sales/other')
-  await expect.poll(() => office.state.get('sales/other')).toBeFalsy()
+  const { state } = await startShop(settings)
+  for (const path of ['sales/other', 'sales/booked']) {
+    await state.delete(path)
+    await expect.poll(() => office.state.get(path)).toBeFalsy()
+  }
 })

@@ -1,5 +1,5 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
-import { wholeStamp } from '../../core/members/members.ts'
+import { assignmentsIn, wholeStamp } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
 import type { Cutoff, MergeSource, Withheld } from '../replication.ts'
 import type { StoredVersion } from '../stored-version.ts'
@@ -30,7 +30,9 @@ export function replacesEvicted(
   if (held.data === null || offered.created === held.created) return false
   // After a correction here, the timestamp of the follower's version is no longer known.
   const written = from === peer ? stampOf(held) : held.created
-  const ranges = from === peer ? evicted?.filter(({ isForeign }) => !isForeign) : evicted
+  const { origin, via = origin } = assignmentsIn(held)[0]!.author
+  const ranges =
+    from === peer || via === peer ? evicted?.filter(({ isForeign }) => !isForeign) : evicted
   return (
     (isUndecided || isCutOff(held, ranges, written)) &&
     wholeStamp(offered) > wholeStamp(held) &&
