@@ -14,6 +14,8 @@ export interface KeptVersion {
    * as by a restore, and got only the last of them back.
    */
   readonly gapUntil?: bigint | undefined
+  /** True if the gap is inferred from a delay that may have an ordinary cause. */
+  readonly isGapDoubtful?: boolean
 }
 
 /** The bounds of a page of history. */

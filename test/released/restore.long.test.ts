@@ -67,3 +67,18 @@ test('revert and undo find the gap that a restore under 0.3.0 has left in the hi
   const paths = [{ caveats: ['history-gap'] }, { caveats: [] }]
   expect([code, JSON.parse(stdout)]).toMatchObject([1, { paths }])
 })
+
+test('a restored node undoes a write that a device has delivered late to 0.3.0', async () => {
+  const { createServer } = await releasedBuild('26987e77')
+  const office = await Office.open({ history: { 'prices/*': 20 } }, createServer)
+  const [path, { store }] = ['prices/lamp', office.server]
+  const old = { path, created: store.time() - 120_000_000_000n, updated: 0n }
+  await store.merge([{ ...old, origin: 'office', data: '1' }], { peer: '' })
+  const late = { updated: old.created + 1n, origin: 'client.1', via: 'office', data: '99' }
+  await store.merge([{ ...old, ...late }], { peer: '' })
+
+  await office.restore(await office.backup())
+  const [current] = (await office.state.history(path)).versions
+  await office.state.undo(path, current!.version)
+  expect(await pricesAt(office.server)).toEqual({ [path]: 1 })
+})

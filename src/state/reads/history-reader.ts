@@ -267,7 +267,7 @@ export class HistoryReader {
         kept.entry.members && kept.kind === 'superseded' ? replacedAt(at + 1) : undefined
       if (visible === undefined) continue
       const version = this.#version(visible, kept, before)
-      shown.push(kept.gapUntil ? { precedesGap: true, ...version } : version)
+      shown.push(kept.gapUntil && !kept.isGapDoubtful ? { precedesGap: true, ...version } : version)
     }
     if (first && present !== undefined)
       shown.unshift(this.#version(present, { kind: 'current', keptAt: undefined }, replacedAt(0)))

@@ -89,8 +89,7 @@ export class Archive {
       if (bytes === undefined) continue
       const { marksGaps, ...kept } = unpackKept(place, bytes)
       if (stampOf(kept.entry) < oldest) continue
-      const gapUntil = marksGaps ? undefined : this.#inferGap(kept, next, held)
-      versions.push(gapUntil ? { gapUntil, ...kept } : kept)
+      versions.push(marksGaps ? kept : this.#withInferredGap(kept, next, held))
       characters += kept.entry.data?.length ?? 0
     }
     const page: HistoryPage = { current: currentOf(held), versions }
@@ -98,14 +97,18 @@ export class Archive {
   }
 
   /**
-   * Finds the end of a gap that an earlier release has not marked: in a restored store, a write of this node has
-   * replaced the version long after it was made. A device's late write looks the same.
+   * Marks a gap that an earlier release has not marked: in a restored store, a write of this node has
+   * replaced the version long after it was made.
    */
-  #inferGap(kept: KeptVersion, end: number, held: StoredVersion | undefined): bigint | undefined {
-    if (this.#node.beganEmpty || kept.kind !== 'superseded') return undefined
+  #withInferredGap(kept: KeptVersion, end: number, held: StoredVersion | undefined): KeptVersion {
+    if (this.#node.beganEmpty || kept.kind !== 'superseded') return kept
     const successor = this.#nextSuperseded(kept, end) ?? currentOf(held)
     const write = successor && returnedWrite(this.#node.nodeId, successor, kept.entry)
-    return write && kept.keptAt - write.stamp > RETURN_DELAY_NS ? write.stamp : undefined
+    if (!write || kept.keptAt - write.stamp <= RETURN_DELAY_NS) return kept
+    // A device's write and the tombstones of a large delete are stored late without any restore.
+    const mayBeLate = write.author.via !== undefined || successor.data === null
+    const isFromPeer = successor === held?.entry && held.from !== ''
+    return { gapUntil: write.stamp, isGapDoubtful: mayBeLate && !isFromPeer, ...kept }
   }
 
   #nextSuperseded({ entry, place }: KeptVersion, end: number): Entry | undefined {
