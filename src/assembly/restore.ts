@@ -23,7 +23,7 @@ import {
   MANIFEST_FILE,
   RECORDS_FILE,
 } from '../server/backup/backup.ts'
-import { mayHaveFollowers } from '../server/backup/followers.ts'
+import { mayHaveFollowers, scheduleEvictionCheck } from '../server/backup/followers.ts'
 import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'
 import { lockDirectory } from '../store/sqlite/lock.ts'
 
@@ -65,7 +65,7 @@ export async function restoreNode(
   try {
     makePrivateDirectory(data)
     await rm(building, { recursive: true, force: true })
-    const { hasFollowers } = await restoreRecords(file, building, progress)
+    const { hasFollowers } = await restoreRecords(file, manifest, building, progress)
     // Only the owner can change the mode of a directory. A restore by another user works without that.
     await chmod(data, PRIVATE_DIRECTORY).catch(() => undefined)
     const unlock = await lockDirectory(data)
@@ -88,6 +88,7 @@ export async function restoreNode(
 
 async function restoreRecords(
   file: string,
+  { taken }: BackupManifest,
   building: string,
   progress: BackupProgress,
 ): Promise<{ hasFollowers: boolean }> {
@@ -112,6 +113,7 @@ async function restoreRecords(
     // A new epoch keeps peers from trusting their old positions in this store.
     const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
     await store.renewEpoch()
+    await scheduleEvictionCheck(store, Date.parse(taken))
     for (const plugin of plugins) await plugin.restored?.(engines)
     const hasFollowers = await mayHaveFollowers(store)
     await store.close()

@@ -131,10 +131,12 @@ function emptyStart({ nodeId: node, beganEmpty }: SyncStatus): Finding[] {
 }
 
 function lacksEvicted({ nodeId: node, lacksEvicted = [] }: SyncStatus): Finding[] {
-  return lacksEvicted.map(({ peer, path }) => ({
+  return lacksEvicted.map(({ peer, path, isInferred }) => ({
     ...{ kind: 'lacks-evicted', urgency: 'now', node, paths: [path] },
     command: 'skerry recover --done',
-    says: `lacks entries that ${peer} has evicted, up to ${path}.`,
+    says: isInferred
+      ? `may lack entries of ${path} that ${peer} has evicted, since its backup is older than those.`
+      : `lacks entries that ${peer} has evicted, up to ${path}.`,
     advice:
       'It has gone back to an older backup, or lost its data, and only a newer backup or its previous data directory has them, with their files. Export all entries here, start this node on that data, and import the export. Only then accept the data as it is.',
   }))

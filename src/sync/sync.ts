@@ -35,7 +35,7 @@ import { Partials } from './parts/partials.ts'
 import { DEFAULT_PARTS_FROM } from './parts/sender.ts'
 import { type KnownPeer, KnownPeers } from './peers/known.ts'
 import { NO_UNLINKED_PEERS } from './peers/unlinked.ts'
-import type { Evicted, FeatureMessage, Hello, NodeMessage } from './protocol/messages.ts'
+import type { FeatureMessage, Hello, NodeMessage } from './protocol/messages.ts'
 import { offerToOthers } from './protocol/sharing.ts'
 import type { Channel } from './protocol/transport.ts'
 import { EmptyStart } from './recover/empty-start.ts'
@@ -98,6 +98,7 @@ export class Sync {
   readonly #evictor: LocalEvictor
   readonly #confirmations: Confirmations
   readonly #oneRecoveryAtATime = serial()
+  readonly #oneGapCheckAtATime = serial()
   /** The store's sequence number before each write that may wait for other nodes, oldest first. */
   readonly #awaited = new Set<{ readonly seq: number }>()
   readonly #admission: Admission
@@ -436,12 +437,13 @@ export class Sync {
       this.leadership.receive(link, message).catch(link.close)
     else if (message.kind === 'confirm') return this.#confirmations.confirm(link, message)
     else if (message.kind === 'confirmed') this.#evictor.confirmed(link, message)
-    else if (message.kind === 'evicted') return this.#checkEvicted(link, message)
+    else if (message.kind === 'evicted')
+      return this.#checkEvicted(() => this.#confirmations.check(link, message))
     else return Promise.all(this.#extensions.map((one) => one.receive(link, message))).then()
   }
 
-  async #checkEvicted(link: Link, evicted: Evicted): Promise<void> {
-    if (await this.#confirmations.check(link, evicted)) this.fleet.gossip.changed()
+  async #checkEvicted(revealsGap: () => Promise<boolean>): Promise<void> {
+    if (await this.#oneGapCheckAtATime(revealsGap)) this.fleet.gossip.changed()
   }
 
   #addDialer({ urls, leads, offer }: DialedNode): void {
@@ -532,7 +534,10 @@ export class Sync {
     if (nodes.length > 0) link.wire.send({ kind: 'forget', nodes })
     for (const part of [this.#evictor, this.leadership, ...this.#extensions])
       part.opened(link).catch(link.close)
-    const { keys } = link.session!
+    const { keys, evictedByPeer } = link.session!
+    this.#checkEvicted(() => this.#confirmations.checkRestore(peer, evictedByPeer)).catch(
+      link.close,
+    )
     const clockOffsetMs = link.clockOffsetMs ?? 0
     this.#emit({ type: 'linked', peer, url: dialer?.url, keys, clockOffsetMs })
   }

@@ -119,3 +119,35 @@ test('recover --done is refused after an import of one glob of two, and says wha
   const { code, stderr } = await office.ask('recover', '--done')
   expect([code, stderr]).toEqual([0, expect.stringMatching(/evicted by shop.*can't be checked/)])
 })
+
+test.each(['a partial import', 'a new machine for the shop'])(
+  'a restore to before evicted entries is reported once, also after %s',
+  async (event) => {
+    const office = await Office.open()
+    const settings = { data: scratchDir(), evict: { [SALES]: '1s' } }
+    const shop = await office.shop('shop', settings)
+    await office.saysSoon(ALL_IS_WELL)
+    const older = await office.backup()
+    for (let i = 0; i < 10; i++) await shop.state.set(`sales/shop/${i}`, i)
+    await expect.poll(() => shop.state.keys(SALES)).toEqual([])
+    await shop.close()
+    const part = join(scratchDir(), 'part.ndjson')
+    await office.state.delete('sales/shop/0')
+    await office.ask('export', part)
+    const data = await office.restore(older)
+    if (event === 'a partial import') await office.ask('import', part)
+    else settings.data = scratchDir()
+
+    await office.shop('shop', settings)
+    await office.saysSoon(/may lack entries of sales.shop.\* that shop has evicted/)
+    expect((await office.ask('recover', '--done')).stderr).toContain("can't be checked")
+    await office.start(data)
+    await office.saysSoon(ALL_IS_WELL)
+  },
+)
+
+test('a restore to after the evicted entries reports nothing', async () => {
+  const { office, newer } = await afterEviction()
+  await office.restore(newer)
+  await office.saysSoon(ALL_IS_WELL)
+})

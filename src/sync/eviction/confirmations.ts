@@ -5,6 +5,8 @@ import { untilDone } from '../../core/once.ts'
 import { matches } from '../../core/path.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { withheldVersions } from '../../store/reading.ts'
+import type { EvictedRange } from '../../store/replication.ts'
+import type { Store } from '../../store/store.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 import { flag, list, namedVersion, optional, record, stamp, text } from '../protocol/fields.ts'
@@ -14,7 +16,10 @@ import {
   MAX_CONFIRMED,
   type NamedVersion,
 } from '../protocol/messages.ts'
-import { DurableMap } from '../protocol/records.ts'
+import { DurableMap, readDecodedNote } from '../protocol/records.ts'
+
+/** The prefix of the notes that hold a backup's time, for each follower that has not linked since its restore. */
+const RESTORED = 'restored to/'
 
 /** The evidence that this node has gone back to a time before entries that a follower has evicted. */
 export interface EvictedGap {
@@ -23,6 +28,8 @@ export interface EvictedGap {
   readonly path: string
   /** When that was written, in Unix milliseconds. */
   readonly writtenMs: number
+  /** True if only the backup's time shows the gap. `path` is then a glob. */
+  readonly isInferred?: true
 }
 
 /** An evicted entry that this node has not got back, or has got back without its files. */
@@ -36,6 +43,7 @@ interface Noted extends NamedVersion {
   readonly isAccepted: boolean
   /** The other missing versions that the follower has named. It names some of each glob. */
   readonly others?: readonly NamedVersion[] | undefined
+  readonly isInferred?: boolean | undefined
 }
 
 const NOTED = record<Noted>({
@@ -43,7 +51,20 @@ const NOTED = record<Noted>({
   stamp,
   isAccepted: flag,
   others: optional(list(namedVersion)),
+  isInferred: optional(flag),
 })
+
+/** Saves the backup's time in a store that was just restored, for {@link Confirmations.checkRestore}. */
+export async function noteRestore(
+  store: Store,
+  peers: readonly string[],
+  takenMs: number,
+): Promise<void> {
+  const times = new DurableMap(store, RESTORED, stamp)
+  await times.load()
+  const added = peers.filter((peer) => !times.has(peer))
+  if (added.length > 0) await times.write(added.map((peer) => [peer, BigInt(takenMs) * NS_PER_MS]))
+}
 
 /** The leader's side of eviction: confirms that it holds a follower's entries, and notices if it lacks evicted ones. */
 export class Confirmations {
@@ -62,8 +83,10 @@ export class Confirmations {
 
   /** The gaps that no operator has accepted yet. */
   get gaps(): EvictedGap[] {
-    return [...this.#gaps].flatMap(([peer, { path, stamp, isAccepted }]) =>
-      isAccepted ? [] : { peer, path, writtenMs: Number(stamp / NS_PER_MS) },
+    return [...this.#gaps].flatMap(([peer, { path, stamp, isAccepted, isInferred }]) =>
+      isAccepted
+        ? []
+        : { peer, path, writtenMs: Number(stamp / NS_PER_MS), ...(isInferred && { isInferred }) },
     )
   }
 
@@ -86,6 +109,25 @@ export class Confirmations {
       if (entry?.data && !unsure.has(entry.path) && (await this.#hasFiles(entry))) held.push(at)
     }
     link.wire.send({ kind: 'confirmed', id, held })
+  }
+
+  /**
+   * Compares the first ranges that a follower announces after a restore with the backup's time. {@link check} is not
+   * enough: a new machine names no versions, and an import may have brought back just those. Resolves to true for a gap.
+   */
+  async checkRestore(peer: string, ranges: readonly EvictedRange[]): Promise<boolean> {
+    const { store } = this.#context
+    const taken = await readDecodedNote(store, RESTORED + peer, stamp)
+    if (taken === undefined) return false
+    await this.load()
+    const later = ranges.find((range) => !range.isForeign && range.stamp > taken)
+    const isNew = later !== undefined && this.#gaps.get(peer)?.isAccepted !== false
+    if (isNew) {
+      const gap = { path: later.glob, stamp: later.stamp, others: [] }
+      await this.#gaps.save(peer, { ...gap, isAccepted: false, isInferred: true })
+    }
+    await store.saveNotes([{ name: RESTORED + peer }])
+    return isNew
   }
 
   /** Looks for the last versions that a follower has evicted. Resolves to true if that reveals a new gap. */
@@ -156,7 +198,7 @@ export class Confirmations {
 }
 
 function versionsOf(gap: Noted): NamedVersion[] {
-  return [gap, ...(gap.others ?? [])]
+  return gap.isInferred ? [] : [gap, ...(gap.others ?? [])]
 }
 
 function assertFew({ length }: readonly NamedVersion[]): void {
