@@ -77,15 +77,19 @@ export async function changeAccounts<T>(
   change: (accounts: Accounts) => T,
 ): Promise<T> {
   const { editAccounts } = await import('../../features/people/server/accounts/files.ts')
-  const { result, after } = await editAccounts(tokenFile, (accounts) => {
-    const mayUpgrade = upgradeFile ?? isUpgraded(accounts.file)
-    const result = change(accounts)
-    if (!mayUpgrade && isUpgraded(accounts.file))
-      throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, UPGRADE_ADVICE)
-    const { revision } = accounts.file
-    if (revision !== undefined) accounts.file = { ...accounts.file, revision: revision + 1 }
-    return { result, after: accounts.file }
-  })
+  const { result, after } = await editAccounts(
+    tokenFile,
+    (accounts) => {
+      const mayUpgrade = upgradeFile ?? isUpgraded(accounts.file)
+      const result = change(accounts)
+      if (!mayUpgrade && isUpgraded(accounts.file))
+        throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, UPGRADE_ADVICE)
+      const { revision } = accounts.file
+      if (revision !== undefined) accounts.file = { ...accounts.file, revision: revision + 1 }
+      return { result, after: accounts.file }
+    },
+    (message) => process.stderr.write(`Warning: ${message}.\n`),
+  )
   // A revision shows that a newer node reads the file.
   if (isUpgraded(after) && after.revision === undefined) {
     process.stderr.write(

@@ -66,6 +66,14 @@ test('an id stays retired after a removal by hand, and is given back only on req
   await expect(hire(path, { name: 'eve', id: '*' })).rejects.toThrow('an id has none of')
 })
 
+test('the first edit of a file with users but no state says how to retire former names', async () => {
+  const { path } = await tokenFileWith({ people: [sam, await person('ada')] })
+  expect((await skerry(path, 'person remove sam')).stderr).toContain(`"usedIds" in ${path}.state`)
+  await writeFile(`${path}.state`, JSON.stringify({ usedIds: ['sam', 'ada', 'zoe'] }))
+  expect((await skerry(path, 'person remove ada')).stderr).not.toContain('usedIds')
+  expect(await hire(path, { name: 'zoe' })).toBe('zoe-2')
+})
+
 test('the state file has the mode of the token file, and is not overwritten when damaged', async () => {
   const { path } = await tokenFileWith({ people: [sam] })
   await chmod(path, 0o640)

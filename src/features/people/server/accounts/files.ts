@@ -13,10 +13,15 @@ import { readState, stateFileOf } from './state.ts'
 
 /**
  * Edits a token file and its state, or creates them. Nothing is written if the file is invalid before or after.
+ * @param warn called if the file has users but no state, as after an upgrade or a partial restore
  * @returns what `change` returns
  * @throws SKERRY_TOKEN_FILE_UNCHANGED, SKERRY_TOKEN_FILE_BUSY, SKERRY_FILE_FAILED, and the SkerryErrors of `change`
  */
-export async function editAccounts<T>(path: string, change: (accounts: Accounts) => T): Promise<T> {
+export async function editAccounts<T>(
+  path: string,
+  change: (accounts: Accounts) => T,
+  warn?: (message: string) => void,
+): Promise<T> {
   try {
     const target = existsSync(path) ? await realpath(path) : path
     return await withLock(target, async (assertHeld) => {
@@ -31,12 +36,20 @@ export async function editAccounts<T>(path: string, change: (accounts: Accounts)
       if (stateText !== textOf(state)) texts.set(stateFileOf(target), stateText)
       texts.set(target, textOf(accounts.file))
       await replaceAll(texts, original, assertHeld)
+      if (state.usedIds.length === 0 && file.people?.length) warn?.(formerUsersWarning(target))
       return result
     })
   } catch (error) {
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'FILE_FAILED', path, messageOf(error))
   }
+}
+
+function formerUsersWarning(tokenFile: string): string {
+  return (
+    'there is no record of the users who were removed before now, so a newcomer with such a name would inherit ' +
+    `their data: add those names to "usedIds" in ${stateFileOf(tokenFile)}`
+  )
 }
 
 function applyChange<T>(path: string, accounts: Accounts, change: (accounts: Accounts) => T): T {

@@ -4,6 +4,7 @@ import { NS_PER_MS } from '../../../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../../core/errors.ts'
 import { fileSignature } from '../../../../server/access/watch.ts'
 import type { NodeContext } from '../../../../server/feature.ts'
+import { warnOperator } from '../../../../server/log.ts'
 import type { Authentication } from '../../../../server/tokens/authentication.ts'
 import type { TokenFile } from '../../../../server/tokens/schema.ts'
 import type { Accounts } from '../accounts/accounts.ts'
@@ -70,14 +71,18 @@ export class ManagedFile {
       await this.#context.store.catchUp?.()
       // A full data disk must not prevent a removal. The revision is then published later.
       await revision.sync().catch(failed)
-      const result = await editAccounts(this.#path, (accounts) => {
-        const { revision: current = 0 } = this.#unlessOutdated(accounts.file)
-        accounts.file = {
-          ...accounts.file,
-          revision: current - (current % REVISION_STEP) + REVISION_STEP,
-        }
-        return change(accounts)
-      })
+      const result = await editAccounts(
+        this.#path,
+        (accounts) => {
+          const { revision: current = 0 } = this.#unlessOutdated(accounts.file)
+          accounts.file = {
+            ...accounts.file,
+            revision: current - (current % REVISION_STEP) + REVISION_STEP,
+          }
+          return change(accounts)
+        },
+        (message) => warnOperator(this.#context.options.logger, {}, message),
+      )
       await authentication.refresh()
       await revision.sync().catch(failed)
       return result
