@@ -24,6 +24,16 @@ test.each([
   await node.logs(`info  stopping reason=${signal} drainMs=${drainMs}\n`)
 })
 
+test.each([
+  [[], true],
+  [['--insecure'], false],
+])('with the flags %j, a node logs that authentication is off: %s', async (flags, isLogged) => {
+  const node = new SkerryCommand([...SERVE, ...flags])
+  await node.firstLine()
+  node.kill('SIGINT')
+  expect((await node.ending()).stderr.includes('authentication is off')).toBe(isLogged)
+})
+
 test('a node stops when the process that forked it is gone', async () => {
   const node = fork(MAIN, [...SERVE, '--json'], {
     ...{ silent: true, execArgv: [] },

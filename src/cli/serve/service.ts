@@ -33,6 +33,7 @@ export async function serve(settings: Settings): Promise<void> {
   try {
     announce({ ...settings, data }, server)
     logger.info({ url: server.url, id: server.id }, 'serving')
+    noteIfOpen(settings, logger)
     const drain = await stop
     if (drain > 0) await server.drain(drain)
   } finally {
@@ -58,6 +59,15 @@ export function nodeOptions(settings: Settings): ServerOptions {
   const passed = Object.entries(settings).filter(([name]) => !(name in commandOptions))
   const options: ServerOptions = Object.fromEntries(passed)
   return plugins.reduce((sofar, plugin) => plugin.fromCommand?.(sofar) ?? sofar, options)
+}
+
+/** A node can't detect every proxy, nor any tunnel, so it can't wait for one before it says this. */
+function noteIfOpen(settings: Settings, logger: Logger): void {
+  if (settings.tokenFile || settings.jwks || settings.insecure || settings.static) return
+  logger.info(
+    {},
+    'authentication is off: set --token-file or --jwks before a proxy or tunnel lets others reach this node',
+  )
 }
 
 function announce({ json, memory, data }: Settings, { url, id, store }: Server): void {
