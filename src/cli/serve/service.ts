@@ -63,7 +63,8 @@ export function nodeOptions(settings: Settings): ServerOptions {
 
 /** A node can't detect every proxy, nor any tunnel, so it can't wait for one before it says this. */
 function noteIfOpen(settings: Settings, logger: Logger): void {
-  if (settings.tokenFile || settings.jwks || settings.insecure || settings.static) return
+  const { tokenFile, jwks, jwt, insecure } = settings
+  if (tokenFile || jwks || jwt || insecure || settings.static) return
   logger.info(
     {},
     'authentication is off: set --token-file or --jwks before a proxy or tunnel lets others reach this node',
