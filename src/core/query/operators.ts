@@ -165,3 +165,11 @@ export function testOf(operator: keyof Operators, operands: readonly Key[], memb
     return isNegative
   }
 }
+
+/** Makes the test of a permission's condition. There, `ne` and `notIn` also fail for an array with an excluded element. */
+export const permissionTestOf: typeof testOf = (operator, operands, member) => {
+  const holds = testOf(operator, operands, member)
+  if (!OPERATORS[operator].isNegative) return holds
+  const hasExcluded = has.test(operands, member)
+  return (key, fields) => holds(key, fields) && !(fields.whole && hasExcluded(key, fields))
+}

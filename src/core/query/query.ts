@@ -68,11 +68,12 @@ export class Query {
   readonly members: readonly string[]
   readonly #collation: TextOrder | undefined
 
-  constructor(options: QueryOptions, refuse: Refuse) {
+  /** @param makeTest gives the operators their meaning, which differs in a permission */
+  constructor(options: QueryOptions, refuse: Refuse, makeTest = testOf) {
     assertOptions(options, refuse)
     const { where = {}, orderBy, order, limit = Infinity, anyOf = [] } = options
     this.options = options
-    const { clauses, branches } = conditionsOf(where, refuse)
+    const { clauses, branches } = conditionsOf(where, refuse, makeTest)
     this.clauses = clauses
     this.branches = branches
     this.allClauses = clauses.concat(...(branches ?? []), ...anyOf.map((one) => one.allClauses))
@@ -199,11 +200,12 @@ function collationIn({ collate, orderBy }: QueryOptions, refuse: Refuse): TextOr
   return collation(collate) ?? refuse('collate', collate, 'use a language such as de, or time')
 }
 
-function conditionsOf(where: unknown, refuse: Refuse) {
+function conditionsOf(where: unknown, refuse: Refuse, makeTest: typeof testOf) {
   if (!isRecord(where)) refuse('where', where, 'use an object with conditions by member')
   const { $or: given, ...others } = where
   // With anything but a list, `$or` names a field of the data.
-  if (!Array.isArray(given)) return { clauses: clausesOf(where, refuse), branches: undefined }
+  if (!Array.isArray(given))
+    return { clauses: clausesOf(where, refuse, makeTest), branches: undefined }
   if (given.length > MAX_BRANCHES)
     refuse('where.$or', `${given.length} branches`, `use at most ${MAX_BRANCHES}`)
   const branches = Array.from(given, (branch: unknown) => {
@@ -211,23 +213,32 @@ function conditionsOf(where: unknown, refuse: Refuse) {
       refuse('where.$or', branch, 'give each branch as an object with at least one condition')
     if (Array.isArray(branch['$or']))
       refuse('where.$or', branch, 'a branch takes no $or; list its branches beside the others')
-    return clausesOf(branch, refuse)
+    return clausesOf(branch, refuse, makeTest)
   })
-  return { clauses: clausesOf(others, refuse), branches }
+  return { clauses: clausesOf(others, refuse, makeTest), branches }
 }
 
-function clausesOf(where: Record<string, unknown>, refuse: Refuse): Clause[] {
+function clausesOf(
+  where: Record<string, unknown>,
+  refuse: Refuse,
+  makeTest: typeof testOf,
+): Clause[] {
   const clauses = Object.entries(where).flatMap(([member, given]) => {
     assertMember('where', member, refuse)
     const operators = Object.entries(isRecord(given) ? given : { eq: given })
     if (operators.length === 0) refuse(`where.${member}`, '{}', 'give it a value or an operator')
-    return operators.map(([operator, operand]) => clauseOf(member, operator, operand, refuse))
+    return operators.map((condition) => clauseOf(member, condition, refuse, makeTest))
   })
   if (clauses.length <= MAX_CONDITIONS) return clauses
   return refuse('where', `${clauses.length} conditions`, `use at most ${MAX_CONDITIONS}`)
 }
 
-function clauseOf(member: string, word: string, given: unknown, refuse: Refuse): Clause {
+function clauseOf(
+  member: string,
+  [word, given]: [string, unknown],
+  refuse: Refuse,
+  makeTest: typeof testOf,
+): Clause {
   const name = `where.${member}`
   if (!Object.hasOwn(OPERATORS, word)) {
     if (member === '$or') refuse(name, word, 'give it a list of branches')
@@ -252,7 +263,7 @@ function clauseOf(member: string, word: string, given: unknown, refuse: Refuse):
     }
     return keyOf(value)
   })
-  return { member, operator, operands, holds: testOf(operator, operands, member) }
+  return { member, operator, operands, holds: makeTest(operator, operands, member) }
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

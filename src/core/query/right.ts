@@ -1,4 +1,5 @@
-import type { Query } from './query.ts'
+import { permissionTestOf } from './operators.ts'
+import { Query, type QueryOptions, type Refuse } from './query.ts'
 
 /** The verbs that a right with `where` or `fields` can have. */
 export type DataVerb = 'read' | 'write' | 'delete'
@@ -11,4 +12,9 @@ export interface ConditionalRight {
   readonly scope: Query
   /** The fields that a write may name, each as the names that lead to it; undefined for any write. */
   readonly fields: readonly (readonly string[])[] | undefined
+}
+
+/** Makes the query that accepts the entries to which a permission applies. */
+export function scopeOf(options: Pick<QueryOptions, 'within' | 'where'>, refuse: Refuse): Query {
+  return new Query(options, refuse, permissionTestOf)
 }

@@ -1,6 +1,7 @@
 import { pack, readText, unpack } from '../../core/codec.ts'
 import { type Env, randomId } from '../../core/env.ts'
-import { Query, type QueryOptions } from '../../core/query/query.ts'
+import type { Query, QueryOptions } from '../../core/query/query.ts'
+import { scopeOf } from '../../core/query/right.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { serial } from '../../core/serial.ts'
 import type { Note, Store } from '../../store/store.ts'
@@ -49,7 +50,7 @@ export interface Fact {
 }
 
 export function queriesOf(scopes: Fact['scopes'] = []): Query[] {
-  return scopes.map((options) => new Query(options, invalidRange))
+  return scopes.map((options) => scopeOf(options, invalidRange))
 }
 
 /** Names the bytes of a file that failed its check. They stay in the volume until it is replaced or collected. */

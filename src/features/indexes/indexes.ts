@@ -114,7 +114,8 @@ export class Indexes implements SecondaryIndexes {
     const found = matchingRows(glob, query, rows, rows.candidates(query, members).rows)
     if (!isCovered) return this.#read(glob, found, (entry) => visitor(entry, fieldsOf(entry)))
     // A row lacks the values inside arrays, so such an entry is read.
-    const inner = [...members, ...needed.filter(isNested)]
+    const ofPermissions = query.options.anyOf?.flatMap((scope) => scope.members) ?? []
+    const inner = [...members, ...needed.filter(isNested), ...ofPermissions]
     function* unread(): Generator<Position | undefined> {
       for (const row of found) {
         const fields = row && rows.fieldsOf(row)

@@ -2,8 +2,7 @@ import { excerpt } from '../../core/errors/excerpt.ts'
 import { PATH } from '../../core/query/key.ts'
 import { isMember, isOwnTime, namesOf } from '../../core/query/member.ts'
 import type { Where } from '../../core/query/options.ts'
-import { Query } from '../../core/query/query.ts'
-import type { ConditionalRight } from '../../core/query/right.ts'
+import { type ConditionalRight, scopeOf } from '../../core/query/right.ts'
 import { isObject } from '../../core/value.ts'
 import type { Verb } from '../access/access.ts'
 
@@ -38,7 +37,7 @@ export function conditionalRight(
   if (fields !== undefined && !verbs.includes('write'))
     throw new Error("'fields' limits writes and hides nothing, so it needs the verb 'write'")
   const filler = new Filler(subject)
-  const scope = new Query({ within: paths, where: filler.where(where ?? {}) }, refuse)
+  const scope = scopeOf({ within: paths, where: filler.where(where ?? {}) }, refuse)
   if (where !== undefined && scope.allClauses.length === 0)
     throw new Error("'where' has no condition; leave it out to grant all entries")
   const time = scope.members.find(isOwnTime)

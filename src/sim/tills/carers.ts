@@ -1,8 +1,7 @@
 import { Client } from '../../client/client.ts'
 import type { AnyClientOptions } from '../../client/options.ts'
 import type { Where } from '../../core/query/options.ts'
-import { Query } from '../../core/query/query.ts'
-import type { ConditionalRight, DataVerb } from '../../core/query/right.ts'
+import { type ConditionalRight, type DataVerb, scopeOf } from '../../core/query/right.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { Cluster } from '../cluster.ts'
 import { Process } from '../process.ts'
@@ -40,7 +39,7 @@ interface Visit {
 function rightsOf(user: string, verb: DataVerb): ConditionalRight[] {
   const right = (where: Where): ConditionalRight => ({
     paths: [GLOB],
-    scope: new Query({ within: [GLOB], where }, invalidRange),
+    scope: scopeOf({ within: [GLOB], where }, invalidRange),
     fields: [['reports', user]],
   })
   const own = right({ carer: user })

@@ -15,13 +15,13 @@ const idsOf = async (client: Client, options = {}) =>
   Object.keys(dataOf(await client.list('visits/*', options))).sort()
 
 /** A node at which Ada's right has a condition. `limit` replaces that. */
-async function office() {
+async function office(first: object = { carer: '{sub}' }) {
   const tokenFile = `${scratchDir()}/tokens.json`
   const limit = (where: object | undefined) => {
-    const rights = [{ verbs: ['read', 'write'], paths: ['visits/*'], where }]
+    const rights = [{ verbs: ['read', 'write', 'delete'], paths: ['visits/*'], where }]
     return writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
   }
-  await limit({ carer: '{sub}' })
+  await limit(first)
   const node = await runningNode({ tokenFile, index: { 'visits/*': ['carer'] } })
   return { node, state: node.state, limit }
 }
@@ -116,6 +116,16 @@ test('a cached entry that is not kept goes at the next connection once it is rev
   expect(await idsOf(await device.visit(node))).toEqual(['a', 'b'])
   await device.start()
   await state.patch('visits/b', { carer: 'bob' })
+  await device.visit(node)
+  expect(await idsOf(await device.start())).toEqual(['a'])
+})
+
+test('an entry leaves the device when its user joins an array that the permission excludes', async () => {
+  const { node, state } = await office({ blocked: { ne: '{sub}' } })
+  for (const id of ['a', 'b']) await state.set(`visits/${id}`, { blocked: ['bob'] })
+  const device = tablet({ token, keep: ['visits/*'] })
+  expect(await idsOf(await device.visit(node))).toEqual(['a', 'b'])
+  await state.patch('visits/b', { blocked: ['bob', 'ada'] })
   await device.visit(node)
   expect(await idsOf(await device.start())).toEqual(['a'])
 })

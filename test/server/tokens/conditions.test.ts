@@ -83,6 +83,43 @@ test('rights combine by or, also with a plain right on a part of the glob', asyn
   expect(names(await client().list('*/*', { readable: true, limit: 2 }))).toBe('sample pool')
 })
 
+test.each([
+  { field: 'blocked', condition: { ne: '{sub}' }, isIndexed: false },
+  { field: 'blocked', condition: { notIn: ['all', '{sub}'] }, isIndexed: true },
+  { field: 'acl.blocked', condition: { ne: '{sub}' }, isIndexed: true },
+])('a permission excludes an array by any element: %j', async ({ field, condition, isIndexed }) => {
+  const { node, state, client, ask } = await office(
+    [{ verbs: ['read', 'write', 'delete'], paths: ['posts/*'], where: { [field]: condition } }],
+    isIndexed ? { index: { 'posts/*': [field] } } : {},
+  )
+  const post = (blocked: unknown) => ({ blocked, acl: { blocked } })
+  const posts = { listed: ['bob', 'ada'], named: 'ada', empty: [], others: ['bob'] }
+  for (const [id, blocked] of Object.entries(posts)) await state.set(`posts/${id}`, post(blocked))
+  const ada = client()
+  const watch = ada.watch('posts/*')
+  await expect.poll(() => names(watch.value)).toBe('others empty')
+  expect(names(await ada.list('posts/*'))).toBe('others empty')
+  expect(await ada.count('posts/*')).toMatchObject({
+    count: 2,
+    source: isIndexed ? 'index' : 'scan',
+  })
+  expect(await ada.get('posts/listed')).toBeNull()
+  await expect(ada.patch('posts/listed', post([]))).rejects.toMatchObject({ status: 403 })
+  await expect(ada.delete('posts/listed')).rejects.toMatchObject({ status: 403 })
+  // A query takes an array as one value.
+  const where = { [field]: { ne: 'bob' } }
+  expect(names(await ada.list('posts/*', { where }))).toBe('others empty')
+
+  const photo = await node.putFile(new Blob(['photo']))
+  await state.patch('posts/listed', { photo })
+  await ada.patch('posts/empty', { photo })
+  expect((await ask('GET', `_skerry/files/posts/empty?file=${photo.$file}`)).text).not.toBe('photo')
+
+  await state.patch('posts/others', post(['bob', 'ada']))
+  await state.patch('posts/listed', post(['bob']))
+  await expect.poll(() => names(watch.value)).toBe('empty listed')
+})
+
 test('a condition tests the stored field that a read filter hides', async () => {
   const read = (_path: string, entry: { data: unknown }) => ({ ...entry, data: { shown: true } })
   const { state, client } = await office([OWN], {
