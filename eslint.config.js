@@ -56,6 +56,22 @@ const library = {
   },
 }
 
+const commands = {
+  files: ['src/cli/**/*.ts'],
+  ignores: ['src/cli/output.ts'],
+  rules: {
+    'no-console': 'error',
+    'no-restricted-syntax': [
+      'error',
+      ...houseSyntax,
+      {
+        selector: 'MemberExpression[object.property.name=/^std(out|err)$/][property.name="write"]',
+        message: 'Use writeOut or writeErr of cli/output.ts, which escape control characters.',
+      },
+    ],
+  },
+}
+
 const purity = {
   files: pure.include.map((folder) => `${fromRoot(folder)}/**/*.ts`),
   ignores: pure.exclude.map(fromRoot),
@@ -166,6 +182,7 @@ export default defineConfig([
   { ignores: ['dist/', 'coverage/'] },
   everywhere,
   library,
+  commands,
   purity,
   clientPurity,
   simulation,

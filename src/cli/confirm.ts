@@ -1,4 +1,5 @@
 import { skerryError } from '../core/errors.ts'
+import { writeErr } from './output.ts'
 
 export const YES_FLAG = ['--yes', 'on a terminal, do not ask first'] as const
 
@@ -13,7 +14,7 @@ export function canAsk({ yes }: { readonly yes?: true | undefined }): boolean {
  */
 export async function confirm(question: string): Promise<void> {
   const { createInterface } = await import('node:readline')
-  process.stderr.write(`${question} [y/N] `)
+  writeErr(`${question} [y/N] `)
   // The terminal itself edits the line, and ends the process at Ctrl-C.
   const lines = createInterface({ input: process.stdin, terminal: false })
   const answer = await lines[Symbol.asyncIterator]().next()

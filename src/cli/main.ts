@@ -4,12 +4,13 @@ import { failureOf } from './failure.ts'
 import { fileFailure } from './file.ts'
 import { writeCompletely } from './file-output.ts'
 import { runCommand } from './program.ts'
+import { writeErr } from './output.ts'
 
 writeCompletely(process.stdout)
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   // The reader of the output may end first, as `head` does.
   if (error.code === 'EPIPE') return
-  process.stderr.write(`${failureOf(fileFailure('the output', error), 'skerry').line}\n`)
+  writeErr(`${failureOf(fileFailure('the output', error), 'skerry').line}\n`)
   process.exit(1)
 })
 

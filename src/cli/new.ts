@@ -4,6 +4,7 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { skerryError } from '../core/errors.ts'
 import { fileFailure } from './file.ts'
+import { writeOut } from './output.ts'
 
 export function addNew(program: Command): void {
   program
@@ -15,9 +16,7 @@ export function addNew(program: Command): void {
       await create(starter, dir).catch((error: unknown) => {
         throw fileFailure(dir, error)
       })
-      process.stdout.write(
-        `The ${starter} is in ${dir}. Run there:\n\n  npm install\n  npm start\n`,
-      )
+      writeOut(`The ${starter} is in ${dir}. Run there:\n\n  npm install\n  npm start\n`)
     })
 }
 

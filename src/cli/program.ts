@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { createRequire } from 'node:module'
 import { failureOf } from './failure.ts'
 import { addCommands } from './commands.ts'
+import { writeErr } from './output.ts'
 
 /**
  * Runs the command named by the arguments. A failure becomes a line on stderr and the exit code.
@@ -15,7 +16,7 @@ export async function runCommand(typed: readonly string[], main: string): Promis
     await program.parseAsync(args, { from: 'user' })
   } catch (thrown) {
     const { exitCode, line } = failureOf(thrown, nameOf(program, args))
-    if (line !== undefined) process.stderr.write(`${line}\n`)
+    if (line !== undefined) writeErr(`${line}\n`)
     process.exitCode = exitCode
   }
 }

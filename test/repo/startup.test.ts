@@ -8,7 +8,7 @@ import { importGraph, loadedWith } from './sources.ts'
 // that calls `skerry get` in a loop. These tests hold what is loaded, which is the same on every machine.
 
 /** Modules that every command may load. */
-const LIGHT = ['commander', 'proxy-from-env']
+const LIGHT = ['commander', 'proxy-from-env', 'string-width']
 
 /** Modules that a command may load besides, if its flags or the terminal call for it. */
 const ON_DEMAND = ['cli-progress', 'http-proxy-agent', 'https-proxy-agent']

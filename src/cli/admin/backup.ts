@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { counted } from '../../core/fleet/words.ts'
 import type { BackupManifest } from '../../server/backup/backup.ts'
-import { count } from '../output.ts'
+import { count, writeErr, writeOut } from '../output.ts'
 import { Progress } from '../progress.ts'
 import {
   addRemoteFlags,
@@ -75,7 +75,7 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
   let hasLoss = false
   const lost = (why: string) => {
     hasLoss = true
-    process.stderr.write(`records are missing that the disk has lost: ${why}\n`)
+    writeErr(`records are missing that the disk has lost: ${why}\n`)
   }
   const manifest = await take(dir, flags, (records) => progress.reach(records), lost)
     .finally(() => progress.end())
@@ -97,23 +97,21 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
     LACKS,
     `To restore it: skerry restore ${shellWord(dir)} --data NEW_DIRECTORY`,
   ])
-  if (keptBecause) process.stderr.write(`No older backup was removed, since ${keptBecause}.\n`)
+  if (keptBecause) writeErr(`No older backup was removed, since ${keptBecause}.\n`)
   if (spared.length > 0) {
     const those = `${count(spared.length, 'backup is', 'backups are')} of another node or from before a restore`
-    process.stderr.write(
-      `${those}, up to ${spared.at(-1)}. Remove those by hand, once you don't need them.\n`,
-    )
+    writeErr(`${those}, up to ${spared.at(-1)}. Remove those by hand, once you don't need them.\n`)
   }
   const { damaged = [], faultyFiles = [] } = manifest
   if (faultyFiles.length > 0) {
     const files = count(faultyFiles.length, 'file is', 'files are')
-    process.stderr.write(
+    writeErr(
       `${files} missing or damaged; the manifest in ${dir} lists which. Keep older backups\n`,
     )
   }
   if (damaged.length > 0) {
     const missing = count(damaged.length, 'damaged record is', 'damaged records are')
-    process.stderr.write(`${missing} missing; the manifest in ${dir} lists what is\n`)
+    writeErr(`${missing} missing; the manifest in ${dir} lists what is\n`)
   }
 }
 
@@ -164,8 +162,8 @@ async function restore(dir: string, flags: RestoreFlags): Promise<void> {
   ])
   // Over ssh or in a container, an operator often has no terminal.
   if (isForPerson(flags)) return
-  if (lacking > 0) process.stderr.write(`${gaps}\n`)
-  if (hasFollowers) process.stderr.write(`${OLD_FOLLOWERS}\n`)
+  if (lacking > 0) writeErr(`${gaps}\n`)
+  if (hasFollowers) writeErr(`${OLD_FOLLOWERS}\n`)
 }
 
 function isForPerson({ json }: AnswerFlags): boolean {
@@ -174,7 +172,10 @@ function isForPerson({ json }: AnswerFlags): boolean {
 
 /** Answers a person in words, and a script with one line of JSON. */
 function answer(flags: AnswerFlags, facts: object, words: readonly string[]): void {
-  process.stdout.write(`${isForPerson(flags) ? words.join('\n') : JSON.stringify(facts)}\n`)
+  writeOut(
+    `${isForPerson(flags) ? words.join('\n') : JSON.stringify(facts)}\n`,
+    !isForPerson(flags),
+  )
 }
 
 function contentsOf({ records, node }: BackupManifest): string {

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { PartFaults } from '../../store/backup/check.ts'
+import { writeOut } from '../output.ts'
 
 /** Limit on the damaged paths printed for each part of the directory; `--json` prints all. */
 const MAX_PATHS = 20
@@ -23,7 +24,7 @@ async function check(dir: string, { json }: { readonly json?: true }): Promise<v
   const { checkData } = await import('../../store/backup/check.ts')
   const faults = await checkData(dir)
   const words = faults.length === 0 ? [`${dir} is whole`] : [...faults.flatMap(linesOf), ...ADVICE]
-  process.stdout.write(`${json ? JSON.stringify(faults) : words.join('\n')}\n`)
+  writeOut(`${json ? JSON.stringify(faults) : words.join('\n')}\n`, json)
   if (faults.length > 0) process.exitCode = 1
 }
 

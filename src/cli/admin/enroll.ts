@@ -15,6 +15,7 @@ import {
   type FileFlags,
   newToken,
 } from './token-file.ts'
+import { writeOut } from '../output.ts'
 
 const CONFIG_FILE = 'skerry.json'
 const TOKEN_FILE = 'peer.token'
@@ -84,7 +85,7 @@ async function enroll(id: string, flags: EnrollFlags): Promise<void> {
     for (const file of written) await rm(file)
     throw fileFailure(out, error)
   }
-  process.stdout.write(
+  writeOut(
     `Added '${id}' to ${tokenFile}. Move ${out} to its machine, since ${TOKEN_FILE} is its secret, and run in that folder:\n` +
       `skerry serve --config ${CONFIG_FILE}\n`,
   )

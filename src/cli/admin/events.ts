@@ -5,7 +5,7 @@ import { skerryError } from '../../core/errors.ts'
 import { exportLines } from '../../events/reading/export.ts'
 import { EventProgress } from '../event-progress.ts'
 import { fileFailure } from '../file.ts'
-import { count, print } from '../output.ts'
+import { count, print, printData, writeErr } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { follow, linesOf, liveLines } from '../cluster/lines.ts'
 import { table } from '../table.ts'
@@ -72,12 +72,15 @@ async function put(json: string | undefined, flags: PutFlags): Promise<void> {
   const { level, key } = flags
   const target = withQuery(EVENTS, { level, key })
   const answer = await (await remoteOf(flags).ask('POST', target, { body })).text()
-  await print(flags.json === true ? answer : (JSON.parse(answer) as { key: string }).key)
+  await print(
+    flags.json === true ? answer : (JSON.parse(answer) as { key: string }).key,
+    flags.json,
+  )
 }
 
 async function get(key: string, flags: EventFlags): Promise<void> {
   const target = `${EVENTS}/${encodeURIComponent(key)}`
-  await print(await (await remoteOf(flags).ask('GET', target)).text())
+  await printData(await (await remoteOf(flags).ask('GET', target)).text())
 }
 
 async function scan(flags: RangeFlags): Promise<void> {
@@ -95,7 +98,7 @@ function lines(flags: EventFlags, target: string, signal?: AbortSignal): AsyncGe
 
 async function intervals(flags: EventFlags): Promise<void> {
   const text = await (await remoteOf(flags).ask('GET', `${EVENTS}/intervals`)).text()
-  if (flags.json === true) return print(text)
+  if (flags.json === true) return printData(text)
   const rows = (JSON.parse(text) as IntervalStatus[]).map(({ from, below, state }) => [
     ...[from.slice(0, MINUTE), below.slice(0, MINUTE), state],
   ])
@@ -126,7 +129,7 @@ async function exportTo(file: string, flags: RangeFlags): Promise<void> {
   try {
     const report = await exportLines(batches(), file)
     const summary = `${count(report.events, 'event')} in ${file}, sha256 of the lines ${report.sha256}`
-    await print(flags.json === true ? JSON.stringify({ file, ...report }) : summary)
+    await print(flags.json === true ? JSON.stringify({ file, ...report }) : summary, flags.json)
   } catch (error) {
     throw fileFailure(file, error)
   } finally {
@@ -170,7 +173,7 @@ type RepairLine =
   | { readonly code: string; readonly message: string }
 
 async function printReport(report: RepairReport, { json }: EventFlags): Promise<void> {
-  if (json === true) return print(JSON.stringify(report))
+  if (json === true) return printData(JSON.stringify(report))
   const { events, copied, missing, unconfirmed, conflicts, unreachable } = report
   const rows = [
     ['events seen', `${events}`],
@@ -209,7 +212,7 @@ async function* answerLines(
   const answer = await remote.ask(method, target, asked)
   if (method === 'GET' && !answer.hasEndMarker) {
     const advice = 'upgrade it, or compare with another export'
-    process.stderr.write(`the node is older than 0.2.0 and can't say that this is all: ${advice}\n`)
+    writeErr(`the node is older than 0.2.0 and can't say that this is all: ${advice}\n`)
   }
   yield* linesOf(answer, remote.url)
 }

@@ -4,6 +4,7 @@ import { followerWords } from '../../features/status/verdict.ts'
 import { type LeaderStatus, relocationRows } from '../status/relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
+import { writeOut } from '../output.ts'
 
 interface LeaderFlags extends RemoteFlags {
   readonly movesTo?: string
@@ -35,7 +36,7 @@ async function leader(addresses: readonly string[], flags: LeaderFlags): Promise
   const { leader: followed, relocation } = leadership
   const lines =
     flags.json === true ? [JSON.stringify({ leader: followed, relocation })] : linesOf(leadership)
-  process.stdout.write(`${lines.join('\n')}\n`)
+  writeOut(`${lines.join('\n')}\n`, flags.json)
 }
 
 /** Builds the body of the change request; undefined if the flags only ask for the status. */

@@ -2,6 +2,7 @@ import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { skerryError } from '../../core/errors.ts'
 import { stdinText } from '../text.ts'
+import { writeErr } from '../output.ts'
 
 /** Reads a password from stdin, or asks for it twice on a terminal. Arguments would show in `ps` and the history. */
 export async function readPassword(fromStdin: boolean): Promise<string> {
@@ -17,9 +18,9 @@ async function typedPassword(): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output, terminal: true, historySize: 0 })
   const lines = terminal[Symbol.asyncIterator]()
   const ask = async (prompt: string): Promise<string> => {
-    process.stderr.write(prompt)
+    writeErr(prompt)
     const line = await lines.next()
-    process.stderr.write('\n')
+    writeErr('\n')
     if (line.done) throw skerryError('OPTION_INVALID', 'password', '', 'none was typed')
     return line.value
   }

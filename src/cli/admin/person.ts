@@ -18,6 +18,7 @@ import {
   readTokenFile,
   type UpgradeFlags,
 } from './token-file.ts'
+import { writeErr, writeOut } from '../output.ts'
 
 interface PersonFlags extends UpgradeFlags {
   readonly id?: string
@@ -101,8 +102,8 @@ async function add(name: string, flags: PersonFlags): Promise<void> {
     }),
   )
   const where = at ? `at ${at.join(', ')}` : 'only at the node that reads this file'
-  process.stderr.write(`Added to ${tokenFile}. ${warning || `'${name}' can sign in ${where}.\n`}`)
-  if (id === undefined) process.stderr.write(newIdNote(person))
+  writeErr(`Added to ${tokenFile}. ${warning || `'${name}' can sign in ${where}.\n`}`)
+  if (id === undefined) writeErr(newIdNote(person))
 }
 
 async function invite(name: string, flags: InviteFlags): Promise<void> {
@@ -131,8 +132,8 @@ async function invite(name: string, flags: InviteFlags): Promise<void> {
     const notes = placeWarning(accounts.file, person.at) + (roles ? newIdNote(person) : '')
     return { code: accounts.invite(person, Date.now()).code, notes }
   })
-  process.stdout.write(`${url ? invitationLink(url, code) : code}\n`)
-  process.stderr.write(
+  writeOut(`${url ? invitationLink(url, code) : code}\n`)
+  writeErr(
     `Give this to '${name}' only. It works once, within ${INVITATION_HOURS} hours, at /_skerry/password of the office, ` +
       `which must run with --manage-people.\n${notes}`,
   )
@@ -144,9 +145,7 @@ function newIdNote({ id }: PersonRecord): string {
 
 async function unlock(name: string, flags: UpgradeFlags): Promise<void> {
   await edit(flags, name, (accounts, person) => accounts.unlock(person))
-  process.stderr.write(
-    `Changed in ${flags.tokenFile}. At a shop on 0.3.0, only a new password unlocks.\n`,
-  )
+  writeErr(`Changed in ${flags.tokenFile}. At a shop on 0.3.0, only a new password unlocks.\n`)
 }
 
 async function accept(given: string, { tokenFile }: FileFlags): Promise<void> {
@@ -157,7 +156,7 @@ async function accept(given: string, { tokenFile }: FileFlags): Promise<void> {
   await changeAccounts({ tokenFile, upgradeFile: true }, (accounts) =>
     accounts.accept(Number(given)),
   )
-  process.stderr.write(
+  writeErr(
     `${tokenFile} now counts as newer than revision ${given}. All invitations are revoked.\n`,
   )
 }
@@ -165,7 +164,7 @@ async function accept(given: string, { tokenFile }: FileFlags): Promise<void> {
 async function setPassword(name: string, flags: PersonFlags): Promise<void> {
   const password = await newHash(flags)
   await edit(flags, name, (accounts, person) => accounts.change(person, { password }))
-  process.stderr.write(`Changed in ${flags.tokenFile}.\n`)
+  writeErr(`Changed in ${flags.tokenFile}.\n`)
 }
 
 async function change(current: string, flags: PersonFlags): Promise<void> {
@@ -177,7 +176,7 @@ async function change(current: string, flags: PersonFlags): Promise<void> {
     accounts.change(person, fields)
     return accounts.file
   })
-  process.stderr.write(`Changed in ${tokenFile}.\n${placeWarning(file, at)}`)
+  writeErr(`Changed in ${tokenFile}.\n${placeWarning(file, at)}`)
 }
 
 async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
@@ -185,11 +184,9 @@ async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
     accounts.remove(person)
     return accounts.file.tokens?.find((each) => [person.name, person.id].includes(each.name))
   })
-  process.stderr.write(`Removed from ${tokenFile}. 'skerry status' names shops that lack this.\n`)
+  writeErr(`Removed from ${tokenFile}. 'skerry status' names shops that lack this.\n`)
   if (token !== undefined)
-    process.stderr.write(
-      `'${token.name}' also has a token, which stays; see 'skerry token remove'.\n`,
-    )
+    writeErr(`'${token.name}' also has a token, which stays; see 'skerry token remove'.\n`)
 }
 
 async function list({ tokenFile, at: place }: FileFlags & { at?: string }): Promise<void> {
@@ -201,7 +198,7 @@ async function list({ tokenFile, at: place }: FileFlags & { at?: string }): Prom
       return [name, roles.join(), at.join(), credentialOf(password), ...(hasIds ? [id] : [])]
     })
   const heads = ['NAME', 'ROLES', 'AT', 'HAS', ...(hasIds ? ['ID'] : [])]
-  process.stdout.write(`${table([heads, ...rows]).join('\n')}\n`)
+  writeOut(`${table([heads, ...rows]).join('\n')}\n`)
 }
 
 async function newHash({ passwordStdin }: PersonFlags): Promise<string> {

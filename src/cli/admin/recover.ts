@@ -3,6 +3,7 @@ import { SkerryError, skerryError } from '../../core/errors.ts'
 import { RECOVERY_OUTCOMES, type RecoveryReport } from '../../core/fleet/recovery.ts'
 import { counted, countOf, listed } from '../../core/fleet/words.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
+import { writeErr, writeOut } from '../output.ts'
 
 const ROUTE = '/_skerry/recover'
 
@@ -43,18 +44,18 @@ async function recover(flags: RecoverFlags): Promise<void> {
       sampled?: string[]
     }
     if (sampled)
-      process.stderr.write(
+      writeErr(
         `The last entries evicted by ${listed(sampled)} are back, but earlier ones can't be checked. They are missing if an export was partial, or a backup too old. Keep your backups and data directories until you have compared the counts.\n`,
       )
     const said = wasReported
       ? 'The data is accepted as it is. The node no longer reports a loss.'
       : 'The node reports neither that it began empty nor that it lacks evicted entries, so nothing has changed.'
-    return void process.stdout.write(`${json ? text : said}\n`)
+    return void writeOut(`${json ? text : said}\n`, json)
   }
   const report = JSON.parse(text) as RecoveryReport
   const steps = stepsLeft(report)
   const lines = json ? [text] : [...pathLines(report), summaryOf(report, dryRun), ...steps]
-  process.stdout.write(`${lines.join('\n')}\n`)
+  writeOut(`${lines.join('\n')}\n`, json)
   if (steps.length > 0 && !dryRun) process.exitCode = 1
 }
 

@@ -4,6 +4,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { Audit } from '../../core/fleet/findings.ts'
 import { listed } from '../../core/fleet/words.ts'
 import { addRemoteFlags, millisecondsOf, Remote, type RemoteFlags, withQuery } from '../remote.ts'
+import { writeErr, writeOut } from '../output.ts'
 
 interface RetireFlags extends RemoteFlags {
   readonly maxWaitMs?: number
@@ -44,7 +45,7 @@ async function retire(node: string, flags: RetireFlags): Promise<void> {
     })
     const audit = JSON.parse(text) as Audit
     if (audit.state === 'clear') {
-      process.stdout.write(
+      writeOut(
         `Nothing exists only on ${node}. Its machine may go, if nobody writes there any more.\n`,
       )
       return
@@ -54,11 +55,11 @@ async function retire(node: string, flags: RetireFlags): Promise<void> {
     const reason = `${node} ${reasonOf(audit)}.`
     const remedy = remedyOf(audit)
     if (remedy !== undefined || nowMs >= endMs || nowMs - linkedMs >= AWAY_MS) {
-      process.stdout.write(`Keep the machine: ${reason} ${remedy ?? 'Try again later.'}\n`)
+      writeOut(`Keep the machine: ${reason} ${remedy ?? 'Try again later.'}\n`)
       process.exitCode = 1
       return
     }
-    if (reason !== told) process.stderr.write(`Waiting: ${reason}\n`)
+    if (reason !== told) writeErr(`Waiting: ${reason}\n`)
     told = reason
   }
 }

@@ -70,7 +70,10 @@ async function rollout(named: string | undefined, flags: RolloutFlags): Promise<
   const text = await ask(path, flags)
   const rollouts = [JSON.parse(text) as Rollout | Rollout[]].flat()
   const lines = rollouts.flatMap((one) => linesOf(one, path !== undefined))
-  await print(flags.json ? text : lines.join('\n') || 'no node has reported on a setting yet')
+  await print(
+    flags.json ? text : lines.join('\n') || 'no node has reported on a setting yet',
+    flags.json,
+  )
   const isDone = ({ nodes, trial }: Rollout) =>
     nodes.length > 0 && nodes.every(hasApplied) && trial?.state !== 'running'
   if (flags.check && !(rollouts.length > 0 && rollouts.every(isDone))) process.exitCode = 1

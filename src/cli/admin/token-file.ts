@@ -7,6 +7,7 @@ import { placesOf, unmatched } from '../../features/people/places.ts'
 import type { Accounts } from '../../features/people/server/accounts/accounts.ts'
 import type { TokenFile } from '../../server/tokens/schema.ts'
 import { fileFailure } from '../file.ts'
+import { writeErr } from '../output.ts'
 
 // What the commands `token`, `person` and `enroll` share.
 
@@ -88,11 +89,11 @@ export async function changeAccounts<T>(
       if (revision !== undefined) accounts.file = { ...accounts.file, revision: revision + 1 }
       return { result, after: accounts.file }
     },
-    (message) => process.stderr.write(`Warning: ${message}.\n`),
+    (message) => writeErr(`Warning: ${message}.\n`),
   )
   // A revision shows that a newer node reads the file.
   if (isUpgraded(after) && after.revision === undefined) {
-    process.stderr.write(
+    writeErr(
       `Note: ${tokenFile} needs release 0.4.0. A node on 0.3.0 ignores all changes to it, removals too.\n`,
     )
   }

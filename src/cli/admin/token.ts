@@ -15,6 +15,7 @@ import {
   placeWarning,
   readTokenFile,
 } from './token-file.ts'
+import { writeErr, writeOut } from '../output.ts'
 
 interface TokenFlags extends FileFlags {
   readonly read?: string[]
@@ -77,9 +78,9 @@ async function add(name: string, flags: TokenFlags): Promise<void> {
     const why = `the user '${name}' has the id '${id}'; give a token of theirs that name`
     throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
   })
-  process.stdout.write(`${token}\n`)
-  process.stderr.write(`Added to ${tokenFile}. Keep the token now: the file has only its hash.\n`)
-  process.stderr.write(placeWarning(before, at))
+  writeOut(`${token}\n`)
+  writeErr(`Added to ${tokenFile}. Keep the token now: the file has only its hash.\n`)
+  writeErr(placeWarning(before, at))
 }
 
 async function list({ tokenFile }: FileFlags): Promise<void> {
@@ -89,7 +90,7 @@ async function list({ tokenFile }: FileFlags): Promise<void> {
     return [name, at.join(), place, expires, rightsText(token)]
   })
   const lines = table([['NAME', 'AT', 'PLACE', 'EXPIRES', 'RIGHTS'], ...rows])
-  process.stdout.write(`${lines.join('\n')}\n`)
+  writeOut(`${lines.join('\n')}\n`)
 }
 
 function rightsText({ roles = [], rights = [] }: TokenRecord): string {
@@ -116,13 +117,11 @@ async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
   })
   const removed = tokens.filter((token) => token.name === name)
   const count = removed.length === 1 ? 'the token' : `${removed.length} tokens`
-  process.stderr.write(`Removed ${count} of '${name}' from ${tokenFile}.\n`)
+  writeErr(`Removed ${count} of '${name}' from ${tokenFile}.\n`)
   const places = removed.flatMap(({ place }) => place ?? [])
   const exposed = people
     .filter(({ at }) => at?.some((pattern) => places.some((place) => reaches(pattern, place))))
     .map((person) => person.name)
   if (exposed.length > 0)
-    process.stderr.write(
-      `If its machine was stolen, give new passwords to: ${exposed.join(', ')}\n`,
-    )
+    writeErr(`If its machine was stolen, give new passwords to: ${exposed.join(', ')}\n`)
 }

@@ -4,6 +4,7 @@ import { skerryError } from '../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { EVERYTHING, isGlob, matches } from '../../core/path.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
+import { writeErr, writeOut } from '../output.ts'
 
 const ROUTE = '/_skerry/withheld'
 
@@ -60,7 +61,7 @@ export function addWithheld(program: Command): void {
 
 async function forget(node: string, flags: RemoteFlags): Promise<void> {
   await new Remote(flags).text('POST', '/_skerry/forget', { body: JSON.stringify({ node }) })
-  process.stdout.write(`${node} is forgotten. Nothing waits for it any more.\n`)
+  writeOut(`${node} is forgotten. Nothing waits for it any more.\n`)
 }
 
 async function withheld(flags: WithheldFlags): Promise<void> {
@@ -70,31 +71,29 @@ async function withheld(flags: WithheldFlags): Promise<void> {
   const replacing: string[] = []
   for await (const answer of remote.pages(ROUTE)) {
     if (flags.json === true) {
-      process.stdout.write(`${answer}\n`)
+      writeOut(`${answer}\n`, true)
       continue
     }
     const page = readPage(answer)
     const mine = page.versions.filter(({ peer }) => (flags.from ?? peer) === peer)
-    process.stdout.write(mine.map((version) => lineOf(version, page)).join(''))
+    writeOut(mine.map((version) => lineOf(version, page)).join(''), true)
     count += mine.length
     replacing.push(...mine.flatMap(({ path, replacesEvicted }) => (replacesEvicted ? path : [])))
   }
   if (replacing.length > 0) {
-    process.stderr.write(
+    writeErr(
       `${naming(replacing)} would replace what the sender has evicted, and only this node still has. Compare with skerry get. --release overwrites this node's entry, --drop keeps it, and skerry set replaces both.\n`,
     )
   }
   if (count > 0 || flags.json === true) return
   const others = flags.from === undefined ? await withheldUnderGoLeaders(remote) : 0
   if (others > 0) {
-    process.stderr.write(
+    writeErr(
       `Only entries that a Go leader has deleted or lost are withheld: ${others}. skerry status says how to list and decide them.\n`,
     )
     return
   }
-  process.stderr.write(
-    `Nothing${flags.from === undefined ? '' : ` of ${flags.from}`} is withheld.\n`,
-  )
+  writeErr(`Nothing${flags.from === undefined ? '' : ` of ${flags.from}`} is withheld.\n`)
 }
 
 /** Counts the entries that a Go leader has deleted or lost. They are withheld too, but have routes of their own. */
@@ -169,7 +168,7 @@ async function decide(remote: Remote, flags: WithheldFlags): Promise<void> {
     throw skerryError('WITHHELD_UNKNOWN', [...release, ...drop].join(' '), flags.from)
   }
   const said = `${counts.released} released, ${counts.dropped} dropped.`
-  process.stdout.write(`${json === true ? JSON.stringify(counts) : said}\n`)
+  writeOut(`${json === true ? JSON.stringify(counts) : said}\n`, json)
 }
 
 /** Returns the paths given after `--release` or `--drop`. Without any, `--all` or `--from` selects every path. */

@@ -6,6 +6,7 @@ import { table } from '../table.ts'
 import type { BenchFlags } from './flags.ts'
 import { CONNECTIONS, type Figures, Load, SUBSCRIBERS, WRITERS } from './load.ts'
 import { type Side, startBare, startNode } from './side.ts'
+import { writeErr, writeOut } from '../output.ts'
 
 /** A route that every authenticated caller may use, to test address and token before measuring. */
 const RIGHTS = '/?api=rights'
@@ -73,7 +74,7 @@ async function compare(ours: Load, bare: Load, path: string): Promise<Comparison
 function print({ json, seconds }: BenchFlags, url: string, comparisons: Comparison[]): void {
   if (json === true) {
     const load = { connections: CONNECTIONS, subscribers: SUBSCRIBERS, writers: WRITERS }
-    process.stdout.write(`${JSON.stringify({ url, seconds, ...load, comparisons })}\n`)
+    writeOut(`${JSON.stringify({ url, seconds, ...load, comparisons })}\n`)
     return
   }
   const rows = comparisons.map(({ name, ours, bare, ratio }) => [
@@ -90,7 +91,7 @@ function print({ json, seconds }: BenchFlags, url: string, comparisons: Comparis
     `writes and reads over ${CONNECTIONS} connections; deliveries to ${SUBSCRIBERS} subscribers of ${WRITERS} writers;`,
     'the bare loop is node:http and ws on this machine: it keeps nothing and syncs no disk.',
   ]
-  process.stdout.write(`${lines.join('\n')}\n`)
+  writeOut(`${lines.join('\n')}\n`)
 }
 
 function rate({ perSecond }: Figures): string {
@@ -98,5 +99,5 @@ function rate({ perSecond }: Figures): string {
 }
 
 function note(line: string): void {
-  process.stderr.write(`bench: ${line}\n`)
+  writeErr(`bench: ${line}\n`)
 }

@@ -7,7 +7,7 @@ import {
   nodeControl,
 } from './control.ts'
 import { skerryError } from '../../core/errors.ts'
-import { count, print } from '../output.ts'
+import { count, print, printData, writeErr } from '../output.ts'
 import { cancelDecommission, decommission } from './decommission.ts'
 import { follow } from './lines.ts'
 import { addRemoteFlags, type RemoteFlags } from '../remote.ts'
@@ -98,7 +98,7 @@ async function controlOf(flags: ClusterFlags): Promise<ClusterControl> {
 
 async function showMembers(control: ClusterControl, { json }: ClusterFlags): Promise<void> {
   const members = await control.members()
-  if (json === true) return print(JSON.stringify(members))
+  if (json === true) return printData(JSON.stringify(members))
   const rows = members.map((member) => [
     ...[member.id, `${member.address}:${member.port}`, stateOf(member)],
     ...[count(member.slots, 'slot'), `weight ${member.weight}`, placeOf(member)],
@@ -160,19 +160,19 @@ async function showOwner(
   key: string,
 ): Promise<void> {
   const owner = await control.owner(key, count)
-  if (json === true) return print(JSON.stringify(owner))
-  for (const id of owner.nodes) await print(id)
+  if (json === true) return printData(JSON.stringify(owner))
+  for (const id of owner.nodes) await printData(id)
 }
 
 async function showKeys(control: ClusterControl, { json }: ClusterFlags, id: string) {
   const keys = await control.keys(id)
-  if (json === true) return print(JSON.stringify({ id, keys }))
-  for (const key of keys) await print(key)
+  if (json === true) return printData(JSON.stringify({ id, keys }))
+  for (const key of keys) await printData(key)
 }
 
 async function printChange(flags: ClusterFlags, verb: string, { id, warning }: Changed) {
   await printResult(flags, { [verb]: id })
-  if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`)
+  if (warning !== undefined) writeErr(`warning: ${warning}\n`)
 }
 
 /** Prints the result of a command: `{ left: 'n1' }` becomes "n1 left". */
@@ -181,7 +181,7 @@ async function printResult(
   done: Readonly<Record<string, string>>,
 ): Promise<void> {
   const [[verb, id] = []] = Object.entries(done)
-  await print(json === true ? JSON.stringify(done) : `${id} ${verb}`)
+  await print(json === true ? JSON.stringify(done) : `${id} ${verb}`, json)
 }
 
 function whole(text: string): number {

@@ -3,7 +3,7 @@ import { skerryError, SkerryError } from '../../core/errors.ts'
 import { urlOf } from '../../events/members.ts'
 import type { DecommissionState } from '../../events/server/decommission.ts'
 import { EventProgress } from '../event-progress.ts'
-import { count, print } from '../output.ts'
+import { count, print, printData, writeErr } from '../output.ts'
 import { refused, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import type { ClusterControl } from './control.ts'
 
@@ -28,12 +28,12 @@ export async function decommission(
     await control.leave(id)
   }
   for (const name of consumers) {
-    process.stderr.write(
+    writeErr(
       `warning: the progress of the consumer '${name}' stays on ${id}. ` +
         "On another node it starts at its option 'from', or else at the oldest event.\n",
     )
   }
-  if (flags.json === true) return print(JSON.stringify({ decommissioned: id, events, copied }))
+  if (flags.json === true) return printData(JSON.stringify({ decommissioned: id, events, copied }))
   await print(
     `${id} is decommissioned: the other members have its ${count(events, 'event')} ` +
       `(${count(copied, 'copy', 'copies')} made). It may be stopped.`,
@@ -47,7 +47,7 @@ export async function cancelDecommission(
 ): Promise<void> {
   const ask = await askerOf(control, flags, id)
   await ask('DELETE')
-  if (flags.json === true) return print(JSON.stringify({ cancelled: id }))
+  if (flags.json === true) return printData(JSON.stringify({ cancelled: id }))
   const member = (await control.members()).find((one) => one.id === id)
   const isWorking = member !== undefined && !member.draining
   const rest = isWorking ? '' : ` Run 'skerry cluster join' at ${id}, so that it is a full member.`

@@ -1,5 +1,5 @@
 import { type Answer, cutOff, MAX_LINE } from '../answer.ts'
-import { print } from '../output.ts'
+import { printData } from '../output.ts'
 import type { Remote } from '../remote.ts'
 import { stopRequest } from '../stop.ts'
 import { skerryError } from '../../core/errors.ts'
@@ -30,7 +30,7 @@ export async function follow(open: (signal: AbortSignal) => AsyncIterable<string
   try {
     for await (const line of open(abort.signal)) {
       if (abort.signal.aborted) return
-      await print(line)
+      await printData(line)
     }
   } catch (error) {
     // Errors caused by the abort itself are expected.

@@ -3,6 +3,7 @@ import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { pastTimeAt } from '../moment.ts'
 import type { Remote } from '../remote.ts'
 import { warnOfUserId } from './user-id.ts'
+import { writeErr, writeOut } from '../output.ts'
 
 export interface ChangesFlags {
   readonly origin?: string
@@ -38,7 +39,7 @@ export async function printChanges(
     })
     const cut = changes.length < page.length ? `{"changes":[${changes.join()}]}` : answer
     const output = json === true ? cut : lines.join('\n')
-    if (output !== '') process.stdout.write(`${output}\n`)
+    if (output !== '') writeOut(`${output}\n`, true)
     count += lines.length
     if (count >= most) break
   }
@@ -49,10 +50,9 @@ export async function printChanges(
   if (count > 0 || json === true) return
   const writer = [by, origin].filter((name) => name !== undefined).join(' at ')
   const when = since === undefined ? '' : ` since ${since}`
-  process.stderr.write(`Nothing was written${writer && ` by ${writer}`}${when}.\n`)
+  writeErr(`Nothing was written${writer && ` by ${writer}`}${when}.\n`)
   // A node knows neither removed users, nor those of other places.
-  if (by !== undefined)
-    process.stderr.write("--by takes a user's id, which a rename does not change.\n")
+  if (by !== undefined) writeErr("--by takes a user's id, which a rename does not change.\n")
 }
 
 function limitOf(text: string | undefined): number {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { addMatchFlags, find, type MatchFlags } from './find.ts'
-import { print } from '../output.ts'
+import { printData } from '../output.ts'
 import { addRemoteFlags, plainPath } from '../remote.ts'
 
 interface CountFlags extends MatchFlags {
@@ -23,12 +23,12 @@ export function addCount(program: Command): void {
 async function count(glob: string, flags: CountFlags): Promise<void> {
   const { groupBy, sum, json } = flags
   const answer = await find(glob, flags, { count: 'true', groupBy, sum })
-  if (json) return print(answer)
+  if (json) return printData(answer)
   const groups = jsonMembers(answer).get('groups')
   for (const total of groups === undefined ? [answer] : jsonElements(groups)) {
     const members = jsonMembers(total)
     const value = groups && (members.get('value') ?? '(none)')
     const cells = [value, members.get('count'), members.get('sum')]
-    await print(cells.filter((cell) => cell !== undefined).join('\t'))
+    await printData(cells.filter((cell) => cell !== undefined).join('\t'))
   }
 }

@@ -6,7 +6,7 @@ import { jsonElements, jsonMembers, oneLine } from '../../core/json.ts'
 import { exactJson } from '../../core/query/target.ts'
 import { whereOf } from '../../core/query/words.ts'
 import { addListFlags, addWhereFlag, find, type ListFlags, type MatchFlags } from './find.ts'
-import { count, print } from '../output.ts'
+import { count, print, printData, writeErr, writeOut } from '../output.ts'
 import {
   addRemoteFlags,
   type Asked,
@@ -99,7 +99,7 @@ async function get(path: string, flags: DataFlags): Promise<void> {
     throw skerryError('PATH_INVALID', path, `a glob names many; use skerry list '${path}'`)
   }
   const answer = await new Remote(flags).text('GET', targetOf(path))
-  await print(flags.json === true ? answer : dataOf(answer))
+  await printData(flags.json === true ? answer : dataOf(answer))
 }
 
 async function list(glob: string, flags: ListFlags & DataFlags): Promise<void> {
@@ -109,9 +109,9 @@ async function list(glob: string, flags: ListFlags & DataFlags): Promise<void> {
   }
   const { limit, order, orderBy, collate } = flags
   const answer = await find(glob, flags, { limit, order, orderBy, collate })
-  if (flags.json === true) return print(answer)
+  if (flags.json === true) return printData(answer)
   const lines = jsonElements(answer).map((entry) => `${pathOf(entry)}\t${oneLine(dataOf(entry))}\n`)
-  process.stdout.write(lines.join(''))
+  writeOut(lines.join(''), true)
 }
 
 /** Creates the handler of a CLI command that sends a JSON body. `typeOf` picks the body's content type. */
@@ -170,7 +170,7 @@ async function remove(path: string, flags: WriteFlags & MatchFlags): Promise<voi
   })
   const done = JSON.parse(answer) as Deleted | (Required<WriteAnswer> & { results: Deleted })
   const [{ deleted }] = 'results' in done ? done.results : done
-  await print(flags.json === true ? answer : `${deleted} deleted`)
+  await print(flags.json === true ? answer : `${deleted} deleted`, flags.json)
   if ('results' in done) throw skerryError('COMMIT_UNREACHED', done.committed, done.missing)
 }
 
@@ -194,11 +194,11 @@ async function write(method: string, path: string, flags: WriteFlags, asked: Ask
     .catch(failed)
   const answer = await response.text().catch(failed)
   const { index, committed, missing } = answer === '' ? {} : (JSON.parse(answer) as WriteAnswer)
-  if (json !== true) await print(index === undefined ? path : path.replace(/\*$/, index))
-  else if (answer !== '') await print(answer)
+  if (json !== true) await printData(index === undefined ? path : path.replace(/\*$/, index))
+  else if (answer !== '') await printData(answer)
   const deleted = response.headers[DELETED_HEADER]
   if (deleted !== undefined && path.includes('*'))
-    process.stderr.write(`${count(Number(deleted), 'entry', 'entries')} deleted\n`)
+    writeErr(`${count(Number(deleted), 'entry', 'entries')} deleted\n`)
   if (response.status === 202) throw skerryError('COMMIT_UNREACHED', committed ?? [], missing ?? [])
 }
 

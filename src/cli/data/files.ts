@@ -6,7 +6,7 @@ import { mkdtemp, open, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileFailure } from '../file.ts'
-import { print } from '../output.ts'
+import { printData } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { skerryError } from '../../core/errors.ts'
 import {
@@ -76,7 +76,7 @@ async function attach(path: string, hash: string, flags: Flags): Promise<void> {
   const { complete } = JSON.parse(await remote.text('POST', target)) as UploadProgress
   if (!complete)
     throw skerryError('FILE_FAILED', hash, 'this node has it for no entry that you may read')
-  await print(JSON.stringify(reference))
+  await printData(JSON.stringify(reference))
 }
 
 async function put(file: string, flags: Flags): Promise<void> {
@@ -85,7 +85,7 @@ async function put(file: string, flags: Flags): Promise<void> {
   // Take the default export: in the bundle, a CommonJS package has no others.
   const { lookup } = (await import('mime-types')).default
   const { name, type = lookup(file) || lookup(name ?? '') || UNKNOWN_TYPE } = flags
-  await print(JSON.stringify({ ...stored, type, name }))
+  await printData(JSON.stringify({ ...stored, type, name }))
 }
 
 /** Copies stdin or a pipe to a temporary file for `use`, since an upload reads its source twice. */
@@ -160,6 +160,7 @@ async function printFile(path: string, flags: Flags): Promise<void> {
   const [hash, sum] = [hashIn(answer.headers.etag), createHash('sha256')]
   for await (const bytes of answer.pieces()) {
     sum.update(bytes)
+    // eslint-disable-next-line no-restricted-syntax -- a file's bytes are not text
     if (!process.stdout.write(bytes)) await once(process.stdout, 'drain')
   }
   if (sum.digest('hex') !== hash) throw skerryError('FILE_DAMAGED', hash)

@@ -5,6 +5,7 @@ import { needsNewerNode } from '../../core/query/target.ts'
 import { HINTS_HEADER, SOURCE_HEADER, whereOf } from '../../core/query/words.ts'
 import { beginningAt, endAt } from '../moment.ts'
 import { Remote, type RemoteFlags, targetOf, withQuery } from '../remote.ts'
+import { writeErr } from '../output.ts'
 
 export interface MatchFlags extends RemoteFlags {
   readonly where?: readonly string[]
@@ -68,13 +69,11 @@ export async function find(
   else if (needsNewerNode({ ...more, where: whereOf(where ?? []) }))
     throw skerryError('FIND_UNSUPPORTED')
   if (where !== undefined && source === 'scan') {
-    process.stderr.write(
-      `no index served this: the node read every entry of '${glob}' (see --index)\n`,
-    )
+    writeErr(`no index served this: the node read every entry of '${glob}' (see --index)\n`)
   }
   return answer
 }
 
 export function printHints(hints: readonly string[] = []): void {
-  for (const hint of hints) process.stderr.write(`hint: ${hint}\n`)
+  for (const hint of hints) writeErr(`hint: ${hint}\n`)
 }

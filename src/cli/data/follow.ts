@@ -15,7 +15,7 @@ import {
 } from '../../core/follow.ts'
 import { jsonElements, jsonMembers, oneLine } from '../../core/json.ts'
 import { fileFailure } from '../file.ts'
-import { print } from '../output.ts'
+import { printData, writeErr } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
 import { stopRequest } from '../stop.ts'
 
@@ -57,7 +57,7 @@ async function follow(glob: string, flags: FollowFlags): Promise<void> {
         if (signal.aborted) break
         if (!(error instanceof SkerryError)) throw error
         if (once || !isPassing(error)) throw explained(error, file)
-        if (failures === 0) process.stderr.write(`${error.message}; waiting for it\n`)
+        if (failures === 0) writeErr(`${error.message}; waiting for it\n`)
         // It fails only by the signal, which ends the loop.
         await sleep(retryDelayMs(failures), undefined, { signal }).catch(() => undefined)
       }
@@ -70,7 +70,7 @@ async function follow(glob: string, flags: FollowFlags): Promise<void> {
     if (file !== undefined) await save(file, cursor)
   }
   const options = { after: saved || flags.after, once, signal, saveCursor }
-  for await (const change of followPages(ask, options)) await print(oneLine(change))
+  for await (const change of followPages(ask, options)) await printData(oneLine(change))
 }
 
 function isPassing({ code, status, message }: SkerryError): boolean {

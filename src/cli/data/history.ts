@@ -4,7 +4,7 @@ import { naming } from '../../core/errors/excerpt.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { type ChangesFlags, printChanges } from './changes.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
-import { count, print } from '../output.ts'
+import { count, escapeLine, print, printData, writeErr } from '../output.ts'
 import {
   addRemoteFlags,
   plainPath,
@@ -95,18 +95,21 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
       await confirm(`This sets back ${countsIn(preview)}. ${ADVICE} Restore all the same?`)
     const answer = await remote.text('POST', target, asked)
     if (countsIn(answer) && !countsIn(preview))
-      process.stderr.write(`This has set back ${countsIn(answer)}. ${ADVICE}\n`)
+      writeErr(`This has set back ${countsIn(answer)}. ${ADVICE}\n`)
     const { numbers } = JSON.parse(answer) as { numbers?: string[] }
-    if (numbers) process.stderr.write(`This has set ${namesOf(numbers)}. ${UNDO_ADVICE}\n`)
-    return print(json === true ? answer : path)
+    if (numbers) writeErr(`This has set ${namesOf(numbers)}. ${UNDO_ADVICE}\n`)
+    return print(json === true ? answer : path, json)
   }
   if (clear === true) {
     const answer = await remote.text('DELETE', target)
     const { cleared } = JSON.parse(answer) as { cleared: number }
-    return print(json === true ? answer : `${count(cleared, 'history', 'histories')} cleared.`)
+    return print(
+      json === true ? answer : `${count(cleared, 'history', 'histories')} cleared.`,
+      json,
+    )
   }
   const answer = await remote.text('GET', withQuery(target, { limit, before }))
-  if (json === true) return print(answer)
+  if (json === true) return printData(answer)
   const { next } = JSON.parse(answer) as { next?: number }
   const versions = jsonElements(jsonMembers(answer).get('versions')!)
   const rows = versions.flatMap((text, at) => [
@@ -114,7 +117,7 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
     ...memberRows(text, versions[at + 1]),
   ])
   if (rows.length === 0) {
-    process.stderr.write(`Nothing is known of '${path}'.\n`)
+    writeErr(`Nothing is known of '${path}'.\n`)
     return
   }
   await print(table([['version', 'kind', 'written', 'by', 'data'], ...rows]).join('\n'))
@@ -170,8 +173,7 @@ function timeAndWriter(members: ReadonlyMap<string, string>): [time: string, wri
   const stamps = [members.get('created') ?? '0', members.get('updated')!].map(BigInt)
   const newest = stamps[0]! > stamps[1]! ? stamps[0]! : stamps[1]!
   const written = new Date(Number(newest / 1_000_000n)).toISOString()
-  // A name comes from a token, and may hold terminal control characters.
-  const name = by!.replace(/\p{Cc}/gu, ' ')
+  const name = escapeLine(by!)
   const writer = via ? [name || origin, via] : [name, origin]
   return [written, writer.filter(Boolean).join(' at ') || '-']
 }

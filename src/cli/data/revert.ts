@@ -5,7 +5,7 @@ import { assertKey } from '../../core/path.ts'
 import type { RevertedPath, RevertPage, UnseenPeers } from '../../core/revert-report.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { endAt, pastTimeAt } from '../moment.ts'
-import { count, print } from '../output.ts'
+import { count, escapeLine, print, writeErr } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
 import { warnOfUserId } from './user-id.ts'
 
@@ -81,7 +81,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     const preview = await run(remote, period, true)
     period = { ...period, until: preview.until }
     if (preview.paths.some(isWritten)) {
-      process.stderr.write(`${linesOf(preview, true).join('\n')}\n`)
+      writeErr(`${linesOf(preview, true).join('\n')}\n`)
       if (preview.userId !== undefined) warnOfUserId(by!, preview.userId)
       warnOfUnseen(preview, since)
       await confirm('Revert these changes?')
@@ -89,16 +89,16 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
   }
   const report = await run(remote, period, dryRun === true)
   for (const line of json ? [JSON.stringify(report)] : linesOf(report, dryRun === true))
-    await print(line)
+    await print(line, json)
   if (report.evicted.length > 0)
-    process.stderr.write(
+    writeErr(
       `This node may have evicted entries of ${naming(report.evicted)} that changed in that period. Revert those at its leader.\n`,
     )
   warnOfUnseen(report, since)
   const isPartial = report.evicted.length + report.unrecovered.length > 0
   const isEmpty = report.paths.length + report.alreadyReverted === 0
   if (report.userId !== undefined) warnOfUserId(by!, report.userId)
-  else if (isEmpty) process.stderr.write(`${NOTHING_FOUND}\n`)
+  else if (isEmpty) writeErr(`${NOTHING_FOUND}\n`)
   if (isEmpty || report.paths.some(hasFailed) || isMisspelled(report) || isPartial)
     process.exitCode = 1
 }
@@ -107,11 +107,11 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
 function warnOfUnseen({ unrecovered, unconfirmed, until }: Report, since: string): void {
   const again = `revert again with --since ${since} --until ${new Date(until).toISOString()}`
   if (unrecovered.length > 0)
-    process.stderr.write(
+    writeErr(
       `This node may have lost writes in a restore, so a part of the mistake may remain at ${naming(unrecovered)}. Do what 'skerry status' says, and then ${again}\n`,
     )
   if (unconfirmed.length > 0)
-    process.stderr.write(
+    writeErr(
       `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in step. If the mistake was made there, or a node has gone back to a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
     )
 }
@@ -138,9 +138,7 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
     const text = await remote.text('POST', target, { body, unhurried: true }).catch((error) => {
       // The counters of those paths need their warnings, and a second run would not list them again.
       if (!isDryRun && paths.length > 0)
-        process.stderr.write(
-          `${linesOf({ paths }, false).join('\n')}\nRun it again for the rest.\n`,
-        )
+        writeErr(`${linesOf({ paths }, false).join('\n')}\nRun it again for the rest.\n`)
       throw error
     })
     page = JSON.parse(text) as RevertPage & Report
@@ -180,7 +178,7 @@ function linesOf({ paths }: Pick<Report, 'paths'>, isDryRun: boolean): string[] 
     ...groups.flatMap((group) => [...group.flatMap(pathLines), '']),
     isDryRun ? `Nothing was written yet. The revert would give: ${totals}.` : `${totals}.`,
     ...warningsOf(paths),
-  ].map((line) => line.replace(/[^\P{Cc}\t]/gu, ' '))
+  ].map((line) => line.split('\t').map(escapeLine).join('\t'))
 }
 
 function pathLines({ path, outcome, fields, uncertain, caveats, error }: RevertedPath): string[] {

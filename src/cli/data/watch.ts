@@ -10,6 +10,7 @@ import { addListFlags, type ListFlags, periodOf, printHints } from './find.ts'
 import { addRemoteFlags, plainPath, refused, Remote } from '../remote.ts'
 import { stopRequest } from '../stop.ts'
 import type { ClientTls } from '../tls.ts'
+import { writeErr, writeOut } from '../output.ts'
 
 interface WatchFlags extends ListFlags {
   readonly json?: true
@@ -58,7 +59,7 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
       void asked.catch((error: SkerryError) => {
         if (FATAL_CODES.has(error.code)) reject(error)
         if (error.code !== 'SKERRY_NODE_UNREACHABLE') return
-        process.stderr.write(`${error.message}; waiting for it\n`)
+        writeErr(`${error.message}; waiting for it\n`)
       })
       void stopped.then(() => resolve())
       process.stdout.on('error', () => resolve())
@@ -122,9 +123,9 @@ function changePrinter(watched: string, line: typeof plainLine): (value: Seen) =
     if (value === null && gone.length === 0) gone.push(watched)
     const changed = entries.filter((entry) => previous.get(entry.path) !== entry)
     previous = now
-    for (const path of gone) process.stdout.write(`${line(path, undefined)}\n`)
+    for (const path of gone) writeOut(`${line(path, undefined)}\n`, true)
     // Lists are newest first, so reverse them to print the newest last.
-    for (const entry of changed.reverse()) process.stdout.write(`${line(entry.path, entry)}\n`)
+    for (const entry of changed.reverse()) writeOut(`${line(entry.path, entry)}\n`, true)
   }
 }
 

@@ -7,6 +7,7 @@ import { MEDIA } from '../../server/disk-log.ts'
 import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
 import { inWords } from './words.ts'
+import { writeOut } from '../output.ts'
 
 /** Time limit for a graceful shutdown. Exiting after it is safe, since acknowledged writes are already on disk. */
 const STOP_LIMIT_MS = 10_000
@@ -78,7 +79,7 @@ function announce({ json, memory, data }: Settings, { url, id, store }: Server):
     json === true
       ? JSON.stringify({ event: 'listening', url, id, pid: process.pid })
       : `Node ${id} serves ${url}, ${place}. Ctrl-C stops it.`
-  process.stdout.write(`${line}\n`)
+  writeOut(`${line}\n`, json)
 }
 
 /** Creates a logger that writes to stderr: readable text on a terminal, and JSON elsewhere or with `--json`. */

@@ -1,3 +1,5 @@
+import { escapeLine } from '../output.ts'
+
 /** Fields of every pino line, which are omitted or formatted separately. */
 const STANDARD_FIELDS = new Set(['level', 'time', 'pid', 'hostname', 'msg'])
 
@@ -13,7 +15,7 @@ export function inWords(line: string): string {
   const fields = Object.entries(record)
     .filter(([name, value]) => !STANDARD_FIELDS.has(name) && value !== null)
     .map(([name, value]) => `${name}=${valueInWords(value)}`)
-  return `${[time, level.padEnd(5), record['msg'], ...fields].join(' ')}\n`
+  return `${escapeLine([time, level.padEnd(5), record['msg'], ...fields].join(' '))}\n`
 }
 
 function valueInWords(value: unknown): string {

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { listed } from '../../core/fleet/words.ts'
 import { type Item, type Verdict, verdictOf } from '../../features/status/verdict.ts'
 import type { NodeStatus } from '../../index.ts'
-import { count } from '../output.ts'
+import { count, writeOut } from '../output.ts'
 import { fileWords } from '../../features/status/words.ts'
 import { peopleRows } from './people.ts'
 import { relocationRows } from './relocation.ts'
@@ -38,7 +38,7 @@ async function showStatus(flags: StatusFlags): Promise<void> {
   const words = flags.check === true ? [] : ['', ...statusLines(status)]
   const lines = [...verdictLines(verdict), ...unlinkedMemberLines(status, verdict), ...words]
   const shown = flags.json === true ? text : lines.join('\n')
-  process.stdout.write(`${shown}\n`)
+  writeOut(`${shown}\n`, flags.json)
   if (flags.check === true && verdict.items.length > 0) process.exitCode = 1
 }
 

@@ -11,7 +11,7 @@ import { skerryError } from '../../core/errors.ts'
 import { END_HEADER } from '../../core/headers.ts'
 import { cutOff } from '../answer.ts'
 import { fileFailure } from '../file.ts'
-import { count } from '../output.ts'
+import { count, writeErr } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { NEWLINE } from '../text.ts'
@@ -42,14 +42,12 @@ async function exportTo(file: string, flags: ExportFlags): Promise<void> {
   const source = new Export(new Remote(flags), flags.key ?? [undefined])
   if (file === '-') await pipeline(source.pieces(), process.stdout, { end: false })
   else await writeWhole(file, piecesFor(file, source, flags.times === true))
-  process.stderr.write(`${count(source.entries, 'entry', 'entries')} exported\n`)
+  writeErr(`${count(source.entries, 'entry', 'entries')} exported\n`)
   if (source.hasFiles)
-    process.stderr.write(
-      'the export has references to files, but not their bytes; a backup has both\n',
-    )
+    writeErr('the export has references to files, but not their bytes; a backup has both\n')
   if (source.damaged > 0) {
     const missing = count(source.damaged, 'entry is', 'entries are')
-    process.stderr.write(`${missing} damaged on the node's disk and missing\n`)
+    writeErr(`${missing} damaged on the node's disk and missing\n`)
   }
 }
 

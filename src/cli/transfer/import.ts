@@ -4,7 +4,7 @@ import { Bookmark } from './import/bookmark.ts'
 import { batchesOf } from './import/batches.ts'
 import { ImportRequests } from './import/requests.ts'
 import { YES_FLAG } from '../confirm.ts'
-import { count } from '../output.ts'
+import { count, writeErr } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { isEncoding } from './import/encoding.ts'
@@ -131,12 +131,12 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
     progress.end()
   }
   await bookmark?.remove()
-  process.stderr.write(
+  writeErr(
     `${count(entries - skipped - deleted, 'entry', 'entries')} imported, ${changed} of them new\n`,
   )
   if (deleted > 0) {
     const stay = count(deleted, 'entry stays', 'entries stay')
-    process.stderr.write(`${stay} deleted, since the delete is newer; --into writes entries anew\n`)
+    writeErr(`${stay} deleted, since the delete is newer; --into writes entries anew\n`)
   }
   if (skipped > 0) throw skerryError('IMPORT_WOULD_ERASE', skipped, firstSkipped!)
 }

@@ -34,14 +34,13 @@ export function addSql(program: Command): void {
 async function sql(statement: string, { data, csv, json }: SqlFlags): Promise<void> {
   const { readSql } = await import('../../features/transfer/server/sql.ts')
   const linesOf = json ? jsonLines : csv ? csvLines : tableLines
-  for (const line of linesOf(readSql(data, statement))) await print(line)
+  for (const line of linesOf(readSql(data, statement))) await print(line, json ?? csv)
 }
 
 function* tableLines(rows: Rows): Iterable<string> {
   const held: string[][] = []
   for (const row of rows) {
-    // Stored text must not move the cursor of a terminal.
-    if (row.length > 0) held.push(row.map((cell) => textOf(cell).replace(/\p{Cc}+/gu, ' ')))
+    if (row.length > 0) held.push(row.map(textOf))
     if (held.length === TABLE_ROWS) yield* table(held.splice(0))
   }
   yield* table(held)

@@ -237,7 +237,7 @@ describe('sql', () => {
       (await run(['sql', ...args], { SKERRY_DATA: data })).stdout
     const rows =
       "select x'0aff' b, 'a' || char(27, 10) || ';' t union all select '-1.5', '-a' -- ; x"
-    expect(await printed(rows)).toBe('b     t\n0aff  a ;\n-1.5  -a\n')
+    expect(await printed(rows)).toBe('b     t\n0aff  a\\u001b\\n;\n-1.5  -a\n')
     expect(await printed(rows, '--csv')).toBe(`b,t\n0aff,"a\x1b\n;"\n-1.5,'-a\n`)
     expect(JSON.parse(await printed(rows, '--json'))).toEqual([
       { b: '0aff', t: 'a\x1b\n;' },

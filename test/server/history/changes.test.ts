@@ -119,9 +119,9 @@ test('history shows under a version the members that changed in it, and names wi
   ]
   expect((await ran('history a', { versions })).lines.slice(1)).toEqual([
     `v | current | ${at(2)} | - | "${'x'.repeat(58)}"`,
-    `| set | ${at(3)} | a b at shop | "y"`,
+    `| set | ${at(3)} | a\\u001bb at shop | "y"`,
     `v | current | ${at(2)} | ada at shop | "${'x'.repeat(58)}…`,
-    `| set | ${at(3)} | a b at shop | "x"`,
+    `| set | ${at(3)} | a\\u001bb at shop | "x"`,
   ])
 })
 

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { shownAddresses } from '../../../core/address.ts'
 import { messageOf } from '../../../core/errors.ts'
 import { fileFailure } from '../../file.ts'
+import { writeErr } from '../../output.ts'
 
 export interface Destination {
   readonly url: string
@@ -67,8 +68,7 @@ export class Bookmark {
       await writeFile(next, `${JSON.stringify(this.#state)}\n`)
       await rename(next, this.#file)
     } catch (error) {
-      if (!this.#hasWarned)
-        process.stderr.write(`if cut off, it begins anew: ${messageOf(error)}\n`)
+      if (!this.#hasWarned) writeErr(`if cut off, it begins anew: ${messageOf(error)}\n`)
       this.#hasWarned = true
     }
   }

@@ -6,6 +6,7 @@ import { fieldChecksum } from '../../../core/table/checksums.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
 import { isWithin, keyAt, type Compared, type RecordWrite } from './effects.ts'
 import type { PathRecord } from './placing.ts'
+import { writeErr } from '../../output.ts'
 
 /**
  * Limit on the attempts at one batch in which every write has a condition. Constant sales fail any condition on a
@@ -54,7 +55,7 @@ export async function writeAsCompared(
     })
     try {
       await send(writes)
-      if (unchecked.length > 0) process.stderr.write(`${UNCHECKED} ${naming(unchecked)}\n`)
+      if (unchecked.length > 0) writeErr(`${UNCHECKED} ${naming(unchecked)}\n`)
       break
     } catch (error) {
       if (isLast || !(error instanceof SkerryError && OUTDATED.test(error.code))) throw error
@@ -68,8 +69,7 @@ export async function writeAsCompared(
       throw new SkerryError('SKERRY_PRECONDITION_FAILED', 412, message)
     }
   }
-  if (conflicts.length > 0)
-    process.stderr.write(`${described(conflicts)}, which has overwritten that\n`)
+  if (conflicts.length > 0) writeErr(`${described(conflicts)}, which has overwritten that\n`)
 }
 
 function withVersion(write: RecordWrite, entry?: Comparison): RecordWrite {

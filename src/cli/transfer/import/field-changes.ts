@@ -38,8 +38,7 @@ export class FieldChanges {
   get lines(): string[] {
     if (this.#rows.size === 0) return []
     const rows = [...this.#rows].slice(0, MAX_ROWS).map(([name, row]) => {
-      const cells = [name, ...KINDS.map((kind) => String(row[kind])), row.example]
-      return cells.map((cell) => cell.replace(/\p{Cc}/gu, ' '))
+      return [name, ...KINDS.map((kind) => String(row[kind])), row.example]
     })
     const more = this.#rows.size - rows.length
     return [

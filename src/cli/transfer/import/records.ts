@@ -2,7 +2,7 @@ import { SkerryError, skerryError } from '../../../core/errors.ts'
 import { assertWritable } from '../../../core/path.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
 import { canAsk, confirm } from '../../confirm.ts'
-import { count, print } from '../../output.ts'
+import { count, printData, writeErr } from '../../output.ts'
 import { Progress } from '../../progress.ts'
 import type { Remote } from '../../remote.ts'
 import { writeAsCompared } from './concurrent-writes.ts'
@@ -54,7 +54,7 @@ export async function importRecords(
   const note = (text: string): number => notes.push(`${text}\n`)
   const bytes = await allBytes(file, MAX_BYTES)
   const records = await pathRecords(bytes, file, { ...options, note })
-  process.stderr.write(notes.join(''))
+  writeErr(notes.join(''))
   if (options.update && records.length > 0 && records.every(isFresh)) {
     const why = 'no record has an id by which to find its entry; name the column by --id'
     throw skerryError('OPTION_INVALID', '--update', true, why)
@@ -65,11 +65,12 @@ export async function importRecords(
   const lines = [...(options.update || options.dryRun ? fields : []), ...sentences, ...unchecked]
   const [counted, said] = [count(records.length, 'record'), `${lines.join('\n')}\n`]
   if (options.dryRun) {
-    for (const { path, data } of writes) await print(`${path}\t${data.replace(/[\r\n]+/g, ' ')}`)
-    process.stderr.write(`${said}${counted} can be imported; nothing was written\n`)
+    for (const { path, data } of writes)
+      await printData(`${path}\t${data.replace(/[\r\n]+/g, ' ')}`)
+    writeErr(`${said}${counted} can be imported; nothing was written\n`)
     return
   }
-  process.stderr.write(said)
+  writeErr(said)
   const isAttended = canAsk(options)
   if (takesAway && isAttended) await confirm('Import all the same?')
   // A script stops only where the same write would have stopped it before the comparison.
@@ -82,7 +83,7 @@ export async function importRecords(
   )
   const fresh = records.filter(isFresh).length
   const added = fresh === 0 ? '' : `, ${fresh} of them without an id, under fresh indexes`
-  process.stderr.write(`${counted} imported${added}\n`)
+  writeErr(`${counted} imported${added}\n`)
 }
 
 async function effectsOf(

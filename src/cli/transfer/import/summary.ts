@@ -1,5 +1,6 @@
 import type { Column } from './columns.ts'
 import type { TableLine } from './row.ts'
+import { escapeLine } from '../../output.ts'
 
 const TYPE_NAMES = {
   text: 'text',
@@ -30,7 +31,7 @@ export function summaryOf(records: readonly TableLine[], columns: readonly Colum
     return `line ${first}${more > 0 ? ` and ${more} more` : ''}: ${text}`
   })
   const typed = columns.map(({ name, type }) => `${name} (${TYPE_NAMES[type]})`)
-  return [...notes, `columns: ${typed.join(', ')}`]
+  return [...notes, `columns: ${typed.join(', ')}`].map(escapeLine)
 }
 
 /** True if a column of text holds only numbers. A leading zero marks a code, such as a postcode. */
