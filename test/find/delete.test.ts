@@ -55,23 +55,45 @@ test.each([
 })
 
 test.each([{ ne: 'tea' }, { notIn: ['tea'] }])(
-  'a delete by %j is refused if no entry has the field',
+  'over HTTP, a delete by %j is refused if no entry has the field',
   async (condition) => {
     for (const index of [undefined, { [GLOB]: ['grop', 'group'] }]) {
       const node = await shop({ index })
-      const { state } = node
-      await expect(state.delete(GLOB, { where: { grop: condition } })).rejects.toMatchObject({
-        code: 'SKERRY_CONDITION_FIELD_UNKNOWN',
-      })
+      const remove = async (glob: string, field: string, headers = {}) => {
+        const url = `${node.url}/${glob}?where=${JSON.stringify({ [field]: condition })}`
+        const answer = await fetch(url, { method: 'DELETE', headers })
+        return answer.headers.get('skerry-deleted') ?? answer.text()
+      }
+      expect(await remove(GLOB, 'grop')).toContain('SKERRY_CONDITION_FIELD_UNKNOWN')
+      const { stderr } = await run(['delete', GLOB, '--where', 'grop!=tea', '--url', node.url])
+      expect(stderr).toContain('SKERRY_CONDITION_FIELD_UNKNOWN')
       expect(await left(node)).toBe(ALL)
-      expect(await state.delete('empty/*', { where: { grop: condition } })).toBe(0)
-      await state.delete(GLOB, { where: { group: condition } })
+      expect(await remove('empty/*', 'grop')).toBe('0')
+      await remove(GLOB, 'group')
       // Only entries that do not match have the field now.
-      await state.set('articles/bare', {})
-      expect(await state.delete(GLOB, { where: { group: condition } })).toBe(1)
+      await node.state.set('articles/bare', {})
+      expect(await remove(GLOB, 'group')).toBe('1')
+      await remove(GLOB, 'grop', { prefer: 'allow-unknown-fields' })
+      expect(await left(node)).toBe('')
     }
   },
 )
+
+test('the client and server.state delete by ne on a field that no entry has', async () => {
+  const node = await shop()
+  const [client, where] = [connected(node.url), { pinned: { ne: true } }]
+  for (const remove of [
+    () => client.delete('notes/*', { where }),
+    () => node.state.delete('notes/*', { where }),
+    () => node.state.batch([{ op: 'delete', path: 'notes/*', where }]),
+  ]) {
+    await node.state.set('notes/1', { pinned: 'true' })
+    await expect(remove()).rejects.toMatchObject({ code: 'SKERRY_CONDITION_MISFIT' })
+    await node.state.set('notes/1', { text: 'milk' })
+    await remove()
+    expect(await node.state.keys('notes/*')).toEqual([])
+  }
+})
 
 test('a delete by glob refuses a parameter that it does not know, but no cache buster', async () => {
   const node = await shop({ history: { '**': 1 } })

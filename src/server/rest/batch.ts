@@ -31,9 +31,8 @@ const FORMS: readonly string[] = ['merge', 'merge-patch', 'json-patch', 'add'] s
 export function batchRoute(app: FastifyInstance, state: State): void {
   app.post('/_skerry/batch', { config: { access: 'within' } }, async (request, reply) => {
     const body = bodyText(request.body as Buffer | undefined)
-    const requests = withHeaders(
-      allowedBatch(body, request.principal, assertMayTry),
-      request.headers,
+    const requests = allowedBatch(body, request.principal, assertMayTry).map((write) =>
+      withPreferences(write, request.headers),
     )
     const options = commitAskedBy(request)
     const done = await state.performAll(requests, options).catch((error: unknown) => {
@@ -46,12 +45,16 @@ export function batchRoute(app: FastifyInstance, state: State): void {
   })
 }
 
-/** Applies `Prefer: skip-unchanged` to each `set`. */
-function withHeaders(writes: WriteRequest[], headers: IncomingHttpHeaders): WriteRequest[] {
-  if (headers['prefer']?.includes('skip-unchanged') !== true) return writes
-  return writes.map((write) =>
-    write.op === 'set' ? Object.assign(write, { skipsUnchanged: true }) : write,
-  )
+/** Applies the header `Prefer` to a write: `skip-unchanged` to a set, and `allow-unknown-fields` to a delete. */
+export function withPreferences(
+  write: WriteRequest,
+  { prefer }: IncomingHttpHeaders,
+): WriteRequest {
+  if (write.op === 'set' && prefer?.includes('skip-unchanged'))
+    return Object.assign(write, { skipsUnchanged: true })
+  if (write.op === 'delete' && write.where && !prefer?.includes('allow-unknown-fields'))
+    return Object.assign(write, { refusesUnknownFields: true })
+  return write
 }
 
 /**

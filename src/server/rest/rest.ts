@@ -17,7 +17,7 @@ import { allowedRange, allowedScopes } from '../access/readable.ts'
 import { redactedError } from '../access/redaction.ts'
 import { targetPath, targetQuery } from '../http/address.ts'
 import { Answers } from './answers.ts'
-import { assertMayTest, batchRoute } from './batch.ts'
+import { assertMayTest, batchRoute, withPreferences } from './batch.ts'
 import { readBodiesAsJson, bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, commitShortfall, REPLAYED_HEADER } from './commit.ts'
 import { sendPieces, sendText } from './compression.ts'
@@ -241,7 +241,7 @@ async function remove(
     throw skerryError('CONDITION_INVALID', 'a delete by glob takes no body; add ?where=done:true')
   }
   const asked = { ...conditionOf(request.headers), op: 'delete' as const, path, where, by }
-  const done = await performed(state, request, asked)
+  const done = await performed(state, request, withPreferences(asked, request.headers))
   const { deleted } = done.result as { deleted: number }
   if (deleted === 0 && !isGlob(path) && (!done.isRepeat || done.isOutcomeKept)) {
     if (done.isRepeat) void reply.header(REPLAYED_HEADER, 'true')

@@ -90,7 +90,13 @@ export type WriteRequest = Authored &
         /** Makes the key hold for all writers. */
         readonly isKeyShared?: boolean
       } & Condition)
-    | ({ readonly op: 'delete'; readonly path: string } & Condition & Matching)
+    | ({
+        readonly op: 'delete'
+        readonly path: string
+        /** Refuses `ne` and `notIn` on a field that no entry has, which may be a typo. Default false. */
+        readonly refusesUnknownFields?: boolean
+      } & Condition &
+        Matching)
   )
 
 /** The result of a write: the stored entry, or the number of entries deleted. */
@@ -323,7 +329,7 @@ export class Planner {
 
   /** Plans a delete for each entry that meets `where`. The commit tests it again, since it may have changed. */
   async #matching(
-    { path: glob, where, by }: WriteRequest & { op: 'delete' },
+    { path: glob, where, by, refusesUnknownFields }: WriteRequest & { op: 'delete' },
     caller?: string,
     total = { listedDeletes: 0 },
   ): Promise<Plan> {
@@ -341,7 +347,7 @@ export class Planner {
       return fields && query.accepts(shown, fields) && !misfitIn(query, fields) ? null : undefined
     }
     const writes: Write[] = []
-    const unseen = negatedIn(query)
+    const unseen = refusesUnknownFields ? negatedIn(query) : new Set<string>()
     if (this.#options.store.catchUp) await this.#options.store.catchUp()
     await search.each(glob, query, { members: [] }, (fields) => {
       if (++total.listedDeletes > MAX_LISTED_DELETES) {
@@ -377,7 +383,7 @@ export class Planner {
       throw skerryError('CONDITION_INVALID', 'a glob names many; delete one by one')
     }
     // Refuse any other name, since `{ done: true }` in the place of options would delete all.
-    const [other] = othersIn(request, ['op', 'path', 'by', 'where'])
+    const [other] = othersIn(request, ['op', 'path', 'by', 'where', 'refusesUnknownFields'])
     if (other !== undefined) throw unhonoured(other, ['where'])
   }
 
