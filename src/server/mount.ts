@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { type SkerryError, skerryError } from '../core/errors.ts'
@@ -5,6 +6,11 @@ import { isLoopback } from './access/host.ts'
 import { answerRaw, failureJson } from './http/failure.ts'
 
 const PREFIX = /^(\/[\w~-][\w.~-]*)+$/
+
+/** The channel on which Node announces each incoming connection of the process. */
+const CONNECTIONS = 'net.server.socket'
+
+type Host = Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean }
 
 /** The node's own HTTP server, and whether it may be offered to other machines. */
 export interface Mounted {
@@ -25,6 +31,18 @@ export function mount(host: Server, prefix: string, node: Mounted): void {
       "it must be an HTTP server, such as the result of Express's listen(), or Fastify's 'server'"
     throw skerryError('OPTION_INVALID', 'server', '…', why)
   }
+  intercept(host, prefix, node)
+  // Node announces upgrades only to a server that listens for them.
+  host.off('upgrade', refuseUnclaimed).on('upgrade', refuseUnclaimed)
+  ignoreOtherOffers(host, prefix)
+  watchForTwins(host, (twin) => {
+    intercept(twin, prefix, node)
+    const { shouldUpgradeCallback } = host as Host
+    if (shouldUpgradeCallback) Object.assign(twin, { shouldUpgradeCallback })
+  })
+}
+
+function intercept(host: Server, prefix: string, node: Mounted): void {
   const emit = host.emit.bind(host)
   host.emit = (event: string, ...given: unknown[]): boolean => {
     const [request, answer] = given as [IncomingMessage, ServerResponse | Duplex]
@@ -38,9 +56,34 @@ export function mount(host: Server, prefix: string, node: Mounted): void {
     else refuse(answer, skerryError('HOST_INSECURE', localAddress))
     return true
   }
-  // Node announces upgrades only to a server that listens for them.
-  host.off('upgrade', refuseUnclaimed).on('upgrade', refuseUnclaimed)
-  ignoreOtherOffers(host, prefix)
+}
+
+/**
+ * Calls `found` for each other server by which the same application listens on the same loopback port. Fastify makes one
+ * for the second address of `localhost`, and does not expose it. So it is recognised at its first connection.
+ */
+function watchForTwins(host: Server, found: (twin: Server) => void): void {
+  const seen = new WeakSet([host])
+  const connected = (message: unknown): void => {
+    const { server } = (message as { socket: { server?: Server } }).socket
+    if (!server || seen.has(server)) return
+    seen.add(server)
+    const own = host.listeners('request')
+    const isSameApp = server.listeners('request').some((listener) => own.includes(listener))
+    const port = loopbackPort(server)
+    if (isSameApp && port !== undefined && port === loopbackPort(host)) found(server)
+  }
+  const watch = (): void => {
+    unsubscribe(CONNECTIONS, connected)
+    if (loopbackPort(host) !== undefined) subscribe(CONNECTIONS, connected)
+  }
+  host.on('listening', watch).on('close', () => unsubscribe(CONNECTIONS, connected))
+  watch()
+}
+
+function loopbackPort(server: Server): number | undefined {
+  const bound = server.address()
+  return typeof bound === 'object' && bound && isLoopback(bound.address) ? bound.port : undefined
 }
 
 /** All mounts of a server share this listener, so any further one is the application's. */
@@ -50,10 +93,7 @@ function refuseUnclaimed(this: Server, _request: IncomingMessage, stream: Duplex
 }
 
 /** Serves a request that offers HTTP/2, as those of Java do, as a plain one. Older versions of Node can't. */
-function ignoreOtherOffers(
-  host: Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean },
-  prefix: string,
-): void {
+function ignoreOtherOffers(host: Host, prefix: string): void {
   const shouldUpgrade = host.shouldUpgradeCallback?.bind(host)
   if (shouldUpgrade === undefined) return
   host.shouldUpgradeCallback = (request) => {

@@ -1,3 +1,4 @@
+import dns from 'node:dns'
 import { once } from 'node:events'
 import {
   createServer as createHttpServer,
@@ -8,7 +9,7 @@ import {
 import { type AddressInfo, connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { fastify } from 'fastify'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { createServer } from '../../src/index.ts'
 import { connected } from '../client/connected.ts'
@@ -119,3 +120,32 @@ test('a closed node cuts off a request that never ends, and no longer reports he
   await Promise.all([node.close(), once(socket, 'close')])
   expect((await failure(await fetch(`${url}/db/healthz`))).code).toBe('SKERRY_NOT_READY')
 })
+
+test.for(['before', 'after'])(
+  'a node mounted %s listen() answers at both addresses of Fastify',
+  async (when, context) => {
+    const [node, app] = [await runningNode(), fastify({ forceCloseConnections: true })]
+    const both = [
+      { address: '127.0.0.1', family: 4 },
+      { address: '::1', family: 6 },
+    ]
+    const lookup = (name: string, options: { all?: true }, done: (...found: unknown[]) => void) => {
+      const found = both.filter(({ address }) => name === 'localhost' || name === address)
+      const result = options.all ? [found] : [found[0]!.address, found[0]!.family]
+      process.nextTick(done ?? options, null, ...result)
+    }
+    const resolver = vi.spyOn(dns, 'lookup').mockImplementation(lookup as never)
+    if (when === 'before') node.mount(app.server, '/db')
+    await app.listen({ port: 0 }).finally(() => resolver.mockRestore())
+    if (when === 'after') node.mount(app.server, '/db')
+    onTestFinished(() => node.close().then(() => app.close()))
+    if (app.addresses().length < 2) return context.skip('this machine has no IPv6 loopback')
+    for (const host of ['127.0.0.1', '[::1]']) {
+      const url = `http://${host}:${(app.server.address() as AddressInfo).port}/db`
+      await connected(url).set('notes/1', host)
+      expect(await (await fetch(`${url}/notes/1`)).json()).toMatchObject({ data: host })
+    }
+    const otherPort = await listening(createHttpServer(app.server.listeners('request')[0] as never))
+    expect((await fetch(`${otherPort}/db/notes/1`)).status).toBe(404)
+  },
+)
