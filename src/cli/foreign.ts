@@ -1,8 +1,9 @@
 import { SkerryError, skerryError } from '../core/errors.ts'
 import type { IncomingHttpHeaders } from 'node:http'
 import { isGatewayFailure } from '../core/gateway.ts'
-import { PROXY_CREDENTIALS } from '../runtime/connection-advice.ts'
+import { PROXY_CREDENTIALS, PROXY_RULES } from '../runtime/connection-advice.ts'
 import { proxyRemark } from '../runtime/proxy.ts'
+import { shownAddresses } from '../core/address.ts'
 
 export interface ReadAnswer {
   readonly status: number
@@ -50,7 +51,10 @@ export function foreignError(url: string, answer: ReadAnswer): SkerryError {
   const where = from === undefined ? 'it' : `it redirects to ${from.slice(0, MAX_QUOTED)}, which`
   const said = pageIn(answer) || `: ${oneLine(answer.text).slice(0, MAX_QUOTED) || 'nothing'}`
   const advice = isPage(answer) ? '; maybe this network wants you to sign in first' : ''
-  return skerryError('NODE_FOREIGN', url, `${where} answered ${status}${said}${remark}${advice}`)
+  const why = `${where} answered ${status}${said}${remark}${advice}`
+  if (status !== 403) return skerryError('NODE_FOREIGN', url, why)
+  const refusal = `a proxy or another server refused the request to ${url}: ${why}; check ${PROXY_RULES}`
+  return new SkerryError('SKERRY_NODE_FOREIGN', 502, shownAddresses(refusal))
 }
 
 function isPage({ headers, text }: ReadAnswer): boolean {

@@ -9,6 +9,7 @@ import { Answer } from './answer.ts'
 import { codeIn, foreignError, type ReadAnswer } from './foreign.ts'
 import { request } from './request.ts'
 import { addTlsFlags, type ClientTls, type TlsFlags, tlsOf } from './tls.ts'
+import { reasonOf } from '../core/reason.ts'
 
 export interface RemoteFlags extends TlsFlags {
   readonly url: string
@@ -39,6 +40,8 @@ export interface RemoteFeature {
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>
 
 const DEFAULT_TIMEOUT_MS = 30_000
+
+const TOO_LATE = 'it took too long to answer; --timeout-ms sets how long to wait'
 
 /** The rate by which a body extends the timeout. Its progress is hidden once the system has buffered it. */
 const SLOWEST_BYTES_PER_MS = 4
@@ -157,10 +160,11 @@ export class Remote {
       tls: this.tls,
     }).catch((error: Error) => {
       if (error instanceof SkerryError) throw error
+      const isLate = ((error.cause ?? error) as Error).name === 'TimeoutError'
       throw skerryError(
         'NODE_UNREACHABLE',
         this.url,
-        reasonOf(error) + proxyRemark(new URL(this.url)),
+        (isLate ? TOO_LATE : reasonOf(error)) + proxyRemark(new URL(this.url)),
         certificateCheck(error),
       )
     })
@@ -213,14 +217,4 @@ export function refused(code: string, status: number, message: string): SkerryEr
       ? message.replace(/[^;]*$/, ' name one by SKERRY_TOKEN or --token')
       : message
   return new SkerryError(code as SkerryError['code'], status, said)
-}
-
-/** Describes a connection failure. If the host has several addresses, describes the failure of the first. */
-function reasonOf(error: Error): string {
-  const { cause = error } = error
-  if ((cause as Error).name === 'TimeoutError') {
-    return 'it took too long to answer; --timeout-ms sets how long to wait'
-  }
-  const first: unknown = cause instanceof AggregateError ? cause.errors[0] : cause
-  return first instanceof Error && first.message !== '' ? first.message : String(first)
 }

@@ -3,6 +3,7 @@ import { ClientError, clientError, type Refusal } from './error.ts'
 import { type HttpRequest, isReactNative, type Platform } from './platform.ts'
 import { system } from './system.ts'
 import { httpUrlOf, liveUrl } from './url.ts'
+import { reasonOf } from '../core/reason.ts'
 
 /** The time for an answer. A node checks few passwords at once, so a crowd has to wait. */
 const SIGN_IN_TIMEOUT_MS = 30_000
@@ -74,7 +75,9 @@ async function requestToken(
       redirect: 'error',
       signal: platform.timeout(SIGN_IN_TIMEOUT_MS),
     })
-    .catch(() => Promise.reject(clientError('CLIENT_UNREACHED', node)))
+    .catch((error) =>
+      Promise.reject(clientError('CLIENT_UNREACHED', `${node} (${reasonOf(error)})`)),
+    )
   if (isReactNative(platform.globals) && answer.url && originOf(answer.url) !== originOf(url))
     throw clientError('ANSWER_INVALID', `it comes from ${originOf(answer.url)}, after a redirect`)
   const { status } = answer

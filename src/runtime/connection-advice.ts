@@ -1,6 +1,9 @@
 /** What to check after the status 407. */
 export const PROXY_CREDENTIALS = "the proxy's user name and password in HTTPS_PROXY or HTTP_PROXY"
 
+/** What to check after a 403 that no node has sent. */
+export const PROXY_RULES = 'that each proxy or firewall on the way allows this address and port'
+
 /** What to check for the error codes of TLS, which show that a server does run at the address. */
 const CERTIFICATE_CHECKS = [
   [
@@ -12,8 +15,14 @@ const CERTIFICATE_CHECKS = [
   [/ALERT_(CERTIFICATE_|BAD_CERTIFICATE|UNKNOWN_CA)/, '--tls-cert and --tls-key'],
 ] as const
 
-/** Returns what to check if a certificate has failed a connection; undefined for any other error. */
-export function certificateCheck(error: Error): string | undefined {
+/**
+ * Returns what to check if a certificate has failed a connection; undefined for any other error.
+ * @param authorities the setting that names the trusted authorities
+ */
+export function certificateCheck(error: Error, authorities = '--tls-ca'): string | undefined {
   const { code = '' } = (error.cause ?? error) as { code?: string }
-  return CERTIFICATE_CHECKS.find(([codes]) => codes.test(code))?.[1]
+  return CERTIFICATE_CHECKS.find(([codes]) => codes.test(code))?.[1].replace(
+    '--tls-ca',
+    authorities,
+  )
 }

@@ -9,6 +9,7 @@ import { createGunzip } from 'node:zlib'
 import { skerryError } from '../core/errors.ts'
 import { NODE_HEADER } from '../core/headers.ts'
 import { isProxyEnabled, proxyAgent } from './proxy.ts'
+import { reasonOf } from '../core/reason.ts'
 
 /** An allowlist for the network addresses of outgoing requests. */
 export interface Reach {
@@ -99,7 +100,12 @@ function sendBy(
     })
     if (silenceMs) request.setTimeout(silenceMs, () => giveUp(request, 'the node is silent'))
     if (connectMs) request.once('socket', (socket) => limitConnect(request, socket, connectMs))
-    request.once('response', resolve).on('error', reject).end(body)
+    request.on('error', (error) => {
+      // The error for a host with several addresses has no message.
+      error.message ||= reasonOf(error)
+      reject(error)
+    })
+    request.once('response', resolve).end(body)
   })
 }
 

@@ -1,6 +1,7 @@
 // The web proxy of a company, as `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` name it. Like Node itself, Skerry uses it only
 // on request, and then for the whole process.
 import type { Agent } from 'node:http'
+import { BlockList, isIP } from 'node:net'
 import { getProxyForUrl } from 'proxy-from-env'
 import { skerryError } from '../core/errors.ts'
 
@@ -10,6 +11,9 @@ const FLAG = '--use-env-proxy'
 const TUNNEL_TIMEOUT_MS = 10_000
 
 const LOOPBACK = /^(localhost|.+\.localhost|127(\.\d+){3}|\[::1\])$/
+
+/** Matches credentials with a character that ends a URL's host. A part of them would be taken for the proxy's address. */
+const UNENCODED_CREDENTIALS = /:\/\/.*[#/?\\].*@/
 
 /** The connection pools, by kind and address of the proxy. */
 const agents = new Map<string, Promise<Agent>>()
@@ -37,7 +41,7 @@ export function proxyRemark(url: URL): string {
   if (proxy === undefined) return ''
   // The address may hold a password.
   if (isProxyEnabled())
-    return ` (through the proxy ${URL.parse(proxy)?.host ?? 'of the environment'})`
+    return ` (through the proxy ${parseProxy(proxy)?.host ?? 'of the environment'})`
   return ` (the environment names a proxy, which is used only with ${FLAG} or NODE_USE_ENV_PROXY=1)`
 }
 
@@ -52,15 +56,41 @@ function proxyFor({ protocol, host, hostname }: URL): string | undefined {
   // For a proxy, loopback would mean its own machine.
   if (LOOPBACK.test(hostname)) return undefined
   const proxy = getProxyForUrl(`${protocol.replace('ws', 'http')}//${host}`)
-  if (proxy === '') return undefined
+  if (proxy === '' || isExemptAddress(hostname)) return undefined
   // The library completes `proxy:8080` with the scheme of the target, where curl takes HTTP.
   return Object.values(process.env).includes(proxy) ? proxy : proxy.replace(/^https:/, 'http:')
+}
+
+/** True if `NO_PROXY` has an IP address in a form that Node accepts, but the library does not: bare IPv6, or a range. */
+function isExemptAddress(hostname: string): boolean {
+  const address = hostname.replace(/^\[|\]$/g, '')
+  const version = isIP(address)
+  if (version === 0) return false
+  const family = version === 4 ? 'ipv4' : 'ipv6'
+  const exempt = new BlockList()
+  const listed = process.env['no_proxy'] || process.env['NO_PROXY'] || ''
+  for (const item of listed.replace(/ *- */g, '-').split(/[,\s]/)) {
+    const [first = '', last = first] = item.split('-')
+    if (isIP(first) !== version || isIP(last) !== version) continue
+    try {
+      exempt.addRange(first, last, family)
+    } catch {
+      // A range that ends before it starts is empty, as in Node.
+    }
+  }
+  return exempt.check(address, family)
+}
+
+function parseProxy(proxy: string): URL | null {
+  return UNENCODED_CREDENTIALS.test(proxy) ? null : URL.parse(proxy)
 }
 
 async function createAgent(proxy: string, isTunnel: boolean): Promise<Agent> {
   const refused = (why: string) =>
     skerryError('OPTION_INVALID', 'HTTPS_PROXY, HTTP_PROXY or ALL_PROXY', '…', why)
-  const url = URL.parse(proxy)
+  if (UNENCODED_CREDENTIALS.test(proxy))
+    throw refused('in its user name and password, write # as %23, / as %2F, ? as %3F and \\ as %5C')
+  const url = parseProxy(proxy)
   if (url === null || !/^https?:$/.test(url.protocol))
     throw refused('a proxy must have an http:// or https:// address')
   try {

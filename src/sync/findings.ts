@@ -1,3 +1,4 @@
+import { type ErrorCode, errorCodes } from '../core/errors.ts'
 import type { Diagnosis, Finding, OnlyHere } from '../core/fleet/findings.ts'
 import { LOSS_WINDOW_MS } from '../core/fleet/report.ts'
 import { counted, countOf, listed, spanOf } from '../core/fleet/words.ts'
@@ -12,9 +13,6 @@ export const FLAPPING_LOSSES = 5
 
 /** A connected peer is reported as slow once it has lagged behind for this long. */
 export const SLOW_MS = 300_000
-
-/** Matches the connection errors by which a peer rejects this node's credentials. */
-const AUTH_FAILURE = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
 
 /** Says what is wrong with a node's links, and which entries its leaders lack. */
 export function diagnoseSync(status: SyncStatus): Diagnosis {
@@ -62,9 +60,15 @@ function poorLink({ peer: node, forgotten, recentLosses, lateMs }: PeerStatus): 
   return lateMs >= SLOW_MS ? [{ ...about, kind: 'slow', says, advice }] : []
 }
 
+/** True for the codes by which a peer rejects this node. A 403 without a node's code comes from a proxy. */
+function isAuthFailure(code: string | undefined): boolean {
+  const status = errorCodes.get(code as ErrorCode)
+  return status === 401 || status === 403 || code === 'HTTP_401'
+}
+
 function refusals({ nodeId: node, waiting }: SyncStatus): Finding[] {
   return waiting
-    .filter(({ lastError = '' }) => AUTH_FAILURE.test(lastError))
+    .filter(({ lastErrorCode }) => isAuthFailure(lastErrorCode))
     .map(({ url, peer = url, lastError }) => ({
       ...{ kind: 'no-rights', urgency: 'now', node, action: 'What to check' },
       says: `is not let in by ${peer}.`,
@@ -185,7 +189,7 @@ function clones({ nodeId, clones, waiting }: SyncStatus): Finding[] {
         : `runs ${countOf(holders.length)} times${at}: only one of them is linked.`
     return { ...about, node, says }
   })
-  const refusing = waiting.filter(({ lastError }) => lastError?.includes('SKERRY_NODE_CLONED'))
+  const refusing = waiting.filter(({ lastErrorCode }) => lastErrorCode === 'SKERRY_NODE_CLONED')
   if (refusing.length === 0) return found
   const by = listed(refusing.map(({ peer, url }) => peer ?? url))
   const says = `is not let in by ${by}, as another process with this id is linked there.`

@@ -85,6 +85,8 @@ export interface WaitingStatus {
   readonly leads: boolean
   readonly failures: number
   readonly lastError: string | undefined
+  /** The cause of `lastError`, such as `SKERRY_UNAUTHENTICATED`, `ECONNREFUSED`, or `HTTP_403` from a proxy. */
+  readonly lastErrorCode?: string | undefined
 }
 
 export interface PeerStatus {

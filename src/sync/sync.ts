@@ -248,8 +248,8 @@ export class Sync {
     )
     const waiting = this.addresses.linked
       .filter(({ link }) => link === undefined)
-      .map(({ url, leads, failures, lastError }) => {
-        return { url, peer: this.addresses.nodeAt(url), leads, failures, lastError }
+      .map(({ url, leads, failures, lastError, lastErrorCode }) => {
+        return { url, peer: this.addresses.nodeAt(url), leads, failures, lastError, lastErrorCode }
       })
     const { nodeId, epoch, run, seq, withheldCount } = store
     const beganEmpty = this.#emptyStart.status

@@ -7,7 +7,7 @@ import { excerpt, naming, quoted } from '../../src/core/errors/excerpt.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import { momentIn } from '../../src/core/moment.ts'
 import { encodingOf, fromLatin1 } from '../../src/core/text.ts'
-import { isBlocked, upgradeFault } from '../../src/core/upgrade.ts'
+import { upgradeError } from '../../src/core/upgrade.ts'
 
 test.each([
   ['a:1', 'http://a:1'],
@@ -96,14 +96,14 @@ test.each([
 ])(
   'a refused handshake blames a proxy only for the answer of a node (%#)',
   async (pieces, isProxy) => {
-    const fault = await upgradeFault({
+    const fault = await upgradeError({
       statusCode: 400,
       async *[Symbol.asyncIterator]() {
         yield* pieces
         throw new Error('cut off')
       },
     })
-    expect([fault.split(';')[0], isBlocked(fault)]).toEqual([
+    expect([fault.message.split(';')[0], fault.isBlocked]).toEqual([
       'Unexpected server response: 400',
       isProxy,
     ])

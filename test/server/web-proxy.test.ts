@@ -6,7 +6,12 @@ import { type AddressInfo, connect } from 'node:net'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { generate } from 'selfsigned'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { signIn } from '../../src/client.ts'
+import { send } from '../../src/runtime/http.ts'
 import { proxyAgent, proxyRemark } from '../../src/runtime/proxy.ts'
+import { diagnoseSync } from '../../src/sync/findings.ts'
+import { freePort } from '../free-port.ts'
+import { tokenFileOf } from '../rules/caller.ts'
 import { run } from '../cli/in-process.ts'
 import { directory } from './directory.ts'
 import { runningNode } from './running.ts'
@@ -174,4 +179,93 @@ test('a password with a bare percent sign is refused with the cause, and not pri
   const { stderr } = await run(['get', 'a', '--url', 'https://a.example', '--use-env-proxy'])
   expect(stderr).toContain('as %25')
   expect(stderr).not.toContain('secret')
+})
+
+test.each(['se#cret', '4711#cret', '4711/cret', 'se?cret'])(
+  'the proxy password %s is refused with its encoding, and not printed',
+  async (password) => {
+    setEnvironment({
+      HTTPS_PROXY: `http://localhost:${password}@127.0.0.1:1`,
+      NODE_USE_ENV_PROXY: '1',
+    })
+    const url = new URL('https://a.example')
+    const said = String(await proxyAgent(url)!.then(() => 'accepted', String)) + proxyRemark(url)
+    expect(said).toContain('# as %23')
+    expect(said).not.toMatch(/cret|4711/)
+  },
+)
+
+test('NO_PROXY takes IPv6 addresses without brackets, and ranges', () => {
+  const NO_PROXY =
+    'a-b.example, 2001:DB8:0::1,[2001:db8::2],192.0.2.9-192.0.2.20,192.0.2.99-192.0.2.1'
+  setEnvironment({ HTTP_PROXY: 'http://127.0.0.1:1', NODE_USE_ENV_PROXY: '1', NO_PROXY })
+  const direct = ['a-b.example', '[2001:db8::1]', '[2001:db8::2]', '192.0.2.9', '192.0.2.20']
+  const hosts = [...direct, '[2001:db8::3]', '192.0.2.8', '192.0.2.21']
+  expect(hosts.filter((host) => !proxyAgent(new URL(`http://${host}:8800`)))).toEqual(direct)
+})
+
+test("a proxy's 403 is blamed on the proxy, and a node's 401 on the token", async () => {
+  const proxy = createServer().on('connect', (_, near) =>
+    near.end('HTTP/1.1 403 No\r\ncontent-length: 0\r\n\r\n'),
+  )
+  setEnvironment({
+    HTTPS_PROXY: `http://127.0.0.1:${await listening(proxy)}`,
+    NODE_USE_ENV_PROXY: '1',
+  })
+  const guarded = await runningNode({
+    tokenFile: await tokenFileOf({ ada: [{ verbs: ['read'] }] }),
+  })
+  for (const [leader, lastErrorCode, advice, kinds] of [
+    ['https://a.example', 'HTTP_403', 'check that each proxy', []],
+    [guarded.url, 'SKERRY_UNAUTHENTICATED', 'check the token', ['no-rights']],
+  ] as const) {
+    const shop = await runningNode({ leader })
+    await expect.poll(() => shop.status().sync.waiting).toMatchObject([{ lastErrorCode }])
+    const { sync } = shop.status()
+    expect(sync.waiting[0]!.lastError).toContain(advice)
+    expect(diagnoseSync(sync).findings!.map(({ kind }) => kind)).toEqual(kinds)
+    await shop.close()
+  }
+  const { stderr } = await run(['get', 'a', '--url', 'https://a.example'])
+  expect(stderr).toMatch(/refused the request .*403.*check that each proxy/)
+})
+
+test.each(['', '1'])(
+  'a failed fetch of signing keys reports its cause (NODE_USE_ENV_PROXY=%s)',
+  async (NODE_USE_ENV_PROXY) => {
+    setEnvironment({ NODE_USE_ENV_PROXY })
+    const { cert, private: key } = await generate(undefined, { keyType: 'ec' })
+    const moved = createServer((_, answer) => answer.writeHead(302, { location: '/new' }).end())
+    for (const [jwks, cause] of [
+      [
+        `https://127.0.0.1:${await listening(createSecureServer({ cert, key }))}`,
+        /certificate; .*check that NODE_EXTRA_CA_CERTS/,
+      ],
+      [`http://127.0.0.1:${await listening(moved)}`, /302, a redirect/],
+      [`http://127.0.0.1:${await freePort()}`, /ECONNREFUSED/],
+    ] as const) {
+      const node = await runningNode({ jwt: { jwks, issuer: 'idp', audience: 'shop' } })
+      await expect.poll(() => JSON.stringify(node.status())).toMatch(cause)
+    }
+  },
+)
+
+test('a failed sign-in, and a request to a host with two addresses, report their cause', async () => {
+  const port = await freePort()
+  await expect(
+    signIn(`http://127.0.0.1:${port}`, { name: 'ada', password: 'secret' }),
+  ).rejects.toThrow('ECONNREFUSED')
+  const addresses = [
+    { address: '127.0.0.1', family: 4 },
+    { address: '::1', family: 6 },
+  ]
+  const sent = send({
+    url: new URL(`http://localhost:${port}`),
+    method: 'GET',
+    reach: {
+      assertAllowed() {},
+      lookup: (_name, _options, done) => process.nextTick(done, null, addresses),
+    },
+  })
+  await expect(sent).rejects.toThrow(/ECONNREFUSED 127\.0\.0\.1.*::1/)
 })

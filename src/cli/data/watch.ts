@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { IncomingMessage } from 'node:http'
 import type { ClientError, ClientOptions, Entry, ListOptions } from '../../client.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
-import { isBlocked, upgradeFault } from '../../core/upgrade.ts'
+import { upgradeError } from '../../core/upgrade.ts'
 import { proxyAgent } from '../../runtime/proxy.ts'
 import { Query } from '../../core/query/query.ts'
 import { invalidRange, whereOf } from '../../core/query/words.ts'
@@ -103,8 +103,8 @@ async function socketsOver(
     constructor(address: string, protocols?: string[]) {
       super(address, protocols, { cert, key, ca: ca && [...ca], agent })
       this.once('unexpected-response', (_request, response: IncomingMessage) => {
-        void upgradeFault(response).then((why) => {
-          if (isBlocked(why)) blocked(why)
+        void upgradeError(response).then(({ isBlocked, message }) => {
+          if (isBlocked) blocked(message)
           this.terminate()
         })
       })

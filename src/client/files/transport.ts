@@ -15,6 +15,7 @@ import { isGatewayAnswer } from '../../core/gateway.ts'
 import { ClientError, clientError, type Refusal } from '../error.ts'
 import { type HttpResponse, type Platform, sleep } from '../platform.ts'
 import { bytesOf, type Content, contentOf } from './content.ts'
+import { reasonOf } from '../../core/reason.ts'
 
 /** The time for one request. It allows for the node's check of a large file after the last piece. */
 const REQUEST_MS = 60_000
@@ -271,8 +272,7 @@ async function exchange(
     return isPassing ? `${url} answers with the status ${status}` : answer
   } catch (error) {
     if (request.signal.aborted) return `${step} got no answer`
-    const { cause = error } = Object(error) as Error
-    return `${step} failed with ${String(cause)}`
+    return `${step} failed: ${reasonOf(error)}`
   } finally {
     cancel()
     ended.removeEventListener('abort', abort)

@@ -6,6 +6,7 @@ import type { ProbeOutcome } from './detector.ts'
 import { NODE_HEADER } from '../../core/headers.ts'
 import { nodeOf, type Reach, send, textWithin } from '../../runtime/http.ts'
 import type { Prober, ProbeResult } from './prober.ts'
+import { reasonOf } from '../../core/reason.ts'
 
 /** Maximum bytes read from a health check's response body. Its content is ignored. */
 const BODY_BYTES_MAX = 65_536
@@ -85,7 +86,7 @@ export class HttpProber implements Prober {
       return { outcome: outcomeOf(status), status, tookMs, ...(node !== undefined && { node }) }
     } catch (error) {
       const tookMs = performance.now() - began
-      const reason = abort.signal.aborted ? `no answer within ${timeoutMs} ms` : messageOf(error)
+      const reason = abort.signal.aborted ? `no answer within ${timeoutMs} ms` : reasonOf(error)
       return { outcome: 'missed', tookMs, reason }
     } finally {
       clearTimeout(timer)

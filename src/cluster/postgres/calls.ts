@@ -1,6 +1,6 @@
 import { skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { Database, DURABLY, literal } from '../../features/postgres/database.ts'
-import { reasonOf } from '../../features/postgres/primary.ts'
+import { reasonOf } from '../../core/reason.ts'
 import { checkSettings } from '../../features/postgres/settings.ts'
 import { failoverWarning, primaryColumns, type PrimaryState } from './failover.ts'
 import { SCHEMA, type Verb } from './schema.ts'

@@ -1,9 +1,10 @@
 import { readFile } from 'node:fs/promises'
 import type { ConnectionOptions, SecureVersion } from 'node:tls'
 import type { Client, ClientConfig } from 'pg'
-import { messageOf, skerryError } from '../../core/errors.ts'
+import { skerryError } from '../../core/errors.ts'
 import type { Address, Host } from './address.ts'
 import { destroy, lacksTls, openClient } from './driver.ts'
+import { reasonOf } from '../../core/reason.ts'
 
 /** An SQL expression that tells why a server takes no writes, or is NULL. */
 export const READ_ONLY = `CASE
@@ -117,9 +118,4 @@ async function tlsOf(address: Address): Promise<ConnectionOptions> {
 /** The SQLSTATE of an error. */
 export function codeOf(error: unknown): string {
   return String((error as { code?: unknown }).code)
-}
-
-/** The message of an error. A failed connection to a name with several addresses has none of its own. */
-export function reasonOf(error: unknown): string {
-  return messageOf(error instanceof AggregateError ? error.errors[0] : error)
 }

@@ -1,9 +1,10 @@
 import type { ChainableCommander, Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis'
 import type { ConnectionOptions } from 'node:tls'
 import { backoffSpanMs } from '../../core/backoff.ts'
-import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
+import { skerryError, SkerryError } from '../../core/errors.ts'
 import { decodeCredential, severalNodesIn, withoutPassword } from './address.ts'
 import { guarded } from './tls.ts'
+import { reasonOf } from '../../core/reason.ts'
 
 /** The address of a Redis or Valkey server, and the settings for connecting to it. */
 export interface RedisOptions {
@@ -96,7 +97,7 @@ export async function connect(
     await new Promise<void>((resolve, reject) => {
       const fail = (): void => {
         clearTimeout(timer)
-        reject(new Error(messageOf(reason)))
+        reject(new Error(reasonOf(reason)))
       }
       const timer = setTimeout(fail, timeoutMs)
       closed?.addEventListener('abort', fail)

@@ -26,6 +26,7 @@ export interface FleetStatus {
       readonly peer?: string | undefined
       readonly failures: number
       readonly lastError?: string | undefined
+      readonly lastErrorCode?: string | undefined
     }[]
     readonly peers: readonly {
       readonly peer: string
@@ -86,6 +87,8 @@ export interface FleetNode {
   readonly isLeader: boolean
   readonly replacedBy: string | undefined
   readonly lastError: string | undefined
+  /** The code of `lastError`, for a node that was never reached. */
+  readonly lastErrorCode?: string | undefined
   /** True if no connection to the node has ever succeeded. Its id is then unknown, so `id` holds its address. */
   readonly isStranger: boolean
   /** What the node says is wrong. Undefined if it has not said, as nodes before 0.3.0 never do. */
@@ -340,8 +343,8 @@ function pivotNodes(
 function neverReached({ sync }: FleetStatus, self: NodeReport): FleetNode[] {
   return sync.waiting
     .filter(({ peer, failures }) => peer === undefined && failures > 0)
-    .map(({ url, lastError }) => ({
-      ...{ ...UNKNOWN, lastError, isStranger: true, id: url, via: self.id },
+    .map(({ url, lastError, lastErrorCode }) => ({
+      ...{ ...UNKNOWN, lastError, lastErrorCode, isStranger: true, id: url, via: self.id },
       ...{ state: 'away', missing: undefined, more: false, behindMs: 0, sinceMs: self.startedMs },
     }))
 }

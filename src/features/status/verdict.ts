@@ -230,9 +230,11 @@ function awayItem(node: FleetNode, { overview: { nodes, nowMs } }: Context): Ite
   }
 }
 
-/** An error that says what to check knows better, as for a certificate or a proxy. */
+/** The codes of errors that give no advice. The others know better what to check, such as a certificate or a proxy. */
+const UNEXPLAINED = [undefined, 'SKERRY_LINK_CLOSED', 'SKERRY_LINK_TIMEOUT', 'SKERRY_LINK_PROTOCOL']
+
 function strangerAdvice(node: FleetNode): string {
-  if (node.lastError?.includes('; check ')) return errorOf(node).trimStart()
+  if (!UNEXPLAINED.includes(node.lastErrorCode)) return errorOf(node).trimStart()
   return `Check the address, and whether a node runs there.${errorOf(node)}`
 }
 

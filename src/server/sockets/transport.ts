@@ -3,8 +3,12 @@ import type { Duplex } from 'node:stream'
 import { type ClientOptions, WebSocket } from 'ws'
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { upgradeFault } from '../../core/upgrade.ts'
-import { certificateCheck, PROXY_CREDENTIALS } from '../../runtime/connection-advice.ts'
+import { upgradeError } from '../../core/upgrade.ts'
+import {
+  certificateCheck,
+  PROXY_CREDENTIALS,
+  PROXY_RULES,
+} from '../../runtime/connection-advice.ts'
 import { proxyAgent, proxyRemark } from '../../runtime/proxy.ts'
 import type { Channel, Transport } from '../../sync/protocol/transport.ts'
 import { LINK_PATH, linkUrl } from '../http/address.ts'
@@ -13,13 +17,20 @@ import { SocketChannel } from './channel.ts'
 import { RENEWAL_HEADER, renewTokens } from './renewal.ts'
 import type { PeerHeaders } from '../trust/credentials.ts'
 import type { PeerTls } from '../access/tls.ts'
+import { reasonOf } from '../../core/reason.ts'
 
 /** The timeout for the WebSocket handshake with a peer. */
 const HANDSHAKE_TIMEOUT_MS = 10_000
 
 /** What to check if the address is not at fault. */
 const CREDENTIALS = 'the token or the cluster secret'
-const STATUS_CHECKS: Readonly<Record<number, string>> = { 401: CREDENTIALS, 407: PROXY_CREDENTIALS }
+const CHECKS: Readonly<Record<string, string>> = {
+  SKERRY_UNAUTHENTICATED: CREDENTIALS,
+  SKERRY_FORBIDDEN: CREDENTIALS,
+  HTTP_401: CREDENTIALS,
+  HTTP_403: PROXY_RULES,
+  HTTP_407: PROXY_CREDENTIALS,
+}
 
 /**
  * Opens links to other nodes as WebSockets.
@@ -68,13 +79,13 @@ function open(
       generateMask: (mask) => mask.fill(0),
     })
     const failed = (error: Error, toCheck = certificateCheck(error)): void => {
-      const why = error.message + proxyRemark(new URL(url))
+      const why = reasonOf(error) + proxyRemark(new URL(url))
       reject(skerryErrorFrom(error, 'PEER_UNREACHABLE', address, why, toCheck))
     }
     socket.once('error', failed)
     socket.once('unexpected-response', (_request, response: IncomingMessage) => {
-      void upgradeFault(response).then((why) => {
-        failed(new Error(why), STATUS_CHECKS[response.statusCode!])
+      void upgradeError(response).then((error) => {
+        failed(error, CHECKS[error.code])
         socket.terminate()
       })
     })

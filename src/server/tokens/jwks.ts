@@ -9,13 +9,14 @@ import {
 } from 'jose'
 import { unescape } from 'node:querystring'
 import type { CancelTimer, Env } from '../../core/env.ts'
-import { messageOf } from '../../core/errors.ts'
 import { exchange } from '../../runtime/http.ts'
 import { isProxyEnabled, proxyRemark } from '../../runtime/proxy.ts'
 import type { Logger } from '../log.ts'
 import { serial } from '../../core/serial.ts'
 import { readNote } from '../../store/reading.ts'
 import type { Store } from '../../store/store.ts'
+import { reasonOf } from '../../core/reason.ts'
+import { certificateCheck } from '../../runtime/connection-advice.ts'
 
 /** The timeout for fetching the JWT signing keys. */
 const TIMEOUT_MS = 5000
@@ -120,7 +121,9 @@ export class RemoteKeys {
       if (this.fault === undefined && !this.#closed) {
         this.#logger.warn({ err: error }, 'the keys of tokens can not be fetched: kept as before')
       }
-      this.fault = `jwt.jwks: ${messageOf(error)}${proxyRemark(new URL(this.#url))}`
+      const toCheck = certificateCheck(error as Error, 'NODE_EXTRA_CA_CERTS')
+      const why = reasonOf(error) + proxyRemark(new URL(this.#url))
+      this.fault = `jwt.jwks: ${why}${toCheck ? `; check ${toCheck}` : ''}`
       return
     }
     if (this.fault !== undefined) this.#logger.info({}, 'the keys of tokens can be fetched again')
@@ -149,9 +152,17 @@ export class RemoteKeys {
   }
 }
 
-/** Fetches the keys with Skerry's HTTP client if a proxy is turned on, since `fetch` has other rules in each Node. */
 const fetchKeys: FetchImplementation = async (address, request) => {
-  if (!isProxyEnabled()) return fetch(address, request)
+  const response = await (isProxyEnabled() ? fetchByProxy : fetch)(address, request)
+  const { status } = response
+  if (status === 200) return response
+  await response.body?.cancel()
+  const advice = status >= 300 && status < 400 ? ', a redirect; give the final address' : ''
+  throw new Error(`the request was answered with ${status}${advice}`)
+}
+
+/** Uses Skerry's HTTP client, since `fetch` has other rules for proxies in each version of Node. */
+const fetchByProxy: FetchImplementation = async (address, request) => {
   const url = new URL(address)
   const call = { url, method: 'GET', headers: Object.fromEntries(request.headers), mayProxy: true }
   const { status, body } = await exchange({ ...call, timeoutMs: TIMEOUT_MS, maxBytes: MAX_BYTES })

@@ -36,6 +36,7 @@ export class Dialer {
   link: Link | undefined
   failures = 0
   lastError: string | undefined
+  lastErrorCode: string | undefined
   readonly #host: DialerHost
   /** Serial number of the latest connection attempt. The results of earlier attempts are ignored. */
   #attempt = 0
@@ -59,7 +60,7 @@ export class Dialer {
   start(): void {
     const attempt = ++this.#attempt
     this.#dialedAtMs = this.#host.env.monotonicMs()
-    this.#dial(attempt).catch((error: unknown) => this.#retry(messageOf(error), { attempt }))
+    this.#dial(attempt).catch((error: unknown) => this.#retry(error, { attempt }))
   }
 
   /** Reconnects now instead of waiting for the backoff. Does nothing if connected, or if no attempt has failed. */
@@ -101,11 +102,8 @@ export class Dialer {
     if (heldMs >= STEADY_MS) this.failures = 0
     const attempt = this.#attempt
     // The peer may have dialed this node at the same time; one link of the two is enough.
-    if (nodeId === undefined) this.#retry(error.message, { attempt })
-    else
-      this.#host.admission.whenUnlinked(nodeId, () =>
-        this.#retry(error.message, { attempt, isLost }),
-      )
+    if (nodeId === undefined) this.#retry(error, { attempt })
+    else this.#host.admission.whenUnlinked(nodeId, () => this.#retry(error, { attempt, isLost }))
   }
 
   async #dial(attempt: number): Promise<void> {
@@ -116,9 +114,11 @@ export class Dialer {
   }
 
   /** Schedules the next connection attempt: at the first address after a lost connection, else at the next one. */
-  #retry(reason: string, { attempt, isLost = false }: { attempt: number; isLost?: boolean }): void {
+  #retry(error: unknown, { attempt, isLost = false }: { attempt: number; isLost?: boolean }): void {
     if (attempt !== this.#attempt) return
+    const reason = messageOf(error)
     this.lastError = reason
+    this.lastErrorCode = codeOf(error)
     if (this.#stopped) return
     this.failures++
     const isNew = reason !== this.#reportedErrors.get(this.url)
@@ -135,4 +135,10 @@ export class Dialer {
     const tookMs = Math.min(env.monotonicMs() - this.#dialedAtMs, MAX_ATTEMPT_MS)
     return Math.min(backoffMs(this.failures, env.random()), MAX_ATTEMPT_INTERVAL_MS - tookMs)
   }
+}
+
+/** Returns the most specific code of an error: that of its cause, such as the peer's refusal, or else its own. */
+function codeOf(error: unknown): string | undefined {
+  const { code, cause } = Object(error) as { code?: unknown; cause?: { code?: unknown } }
+  return [cause?.code, code].find((each) => typeof each === 'string')
 }

@@ -143,11 +143,11 @@ test.each<[more: object, sync: object, items: object[]]>([
     { clones: [{ peer: 'a', holders: [{}] }] },
     [{ says: containing('was refused, as another') }],
   ],
-  ...['server response: 403', 'SKERRY_NODE_ID_FOREIGN', 'the peer is not trusted'].map(
-    (lastError): [object, object, object[]] => [
+  ...['SKERRY_FORBIDDEN', 'SKERRY_NODE_ID_FOREIGN', 'SKERRY_LINK_UNTRUSTED'].map(
+    (lastErrorCode): [object, object, object[]] => [
       {},
-      { waiting: [{ url: 'u', peer: 'a', lastError }] },
-      [{ says: 'is not let in by a.', advice: containing(lastError) }],
+      { waiting: [{ url: 'u', peer: 'a', lastError: 'go away', lastErrorCode }] },
+      [{ says: 'is not let in by a.', advice: containing('go away') }],
     ],
   ),
   [

@@ -43,7 +43,11 @@ test.each<[Partial<Sketch>, Partial<Sketch['sync']>, string[]]>([
   [{}, { peers: [{ peer: 'a', linked: false, forgotten: true, sinceMs: 0, recentLosses: 9 }] }, []],
   [
     {},
-    { waiting: [{ url: 'u', failures: 0, lastError: 'server response: 401' }] },
+    {
+      waiting: [
+        { url: 'u', failures: 0, lastError: 'server response: 401', lastErrorCode: 'HTTP_401' },
+      ],
+    },
     ['no-rights: is not let in by u.'],
   ],
   [{}, { links: [{ ...bounded, unshared: ['a/*'] }, { unaccepted: { count: 1 } }] }, []],

@@ -231,7 +231,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
   [
     'this node, if another one with its id was let in',
     withSync({
-      waiting: [{ url: 'a:1', peer: 'head', failures: 3, lastError: 'SKERRY_NODE_CLONED: twice' }],
+      waiting: [{ url: 'a:1', peer: 'head', failures: 3, lastErrorCode: 'SKERRY_NODE_CLONED' }],
     }),
     [
       'now cloned: office is not let in by head, as another process with this id is linked there. [What to do]',

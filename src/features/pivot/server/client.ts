@@ -1,6 +1,5 @@
 import { Agents, bodyOf, send, textWithin } from '../../../runtime/http.ts'
 import { proxyRemark } from '../../../runtime/proxy.ts'
-import { messageOf } from '../../../core/errors.ts'
 import type { HttpAnswer, HttpClient, HttpRequest } from '../protocol/http.ts'
 import { reachOf } from '../../../server/access/addresses.ts'
 import type { PeerHeaders } from '../../../server/trust/credentials.ts'
@@ -9,6 +8,7 @@ import type { Env } from '../../../core/env.ts'
 import { machineEnv } from '../../../server/machine/env.ts'
 import { Deadline } from './deadline.ts'
 import { ProcessNames } from './processes.ts'
+import { reasonOf } from '../../../core/reason.ts'
 
 /** Connect timeout, the same as in the Go library pivot. */
 const CONNECT_LIMIT_MS = 500
@@ -65,7 +65,7 @@ export function peerClient({
         // Node's own error says only that the request was aborted, and not why.
         const cause: unknown = signal.aborted ? signal.reason : error
         const remark = mayProxy ? proxyRemark(target) : ''
-        throw remark === '' ? cause : new Error(messageOf(cause) + remark, { cause })
+        throw remark === '' ? cause : new Error(reasonOf(cause) + remark, { cause })
       } finally {
         deadline.cancel()
       }

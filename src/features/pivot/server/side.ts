@@ -1,5 +1,5 @@
 import { httpUrl } from '../../../core/address.ts'
-import { messageOf, skerryError } from '../../../core/errors.ts'
+import { skerryError } from '../../../core/errors.ts'
 import { addressList } from '../../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext, PeerProtocol } from '../../../server/feature.ts'
 import { hostAndPort, isWildcard } from '../../../server/http/address.ts'
@@ -19,11 +19,9 @@ import { pivotOperatorRoutes } from './operator.ts'
 import { resolvePivot } from './options.ts'
 import { pivotRoutes } from './routes.ts'
 import { pivotStatus, standingOf, StatusBoard } from './status.ts'
+import { UpgradeError } from '../../../core/upgrade.ts'
 
 const ONLY_PIVOT = 'it takes no native links, and is followed by the pivot protocol'
-
-/** Matches the error of a dial that an HTTP server has answered. */
-const ANSWERED = /Unexpected server response/
 
 interface Side {
   readonly pivot: Pivot
@@ -179,7 +177,7 @@ function withPivotFallback(
       const asksFirst = keys.some((key) => key.leader === url && isPlain(key))
       if (asksFirst && !(await versionAt(url)).offersLink) return fallBack(url)
       const channel = await links.dial(address).catch(async (error: unknown) => {
-        if (asksFirst || !ANSWERED.test(messageOf(error))) throw error
+        if (asksFirst || !((error as Error).cause instanceof UpgradeError)) throw error
         // If the leader does not speak this protocol either, the error of the dial says more.
         const version = await versionAt(url).catch(() => undefined)
         if (version?.protocol !== PIVOT_PROTOCOL || version.offersLink) throw error

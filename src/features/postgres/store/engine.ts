@@ -1,10 +1,10 @@
 import type { Env } from '../../../core/env.ts'
 import { SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import type { StoreEngine } from '../../../store/store-engine.ts'
-import { reasonOf } from '../primary.ts'
 import { Copy } from './copy.ts'
 import type { StoreSettings } from './options.ts'
 import { PostgresSharing, SEE_STATUS } from './sharing.ts'
+import { reasonOf } from '../../../core/reason.ts'
 
 /**
  * Opens an engine that writes to PostgreSQL, and reads from a copy in SQLite, since a store reads synchronously.

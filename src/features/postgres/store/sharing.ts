@@ -9,13 +9,14 @@ import { packIdentity, startRun, unpackIdentity } from '../../../store/epochs/id
 import { CLOCK_KEY, IDENTITY_KEY } from '../../../store/layout.ts'
 import type { Follower, Sharing, StoreStep } from '../../../store/store-engine.ts'
 import type { Connection } from '../database.ts'
-import { codeOf, reasonOf } from '../primary.ts'
+import { codeOf } from '../primary.ts'
 import { checkSettings } from '../settings.ts'
 import type { Copy } from './copy.ts'
 import { Lease } from './lease.ts'
 import type { StoreSettings } from './options.ts'
 import { Astray, Replica } from './replica.ts'
 import { type Head, type Mark, Tables } from './tables.ts'
+import { reasonOf } from '../../../core/reason.ts'
 
 /** How often a server looks for the commits of others, for its subscribers and links. Reads and writes don't wait. */
 const POLL_MS = 50
