@@ -130,7 +130,8 @@ async function behind(
 /** Resolves to the version that an answer had which the proxy may have compressed. */
 async function expectItServes(front: Front): Promise<string> {
   const body = JSON.stringify('x'.repeat(500))
-  expect((await front.ask('users/1', { method: 'POST', body })).status).toBe(200)
+  const origin = `https://${NAME}:${front.port}`
+  expect((await front.ask('users/1', { method: 'POST', body, origin })).status).toBe(200)
   const read = await front.ask('users/1', { 'accept-encoding': 'gzip' })
   expect(JSON.parse(read.body)).toMatchObject({ data: 'x'.repeat(500) })
   const given = { method: 'POST', body: '2', 'if-match': read.headers.etag! }
