@@ -21,4 +21,5 @@ ENV NODE_ENV=production SKERRY_HOST=0.0.0.0 SKERRY_DATA=/data
 ENTRYPOINT ["skerry"]
 CMD ["serve"]
 
-HEALTHCHECK --start-period=60s CMD ["node", "--eval", "fetch('http://127.0.0.1:8800/healthz').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
+# With NODE_USE_ENV_PROXY=1, fetch and the default agent would ask the proxy for loopback.
+HEALTHCHECK --start-period=60s CMD ["node", "--eval", "http.get('http://127.0.0.1:8800/healthz', { agent: new http.Agent() }, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1))"]

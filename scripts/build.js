@@ -19,7 +19,6 @@ const FOR_NODE = {
   format: 'esm',
   platform: 'node',
   target: 'node20.19',
-  sourcemap: true,
   logLevel: 'warning',
 }
 
@@ -68,7 +67,8 @@ async function bundle() {
 
 /**
  * Bundles Skerry's own code, since finding and reading hundreds of small files is much of a start. Dependencies stay
- * outside, where a user's `npm update` reaches them. What is imported on demand becomes a file of its own.
+ * outside, where a user's `npm update` reaches them. What is imported on demand becomes a file of its own. Nothing is
+ * minified, so stack traces are readable without source maps.
  */
 async function bundlePackage(build) {
   const { dependencies, peerDependencies } = JSON.parse(read('package.json'))
@@ -86,6 +86,8 @@ async function bundlePackage(build) {
   })
   // No part is imported for its side effects, and a user's bundler warns of each such import.
   write(outputFiles, (text) => text.replace(/^import "\.[^"]+";$/gm, ''))
+  const licence = readFileSync('node_modules/countries-list/LICENSE', 'utf8')
+  writeFileSync('dist/NOTICE', `The demo includes the package countries-list.\n\n${licence}`)
 }
 
 /** Compiles each source by itself, for tests that import it; see `test/built.ts`. These files are not shipped. */
@@ -97,6 +99,7 @@ async function compileModules(build) {
     ...FOR_NODE,
     entryPoints: sources.map((name) => `src/${name}`),
     outdir: 'dist/modules',
+    sourcemap: true,
     sourcesContent: false,
     write: false,
   })

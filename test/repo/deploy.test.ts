@@ -1,7 +1,10 @@
-import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync } from 'node:fs'
-import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { dirname, join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
 import { resolveSettings } from '../../src/cli/settings.ts'
 import { scratchDir } from '../cli/command.ts'
 import { read, root } from './sources.ts'
@@ -67,6 +70,49 @@ test('a package is not made without its code', async (context) => {
   expect(packed.stderr).toContain('run npm ci first')
   expect(readdirSync(clone).filter((name) => name.endsWith('.tgz'))).toEqual([])
 })
+
+test('the package has the tracked deployment files, manual and starters, and no file added beside them', (context) => {
+  if (!existsSync(join(root, '.git'))) return context.skip('this is no clone')
+  const tracked = execFileSync('git', ['ls-files', 'deploy', 'docs', 'starters'], { cwd: root })
+    .toString()
+    .trim()
+    .split('\n')
+  const added = [...new Set(tracked.map(dirname))].flatMap((folder) =>
+    ['.env', 'tls.key', 'tokens.json', 'compose.override.yaml', 'data/secret'].map(
+      (name) => `${folder}/${name}`,
+    ),
+  )
+  const cwd = scratchDir()
+  for (const path of [...tracked, ...added]) {
+    mkdirSync(dirname(join(cwd, path)), { recursive: true })
+    writeFileSync(join(cwd, path), '{}')
+  }
+  const { name, version, files } = JSON.parse(read('package.json')) as Record<string, unknown>
+  writeFileSync(join(cwd, 'package.json'), JSON.stringify({ name, version, files }))
+  const report = execFileSync('npm', ['pack', '--dry-run', '--json'], { cwd }).toString()
+  const [packed] = JSON.parse(report) as [{ files: { path: string }[] }]
+  expect(packed.files.map(({ path }) => path).sort()).toEqual([...tracked, 'package.json'].sort())
+})
+
+test.each([
+  [200, 0],
+  [503, 1],
+])(
+  "the image's health check bypasses the proxy, and turns %i into exit code %i",
+  async (status, code) => {
+    // The server is its own proxy too, and gets absolute addresses in that role.
+    const server = createServer(({ url }, answer) =>
+      answer.writeHead(url === '/healthz' ? status : 502).end(),
+    )
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => void server.close())
+    const { port } = server.address() as AddressInfo
+    const [, command] = /^HEALTHCHECK .* CMD (.*)/m.exec(read('deploy/Dockerfile'))!
+    const [, ...args] = JSON.parse(command!.replace('8800', `${port}`)) as string[]
+    const env = { NODE_USE_ENV_PROXY: '1', HTTP_PROXY: `http://127.0.0.1:${port}` }
+    expect(await once(spawn(process.execPath, args, { env }), 'close')).toEqual([code, null])
+  },
+)
 
 test('alerts and dashboard ask for metrics and labels that exist', () => {
   const labels = new Map(

@@ -60,7 +60,12 @@ test('each link of a document leads to a file, and to a heading that is there', 
 
 test('the package holds each file that one of its documents links to', () => {
   const { files } = JSON.parse(read('package.json')) as { files: string[] }
-  const packed = ['README.md', 'LICENSE', 'package.json', ...files]
+  const packed = [
+    'README.md',
+    'LICENSE',
+    'package.json',
+    ...files.map((path) => path.split('/')[0]),
+  ]
   const isPacked = (path: string) => packed.includes(path.split(/[/#]/)[0]!)
   const links = [...pages].flatMap(([path, page]) => (isPacked(path) ? page.links : []))
   expect(links.filter((link) => !isPacked(link))).toEqual([])

@@ -1,8 +1,9 @@
 import { once } from 'node:events'
-import { Pool } from 'undici'
 import { WebSocket } from 'ws'
 import { addressAt } from '../../core/address.ts'
 import { skerryError } from '../../core/errors.ts'
+import { reasonOf } from '../../core/reason.ts'
+import { Agents, send, textWithin } from '../../runtime/http.ts'
 
 /** The number of concurrent requests in a measurement. */
 export const CONNECTIONS = 64
@@ -18,6 +19,8 @@ const PATHS = 1024
 const WARMUP = 0.25
 
 const TIMEOUT_MS = 30_000
+
+const MAX_ERROR_BYTES = 64 * 1024
 
 /** Matches one delivered change in a WebSocket message, from Skerry or from the baseline server. */
 const CHANGE = /"path":"\/\d+\/data"/g
@@ -42,7 +45,7 @@ export class Load {
   readonly #headers: Readonly<Record<string, string>>
   readonly #seconds: number
   readonly #stopped: AbortSignal
-  readonly #pool: Pool
+  readonly #agents = new Agents({ maxSockets: CONNECTIONS })
   /** The URL path above all entries, with the prefix of a proxy. */
   readonly #base: string
 
@@ -53,8 +56,6 @@ export class Load {
     const { url, token, path } = target
     this.#base = new URL(addressAt(url, path)).pathname
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
-    const limits = { headersTimeout: TIMEOUT_MS, bodyTimeout: TIMEOUT_MS }
-    this.#pool = new Pool(new URL(url).origin, { ...limits, connections: CONNECTIONS })
   }
 
   writes(): Promise<Figures> {
@@ -91,17 +92,23 @@ export class Load {
   /** @throws SKERRY_BENCH_FAILED if the answer is an error, SKERRY_NODE_UNREACHABLE if there is none */
   async ask(method: 'GET' | 'POST' | 'DELETE', path: string, body?: string): Promise<void> {
     const { url } = this.#target
-    const answer = await this.#pool
-      .request({
-        ...{ method, path: `${this.#base}/${path}`, headers: this.#headers },
-        ...(body !== undefined && { body }),
+    let refusal: string
+    try {
+      const answer = await send({
+        url: new URL(`${this.#base}/${path}`, url),
+        method,
+        body,
+        headers: this.#headers,
+        agents: this.#agents,
+        silenceMs: TIMEOUT_MS,
       })
-      .catch((error: Error) => {
-        throw skerryError('NODE_UNREACHABLE', url, error.message)
-      })
-    const text = await answer.body.text()
-    if (answer.statusCode < 300) return
-    throw skerryError('BENCH_FAILED', `${url} answered ${answer.statusCode}: ${text.slice(0, 200)}`)
+      if (answer.statusCode! < 300) return void (await once(answer.resume(), 'end'))
+      const text = (await textWithin(answer, MAX_ERROR_BYTES)) ?? ''
+      refusal = `${url} answered ${answer.statusCode}: ${text.slice(0, 200)}`
+    } catch (error) {
+      throw skerryError('NODE_UNREACHABLE', url, reasonOf(error))
+    }
+    throw skerryError('BENCH_FAILED', refusal)
   }
 
   /** Deletes the written entries, then closes. */
@@ -114,7 +121,7 @@ export class Load {
   }
 
   async close(): Promise<void> {
-    await this.#pool.close()
+    this.#agents.destroy()
   }
 
   /**
@@ -188,7 +195,7 @@ export class Load {
       await once(socket, 'message', { signal: AbortSignal.timeout(TIMEOUT_MS) })
     } catch (error) {
       socket.on('error', () => undefined).terminate()
-      throw skerryError('NODE_UNREACHABLE', url, (error as Error).message)
+      throw skerryError('NODE_UNREACHABLE', url, reasonOf(error))
     }
     return socket.on('message', frame).on('error', () => socket.terminate())
   }
