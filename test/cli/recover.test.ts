@@ -83,6 +83,9 @@ test('a recovery needs admin, and the rights to change the pulled keys', async (
     writer: [{ verbs: ['read', 'write', 'delete'] }],
     blind: [{ verbs: ['admin'] }],
     reader: [{ verbs: ['admin', 'read'] }],
+    editor: [{ verbs: ['admin', 'read', 'write'] }],
+    remover: [{ verbs: ['admin', 'read', 'delete'] }],
+    loader: [{ verbs: ['admin', 'write', 'delete'] }],
     shop: [{ verbs: ['admin', 'read', 'write', 'delete'] }],
   }
   const tokens = Object.entries(rights).map(([name, rights]) => ({
@@ -105,6 +108,9 @@ test('a recovery needs admin, and the rights to change the pulled keys', async (
     ['blind', '--dry-run'],
     ['reader'],
     ['reader', '--drop'],
+    ['editor'],
+    ['remover'],
+    ['loader'],
   ] as const)
     expect(await codeOf(...(flags as unknown as [string])), flags.join(' ')).toBe(
       'SKERRY_FORBIDDEN',

@@ -1,0 +1,95 @@
+import { LocalStore } from '../../../src/store/local.ts'
+import { MemoryEngine } from '../../../src/store/memory.ts'
+import { noteRestore } from '../../../src/sync/eviction/confirmations.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
+import { Loop, type LoopNode, loopNode } from '../loop.ts'
+
+export const SALES = 'sales/*'
+export const AGE_MS = 20_000
+
+type NodeOptions = NonNullable<Parameters<typeof loopNode>[2]>
+
+/** Makes an engine count as a disk, since a follower evicts only towards a durable leader. */
+export function disk(engine = new MemoryEngine()): MemoryEngine {
+  return Object.assign(engine, { durable: true })
+}
+
+export async function salesAt({ store }: LoopNode): Promise<string[]> {
+  return (await store.list(SALES)).entries.map(({ path }) => path).sort()
+}
+
+/** An office, and a shop that pushes its sales and evicts the old ones, in simulated time. */
+export class EvictionScene {
+  readonly loop = new Loop()
+  readonly #nodes = new Map<string, LoopNode>()
+  #starts = 0
+  #passedMs = 0
+
+  static async open(office: NodeOptions = {}, shop: NodeOptions = {}): Promise<EvictionScene> {
+    const scene = new EvictionScene()
+    await scene.start('office', office)
+    await scene.startShop(shop)
+    return scene
+  }
+
+  get office(): LoopNode {
+    return this.#nodes.get('office')!
+  }
+
+  get shop(): LoopNode {
+    return this.#nodes.get('shop')!
+  }
+
+  get eviction() {
+    return this.shop.sync.status().eviction![0]!
+  }
+
+  /** Starts or restarts a node. It keeps its data unless `engine` is given. */
+  async start(id: string, options: NodeOptions = {}): Promise<LoopNode> {
+    const before = this.#nodes.get(id)
+    await before?.sync.stop()
+    const defaults = { engine: disk(before?.engine.copy()), virtualEnv: this.#newEnv() }
+    const node = await loopNode(this.loop, id, { keepTombstones: 100, ...defaults, ...options })
+    this.#nodes.set(id, node)
+    await this.pass(4000)
+    return node
+  }
+
+  startShop(options: NodeOptions = {}): Promise<LoopNode> {
+    return this.start('shop', {
+      leader: 'office',
+      keys: [SALES],
+      directions: new Map([[SALES, 'push']]),
+      evict: new Map([[SALES, AGE_MS]]),
+      ...options,
+    })
+  }
+
+  /** Backs the office up. The result restores it as `skerry restore` does. */
+  backUp(): () => Promise<LoopNode> {
+    const engine = this.office.engine.copy()
+    const takenMs = Number(this.office.env.now() / 1_000_000n)
+    return async () => {
+      const store = await LocalStore.open(engine, this.#newEnv())
+      await store.renewEpoch()
+      await noteRestore(store, ['shop'], takenMs)
+      return this.start('office', { engine: disk(engine.copy()) })
+    }
+  }
+
+  /** By default, lets enough time pass for all present sales to be evicted. */
+  async pass(ms = 2 * AGE_MS): Promise<void> {
+    await this.loop.settled()
+    for (let left = ms; left > 0; left -= 1000) {
+      for (const { env } of this.#nodes.values()) env.advance(1000)
+      this.#passedMs += 1000
+      await this.loop.settled()
+    }
+  }
+
+  #newEnv(): VirtualEnv {
+    const env = new VirtualEnv(++this.#starts)
+    env.advance(this.#passedMs)
+    return env
+  }
+}
