@@ -1,13 +1,12 @@
 import { CommaList } from '../comma-list.ts'
 import type { Entry } from '../entry.ts'
-import { nameIn, nextPart, partsIn, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
-import { COMPOSITE, type Fields, type Key, keyOfJson } from './key.ts'
+import { nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
+import { COMPOSITE, type Fields, type Key, keyJson, type WholeValue } from './key.ts'
 import { type Envelope, namesOf, ownKey } from './member.ts'
+import { keyOfMember, ParsedValue, stringAt } from './whole.ts'
 
 /** The length from which searching data for a name is faster than stepping over its members. */
 const SEARCHED_FROM = 1024
-
-const NOT_FOUND = { json: undefined, isInArray: false }
 
 /** A member to look up. The lookup fills in all but `names`, which leads to it, as in `['address', 'city']`. */
 interface Wanted {
@@ -17,56 +16,52 @@ interface Wanted {
   isInArray: boolean
 }
 
+interface Found extends Omit<Wanted, 'names'> {
+  readonly key: Key
+  whole: WholeValue | undefined
+}
+
 /** Returns a cached lookup of an entry's JSON fields by name. It reads raw text, so big integers stay exact. */
 export function fieldsOf(entry: Envelope & Pick<Entry, 'data'>): Fields {
-  const keys = new Map<string, Key>()
-  let gathered: Map<string, string> | undefined
-  const fields: Fields = (member, all = [member]) => {
-    const own = ownKey(entry, member)
-    if (own !== undefined || keys.has(member)) return own ?? keys.get(member)
-    const wanted = all.map((each) => wantedAt(namesOf(each)))
+  const found = new Map<string, Found>()
+  const find = (member: string, all: readonly string[] = [member]): Found => {
+    const missing = found.size === 0 ? all : all.filter((each) => !found.has(each))
+    const wanted = missing.map((each) => wantedAt(namesOf(each)))
     cutOut(entry.data!, skipSpace(entry.data!, 0), wanted, 0)
-    wanted.forEach(({ json, isInArray }, at) => {
-      keys.set(all[at]!, keyOfMember(json))
-      if (isInArray) (gathered ??= new Map<string, string>()).set(all[at]!, json!)
-    })
-    return keys.get(member)
+    wanted.forEach(({ json, isInArray }, at) =>
+      found.set(missing[at]!, { json, isInArray, key: keyOfMember(json), whole: undefined }),
+    )
+    return found.get(member)!
   }
+  const fields: Fields = (member, all) =>
+    ownKey(entry, member) ?? (found.get(member) ?? find(member, all)).key
   fields.whole = (member) => {
     const own = ownKey(entry, member)
-    return typeof own === 'string' ? own : wholeOf(memberJson(entry.data!, namesOf(member)))
-  }
-  fields.inArrays = (member) => {
-    const json = fields(member) === COMPOSITE ? gathered?.get(member) : undefined
-    return json === undefined ? undefined : elementFields(json)
+    if (own !== undefined) return new ParsedValue(keyJson(own), false)
+    const value = found.get(member) ?? find(member)
+    return (value.whole ??= new ParsedValue(value.json, value.isInArray))
   }
   return fields
 }
 
+/** Returns the distinct values of a member inside an array of objects, such as `lines.sku`; undefined for any other. */
+export function keysInArrays(fields: Fields, member: string): ReadonlySet<Key> | undefined {
+  const whole = fields(member) === COMPOSITE ? fields.whole?.(member) : undefined
+  return whole?.isInArray ? whole.elements : undefined
+}
+
 /** Lists the values that a condition on a member is tested with: its own, or each of those inside arrays. */
 export function keysAt(fields: Fields, member: string): Key[] {
-  const values = fields.inArrays?.(member)
-  return values ? [...new Set(Array.from(values, (value) => value(member)))] : [fields(member)]
+  return [...(keysInArrays(fields, member) ?? [fields(member)])]
 }
 
 function wantedAt(names: readonly string[]): Wanted {
   return { names, json: undefined, isInArray: false }
 }
 
-function wholeOf(json: string | undefined): string | Iterable<Key> | undefined {
-  if (json?.[0] === '[') return elementKeys(json)
-  return json?.[0] === '"' ? (nameOrNone(json, 0, json.length) ?? '') : undefined
-}
-
-/** Yields a lookup for each element of an array, which answers with that element for any member. */
-function* elementFields(json: string): Generator<Fields> {
-  for (const [, element] of partsIn(json))
-    yield Object.assign(() => keyOfMember(element), { whole: () => wholeOf(element) })
-}
-
-/** Yields the keys of an array's elements, and none for any other value. */
-export function* elementKeys(json: string | undefined): Generator<Key> {
-  if (json?.[0] === '[') for (const [, element] of partsIn(json)) yield keyOfMember(element)
+function forget(wanted: Wanted): void {
+  wanted.json = undefined
+  wanted.isInArray = false
 }
 
 /** Cuts a member out of a JSON text without parsing the other members. Of two members with one name, the last counts. */
@@ -85,11 +80,11 @@ function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: n
   let at = skipSpace(data, start + 1)
   while (data[at] === '"' && at <= last) {
     const nameEnd = stringEnd(data, at)
-    const name = nameOrNone(data, at, nameEnd)
+    const name = stringAt(data, at, nameEnd)
     const from = valueStart(data, nameEnd)
     let met: Wanted[] | undefined
     for (const each of wanted) if (each.names[depth] === name) (met ??= []).push(each)
-    if (met) for (const each of met) Object.assign(each, NOT_FOUND)
+    if (met) for (const each of met) forget(each)
     const end = met ? cutOut(data, from, met, depth + 1) : valueEnd(data, from)
     if (met)
       for (const each of met) if (each.names.length === depth + 1) each.json = data.slice(from, end)
@@ -105,28 +100,20 @@ function gather(data: string, start: number, wanted: readonly Wanted[], depth: n
   const lists = new Map<Wanted, CommaList>()
   let at = skipSpace(data, start + 1)
   while (at < data.length && data[at] !== ']') {
-    const end = data[at] === '{' ? cutOut(data, at, inner, depth) : valueEnd(data, at)
-    for (const each of inner) {
+    const hasMembers = data[at] === '{' && data[skipSpace(data, at + 1)] !== '}'
+    const end = hasMembers ? cutOut(data, at, inner, depth) : valueEnd(data, at)
+    for (const each of hasMembers ? inner : []) {
       if (each.json === undefined) continue
       const list = lists.get(each) ?? lists.set(each, new CommaList()).get(each)!
       // An array gives its elements, so that `lines.tags` is one list of tags.
       const values = each.json[0] === '[' ? each.json.slice(1, -1).trim() : each.json
       if (values !== '') list.add(values)
-      Object.assign(each, NOT_FOUND)
+      forget(each)
     }
     at = Math.max(at + 1, nextPart(data, end))
   }
   for (const [each, { text }] of lists) Object.assign(each, { json: `[${text}]`, isInArray: true })
   return at + 1
-}
-
-/** Reads a member's name; null if it is malformed. Invalid JSON from a peer must not fail a whole query. */
-function nameOrNone(data: string, start: number, end: number): string | null {
-  try {
-    return nameIn(data, start, end)
-  } catch {
-    return null
-  }
 }
 
 /** Returns the last offset at which the name may occur. A text search is far faster than a walk over all members. */
@@ -136,13 +123,4 @@ function lastPlaceOf(data: string, name: string): number {
   let last = -1
   for (let at = 0; (at = data.indexOf(`${name}"`, at + 1)) !== -1;) last = at
   return last
-}
-
-/** Converts a member's JSON text to the value that queries compare. Invalid JSON counts as a missing member. */
-export function keyOfMember(json: string | undefined): Key {
-  try {
-    return json === undefined ? undefined : keyOfJson(json)
-  } catch {
-    return undefined
-  }
 }

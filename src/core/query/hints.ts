@@ -5,6 +5,7 @@ import { MOMENT, OPERATORS } from './operators.ts'
 import type { CountOptions } from './options.ts'
 import { type Clause, isEquality, type Query } from './query.ts'
 import { folded, momentOf } from './texts.ts'
+import { keysInArrays } from './fields.ts'
 
 /** The number of a member's texts that are kept to judge their form. Types are noted of all values. */
 const MAX_TEXTS = 100
@@ -43,7 +44,7 @@ export class Hints {
   see(fields: Fields): void {
     for (const member of this.#members) {
       this.#note(member, fields(member, this.#members))
-      for (const value of fields.inArrays?.(member) ?? []) this.#note(member, value(member))
+      for (const key of keysInArrays(fields, member) ?? []) this.#note(member, key)
     }
   }
 

@@ -23,13 +23,24 @@ export const PATH = '$path'
 export interface Fields {
   /** Returns a member, such as `address.city`. `all` lists it and the others to read in the same pass. */
   (member: string, all?: readonly string[]): Key
-  /** Returns what a key leaves out: a long text to its end, or the elements of an array. Indexes lack it. */
-  whole?: (member: string) => string | Iterable<Key> | undefined
-  /**
-   * Returns the values of a member inside an array of objects, such as `lines.sku`; undefined for any other member. Its
-   * own key is that of an array. Indexes lack this too.
-   */
-  inArrays?: (member: string) => Iterable<Fields> | undefined
+  /** Returns what the key of a text or an array leaves out. Indexes lack it. */
+  whole?: (member: string) => WholeValue
+}
+
+/** The parts of a value that are costly to read. Each is computed once, however many conditions use it. */
+export interface WholeValue {
+  /** True if the member lies inside an array of objects, as `lines.sku` does. Its value is then an array of theirs. */
+  readonly isInArray: boolean
+  /** The distinct elements; undefined unless the value is an array. */
+  readonly elements: ReadonlySet<Key> | undefined
+  /** True if the value is an array with one of these elements. */
+  hasAny(keys: ReadonlySet<Key>): boolean
+  /** The elements that decide any comparison: the lowest and the highest number, and the same of texts. */
+  readonly extremes: readonly Key[]
+  /** The earliest and the latest of the elements that are times. */
+  readonly period: readonly Key[]
+  /** The text, or the texts among the elements with a line each, as `contains` compares them. Undefined if there is none. */
+  readonly folded: string | undefined
 }
 
 /** Converts valid JSON text to a comparable value. Integers beyond 2^53 become bigints, so equal values are `===`. */

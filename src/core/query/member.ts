@@ -16,7 +16,7 @@ const NAME = new RegExp(String.raw`(?:(${QUOTED})|([^.:<>=!]+))(?:\.(?!$)|$)`, '
 
 /** Caches {@link namesOf}, which a scan calls for each entry. */
 const splits = new Map<string, readonly string[]>()
-const MAX_SPLITS = 64
+const MAX_SPLITS = 512
 
 /** The parts of an entry that a query can name besides its data. */
 export interface Envelope {

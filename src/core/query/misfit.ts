@@ -18,10 +18,10 @@ export function misfitIn({ clauses, branches = [] }: Query, fields: Fields): Cla
 
 function misfitAmong(clauses: Conjunction, fields: Fields): Clause | undefined {
   return clauses.find(({ member, operator, operands }) => {
-    const ranks = operands.filter((operand) => operand !== null).map(rankOf)
-    if (!OPERATORS[operator].isNegative || ranks.length === 0) return false
+    const ranks = new Set(operands.filter((operand) => operand !== null).map(rankOf))
+    if (!OPERATORS[operator].isNegative || ranks.size === 0) return false
     return keysAt(fields, member).some(
-      (key) => key !== undefined && key !== null && !ranks.includes(rankOf(key)),
+      (key) => key !== undefined && key !== null && !ranks.has(rankOf(key)),
     )
   })
 }

@@ -8,10 +8,11 @@ import {
   MAX_KEY_CHARACTERS,
   rankOf,
   type Span,
+  type WholeValue,
 } from './key.ts'
 import { isNested, isOwnTime } from './member.ts'
 import type { Operators } from './options.ts'
-import { daysAround, folded, momentOf } from './texts.ts'
+import { daysAround, folded, momentOf, searchFor } from './texts.ts'
 
 /** Tests a member's value. An index has only keys: where the key alone can't tell, the test then passes. */
 export type Test = (key: Key, fields: Fields) => boolean
@@ -29,6 +30,8 @@ interface Operator {
   readonly takesArrays?: true
   /** True if it matches what its opposite does not. Inside an array, it must then hold for each value. */
   readonly isNegative?: true
+  /** Picks the values inside arrays that decide the test, so that it need not see each. Default: all. */
+  readonly deciding?: (whole: WholeValue, operands: readonly Key[]) => Iterable<Key>
   /** Returns a range with every key that passes the test. */
   readonly span: (operand: Key, member: string) => Span
   readonly test: (operands: readonly Key[], member: string) => Test
@@ -44,6 +47,8 @@ function equality(isEqual: boolean): Operator {
   return {
     takes: SCALAR,
     ...(isEqual ? { lists: 'values' } : { isNegative: true }),
+    deciding: ({ elements }, operands) =>
+      elements!.size < operands.length ? elements! : operands.filter((key) => elements!.has(key)),
     span: () => [undefined, COMPOSITE],
     test(operands) {
       const all = new Set(operands)
@@ -55,6 +60,7 @@ function equality(isEqual: boolean): Operator {
 function comparison(holds: (sign: number) => boolean): Operator {
   return {
     takes: ORDERED,
+    deciding: ({ extremes }) => extremes,
     span(bound) {
       const [lowest, highest] = typeof bound === 'string' ? ['', LAST_TEXT] : [-Infinity, Infinity]
       return [holds(-1) ? lowest : bound, holds(1) ? highest : bound]
@@ -68,6 +74,7 @@ function comparison(holds: (sign: number) => boolean): Operator {
 function period(isBefore: boolean): Operator {
   return {
     takes: [MOMENT],
+    deciding: ({ period }) => period,
     span(operand, member) {
       const moment = momentOf(operand)!
       const [first, last]: Span = isOwnTime(member)
@@ -95,9 +102,7 @@ const has: Operator = {
     const all = new Set(operands)
     return (key, { whole }) => {
       if (key !== COMPOSITE) return false
-      for (const element of whole ? (whole(member) ?? []) : operands)
-        if (all.has(element)) return true
-      return false
+      return whole ? whole(member).hasAny(all) : all.size > 0
     }
   },
 }
@@ -105,13 +110,17 @@ const has: Operator = {
 const contains: Operator = {
   takes: ['string'],
   readsWhole: true,
+  // One test searches all texts of the array.
+  deciding: () => [COMPOSITE],
   span: () => ['', LAST_TEXT],
   test([operand], member) {
-    const part = folded(operand as string)
+    const isIn = searchFor(folded(operand as string))
     return (key, { whole }) => {
-      if (typeof key !== 'string') return false
-      const text = key.length < MAX_KEY_CHARACTERS ? key : whole?.(member)
-      return text === undefined || (typeof text === 'string' && folded(text).includes(part))
+      if (!whole)
+        return typeof key === 'string' && (key.length >= MAX_KEY_CHARACTERS || isIn(folded(key)))
+      const value = whole(member)
+      const text = typeof key === 'string' || value.isInArray ? value.folded : undefined
+      return text !== undefined && isIn(text)
     }
   },
 }
@@ -154,14 +163,16 @@ export function looksIntoArrays(operator: keyof Operators, member: string): bool
 
 /** Makes the test of a condition. Inside an array of objects, one value must pass, or with `ne` and `notIn` all. */
 export function testOf(operator: keyof Operators, operands: readonly Key[], member: string): Test {
-  const { test, isNegative = false } = OPERATORS[operator]
+  const { test, deciding, isNegative = false } = OPERATORS[operator]
   const holds = test(operands, member)
   if (!looksIntoArrays(operator, member)) return holds
   return (key, fields) => {
-    if (key === COMPOSITE && fields.inArrays === undefined) return true
-    const values = key === COMPOSITE ? fields.inArrays!(member) : undefined
-    if (values === undefined) return holds(key, fields)
-    for (const value of values) if (holds(value(member), value) !== isNegative) return !isNegative
+    if (key !== COMPOSITE) return holds(key, fields)
+    const whole = fields.whole?.(member)
+    if (whole === undefined) return true
+    if (!whole.isInArray) return holds(key, fields)
+    for (const value of deciding?.(whole, operands) ?? whole.elements!)
+      if (holds(value, fields) !== isNegative) return !isNegative
     return isNegative
   }
 }

@@ -1,6 +1,6 @@
 import { matches } from '../path.ts'
 import { compareKeys, type Fields, type Key, keyJson, keyOf, MAX_KEY_CHARACTERS } from './key.ts'
-import { isMember } from './member.ts'
+import { isMember, namesOf } from './member.ts'
 import { MOMENT, OPERATORS, type Test, testOf } from './operators.ts'
 import type { ListOptions, Operators } from './options.ts'
 import { collation, momentOf, type TextOrder } from './texts.ts'
@@ -8,6 +8,12 @@ import { collation, momentOf, type TextOrder } from './texts.ts'
 const MAX_CONDITIONS = 16
 const MAX_BRANCHES = 16
 const MAX_VALUES = 1000
+
+/** Each spelling of a field, such as `a` and `"a"`, is read by itself, and can repeat an operator within a branch. */
+const MAX_SPELLINGS = 2
+
+/** The most fields of a query that lie inside one another, as `a` and `a.b` do. Each reads the inner ones again. */
+const MAX_NESTED = 8
 
 /** The sort position of an entry in a list. It also serves as a paging cursor. */
 export interface Position {
@@ -74,6 +80,7 @@ export class Query {
     const { where = {}, orderBy, order, limit = Infinity, anyOf = [] } = options
     this.options = options
     const { clauses, branches } = conditionsOf(where, refuse, makeTest)
+    assertFewOverlaps(clauses.concat(...(branches ?? [])), refuse)
     this.clauses = clauses
     this.branches = branches
     this.allClauses = clauses.concat(...(branches ?? []), ...anyOf.map((one) => one.allClauses))
@@ -191,6 +198,23 @@ function assertOptions(options: QueryOptions, refuse: Refuse): void {
   if (after === undefined) return
   if (typeof after?.created !== 'bigint' || typeof after.path !== 'string') {
     refuse('after', after, 'use an entry of the list')
+  }
+}
+
+/** Bounds how often a query reads the same part of an entry. */
+function assertFewOverlaps(clauses: readonly Clause[], refuse: Refuse): void {
+  if (clauses.length <= MAX_SPELLINGS) return
+  // In this form and order, the fields inside a field follow it, and begin with its text.
+  const fields = [...new Set(clauses.map(({ member }) => member))]
+    .map((member) => ({ member, text: `${JSON.stringify(namesOf(member)).slice(0, -1)},` }))
+    .sort((a, b) => compareKeys(a.text, b.text))
+  let chain: string[] = []
+  for (const { member, text } of fields) {
+    chain = [...chain.filter((outer) => text.startsWith(outer)), text]
+    if (chain.filter((each) => each === text).length > MAX_SPELLINGS)
+      refuse('where', member, 'spell this field the same way each time')
+    if (chain.length > MAX_NESTED)
+      refuse('where', member, `name at most ${MAX_NESTED} fields that lie inside one another`)
   }
 }
 

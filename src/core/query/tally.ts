@@ -57,10 +57,9 @@ export class Tally {
 /** Lists the groups that an entry counts in: one for each different element of an array, or else that of its value. */
 function groupsOf(fields: Fields, member: string): Iterable<Key> {
   const key = fields(member)
-  const elements = key === COMPOSITE ? fields.whole!(member) : undefined
+  const elements = key === COMPOSITE ? fields.whole!(member).elements : undefined
   if (elements === undefined) return [key]
-  const groups = new Set(elements)
-  return groups.size === 0 ? [undefined] : groups
+  return elements.size === 0 ? [undefined] : elements
 }
 
 /** A sum that compensates for rounding errors. After: Neumaier's compensated summation. */

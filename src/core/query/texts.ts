@@ -17,17 +17,75 @@ const PLAIN: Readonly<Record<string, string>> = {
 const ZONED =
   /^(\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d)?)(?:\.(\d{1,9}))?(?:Z|([+-])([01]\d)(?::?([0-5]\d))?)$/i
 
+/** The result of {@link foldedUnit} for each UTF-16 unit that was met. A lookup is far faster than its replacements. */
+let foldedUnits: (string | undefined)[] | undefined
+
+/** The most units that are turned into a string by one call. */
+const CHUNK_UNITS = 4096
+
+/** Matches the longest run of marks that is normalised together. Sorting a longer one would take quadratic time. */
+const MANY_MARKS = /\p{M}{30}(?=\p{M})/gu
+
+/** The longest text that `includes` finds in linear time in V8. */
+const MAX_NATIVE_SEARCH = 250
+
 /** Removes case and accents, and makes quotes straight and each space plain. Marks that make another letter, as in Japanese or Hindi, stay. */
 export function folded(text: string): string {
-  const lower = text.toLowerCase().replace(/[^\S ]/g, ' ')
-  if (!/[\x80-\uffff]/.test(lower)) return lower
-  return lower
+  const lower = text.toLowerCase()
+  if (!/[^ -~]/.test(lower)) return lower
+  const table = (foldedUnits ??= new Array<string | undefined>(0x10000))
+  let units: number[] = []
+  let result = ''
+  for (let at = 0; at < lower.length; at++) {
+    const plain = (table[lower.charCodeAt(at)] ??= foldedUnit(lower[at]!))
+    for (let n = 0; n < plain.length; n++) units.push(plain.charCodeAt(n))
+    if (units.length < CHUNK_UNITS) continue
+    result += String.fromCharCode(...units)
+    units = []
+  }
+  result += String.fromCharCode(...units)
+  // The grapheme joiner ends a run, as in Unicode's stream-safe format.
+  return /[\u0300-\uffff]/.test(result)
+    ? result.replace(MANY_MARKS, '$&\u034f').normalize()
+    : result
+}
+
+function foldedUnit(unit: string): string {
+  return unit
+    .replace(/\s/, ' ')
     .normalize('NFD')
     .replace(/[\u0300-\u036f]+/g, '')
     .replace(/[‘’‚‛ʼ′]/g, "'")
     .replace(/[“”„‟″]/g, '"')
     .replace(/[ßæœøłđıς]/g, (letter) => PLAIN[letter]!)
     .normalize()
+}
+
+/** Makes a test of whether a text includes `part`, which takes linear time. After: Knuth, Morris and Pratt. */
+export function searchFor(part: string): (text: string) => boolean {
+  if (part.length <= MAX_NATIVE_SEARCH) return (text) => text.includes(part)
+  const units = Uint16Array.from(part.split(''), (unit) => unit.charCodeAt(0))
+  const fallbacks = new Uint16Array(units.length + 1)
+  for (let at = 1; at < units.length; at++)
+    fallbacks[at + 1] = step(fallbacks[at]!, units[at]!, units, fallbacks)
+  return (text) => {
+    const first = text.indexOf(part.slice(0, MAX_NATIVE_SEARCH))
+    if (first === -1) return false
+    return scan(text, first, units, fallbacks)
+  }
+}
+
+function scan(text: string, from: number, units: Uint16Array, fallbacks: Uint16Array): boolean {
+  for (let at = from, matched = 0; at < text.length; at++)
+    if ((matched = step(matched, text.charCodeAt(at), units, fallbacks)) === units.length)
+      return true
+  return false
+}
+
+/** Returns how many of `units` are matched after one more unit of the text. */
+function step(matched: number, unit: number, units: Uint16Array, fallbacks: Uint16Array): number {
+  while (matched > 0 && units[matched] !== unit) matched = fallbacks[matched]!
+  return units[matched] === unit ? matched + 1 : 0
 }
 
 /** Reads an ISO time with `Z` or an offset as nanoseconds since the epoch; undefined for any other value. */

@@ -36,11 +36,20 @@ function* sorted({ compare, limit, options }: Query, places: () => Iterable<Posi
 }
 
 /** Yields each index row that meets the query's conditions, and undefined for the others, so callers can pause. */
-export function* matchingRows(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
+export function* matchingRows(
+  glob: string,
+  query: Query,
+  rows: Rows,
+  candidates: Iterable<Row | undefined>,
+) {
   const plans = query.plans.map((plan) =>
     plan.map((clauses) => clauses.filter(({ member }) => rows.has(member))),
   )
   for (const row of candidates) {
+    if (row === undefined) {
+      yield row
+      continue
+    }
     const fields = rows.fieldsOf(row)
     const passes =
       query.isInPeriod(row) &&

@@ -1,5 +1,5 @@
-import { elementKeys } from '../../core/query/fields.ts'
 import { type Key, keyJson } from '../../core/query/key.ts'
+import { elementKeys } from '../../core/query/whole.ts'
 
 // An index finds arrays by the hashes of their elements. Hashes may collide, since each candidate is read and tested.
 

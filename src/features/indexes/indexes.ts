@@ -160,7 +160,10 @@ export class Indexes implements SecondaryIndexes {
     const paths: string[] = []
     const read = async (): Promise<boolean> => {
       const entries = await moment.read(paths.splice(0))
-      for (const entry of entries ?? []) visitor(entry)
+      for (const entry of entries ?? []) {
+        visitor(entry)
+        if (atOnce > 1 && slice.isOver) await slice.next()
+      }
       return entries !== undefined
     }
     try {

@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { keyOfMember, memberJson } from '../../core/query/fields.ts'
+import { memberJson } from '../../core/query/fields.ts'
 import {
   COMPOSITE,
   compareKeys,
@@ -22,6 +22,7 @@ import { spansOf, TYPE_SPANS } from '../../core/query/spans.ts'
 import { elementHashes, hashesFor } from './elements.ts'
 import { type RecordReader, RecordWriter } from './encoding.ts'
 import { RecordTree } from './tree.ts'
+import { keyOfMember } from '../../core/query/whole.ts'
 
 /** The number of examples that hints get of each type of value, and the most rows that are read to find them. */
 const [EXAMPLES, MAX_EXAMPLE_ROWS] = [8, 200]
@@ -65,8 +66,8 @@ interface Walk {
 
 /** The rows that may match a query, from a snapshot of the index. */
 export interface Candidates {
-  /** The rows; they can be iterated repeatedly. */
-  readonly rows: Iterable<Row>
+  /** The rows, and undefined for each that is skipped, so that callers can pause. They can be iterated repeatedly. */
+  readonly rows: Iterable<Row | undefined>
   /** True if the rows come in the order of the query. */
   readonly isOrdered: boolean
 }
@@ -239,7 +240,10 @@ export class Rows {
    * Walks the candidates of a member that some entries have inside arrays, such as `lines.sku`; undefined for any other.
    * An equality finds those by their elements. Any other condition takes them all.
    */
-  #inArrays(member: string, clauses: readonly Clause[]): (() => Generator<Row>) | undefined {
+  #inArrays(
+    member: string,
+    clauses: readonly Clause[],
+  ): (() => Generator<Row | undefined>) | undefined {
     const own = clauses.filter(
       (each) => each.member === member && looksIntoArrays(each.operator, member),
     )
@@ -250,8 +254,8 @@ export class Rows {
     const nested = () =>
       equality ? this.#having(hashesFor(at, equality.operands)) : this.#walk(arrays)
     return function* () {
-      for (const row of plain()) if (row.keys[at] !== COMPOSITE) yield row
-      for (const row of nested()) if (row.keys[at] === COMPOSITE) yield row
+      for (const row of plain()) yield row.keys[at] === COMPOSITE ? undefined : row
+      for (const row of nested()) yield row?.keys[at] === COMPOSITE ? row : undefined
     }
   }
 
@@ -311,14 +315,14 @@ export class Rows {
     return clause && hashesFor(this.#members.indexOf(member), clause.operands)
   }
 
-  /** Yields each row with one of the hashes once. */
-  *#having(hashes: readonly number[]): Generator<Row> {
+  /** Yields each row with one of the hashes once, and undefined for a repeat. */
+  *#having(hashes: readonly number[]): Generator<Row | undefined> {
     const done = new Set<number>()
     for (const hash of new Set(hashes)) {
       for (const record of this.trees.at(-1)!.from(writer.reset().key(hash).endKey(), false)) {
         if (record.key() !== hash) break
         const row = this.#rowAt(record.text())!
-        if (!row.elements!.some((each) => done.has(each))) yield row
+        yield row.elements!.some((each) => done.has(each)) ? undefined : row
       }
       done.add(hash)
     }
@@ -366,11 +370,11 @@ export class Rows {
   }
 }
 
-/** Yields the rows of several lookups, each path once. */
-function* distinct(lookups: readonly Iterable<Row>[]): Generator<Row> {
+/** Yields the rows of several lookups, each path once, and undefined for a repeat. */
+function* distinct(lookups: readonly Candidates['rows'][]): Generator<Row | undefined> {
   const seen = new Set<string>()
   for (const rows of lookups)
-    for (const row of rows) if (seen.size < seen.add(row.path).size) yield row
+    for (const row of rows) yield row && seen.size < seen.add(row.path).size ? row : undefined
 }
 
 /** Decodes an index record into a row. The record's indexed value is placed at position `at` of the row's keys. */

@@ -114,5 +114,5 @@ function keysFor(clause: Clause | undefined, fields: Fields): Key[] {
   if (clause === undefined) return [undefined]
   const { member } = clause
   if (isEquality(clause)) return keysAt(fields, member)
-  return fields(member) === COMPOSITE ? [...new Set(fields.whole!(member))] : []
+  return fields(member) === COMPOSITE ? [...(fields.whole!(member).elements ?? [])] : []
 }

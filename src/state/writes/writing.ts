@@ -367,7 +367,12 @@ export class Planner {
   /** Refuses fields that no entry has. A negative condition on one, as after a typo, holds for all entries. */
   async #assertKnown(glob: string, query: Query, unseen: Set<string>): Promise<void> {
     const see = (entry: Entry): void => {
-      for (const member of unseen) if (hasField(fieldsOf(entry), member)) unseen.delete(member)
+      const fields = fieldsOf(entry)
+      for (const member of unseen) {
+        // Read all fields in one pass.
+        fields(member, query.members)
+        if (hasField(fields, member)) unseen.delete(member)
+      }
     }
     await this.#options.search.scan(glob, see, query)
     const [member] = unseen

@@ -1,6 +1,6 @@
 import { valueEnd, valueStart } from '../../../core/json.ts'
 import { matches } from '../../../core/path.ts'
-import { fieldsOf, keyOfMember } from '../../../core/query/fields.ts'
+import { fieldsOf, keysInArrays } from '../../../core/query/fields.ts'
 import {
   COMPOSITE,
   compareKeys,
@@ -12,6 +12,7 @@ import type { Clause } from '../../../core/query/query.ts'
 import { spansOf, TYPE_SPANS } from '../../../core/query/spans.ts'
 import { collation, folded } from '../../../core/query/texts.ts'
 import type { Version } from './version.ts'
+import { keyOfMember } from '../../../core/query/whole.ts'
 
 /** The most values of each type that stand for all in the hints of a query. */
 const EXAMPLES = 20
@@ -202,9 +203,9 @@ export class FieldIndex {
     }
     const [fields, member] = [fieldsOf(version), this.#member]
     items.push({ key: fields(member), version, isInArray: false, folded: undefined })
-    const values = this.#isCollated ? undefined : fields.inArrays!(member)
+    const values = this.#isCollated ? undefined : keysInArrays(fields, member)
     if (values === undefined) return items
-    for (const key of new Set(Array.from(values, (value) => value(member))))
+    for (const key of values)
       if (key !== COMPOSITE) items.push({ key, version, isInArray: true, folded: undefined })
     return items
   }
