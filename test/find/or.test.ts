@@ -64,7 +64,8 @@ test.each([
   [[{ stock: 1 }, { barcode: { ne: 5 } }], /barcode/],
 ])('a mistaken $or is refused, and deletes nothing: %#', async ($or, message) => {
   const { state } = await shop()
-  await expect(state.delete('articles/*', { where: { $or } as never })).rejects.toThrow(message)
+  const request = { op: 'delete', path: 'articles/*', where: { $or }, refusesUnknownFields: true }
+  await expect(state.text.batch([request as never])).rejects.toThrow(message)
   expect(await state.keys('articles/*')).toHaveLength(4)
 })
 
