@@ -123,6 +123,7 @@ export class Connection {
   /** Joins the requests of one event-loop turn into one message; undefined if the node does not support that. */
   #joiner: Joining | undefined
   #retries = 0
+  #hasToken = false
   #frozen = false
   #closed = false
   #dialing = false
@@ -203,10 +204,13 @@ export class Connection {
   }
 
   #identify(tokens: Tokens): void {
-    const before = this.#subject
+    const [before, hadToken] = [this.#subject, this.#hasToken]
+    const given = this.#target.urls.map(tokens)
+    this.#hasToken = given.some(Boolean)
     this.#subject = subjectOf(this.#target, tokens)
-    this.#host.identified(this.#target.urls.map(tokens))
-    if (before !== undefined && before !== this.#subject) this.#host.signedOut()
+    this.#host.identified(given)
+    if (before === undefined ? hadToken && !this.#hasToken : before !== this.#subject)
+      this.#host.signedOut()
   }
 
   /** Asks the app for its tokens, and connects anew if somebody has signed in or out. */

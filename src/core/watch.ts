@@ -60,18 +60,27 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
 
   /**
    * Calls `listener` with each new value, and at once with the current one if it is known. Returns a function that
-   * unsubscribes.
+   * unsubscribes. If the value is withdrawn, as at a sign-out, the listener gets an empty list or null.
    * @param failed called if the watch fails
    */
   subscribe(listener?: (value: V) => void, failed?: (error: E) => void): () => void {
     let seen: unknown
+    let hasFailed = false
     const notify = (): void => {
       const { value, failure } = this.#watched
+      if (value === undefined && seen !== undefined) {
+        const empty = emptyLike(seen)
+        seen = undefined
+        listener?.(empty as V)
+      }
       if (failure !== undefined) {
         // After a failure the listener gets the value again, even if it is the same.
-        seen = undefined
+        hasFailed = true
         failed?.(failure)
-      } else if (value !== undefined && value !== seen) listener?.((seen = value) as V)
+      } else if (value !== undefined && (value !== seen || hasFailed)) {
+        hasFailed = false
+        listener?.((seen = value) as V)
+      }
     }
     const stop = this.listen(notify)
     notify()
@@ -111,8 +120,11 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     try {
       while (!this.#closed) {
         const { value, failure, ended } = this.#watched
-        if (failure !== undefined) throw failure
-        if (value !== undefined && value !== seen) yield (seen = value) as V
+        if (value === undefined && seen !== undefined) {
+          yield emptyLike(seen) as V
+          seen = undefined
+        } else if (failure !== undefined) throw failure
+        else if (value !== undefined && value !== seen) yield (seen = value) as V
         else if (ended) return
         else await new Promise<void>((resolve) => (wake = resolve))
       }
@@ -121,4 +133,9 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
       this.close()
     }
   }
+}
+
+/** Returns what takes a withdrawn value off the screen, in the type that its listener expects. */
+function emptyLike(value: unknown): [] | null {
+  return Array.isArray(value) ? [] : null
 }

@@ -52,6 +52,8 @@ export class Tab {
   readonly process: Process
   /** The signed-in user; undefined while that changes, and after a sign-out. */
   user: string | undefined
+  /** The last list that each listener got, by the owner of its notes. */
+  readonly #screen = new Map<string, readonly Entry[]>()
 
   constructor(till: Till, name: string, user: string) {
     const { world, browser, databases } = till
@@ -70,7 +72,10 @@ export class Tab {
       browser.platformOf(this.process, (url, request) => this.network.fetch(url, request)),
     )
     for (const owner of USERS)
-      this.client.watch(notesOf(owner), {}, (notes) => this.#checkShown(owner, notes))
+      this.client.watch(notesOf(owner), {}, (notes) => {
+        this.#screen.set(owner, notes)
+        this.#checkShown(owner, notes)
+      })
   }
 
   kill(): void {
@@ -87,6 +92,9 @@ export class Tab {
     this.till.userChanges++
     const signedIn = await unlessRefused(this.client.signIn({ name, password: '' }))
     this.user = signedIn ? name : before
+    // A read waits until the storage of the new user is open.
+    await unlessRefused(this.client.list(KEPT))
+    for (const [owner, notes] of this.#screen) this.#checkShown(owner, notes)
   }
 
   /** Tries to read the notes of all users. */

@@ -101,7 +101,7 @@ export class Device implements Users {
     const user = tokens && userOf(this.#host, tokens)
     if (this.#isClosed || user === undefined || user.key === this.#user.key) return
     this.#user = user
-    void this.#switch(selectByToken)
+    void this.#switch(selectByToken, true)
   }
 
   /** Handles a new connection. Resolves once the storage of its user is open, or has failed to open. */
@@ -119,11 +119,14 @@ export class Device implements Users {
   }
 
   async switchTo(holder: string | undefined): Promise<void> {
-    await this.#switch((map, user, before) =>
-      // Nodes of release 0.1.0 name no principal.
-      holder === undefined
-        ? selectByToken(map, user)
-        : selectByPrincipal(map, user, { holder, ...before }),
+    const owner = this.#latest && ownerOf(this.#storages.map, this.#latest.stored.name)
+    await this.#switch(
+      (map, user, before) =>
+        // Nodes of release 0.1.0 name no principal.
+        holder === undefined
+          ? selectByToken(map, user)
+          : selectByPrincipal(map, user, { holder, ...before }),
+      (owner ?? '') !== (holder ?? ''),
     )
     if (this.#host.device || holder)
       await this.#takeOverOthers(holder).catch((error: unknown) => this.failed(error))
@@ -223,14 +226,21 @@ export class Device implements Users {
     return this.#host.device && ownerOf(map, name) !== undefined && !isPersonal(map, name)
   }
 
-  /** Switches to the storage that `choose` selects, once all earlier switches have ended. */
-  async #switch(choose: Choice): Promise<void> {
+  /**
+   * Switches to the storage that `choose` selects, once all earlier switches have ended.
+   * @param mayBeOtherUser true to withdraw the shown data even if no storage opens
+   */
+  async #switch(choose: Choice, mayBeOtherUser = false): Promise<void> {
     const before = this.#opening.catch(() => undefined)
     this.#current = undefined
     this.#opening = before.then(async (open) =>
       this.#openChosen(open ?? (await this.#openForToken()), choose),
     )
     const session = await this.#activate(this.#opening)
+    if (session === undefined && mayBeOtherUser) {
+      for (const shared of this.#host.watches.values()) shared.clear()
+      this.#host.status.change({ refused: [], overruled: [] })
+    }
     if (session === undefined || session === (await before)) return
     this.#reportStranded()
     // The values shown so far belong to another user.
