@@ -132,6 +132,8 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare' | 'caller' | 'e
   readonly decide: Decide
   /** Computes the data to record in the path's history if this write loses a conflict. Default: record nothing. */
   readonly lost?: Decide
+  /** Returns true to settle the write as overruled, and leave the path and its history as they are. */
+  readonly isVoid?: ((stored: Entry | undefined) => boolean) | undefined
   /** Judges the stored entry unless the write is a repeat, also if it loses or waits. Returns undefined to refuse it. */
   readonly authorize?: Decide | undefined
   /** Judges the entry that results from merging this write. Returns undefined to leave the stored one. */

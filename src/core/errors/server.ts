@@ -41,11 +41,13 @@ export const serverErrors = {
   },
   FORBIDDEN: {
     status: 403,
-    message: (name: string, verb: string, pattern: string, isConditional?: boolean) =>
+    message: (name: string, verb: string, pattern: string, conditional?: { field: string }) =>
       `'${excerpt(name)}' lacks the right to '${verb}' on '${excerpt(pattern)}'; ` +
-      (isConditional
-        ? "the entry must meet the 'where' of a right before and after the write, and a right with 'fields' allows only patches of those"
-        : 'use a token that has it'),
+      (conditional?.field
+        ? `the 'fields' of the permission don't include '${excerpt(conditional.field)}'; leave it out of the patch`
+        : conditional
+          ? "the entry must meet the 'where' of a right before and after the write, and a right with 'fields' allows only patches of those"
+          : 'use a token that has it'),
   },
   SIGN_IN_REFUSED: {
     status: 401,

@@ -213,7 +213,7 @@ function deliveriesOf(
   guard: (decide: Decide) => Decide,
 ): Delivery[] {
   const { stamp, setBack, place } = write
-  const { authorize, admit, amounts, isFiltered, mayBeEvicted } = planner.delivering(
+  const { isVoid, authorize, admit, amounts, isFiltered, mayBeEvicted } = planner.delivering(
     requestOf(write),
   )
   return planned.map(({ path, by, caller, edit, expansion, decide }) => ({
@@ -229,6 +229,7 @@ function deliveriesOf(
     amounts,
     isFiltered,
     mayBeEvicted,
+    isVoid,
     decide: guard(decide),
     authorize: authorize && guard(authorize),
     admit: admit && guard(admit),

@@ -103,9 +103,17 @@ export class WriteGuard {
       )
       if (op === 'patch' && this.#holding.some(({ fields }) => fields)) {
         const named = namedBy({ data: data!, ...(form && { form }) }, held!)
-        this.#holding = this.#holding.filter(
-          ({ fields }) => !fields || isWithin(named, fields, held!),
+        const candidates = this.#holding
+        this.#holding = candidates.filter(
+          ({ fields }) => !fields || !refusedIn(named, fields, held!),
         )
+        if (this.#holding.length === 0) {
+          // Prefer a field that no permission allows to one that only needs a patch of its own.
+          const all = candidates.flatMap(({ fields }) => fields!)
+          const field =
+            refusedIn(named, all, held!) ?? refusedIn(named, candidates[0]!.fields!, held!)!
+          this.#refuse('write', field.join('.'))
+        }
       }
       if (this.#holding.length === 0 || isDamaged || isDeferred) this.#refuse()
     }
@@ -123,6 +131,17 @@ export class WriteGuard {
     if (!this.#holding.some(({ scope }) => scope.accepts(result, fieldsOf(result)))) this.#refuse()
   }
 
+  /**
+   * True if no permission covers the entry, and the writer can't tell it from a missing one.
+   * @param isShown tells whether read filters let the entry through
+   */
+  isAbsent(stored: Entry | undefined, isShown: (stored: Entry) => boolean): boolean {
+    if (stored === undefined) return true
+    if (this.#rights?.some(({ scope }) => scope.accepts(stored, fieldsOf(stored))) ?? true)
+      return false
+    return !this.#mayRead(stored) || !isShown(stored)
+  }
+
   #mayRead(held: Entry | undefined): boolean {
     const { path } = this.#asked
     if (this.#by.may('read', path)) return true
@@ -130,10 +149,10 @@ export class WriteGuard {
     return held !== undefined && rights.some(({ scope }) => scope.accepts(held, fieldsOf(held)))
   }
 
-  #refuse(verb = this.#asked.op === 'delete' ? 'delete' : 'write'): never {
+  #refuse(verb = this.#asked.op === 'delete' ? 'delete' : 'write', field = ''): never {
     const { anonymous, name = '' } = this.#by
     if (anonymous) throw skerryError('UNAUTHENTICATED', 'it brings none')
-    throw skerryError('FORBIDDEN', name, verb, this.#asked.path, true)
+    throw skerryError('FORBIDDEN', name, verb, this.#asked.path, { field })
   }
 }
 
@@ -151,12 +170,24 @@ function namedBy(patch: { data: string; form?: string }, held: Entry): Field[] {
   return [...leavesOf(new PatchEdit(patch, false).of(held), []), ...moved]
 }
 
-/** True if each named field lies within an allowed one, and writing that replaces no value on the way to it. */
-function isWithin(named: readonly Field[], allowed: readonly Field[], { data }: Entry): boolean {
-  const used = new Set(
-    named.map((names) => allowed.find((field) => field.every((name, at) => names[at] === name))),
-  )
-  return isObject(data) && [...used].every((field) => field && hasObjectsAbove(field, data))
+/**
+ * Finds a field that a patch must not write: one outside the allowed fields, or a value on the way to one that it would
+ * replace. Returns only the outermost such field, since the names below it can depend on hidden data.
+ */
+function refusedIn(
+  named: readonly Field[],
+  allowed: readonly Field[],
+  { data }: Entry,
+): Field | undefined {
+  if (!isObject(data)) return []
+  const used = new Set<Field>()
+  for (const names of named) {
+    const mismatches = allowed.map((field) => field.findIndex((name, at) => names[at] !== name))
+    const field = allowed[mismatches.indexOf(-1)]
+    if (field === undefined) return names.slice(0, Math.max(...mismatches) + 1)
+    used.add(field)
+  }
+  return [...used].find((field) => !hasObjectsAbove(field, data))?.slice(0, -1)
 }
 
 function hasObjectsAbove([name, ...rest]: Field, object: string): boolean {

@@ -1,6 +1,6 @@
 import { type Entry, sizeOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
-import { skerryError } from '../../core/errors.ts'
+import { SkerryError, skerryError } from '../../core/errors.ts'
 import { MAX_DEPTH, scanData } from '../../core/json-scan.ts'
 import {
   assertDeletable,
@@ -188,7 +188,7 @@ export class Planner {
   /** Returns what the store needs for a planned write of an offline client, which it merges with later changes. */
   delivering(
     request: WriteRequest,
-  ): Pick<Delivery, 'authorize' | 'admit' | 'amounts' | 'isFiltered' | 'mayBeEvicted'> {
+  ): Pick<Delivery, 'isVoid' | 'authorize' | 'admit' | 'amounts' | 'isFiltered' | 'mayBeEvicted'> {
     const { uniqueness, rules, evicted = [] } = this.#options
     const guard = isGlob(request.path) ? undefined : WriteGuard.of(request)
     const authorize: Decide = (...stored) => {
@@ -201,12 +201,29 @@ export class Planner {
       return merged!.data
     }
     const adds = request.op === 'patch' && request.form === 'add'
+    // Refusing the delete of a deleted entry would keep it on the device for ever. A hidden entry must answer alike.
+    const isVoid: Delivery['isVoid'] = (stored) =>
+      guard!.isAbsent(stored, (entry) => this.#isShown(entry))
     return {
+      isVoid: guard && request.op === 'delete' ? isVoid : undefined,
       authorize: guard && authorize,
       admit: (uniqueness ?? guard) && request.op !== 'delete' ? admit : undefined,
       amounts: adds ? amountsIn(request.data) : undefined,
       isFiltered: adds && rules.judgesWrites(request.path),
       mayBeEvicted: adds && evicted.some((glob) => matches(glob, request.path)),
+    }
+  }
+
+  #isShown(entry: Entry): boolean {
+    const { rules } = this.#options
+    if (!rules.isOpen(entry.path, 'read')) return false
+    const reader = rules.reader(entry.path)
+    try {
+      return !reader || runThrough(reader.showAll([entry]))[0] !== undefined
+    } catch (error) {
+      // A filter that throws shows nothing, and must not fail the other writes of the delivery.
+      if (error instanceof SkerryError) return false
+      throw error
     }
   }
 

@@ -273,11 +273,21 @@ export class Group extends Staging {
     }
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
     const held = this.held(path)
+    const isDamaged = () => held === undefined && this.#context.isDamaged?.(path) === true
+    if (delivery.isVoid?.(visible(held)) && !isDamaged()) {
+      // The stored tombstone may be this very write, delivered to another node before.
+      const [dry] = deliveredEntry(
+        held,
+        { ...delivery, decide: () => undefined },
+        hand,
+        this.#context,
+      )
+      return dry === 'known' ? dry : 'overruled'
+    }
     const [outcome, entry] = deliveredEntry(held, delivery, hand, this.#context)
     if (outcome !== 'known' && delivery.authorize) {
-      const isDamaged = held === undefined && this.#context.isDamaged?.(path) === true
       const isDeferred = held?.visibleEntry !== undefined
-      if (delivery.authorize(visible(held), isDamaged, isDeferred) === undefined) return 'left'
+      if (delivery.authorize(visible(held), isDamaged(), isDeferred) === undefined) return 'left'
     }
     if (entry?.data && delivery.admit && delivery.admit(entry) === undefined) return 'left'
     const { archive } = this.#context

@@ -236,3 +236,27 @@ test('a report that a lagging node refused is retried on the same connection', a
     .poll(async () => (await state.get('visits/1'))?.data, { timeout: 20_000 })
     .toEqual({ carer: 'ada', report: 'ok' })
 })
+
+test.each(['deleted', 'reassigned'])(
+  'the delete of a %s entry blocks neither its batch nor erase()',
+  async (fate) => {
+    const { node, state, limit } = await office()
+    await state.set('visits/a', { carer: 'ada' })
+    const device = tablet({ token, keep: ['visits/*'] })
+    await device.visit(node)
+    const away = await device.start()
+    await (fate === 'deleted'
+      ? state.delete('visits/a')
+      : state.patch('visits/a', { carer: 'bob' }))
+    await away.batch([
+      { op: 'delete', path: 'visits/a' },
+      { op: 'set', path: 'visits/b', data: { carer: 'ada' } },
+    ])
+    const back = await device.visit(node)
+    expect(back.sync.state).toMatchObject({ refused: [], overruled: [{ partly: true }] })
+    expect(await idsOf(back)).toEqual(['b'])
+    await limit({ carer: { exists: true } })
+    await expect.poll(() => idsOf(back)).toEqual(fate === 'deleted' ? ['b'] : ['a', 'b'])
+    await back.erase()
+  },
+)

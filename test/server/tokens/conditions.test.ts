@@ -313,3 +313,40 @@ test.each([
   )
   expect(named).toHaveLength(times)
 })
+
+test('a refusal by fields names the field, but not for a hidden or missing entry', async () => {
+  const { ask } = await office([OWN, { ...OWN, fields: ['note'] }])
+  const refusal = async (id: string, body: object) =>
+    (await ask('PATCH', `visits/${id}`, body, MERGE_PATCH)).text.replace(id, '')
+  expect(await refusal('own', { status: 1, note: 1, keySafe: { code: 1 } })).toContain("'keySafe'")
+  expect(await refusal('own', { reports: { ada: 1, bob: 1 } })).toContain("'reports.bob'")
+  expect(await refusal('own', { status: 1, note: 1 })).toContain("'note'")
+  expect(await refusal('other', { keySafe: 1 })).toBe(await refusal('absent', { keySafe: 1 }))
+})
+
+test('a queued delete is overruled for a missing or hidden entry, and refused for a visible one', async () => {
+  const rights: Right[] = [
+    { verbs: ['delete'], paths, where: { carer: '{sub}' } },
+    { verbs: ['read'], paths, where: { pool: true } },
+  ]
+  const { node, state, ask, client } = await office(rights, {
+    history: { 'visits/*': 5 },
+    filters: { 'visits/filtered': { read: () => undefined } },
+  })
+  for (const id of ['pool', 'filtered', 'deleted']) await state.set(`visits/${id}`, { pool: true })
+  await state.delete('visits/deleted')
+  const before = [node.store.seq, await state.history('visits/other')]
+  const [phone, direct] = [connected(node.url, { token: TOKEN, offline: true }), client()]
+  await phone.sync.caughtUp()
+  const absent = ['absent', 'deleted', 'other', 'filtered'].map((id) => `visits/${id}`)
+  for (const path of absent) {
+    await phone.delete(path)
+    expect((await ask('DELETE', path)).status).toBe(403)
+    await expect(direct.delete(path)).rejects.toMatchObject({ status: 403 })
+  }
+  await phone.sync.caughtUp()
+  expect(phone.sync.state.overruled.map(({ write }) => write.path)).toEqual(absent)
+  for (const path of ['visits/pool', 'notes/absent'])
+    await expect(phone.delete(path)).rejects.toMatchObject({ status: 403 })
+  expect([node.store.seq, await state.history('visits/other')]).toEqual(before)
+})
