@@ -100,3 +100,51 @@ test('erase on a full disk leaves nothing in free pages', async (context) => {
   await client.erase({ unsent: true })
   expect(found()).toEqual([])
 })
+
+test.each(['the same', 'a new'])(
+  'after a failed ROLLBACK, %s engine works and has none of that transaction',
+  async (which) => {
+    const database = sqlDatabase(':memory:')
+    onTestFinished(() => database.close())
+    let isFailing = false
+    const open = sqliteStorage({
+      ...database,
+      execAsync: (sql) =>
+        isFailing && /^(COMMIT|ROLLBACK)/.test(sql)
+          ? Promise.reject(new Error('disk I/O error'))
+          : database.execAsync(sql),
+    })
+    let engine = await open('till')
+    const put = (key: string) =>
+      engine.change(['outbox'], async ({ outbox }) => outbox.put({ key }))
+    isFailing = true
+    await expect(put('failed')).rejects.toThrow('disk I/O error')
+    await expect(put('failed too')).rejects.toThrow()
+    isFailing = false
+    if (which === 'a new') engine = await open('till')
+    await put('saved')
+    expect(await engine.read(['outbox'], ({ outbox }) => outbox.all())).toEqual([{ key: 'saved' }])
+  },
+)
+
+test("rows of any size are read within Android's limit of 2 MB", async () => {
+  const database = sqlDatabase(':memory:')
+  onTestFinished(() => database.close())
+  const engine = await sqliteStorage({
+    ...database,
+    async getAllAsync(...query) {
+      const found = await database.getAllAsync(...query)
+      for (const row of found) expect(Buffer.byteLength(JSON.stringify(row))).toBeLessThan(2e6)
+      return found
+    },
+  })('till')
+  // The last row fills one read exactly.
+  const texts = ['😀'.repeat(900_000), 'é\0\ud800x'.repeat(200_000), 'x'.repeat(400_000 - 19)]
+  const rows = texts.map((text, key) => ({ key, text }))
+  await engine.change(['outbox'], async ({ outbox }) => rows.forEach((row) => outbox.put(row)))
+  const read = await engine.read(['outbox'], async ({ outbox }) => [
+    await outbox.all(),
+    await outbox.get(0),
+  ])
+  expect(JSON.stringify(read) === JSON.stringify([rows, rows[0]])).toBe(true)
+})

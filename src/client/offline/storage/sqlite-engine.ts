@@ -45,6 +45,9 @@ const DROP_ZEROS = 'DELETE FROM skerry_filler WHERE rowid > 1'
 /** The most zeros in one row, well below SQLite's limit. */
 const MAX_ZERO_BYTES = 256 * 1024 * 1024
 
+/** The most characters of a row in one read. Each has up to 4 bytes, and Android fails on results of over 2 MB. */
+const PIECE_CHARACTERS = 400_000
+
 const OF_TABLE = 'FROM skerry_rows WHERE storage = ? AND name = ?'
 
 /** One queue for all databases, since expo-sqlite gives several objects the same connection. */
@@ -56,12 +59,24 @@ export async function sqliteEngine(database: SqlDatabase, storage: string): Prom
 }
 
 async function setUp(database: SqlDatabase): Promise<void> {
-  await database.execAsync(SETUP)
+  await outsideTransaction(database, SETUP)
   // The app may have been killed during a wipe.
   await withFastDelete(database, () => database.execAsync(DROP_ZEROS))
   if ((await database.getAllAsync('SELECT 1 FROM skerry_filler', [])).length > 0) return
   const insert = `INSERT INTO skerry_filler VALUES (zeroblob(${JOURNAL_BYTES}))`
   await database.execAsync(`${insert}; ${FILL_JOURNAL}`)
+}
+
+/** Runs SQL that fails within a transaction. First ends one that a failed `ROLLBACK` has left open. */
+async function outsideTransaction(database: SqlDatabase, sql: string): Promise<void> {
+  try {
+    await database.execAsync(sql)
+  } catch (error) {
+    await database.execAsync('ROLLBACK').catch(() => {
+      throw error
+    })
+    await database.execAsync(sql)
+  }
 }
 
 /** Runs `change` without overwriting the pages that it frees. */
@@ -153,14 +168,14 @@ class SqliteEngine implements Engine {
     const database = this.#database
     const writes: Statement[] = []
     const tables = Object.keys(TABLES).map((name) => [name, this.#table(name as TableName, writes)])
-    await database.execAsync(begin)
+    await outsideTransaction(database, begin)
     try {
       const result = await run(Object.fromEntries(tables) as Record<TableName, Table>)
       for (const write of writes) await database.runAsync(...write)
       await database.execAsync('COMMIT')
       return result
     } catch (error) {
-      // After some errors SQLite has rolled back by itself, and this fails.
+      // After some errors SQLite has rolled back by itself, and this fails. Otherwise the next transaction tries again.
       await database.execAsync('ROLLBACK').catch(() => undefined)
       throw error
     }
@@ -170,10 +185,25 @@ class SqliteEngine implements Engine {
   #table(name: TableName, writes: Statement[]): Table {
     const table = [this.#storage, name]
     const keyOf = (row: Row) => (row as Record<string, string | number>)[TABLES[name]]!
+    const piecesAt = (start: number, condition: string, key: string[]) =>
+      this.#database.getAllAsync(
+        `SELECT key, substr(row, ${start + 1}, ${PIECE_CHARACTERS}) AS piece ${OF_TABLE} ${condition}`,
+        [...table, ...key],
+      ) as Promise<{ key: string; piece: string }[]>
     const select = async (condition: string, ...key: string[]): Promise<Row[]> => {
-      const sql = `SELECT row ${OF_TABLE} ${condition}`
-      const found = (await this.#database.getAllAsync(sql, [...table, ...key])) as { row: string }[]
-      return found.map(({ row }) => fromText(row) as Row)
+      const rows: Row[] = []
+      for (const first of await piecesAt(0, condition, key)) {
+        const pieces = [first.piece]
+        // SQLite counts code points, so a full piece has at least this length.
+        while (pieces.at(-1)!.length >= PIECE_CHARACTERS) {
+          const [next] = await piecesAt(pieces.length * PIECE_CHARACTERS, 'AND key = ?', [
+            first.key,
+          ])
+          pieces.push(next!.piece)
+        }
+        rows.push(fromText(pieces.join('')) as Row)
+      }
+      return rows
     }
     return {
       get: async (key) => (await select('AND key = ?', toText(key)))[0],
