@@ -5,7 +5,6 @@ import { targetFor } from './find.ts'
 import type { OpenEngine } from './offline/storage/engine.ts'
 import type { Platform, SocketClass } from './platform.ts'
 import type { SignedIn } from './sign-in.ts'
-import { notify } from './system.ts'
 import { liveUrl } from './url.ts'
 
 /** The address of a node, or those of several linked nodes with the preferred one first. */
@@ -23,7 +22,7 @@ export interface ClientOptions<Kept extends string | KeptList = string> {
   readonly token?: string | ((node: string) => string | Promise<string>)
   /**
    * Called with each token that the client gets by `signIn` or by renewing a sign-in, and with the address of its node.
-   * Save it for the next start. Never called after `close()`.
+   * Save it for the next start. Never called after `close()`. If it throws or rejects, the client logs a warning.
    * @example
    * connect(url, { token: () => localStorage.token, onToken: ({ token }) => (localStorage.token = token) })
    */
@@ -103,10 +102,13 @@ export function resolveClientOptions(
   return Object.freeze({
     urls,
     tokens: tokensOf(token, addresses, urls),
-    onToken: (signedIn: SignedIn, live: string) => {
-      let saving: unknown
-      notify([() => (saving = onToken?.(signedIn, addresses[urls.indexOf(live)]!))])
-      return saving
+    onToken: async (signedIn: SignedIn, live: string) => {
+      try {
+        await onToken?.(signedIn, addresses[urls.indexOf(live)]!)
+      } catch (error) {
+        // The session goes on, and the next connection would clear a `lastError`.
+        platform.globals.console?.warn(`Skerry: onToken failed to save the token: ${String(error)}`)
+      }
     },
     usesTokens: token !== undefined,
     savesTokens: onToken !== undefined && typeof token === 'function',

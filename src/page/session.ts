@@ -107,15 +107,27 @@ export class Session {
   }
 }
 
+/** Holds the token until a reload, where the browser blocks site data. */
+let unsavedToken: string | undefined
+
 export function keptToken(): string | undefined {
-  return sessionStorage.getItem(TOKEN_ITEM) ?? undefined
+  try {
+    return unsavedToken ?? sessionStorage.getItem(TOKEN_ITEM) ?? undefined
+  } catch {
+    return undefined
+  }
 }
 
 /** Stores the token for this tab, or removes it. Returns false if it has invalid characters. */
 export function keepToken(token: string | undefined): boolean {
-  if (token === undefined) sessionStorage.removeItem(TOKEN_ITEM)
-  else if (TOKEN.test(token)) sessionStorage.setItem(TOKEN_ITEM, token)
-  else return false
+  if (token !== undefined && !TOKEN.test(token)) return false
+  try {
+    if (token === undefined) sessionStorage.removeItem(TOKEN_ITEM)
+    else sessionStorage.setItem(TOKEN_ITEM, token)
+    unsavedToken = undefined
+  } catch {
+    unsavedToken = token
+  }
   return true
 }
 

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { connect, type SignedIn } from '../../../src/client.ts'
 import type { Server, ServerOptions } from '../../../src/index.ts'
@@ -325,6 +325,18 @@ describe('the client', () => {
         .toContain('the token is empty')
     },
   )
+
+  test('warns of an onToken that rejects, and stays signed in', async () => {
+    const { office } = await scene()
+    const warn = vi.spyOn(console, 'warn').mockReturnValue()
+    onTestFinished(() => warn.mockRestore())
+    const onToken = () => Promise.reject(new Error('the keychain is locked'))
+    const client = connect(office.url, { WebSocket, token: '', onToken })
+    onTestFinished(async () => void (await client.close()))
+    await client.signIn(as('ada'))
+    await client.set('sales/1', 1)
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('the keychain is locked'))
+  })
 
   test('refuses an onToken that is no function', () => {
     expect(() => connect('127.0.0.1:1', { onToken: 'save' as never })).toThrow('onToken')

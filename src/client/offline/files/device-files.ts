@@ -17,6 +17,7 @@ import { KeptLists } from '../replica/kept-lists.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
 import type { OfflineHost } from '../host.ts'
 import type { ClaimRow, FileRow } from '../storage/schema.ts'
+import { withLock } from '../tabs.ts'
 
 /** How long the device keeps its own files after a node has them, and how much of them. */
 const OWN_MS = 7 * 24 * 3_600_000
@@ -305,9 +306,9 @@ export class DeviceFiles implements LocalFiles {
         await this.#survey()
         if (!this.#isUsed || !this.#transport) continue
         // Let one tab work at a time, so that no byte travels twice.
-        const work = () => this.#work()
-        const locks = this.#host.platform.globals.navigator?.locks
-        await (locks?.request(`${this.#host.name} files`, { signal }, work) ?? work())
+        await withLock(this.#host.platform, `${this.#host.name} files`, signal, async () => {
+          if (!signal.aborted) await this.#work()
+        })
       }
     } catch (error) {
       this.#fail('', error)

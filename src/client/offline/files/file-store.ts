@@ -7,6 +7,7 @@ import type { ChunkRow, ClaimRow, FileRow, Tables } from '../storage/schema.ts'
 import { pendingIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { type IsKnown, noteReferences, queuedClaims } from '../outbox/references.ts'
 import { isFull } from '../error.ts'
+import { hasIndexedDb } from '../storage/browser.ts'
 import type { Storage } from '../storage/storage.ts'
 
 const RECORD = ['record'] as const
@@ -116,8 +117,7 @@ export class FileStore {
 
   /** The most bytes of files that this storage takes, however much room there is. */
   get maxBytes(): number {
-    const isUnlimited =
-      this.#storage.readsOnDemand || this.#platform.globals.indexedDB !== undefined
+    const isUnlimited = this.#storage.readsOnDemand || hasIndexedDb(this.#platform)
     return isUnlimited ? Infinity : MAX_LOADED_BYTES
   }
 

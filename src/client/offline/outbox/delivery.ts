@@ -3,6 +3,7 @@ import { byStamp, partsOf } from '../parts.ts'
 import type { Platform } from '../../platform.ts'
 import type { Outgoing } from './outbox-store.ts'
 import { writeJson } from '../node-requests.ts'
+import { withLock } from '../tabs.ts'
 
 /** The maximum number of writes in one message to the node. A larger atomic batch gets a message of its own. */
 const MAX_DELIVERED = 100
@@ -52,27 +53,15 @@ export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Gener
 const LOCK_TIMEOUT_MS = 10_000
 
 /** Runs a task under a lock shared by all browser tabs. Without the Web Locks API, runs the task unlocked. */
-export async function exclusively(
-  { globals, after }: Platform,
+export function exclusively(
+  platform: Platform,
   name: string,
   run: () => Promise<void>,
 ): Promise<void> {
-  const locks = globals.navigator?.locks
-  if (locks === undefined) return run()
   const controller = new AbortController()
-  const cancel = after(LOCK_TIMEOUT_MS, () => controller.abort())
-  let started = false
-  const begin = (): Promise<void> => {
-    started = true
+  const cancel = platform.after(LOCK_TIMEOUT_MS, () => controller.abort())
+  return withLock(platform, name, controller.signal, () => {
     cancel()
     return run()
-  }
-  try {
-    await locks.request(name, { signal: controller.signal }, begin)
-  } catch (error) {
-    if (started) throw error
-    await run()
-  } finally {
-    cancel()
-  }
+  })
 }

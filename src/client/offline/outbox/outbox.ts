@@ -14,6 +14,7 @@ import type {
 import { deviceError } from '../device-error.ts'
 import { storageError } from '../error.ts'
 import { byStamp, partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
+import { openChannel } from '../tabs.ts'
 import { Timer } from '../timer.ts'
 import { assertDrafts, stamped } from './draft.ts'
 import type { Dismissal, OutboxStore } from './outbox-store.ts'
@@ -341,10 +342,6 @@ export function tellTabs(platform: Platform, name: string): void {
   const channel = openChannel(platform, name)
   channel?.postMessage('outbox')
   channel?.close()
-}
-
-function openChannel({ globals }: Platform, name: string): Broadcast | undefined {
-  return globals.BroadcastChannel && new globals.BroadcastChannel(name)
 }
 
 function shownOf({ writes, refused }: Contents): ShownWrite[] {

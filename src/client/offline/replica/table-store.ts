@@ -7,6 +7,7 @@ import { Blocks, layoutFor, type Line, lineOf, linesIn, trustedRows, versionOf }
 import { convert } from './conversion.ts'
 import { type Coverage, HEAD_KEY, LAYOUT_KEY, type Tables } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
+import { openChannel } from '../tabs.ts'
 import { areCovered, type EntryTable } from './table.ts'
 import { rankOf, type Version } from './version.ts'
 import { SavedEntries } from './saved-entries.ts'
@@ -21,6 +22,8 @@ const coverageKey = (target: string): string => `\nlist ${target}`
 
 /** What a tab has saved, as it tells the other tabs. */
 interface Saved {
+  /** See {@link Storage.id}. Tabs of earlier releases omit it. */
+  readonly storage?: string | undefined
   readonly generation: string
   readonly lines: Line[]
   readonly coverages: Coverage[]
@@ -77,10 +80,11 @@ export class TableStore {
   }
 
   async load(name: string): Promise<void> {
-    const { globals } = this.#host.platform
-    this.#broadcast = globals.BroadcastChannel && new globals.BroadcastChannel(`${name}\nentries`)
+    this.#broadcast = openChannel(this.#host.platform, `${name}\nentries`)
     this.#broadcast?.addEventListener('message', ({ data }) => {
-      const { generation, lines, coverages } = data as Saved
+      const { storage, generation, lines, coverages } = data as Saved
+      // A storage of the same name may be another user's: in the memory of another tab, or in another directory.
+      if (storage !== undefined && storage !== this.#storage.id) return
       this.#generation ??= generation
       const adopted = this.#adopt(lines, generation === this.#generation ? coverages : [])
       this.#host.adopted?.(adopted)
@@ -270,7 +274,7 @@ export class TableStore {
     const generation = head && !forgets ? head.generation : this.#host.platform.randomHex(16)
     tables.head.put({ pattern: HEAD_KEY, generation, rights: table.rights, followsLayout: true })
     if (kept) tables.layout.put({ pattern: LAYOUT_KEY, kept, savedIn: generation })
-    return { generation, lines, coverages }
+    return { storage: this.#storage.id, generation, lines, coverages }
   }
 
   /** Chooses the layout of a save. Regroups the blocks if that is new, or if a tab of 0.3.0 has saved since. */

@@ -74,6 +74,15 @@ export class BrowserDatabases {
   }
 }
 
+/** True in a browser with IndexedDB, also if that is forbidden. Some browsers then throw when the property is read. */
+export function hasIndexedDb({ globals }: Platform): boolean {
+  try {
+    return globals.indexedDB !== undefined
+  } catch {
+    return true
+  }
+}
+
 function connectIn(window: Frame['contentWindow'], name: string): Promise<Engine> {
   return IndexedEngine.connect(window?.indexedDB as DatabaseFactory, name)
 }

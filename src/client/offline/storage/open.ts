@@ -1,6 +1,6 @@
 import type { Platform } from '../../platform.ts'
 import type { SyncState } from '../../status.ts'
-import { BrowserDatabases } from './browser.ts'
+import { BrowserDatabases, hasIndexedDb } from './browser.ts'
 import { MemoryEngine, type OpenEngine } from './engine.ts'
 import { isNode } from './node.ts'
 import { type Connect, Storage, type WithEviction } from './storage.ts'
@@ -42,7 +42,7 @@ export function storageOf(
   const connect: Connect = async (begin) => {
     const engine = await browser.open(name, begin)
     if (engine !== undefined) return engine
-    if (!isNode || platform.globals.indexedDB !== undefined) return begin(new MemoryEngine())
+    if (!isNode || hasIndexedDb(platform)) return begin(new MemoryEngine())
     const { diskEngine } = await import('./disk.ts')
     return begin(await diskEngine(directory, name))
   }

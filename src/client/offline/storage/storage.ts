@@ -47,6 +47,11 @@ export class Storage {
     this.withEviction = withEviction
   }
 
+  /** Tells an open storage from others of its name. Storages that early releases created have none. */
+  get id(): string | undefined {
+    return this.#firstClient
+  }
+
   /** Opens or creates the storage; resolves to whether it is durable. */
   open(): Promise<boolean> {
     return this.withEviction(async () => {
