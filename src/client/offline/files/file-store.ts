@@ -204,6 +204,7 @@ export class FileStore {
       await this.#chunksOf(row).changeIfRoom(RECORD, async ({ chunks }) => {
         for (const key of chunkKeys(row)) chunks.delete(key)
       })
+      this.#chunksOf(row).compactSoon()
       await this.#storage.changeIfRoom(RECORD, async ({ files }) => files.delete(draft.key))
     } catch (error) {
       if (!isFull(error)) throw error

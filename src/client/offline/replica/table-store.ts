@@ -249,10 +249,17 @@ export class TableStore {
       .filter(([path]) => this.#hasRoomFor([path]))
       .map(([path, replaced]) => ({ path, replaced, version: table.get(path) }))
     const forgets = hasDropped || changes.some(({ version }) => version === undefined)
+    // The record of a list with a limit has a copy of its last entry, which must leave the disk with that entry.
+    const hasLostLast = ({ last }: Coverage) => last && !table.get(last.path)?.data
+    if (forgets || changes.some(({ version }) => version?.data === null)) {
+      this.#storage.compactSoon()
+      for (const each of table.coverages.values())
+        if (hasLostLast(each)) this.#targets.add(each.target)
+    }
     const targets = [...(forgets ? table.coverages.keys() : this.#targets)]
     const coverages = targets
       .flatMap((target) => table.coverages.get(target) ?? [])
-      .filter(({ globs }) => this.#hasRoomFor(globs))
+      .filter((each) => this.#hasRoomFor(each.globs) && !hasLostLast(each))
     ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
     // The lists of other tabs may have lost entries too.
     const stale = forgets || !head ? await tables.coverages.all() : []

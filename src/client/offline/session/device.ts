@@ -182,7 +182,7 @@ export class Device implements Users {
       if (erase) await this.#eraseFor(session.stored, erase)
     } finally {
       this.#quota.close()
-      this.#storages.close()
+      await this.#storages.close()
     }
   }
 

@@ -69,7 +69,8 @@ export class Storages {
       await base.purge(['record'], () => Promise.resolve())
   }
 
-  close(): void {
+  async close(): Promise<void> {
+    for (const database of this.#databases.values()) await database.compactIfDue()
     for (const database of this.#databases.values()) database.close()
   }
 

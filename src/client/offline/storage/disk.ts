@@ -7,6 +7,9 @@ import { scrub } from './scrub.ts'
 /** The log is compacted once it has this size and has doubled since the last compaction. */
 const MIN_COMPACT_BYTES = 1024 * 1024
 
+/** The size of the writes of a compaction. */
+const WRITE_CHARACTERS = 256 * 1024
+
 /** The room that a large log holds back, so that it can be rewritten without its entries once the disk is full. */
 const RESERVE_BYTES = 1024 * 1024
 
@@ -53,10 +56,12 @@ class DiskEngine extends MemoryEngine {
     if (changes.includes(undefined)) {
       await this.#files.copyFile(this.#path, `${this.#path}.damaged-${Date.now()}`)
     }
-    if (text === '' || torn !== '' || changes.includes(undefined))
-      await this.#compact(this.#snapshot())
-    else this.#file = await this.#files.open(this.#path, 'a', 0o600)
-    this.#size = (await this.#file!.stat()).size
+    const rows = this.#snapshot()
+    if (text === '' || torn !== '' || changes.includes(undefined)) return this.#compact(rows)
+    this.#file = await this.#files.open(this.#path, 'a', 0o600)
+    this.#size = (await this.#file.stat()).size
+    // The last process may have been killed with removed entries still in the log.
+    if (changes.flat().length > rows.length) await this.#tryCompact(rows)
   }
 
   override async change<T>(
@@ -91,6 +96,17 @@ class DiskEngine extends MemoryEngine {
       const scrubbed = this.#lastSync.then(() => this.#scrub(deletes))
       this.#lastSync = scrubbed.catch(() => undefined)
       await scrubbed
+    })
+  }
+
+  compactLog(): Promise<void> {
+    return this.change([], async () => {
+      const compacted = this.#lastSync.then(() => {
+        if (this.#file === undefined) throw closed()
+        return this.#compact(this.#snapshot())
+      })
+      this.#lastSync = compacted.catch(() => undefined)
+      await compacted
     })
   }
 
@@ -153,7 +169,10 @@ class DiskEngine extends MemoryEngine {
       throw error
     }
     this.#size = size
-    if (rows === undefined) return
+    if (rows !== undefined) await this.#tryCompact(rows)
+  }
+
+  async #tryCompact(rows: readonly Change[]): Promise<void> {
     try {
       await this.#compact(rows)
       await this.#reserve()
@@ -196,7 +215,13 @@ class DiskEngine extends MemoryEngine {
     const path = `${this.#path}.new`
     const file = await this.#files.open(path, 'w', 0o600)
     try {
-      for (const row of rows) await file.appendFile(lineOf([row]))
+      let lines = ''
+      for (const row of rows) {
+        if ((lines += lineOf([row])).length < WRITE_CHARACTERS) continue
+        await file.appendFile(lines)
+        lines = ''
+      }
+      await file.appendFile(lines)
       await file.datasync()
       await this.#files.rename(path, this.#path)
     } catch (error) {
@@ -264,6 +289,7 @@ export async function diskEngine(directory: string, name: string): Promise<Engin
     change: (...given) => engine.change(...given),
     read: (...given) => engine.read(...given),
     purge: (...given) => engine.purge(...given),
+    compactLog: () => engine.compactLog(),
     close,
   }
 }

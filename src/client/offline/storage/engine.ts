@@ -39,6 +39,8 @@ export interface Engine {
    * the storage's files. Default: `change`.
    */
   purge?(names: readonly TableName[], run: Step<void>): Promise<void>
+  /** Rewrites the storage's files without deleted and replaced rows. Only a storage that appends to a log needs it. */
+  compactLog?(): Promise<void>
   close(): void
 }
 

@@ -1,6 +1,7 @@
 import { clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import type { PendingWrite } from '../../writes.ts'
+import { Timer } from '../timer.ts'
 import type { Engine, Step, TableName } from './engine.ts'
 import {
   CLIENT_KEY,
@@ -10,6 +11,9 @@ import {
   STORAGE_MAP_KEY,
   type Tables,
 } from './schema.ts'
+
+/** The longest time for which removed data stays in a log. Each compaction rewrites all rows, which wears flash. */
+const COMPACT_AFTER_MS = 3_600_000
 
 /** Opens a storage engine and passes it to `begin`, which initialises it. `begin` rejects if the engine can't write. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
@@ -33,6 +37,8 @@ export class Storage {
   readonly withEviction: WithEviction
   readonly #platform: Platform
   readonly #connect: Connect
+  readonly #compactTimer: Timer
+  #hasLog = false
   #firstClient: string | undefined
   #opening: Promise<Engine> | undefined
   #isClosed = false
@@ -44,6 +50,7 @@ export class Storage {
   ) {
     this.#platform = platform
     this.#connect = connect
+    this.#compactTimer = new Timer(platform)
     this.withEviction = withEviction
   }
 
@@ -132,8 +139,26 @@ export class Storage {
     })
   }
 
+  /** Bounds the time for which data that was just removed can be read from the storage's files. */
+  compactSoon(): void {
+    if (this.#hasLog && !this.#isClosed)
+      this.#compactTimer.set(COMPACT_AFTER_MS, () => void this.#compact())
+  }
+
+  /** Runs a scheduled compaction now. */
+  async compactIfDue(): Promise<void> {
+    if (this.#compactTimer.isSet) await this.#compact()
+  }
+
+  async #compact(): Promise<void> {
+    this.#compactTimer.cancel()
+    // The disk may lack room for the copy. The timer or the next start then tries again.
+    await this.#run(async (engine) => engine.compactLog?.()).catch(() => this.compactSoon())
+  }
+
   close(): void {
     this.#isClosed = true
+    this.#compactTimer.cancel()
     void this.#opening?.then((engine) => engine.close()).catch(() => undefined)
   }
 
@@ -173,6 +198,7 @@ export class Storage {
       for (const write of writes) outbox.put(outboxRowOf(write))
     })
     await engine.change(['record', 'outbox'], create)
+    this.#hasLog = engine.compactLog !== undefined
     this.readsOnDemand = engine.readsOnDemand === true
     return engine
   }
