@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Cutter } from '../../browser/cutter.ts'
@@ -146,4 +147,42 @@ test('the work of a user who signed in but never connected stays theirs after a 
     code: 'SKERRY_ERASE_INCOMPLETE',
   })
   expect(refused).toMatchObject([{ write: { author: 'zoë' } }])
+})
+
+test("erase({ unsent: true }) erases the caller's data, and another user's write still arrives with its photo", async () => {
+  const [ada, bob] = [{ token: jwtOf('ada') }, { token: jwtOf('bob') }]
+  const node = await nodeWith([
+    { name: 'ada', ...ada, rights: SELLING },
+    { name: 'bob', ...bob, rights: [{ verbs: ['read'] }] },
+  ])
+  await node.state.set('notes/bob', 'SECRET')
+  const till = tablet({ device: true })
+  const { directory } = till
+  const first = await till.start(undefined, ada)
+  const photo = await first.files.put(new Blob(['dent']))
+  await first.set('sales/1', { photo })
+  await (await till.visit(node, bob)).get('notes/bob')
+  const second = await till.start(undefined, bob)
+  await second.set('sales/2', {
+    note: 'SECRET',
+    file: await second.files.put(new Blob(['SECRET'])),
+  })
+  const otherTab = connected('127.0.0.1:1', { offline: 'app', directory, device: true, ...bob })
+  await otherTab.get('notes/bob')
+
+  await expect(second.erase({ unsent: true })).rejects.toMatchObject({
+    code: 'SKERRY_ERASE_INCOMPLETE',
+  })
+  await expect.poll(() => otherTab.sync.state.lastError?.code).toBe('SKERRY_CLIENT_ERASED')
+  for (const name of readdirSync(directory).filter((each) => each.endsWith('.log')))
+    expect(readFileSync(`${directory}/${name}`, 'utf8')).not.toMatch(
+      new RegExp(`SECRET|${btoa('SECRET')}`),
+    )
+
+  await till.visit(node, ada)
+  expect(await node.state.keys('sales/*')).toEqual(['sales/1'])
+  const headers = { authorization: `Bearer ${ada.token}` }
+  const download = async () =>
+    (await fetch(`${node.url}/_skerry/files/sales/1?file=${photo.$file}`, { headers })).text()
+  await expect.poll(download).toBe('dent')
 })

@@ -5,7 +5,6 @@ import { partsOf } from '../parts.ts'
 import {
   CLIENT_KEY,
   type ClientRecord,
-  type FileRow,
   keyOf,
   type OutboxRow,
   outboxRowOf,
@@ -257,15 +256,10 @@ export function putRecord({ client }: Tables, record: ClientRecord): void {
   client.put({ ...record, key: CLIENT_KEY })
 }
 
-/** Lists the writes and files of which the device has the only copy. */
-export async function unsentWorkIn(tables: Tables): Promise<(PendingWrite | FileRow)[]> {
-  const files = (await tables.files.all()).filter(({ isUnsent }) => isUnsent)
-  const refused = (await tables.refused.all()).map(({ write }) => write)
-  return [...(await pendingIn(tables)), ...refused, ...files]
-}
-
+/** Counts the writes and files of which the device has the only copy. */
 export async function unsentIn(tables: Tables): Promise<number> {
-  return (await unsentWorkIn(tables)).length
+  const files = (await tables.files.all()).filter(({ isUnsent }) => isUnsent)
+  return (await pendingIn(tables)).length + (await tables.refused.all()).length + files.length
 }
 
 export async function pendingIn({ outbox }: Tables): Promise<OutboxRow[]> {

@@ -199,14 +199,13 @@ export class Device implements Users {
     const map = await this.#storages.readMap()
     const isOwn = (author: string) =>
       author === ownerOf(map, own.name) || this.#isOfDevice(map, own)
-    await this.#erase(own, { unsent, isOwn })
+    let isComplete = await this.#erase(own, { unsent, isOwn })
     const ofNobody = storagesOfNobody(map)
-    if (!ofNobody.includes(own.name)) return
-    let isComplete = true
-    for (const name of new Set(Object.values(map))) {
+    for (const name of new Set(ofNobody.includes(own.name) ? Object.values(map) : [])) {
       if (name === own.name) continue
       try {
-        await this.#erase(this.#storages.named(name), { unsent: unsent && ofNobody.includes(name) })
+        const options = { unsent: unsent && ofNobody.includes(name) }
+        if (!(await this.#erase(this.#storages.named(name), options))) isComplete = false
       } catch (error) {
         if (storageError(error).code !== 'SKERRY_WRITES_UNSENT') throw error
         isComplete = false
@@ -215,10 +214,12 @@ export class Device implements Users {
     if (!isComplete) throw deviceError('ERASE_INCOMPLETE')
   }
 
-  async #erase(stored: UserStorage, options: EraseOptions): Promise<void> {
-    await stored.erase(options)
+  async #erase(stored: UserStorage, options: EraseOptions): Promise<boolean> {
+    const isComplete = await stored.erase(options)
     tellTabs(this.#host.platform, stored.name)
-    await this.#storages.unassign(stored.name)
+    // The next takeover finds spared work only by the map.
+    if (isComplete) await this.#storages.unassign(stored.name)
+    return isComplete
   }
 
   /** True for the storage of the device's own token, which decides on the work of all users. */

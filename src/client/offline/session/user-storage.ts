@@ -1,8 +1,9 @@
 import { clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
-import { deviceError } from '../device-error.ts'
 import { type ByteStorages, FileStore } from '../files/file-store.ts'
-import { OutboxStore, unsentWorkIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { OutboxStore, pendingIn, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { receiptKeys } from '../outbox/receipts.ts'
+import { queuedClaims } from '../outbox/references.ts'
 import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
 import type { Tables } from '../storage/schema.ts'
@@ -49,23 +50,40 @@ export class UserStorage implements Evictable {
   }
 
   /**
-   * Removes everything. The bytes of files go first, since only their rows tell which are theirs. Another tab may write
-   * at any time, so both steps look for unsent work in their own transaction.
-   * @throws SKERRY_WRITES_UNSENT, SKERRY_ERASE_INCOMPLETE
+   * Removes everything but the unsent work of other users, and resolves to false if there is any. The bytes of files go
+   * first, since only their rows tell which are theirs. Another tab may write at any time, so both steps look for unsent
+   * work in their own transaction.
+   * @throws SKERRY_WRITES_UNSENT
    */
-  async erase({ unsent, isOwn }: EraseOptions): Promise<void> {
-    const check = async (tables: Tables): Promise<void> => {
-      const work = await unsentWorkIn(tables)
-      if (!unsent && work.length > 0) throw clientError('WRITES_UNSENT', work.length)
-      if (work.some(({ author }) => author && !isOwn?.(author)))
-        throw deviceError('ERASE_INCOMPLETE')
+  async erase({ unsent, isOwn }: EraseOptions): Promise<boolean> {
+    const spare = async (tables: Tables) => {
+      const count = unsent ? 0 : await unsentIn(tables)
+      if (count > 0) throw clientError('WRITES_UNSENT', count)
+      return keysOfWork(tables, ({ author }) => !!author && !isOwn?.(author))
     }
     await this.files.abandon()
     const files = await this.storage.read(WRITE_TABLES, async (tables) => {
-      await check(tables)
-      return tables.files.all()
+      const spared = await spare(tables)
+      return (await tables.files.all()).filter(({ key }) => !spared.has(key))
     })
     await this.files.eraseBytes(files)
-    await this.storage.erase(check)
+    return this.storage.erase(spare)
   }
+}
+
+/** Lists the rows of the chosen unsent writes and files, and all rows that their delivery needs. */
+async function keysOfWork(
+  tables: Tables,
+  isChosen: (work: { readonly author?: string }) => boolean,
+): Promise<Set<string | number>> {
+  const pending = (await pendingIn(tables)).filter(isChosen)
+  const refused = (await tables.refused.all()).filter(({ write }) => isChosen(write))
+  const files = (await tables.files.all()).filter((row) => row.isUnsent && isChosen(row))
+  const writes = [...pending, ...refused.map(({ write }) => write)]
+  const claims = [...queuedClaims(writes).values()]
+  return new Set([
+    ...[...pending, ...refused, ...files, ...claims].map(({ key }) => key),
+    ...claims.map(({ reference }) => `file ${reference.$file}`),
+    ...receiptKeys(writes),
+  ])
 }

@@ -1,6 +1,7 @@
 import { clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import type { PendingWrite } from '../../writes.ts'
+import { byStamp } from '../parts.ts'
 import { Timer } from '../timer.ts'
 import type { Engine, Step, TableName } from './engine.ts'
 import {
@@ -127,16 +128,22 @@ export class Storage {
 
   /**
    * Removes all of the user's rows, even on a full device. Other tabs can't bring them back.
-   * @param check runs first in the same transaction, and throws to keep the rows
+   * @param spare runs first in the same transaction. It returns the keys of rows that stay, or throws to keep all.
+   * @returns false if rows were spared
    */
-  erase(check?: Transaction<void>): Promise<void> {
+  async erase(spare?: Transaction<ReadonlySet<string | number>>): Promise<boolean> {
     this.backup = []
-    return this.purge(['record', 'outbox', 'refused', 'copies'], async (tables) => {
-      const { records, clear } = tables
-      await check?.(tables)
-      for (const { key } of await records.all()) if (key !== STORAGE_MAP_KEY) records.delete(key)
-      for (const name of ['outbox', 'refused', 'copies'] as const) clear(name)
+    let isComplete = true
+    await this.purge(['record', 'outbox', 'refused', 'copies'], async (tables) => {
+      const { records, outbox, refused, clear } = tables
+      const spared = await spare?.(tables)
+      isComplete = !spared?.size
+      for (const rows of [records, outbox, refused] as (typeof records)[])
+        for (const { key } of await rows.all())
+          if (key !== STORAGE_MAP_KEY && !spared?.has(key)) rows.delete(key)
+      clear('copies')
     })
+    return isComplete
   }
 
   /** Bounds the time for which data that was just removed can be read from the storage's files. */
@@ -187,17 +194,18 @@ export class Storage {
   }
 
   async #initialise(engine: Engine, writes = this.backup): Promise<Engine> {
-    const create = typed(async ({ client, outbox }) => {
+    const create = typed(async ({ client, outbox, refused }) => {
       const found = await client.get(CLIENT_KEY)
       this.#firstClient = found?.firstClient
       if (found !== undefined) return
       const id = (this.#firstClient = this.#platform.randomHex(32))
-      // Keep the clock above the restored writes.
-      const mark = writes.at(-1)?.stamp ?? 0n
+      // Keep the clock above the restored writes, and those that an erase has spared.
+      const spared = [...(await outbox.all()), ...(await refused.all()).map(({ write }) => write)]
+      const mark = [...writes, ...spared].sort(byStamp).at(-1)?.stamp ?? 0n
       client.put({ client: id, mark, delivered: 0n, offset: 0n, firstClient: id, key: CLIENT_KEY })
       for (const write of writes) outbox.put(outboxRowOf(write))
     })
-    await engine.change(['record', 'outbox'], create)
+    await engine.change(['record', 'outbox', 'refused'], create)
     this.#hasLog = engine.compactLog !== undefined
     this.readsOnDemand = engine.readsOnDemand === true
     return engine
