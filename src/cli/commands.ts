@@ -56,6 +56,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     { names: ['enroll'], load: async () => (await import('./admin/enroll.ts')).addEnroll },
     { names: ['person'], load: async () => (await import('./admin/person.ts')).addPerson },
     { names: ['leader'], load: async () => (await import('./admin/leader.ts')).addLeader },
+    { names: ['refused'], load: async () => (await import('./admin/refused.ts')).addRefused },
     { names: ['retire'], load: async () => (await import('./admin/retire.ts')).addRetire },
     {
       names: ['forget', 'withheld'],

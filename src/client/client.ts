@@ -365,6 +365,7 @@ export class Client {
       await delivered(this.#platform, this.sync, () => this.#isDelivering())
     const left = unsent ? 0 : await this.#offline?.unsent()
     if (left) throw clientError('WRITES_UNSENT', left)
+    this.#offline?.reportErase()
     this.#closed = true
     for (const shared of this.#watches.values()) {
       shared.clear()

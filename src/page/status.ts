@@ -120,6 +120,8 @@ export interface Status extends FleetStatus {
       readonly count: number
       readonly path: string
       readonly code: string
+      readonly device?: string
+      readonly why?: string
     }[]
   }
   readonly sync: SyncStatus

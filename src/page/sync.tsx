@@ -1,3 +1,4 @@
+import { refusalWords } from '../core/fleet/words.ts'
 import { clockWords, followerWords } from '../features/status/verdict.ts'
 import { counted, spanOf } from '../features/status/words.ts'
 import { Facts, Failure, Keys, Panel, Pill, Table } from './parts.tsx'
@@ -47,19 +48,26 @@ function Refused({ refused: { count, named } }: { refused: NonNullable<Status['r
   if (count === 0) return null
   return (
     <Panel title="Refused writes on clients">
-      <Table label="Refused writes on clients" heads={['Client', 'Writes', 'The oldest', 'Why']}>
-        {named.map(({ client, count: writes, path, code }, at) => (
+      <Table
+        label="Refused writes on clients"
+        heads={['Client', 'Writes', 'The oldest', 'Why', 'Device']}
+      >
+        {named.map(({ client, count: writes, path, device, ...cause }, at) => (
           <tr key={at}>
             <th scope="row">{client === '' ? 'without a name' : client}</th>
             <td>{writes.toLocaleString()}</td>
             <td>
               <code>{visible(path)}</code>
             </td>
-            <td>{code}</td>
+            <td>{refusalWords(cause)}</td>
+            <td>{device && <code>{device}</code>}</td>
           </tr>
         ))}
       </Table>
-      <p>They are delivered automatically once permissions, filters or schemas let them through.</p>
+      <p>
+        They are delivered automatically once permissions, filters or schemas let them through. If a
+        device won’t come back, run <code>skerry refused --dismiss DEVICE</code>.
+      </p>
     </Panel>
   )
 }

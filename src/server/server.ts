@@ -69,6 +69,9 @@ const STOP_MS = 9000
 /** Time limit for a whole server shutdown. */
 const STOP_WITH_STORE_MS = 10_000
 
+/** The longest time that `skerry status` waits for the store's reports of refused writes. */
+const REPORTS_MS = 2000
+
 const WITH_BODY = new Set(['POST', 'PUT', 'PATCH'])
 
 /** Keeps Fastify from loading its schema compilers, a tenth of a start. No built-in route has a schema. */
@@ -103,7 +106,7 @@ export class Server {
   readonly #accessControl: AccessControl
   readonly #protocol: PeerProtocol | undefined
   readonly #links: Links
-  readonly #refusedWrites = new RefusedWrites()
+  readonly #refusedWrites: RefusedWrites
   readonly #live: LiveSockets
   readonly #upgrades: Upgrades
   readonly #lag: LagWatch
@@ -141,6 +144,9 @@ export class Server {
     const log = new LinkLog(this.#logger)
     this.#links = this.#createLinks(context, clock, log)
     this.#lag = this.#createLagWatch(log)
+    this.#refusedWrites = new RefusedWrites(store, env, (error) =>
+      this.#logger.warn({ err: error }, 'the reports of refused writes could not be read'),
+    )
     this.#live = this.#createLiveSockets()
     this.#upgrades = this.#createUpgrades()
     this.#inFlight = this.#createInFlight()
@@ -275,7 +281,9 @@ export class Server {
     this.#accessControl.names.listening(bound)
     this.#lag.start()
     void this.#space.start()
+    const reportsRead = this.#refusedWrites.refresh()
     for (const feature of this.#features) await this.#start(feature)
+    await reportsRead
   }
 
   /**
@@ -349,6 +357,7 @@ export class Server {
     this.#text.close()
     await budget.within(CLOSE_MS, this.#upgrades.close())
     this.#upgrades.terminate()
+    await budget.within(CLOSE_MS, this.#refusedWrites.stop())
     this.app.server.closeAllConnections()
     this.#inFlight.abort()
     await whole.within(CLOSE_MS, closed)
@@ -365,6 +374,7 @@ export class Server {
       links: this.#links,
       features,
       allFeatures: this.#features,
+      refusedWrites: this.#refusedWrites,
       fresh,
     }
     for (const feature of features) feature.attach?.(parts)
@@ -517,6 +527,7 @@ export class Server {
         const [linked, others = []] = await Promise.all([
           this.#links.inquire(),
           this.#protocol?.inquire(),
+          new TimeBudget(this.#env, REPORTS_MS).within(REPORTS_MS, this.#refusedWrites.refresh()),
           ...this.#builtIn.map(async (feature) => feature.inquire?.()),
         ])
         return () => [...linked(), ...others]

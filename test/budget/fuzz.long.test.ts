@@ -61,6 +61,7 @@ const CONSTANT = [
   ...[
     'POST /_skerry/forget',
     'POST /_skerry/leader',
+    'POST /_skerry/refused',
     'GET /_skerry/withheld',
     'GET /_skerry/worker.js',
   ],

@@ -5,7 +5,6 @@ import { WebSocket } from 'ws'
 import { separated } from '../../src/core/joined.ts'
 import type { Server } from '../../src/index.ts'
 import { turnEnd } from '../../src/runtime/event-loop.ts'
-import { RefusedWrites } from '../../src/server/sockets/refused.ts'
 import { SocketTargets } from '../../src/server/sockets/targets.ts'
 import type { EndReason } from '../../src/state/live/subscription.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -184,22 +183,6 @@ test('the first subprotocol is chosen if none is bearer, and renewal is announce
   ]
   socket.terminate()
   expect(headers).toMatchObject({ 'sec-websocket-protocol': 'x', 'skerry-renewal': 'bearer' })
-})
-
-test('the status names twenty clients with refused writes, counts all, and drops one that has none left', () => {
-  const refused = new RefusedWrites()
-  const sockets = Array.from({ length: 22 }, () => ({}))
-  for (const [n, socket] of sockets.entries())
-    refused.note(socket, `till${n}`, '{"count":2,"path":"a","code":"NO"}')
-  refused.note(sockets[0]!, 'till0', '{"count":0}')
-  const { count, named } = refused.status()
-  expect([count, named.length, named[0]]).toEqual([
-    42,
-    20,
-    { client: 'till1', count: 2, path: 'a', code: 'NO' },
-  ])
-  for (const report of ['null', '{"count":1.5}'])
-    expect(() => refused.note({}, '', report)).toThrow('a count')
 })
 
 test('a socket builds one list at a time, and none once it has closed', async () => {

@@ -1,5 +1,6 @@
 import type { BranchAnswer, Question } from '../../core/hash-tree.ts'
 import { elementsIn, membersIn } from '../../core/json.ts'
+import type { RefusalReport } from '../../core/refusal-report.ts'
 import { type ClientError, errorIn } from '../error.ts'
 import type { PendingWrite, WriteOutcome } from '../writes.ts'
 import { partsOf } from './parts.ts'
@@ -17,13 +18,6 @@ export interface Requester {
 export async function askTime(node: Requester): Promise<bigint | undefined> {
   const answer = await node.ask('"op":"ping","path":"time"')
   return answer === 'null' ? undefined : BigInt(answer)
-}
-
-/** The number of a client's refused writes, with the path and the error code of the oldest. */
-export interface RefusalReport {
-  readonly count: number
-  readonly path: string
-  readonly code: string
 }
 
 export async function reportRefusals(node: Requester, report: RefusalReport): Promise<void> {

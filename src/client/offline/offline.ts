@@ -198,6 +198,10 @@ export class Offline {
       .catch((error: unknown) => Promise.reject(storageError(error)))
   }
 
+  reportErase(): void {
+    this.#device?.reportErase()
+  }
+
   async close(erase?: EraseOptions): Promise<void> {
     this.#isClosed = true
     this.#retryTimer.cancel()

@@ -50,3 +50,14 @@ export function fillingWords(filledBy: readonly (readonly [string, number])[] = 
   const parts = filledBy.map(([what, bytes]) => `${what} (${sizeWords(bytes)})`)
   return parts.length === 0 ? '' : `It is filled by ${listed(parts)}. `
 }
+
+/** Names the cause of a device's refused write. The code of a patch without its entry may blame a permission. */
+export function refusalWords({
+  code,
+  why,
+}: {
+  readonly code: string
+  readonly why?: string
+}): string {
+  return why === 'deleted' || why === 'missing' ? `a patch of a ${why} entry` : code
+}

@@ -1,7 +1,14 @@
 import { messageOf } from '../../core/errors.ts'
 import { byUrgency, type Diagnosis, type Finding } from '../../core/fleet/findings.ts'
 import type { DiskReport } from '../../core/fleet/report.ts'
-import { counted, countOf, fillingWords, listed, spanOf } from '../../core/fleet/words.ts'
+import {
+  counted,
+  countOf,
+  fillingWords,
+  listed,
+  refusalWords,
+  spanOf,
+} from '../../core/fleet/words.ts'
 import type { KeptFailure } from '../../state/live/kept-failures.ts'
 import type { DiskHealth } from '../../store/disk-health.ts'
 import type { NodeStatus } from './health.ts'
@@ -200,11 +207,14 @@ function refusedWrites({ refusedWrites: { count, named } }: ServerFacts): Findin
   const [first] = named
   if (first === undefined) return undefined
   const names = [...new Set(named.map(({ client }) => client || 'a client without a name'))]
+  const remedy =
+    first.why === 'deleted' || first.why === 'missing'
+      ? 'If the entry is still wanted, restore it or let it reach this node; otherwise have the user discard the write.'
+      : 'Fix the permission, filter or schema that refuses them, and they arrive by themselves.'
   return {
     ...{ kind: 'refused-writes', urgency: 'now', action: 'See which', paths: [first.path] },
-    says: `${counted(count, 'write')} of ${listed(names)} ${count === 1 ? 'is' : 'are'} refused by this node: ${first.code} at ${first.path}.`,
-    advice:
-      'They are on these clients only. Fix the permission, filter or schema that refuses them, and they arrive by themselves.',
-    command: 'skerry status --json',
+    says: `${counted(count, 'write')} of ${listed(names)} ${count === 1 ? 'is' : 'are'} refused by this node: ${refusalWords(first)} at ${first.path}.`,
+    advice: `They are on these clients only. ${remedy} If a device won’t come back, dismiss its report at the node that has it.`,
+    command: 'skerry refused',
   }
 }

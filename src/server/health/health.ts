@@ -46,7 +46,7 @@ export interface NodeStatus {
   readonly sockets: number
   /** The number of paths and globs with subscribers. */
   readonly watched: number
-  /** Offline writes that this node has rejected. Connected clients report them, and keep them for another attempt. */
+  /** Offline writes that this node has rejected. Clients report them, and keep them for another attempt. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
   /** The state of replication. */
   readonly sync: SyncStatus

@@ -30,6 +30,13 @@ export const operations: Record<string, Operation> = {
     errors: [408, 409, 413, 415],
     body: JSON_BODY,
   },
+  'POST /_skerry/refused': {
+    summary:
+      'Takes `{"device":"…"}` or `{"user":"ada"}`: dismisses their reports of refused writes. Answers `{"dismissed":1}`.',
+    answers: { 200: ref('Any') },
+    errors: [408, 413, 415],
+    body: JSON_BODY,
+  },
   'GET /_skerry/withheld': {
     summary:
       'Lists up to 1,000 withheld versions after the path `after`, as `{"count","withheld":[…]}`, with `next` if there are more.',
@@ -53,6 +60,7 @@ export const operator: Plugin = {
     const { leaderRoute } = await import('./leader.ts')
     const { auditRoute } = await import('./audit.ts')
     const { recoverRoute } = await import('./recover.ts')
+    const { refusedRoute } = await import('./refused.ts')
     let node: NodeParts
     return {
       name: 'operator',
@@ -65,6 +73,7 @@ export const operator: Plugin = {
         tombstoneRoutes(app, store, links)
         leaderRoute(app, links)
         auditRoute(app, node)
+        refusedRoute(app, node.refusedWrites)
         recoverRoute(app, links)
       },
     }

@@ -277,11 +277,15 @@ class LiveSocket {
   }
 
   /** Answers a client's ping, with the node's time if asked. A ping may also report the client's rejected writes. */
-  #ping({ path, data }: LiveRequest): string {
-    const { name, authenticated } = this.#peer.principal
-    if (data !== '') this.#context.refused.note(this, authenticated ? name : '', data)
+  #ping({ path, data }: LiveRequest): string | Promise<string> {
+    const { refused, store } = this.#context
     if (path === 'pieces') this.#outbox.cuts = true
-    return path === 'time' ? `${this.#context.store.time()}` : 'null'
+    const answer = () => (path === 'time' ? `${store.time()}` : 'null')
+    if (data === '') return answer()
+    const noted = refused.note(this, this.#peer.principal, data)
+    // A report may be parsed after its socket has closed.
+    if (this.#isClosed) refused.forget(this)
+    return noted.then(answer)
   }
 
   /** Starts a subscription, replacing any with the same id. */

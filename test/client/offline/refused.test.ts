@@ -39,11 +39,12 @@ test('of 151 sales that a typo in a right refuses all stay, and go to the node b
     pending: true,
     refused: { code: 'SKERRY_FORBIDDEN' },
   })
-  const { refusedWrites } = server.status()
-  expect(refusedWrites).toEqual({
-    count: 151,
-    named: [{ client: 'till', count: 151, path: paths[0], code: 'SKERRY_FORBIDDEN' }],
-  })
+  await expect
+    .poll(() => server.status().refusedWrites)
+    .toMatchObject({
+      count: 151,
+      named: [{ client: 'till', count: 151, path: paths[0], code: 'SKERRY_FORBIDDEN' }],
+    })
   await tokensFor(tokenFile, 'sales/*')
   await expect.poll(() => client.sync.state.refused.length).toBe(0)
   await expect.poll(() => client.sync.state).toMatchObject({ online: true, pending: 0 })

@@ -1,6 +1,7 @@
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { redisStore } from '../../../src/redis.ts'
 import { connected } from '../../client/connected.ts'
+import { tablet } from '../../client/offline/tablet.ts'
 import { RedisServer, whyNoRedis } from '../../redis-server.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
@@ -43,4 +44,27 @@ test('a conditional right follows a reassignment at another server', async () =>
   await device.sync.caughtUp()
   expect((await state.get('visits/lost'))?.data).toEqual({ carer: 'bob' })
   expect((await state.get('visits/won'))?.data).toEqual({ carer: 'ada', done: true })
+})
+
+test('the servers of a store share the reports of refused writes, and settle a void delete', async () => {
+  const redis = await RedisServer.start()
+  onTestFinished(() => redis.stop())
+  const tokenFile = await tokenFileOf({
+    ada: [{ verbs: ['read', 'write', 'delete'], paths: ['visits/*'], where: { carer: '{sub}' } }],
+    boss: [{ verbs: ['admin'] }],
+  })
+  const start = () => runningNode({ memory: false, tokenFile, store: redisStore(redis.url) })
+  const [first, second] = [await start(), await start()]
+  const countAt = (server: typeof first) => async () => {
+    const headers = { authorization: `Bearer ${tokenOf('boss')}` }
+    await (await fetch(`${server.url}/_skerry/status?inquire`, { headers })).text()
+    return server.status().refusedWrites.count
+  }
+  const device = tablet({ token: tokenOf('ada') })
+  const client = await device.visit(second)
+  expect(await client.delete('visits/1')).toBe('overruled')
+  await expect(client.patch('visits/1', { done: true })).rejects.toMatchObject({ status: 403 })
+  await expect.poll(countAt(first)).toBe(1)
+  await (await device.visit(first)).sync.dismiss()
+  await expect.poll(countAt(second)).toBe(0)
 })

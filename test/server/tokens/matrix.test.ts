@@ -79,6 +79,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'GET /_skerry/audit': [OPERATORS],
   'POST /_skerry/recover': [OPERATORS],
   'POST /_skerry/leader': [OPERATORS],
+  'POST /_skerry/refused': [OPERATORS],
   'POST /_skerry/applied/*': [READERS],
   'GET /_skerry/rollout': [MONITORS],
   'GET /_skerry/rollout/*': ['operator'],

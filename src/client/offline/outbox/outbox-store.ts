@@ -9,6 +9,7 @@ import {
   type OutboxRow,
   outboxRowOf,
   type Receipt,
+  REPORT_KEY,
   type Tables,
   withoutRowFields,
 } from '../storage/schema.ts'
@@ -188,6 +189,18 @@ export class OutboxStore {
     })
   }
 
+  /** Sets the id under which refused writes are reported, unless another tab was first. */
+  assignDeviceId(id: string): Promise<void> {
+    return this.storage.change(['record'], async (tables) => {
+      if ((await deviceIdsIn(tables)).length === 0)
+        tables.report.put({ key: REPORT_KEY, deviceIds: [id] })
+    })
+  }
+
+  deviceIds(): Promise<readonly string[]> {
+    return this.storage.read(['record'], deviceIdsIn)
+  }
+
   async outgoing(): Promise<Outgoing> {
     const found = await this.storage.read(WRITE_TABLES, async (tables) => {
       const [{ client }, rows, failed] = await Promise.all([
@@ -250,6 +263,10 @@ async function apply(tables: Tables, settlement: StoredSettlement): Promise<void
 /** Reads the client record. {@link Storage.change} has checked that it exists. */
 export async function recordIn({ client }: Tables): Promise<ClientRecord> {
   return (await client.get(CLIENT_KEY))!
+}
+
+export async function deviceIdsIn({ report }: Tables): Promise<readonly string[]> {
+  return (await report.get(REPORT_KEY))?.deviceIds ?? []
 }
 
 export function putRecord({ client }: Tables, record: ClientRecord): void {

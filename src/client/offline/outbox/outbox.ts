@@ -70,6 +70,9 @@ export class Outbox {
   readonly #requeueTimer: Timer
   #broadcast: Broadcast | undefined
   #contents: Contents = { writes: [], refused: [], overruled: [] }
+  #deviceIds: readonly string[] = []
+  /** True if no device id could be stored since the last connection began. */
+  #hasIdFailed = false
   #requeues = 0
   /** Counts the writes added to the outbox, so that a refresh can detect that it has missed one. */
   #appended = 0
@@ -103,6 +106,11 @@ export class Outbox {
 
   get refused(): readonly RefusedWrite[] {
     return this.#contents.refused
+  }
+
+  /** The ids under which nodes may have a report of the refused writes. The first is the current one. */
+  get deviceIds(): readonly string[] {
+    return this.#deviceIds
   }
 
   observe(stamp: bigint): void {
@@ -140,6 +148,7 @@ export class Outbox {
   async opened(hello: Hello): Promise<void> {
     this.#sender.opened(hello)
     this.#outcomes.dropUnclaimed()
+    this.#hasIdFailed = false
     const offset = this.#stamps.syncWith(hello)
     try {
       // Rights and rules may have changed, so retry refused writes now.
@@ -165,11 +174,27 @@ export class Outbox {
   async refresh(): Promise<void> {
     if (this.#isClosed) return
     const [appended, awaited] = [this.#appended, this.#outcomes.awaited]
-    const [{ writes, refused }, { acknowledged, overruled }] = await Promise.all([
+    const [{ writes, refused }, { acknowledged, overruled }, deviceIds] = await Promise.all([
       this.#store.outgoing(),
       this.#store.delivered(),
+      this.#store.deviceIds(),
     ])
     if (appended !== this.#appended) return this.refresh()
+    if (
+      refused.length > 0 &&
+      deviceIds.length === 0 &&
+      this.#sender.isOnline &&
+      !this.#hasIdFailed
+    ) {
+      await this.#store
+        .assignDeviceId(this.#host.platform.randomHex(32))
+        .catch((error: unknown) => {
+          this.#hasIdFailed = true
+          this.#report(error)
+        })
+      return this.refresh()
+    }
+    this.#deviceIds = deviceIds
     this.#host.onAcknowledged?.(acknowledged)
     this.#publish({ writes, refused, overruled })
     this.#scheduleRequeue()

@@ -4,6 +4,7 @@ import type { Hello, NodeTokens } from '../../connection.ts'
 import type { Entry } from '../../entry.ts'
 import { clientError } from '../../error.ts'
 import { readOf } from '../../find.ts'
+import type { PendingWrite } from '../../writes.ts'
 import { deviceError } from '../device-error.ts'
 import { storageError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
@@ -171,6 +172,19 @@ export class Device implements Users {
     return lasts()
   }
 
+  /** Withdraws the report of the refused writes that an erase is about to discard, while there is a connection. */
+  reportErase(): void {
+    if (this.#current === undefined) return
+    const { stored, outbox } = this.#current
+    const stays = ({ author }: PendingWrite) =>
+      author && !this.#mayErase(this.#storages.map, stored, author)
+    this.#sync?.report({
+      writes: outbox.writes.filter(stays),
+      refused: outbox.refused.filter(({ write }) => stays(write)),
+      deviceIds: outbox.deviceIds,
+    })
+  }
+
   async close(erase?: EraseOptions): Promise<void> {
     this.#isClosed = true
     this.#stranded.close()
@@ -197,8 +211,7 @@ export class Device implements Users {
    */
   async #eraseFor(own: UserStorage, { unsent }: EraseOptions): Promise<void> {
     const map = await this.#storages.readMap()
-    const isOwn = (author: string) =>
-      author === ownerOf(map, own.name) || this.#isOfDevice(map, own)
+    const isOwn = (author: string) => this.#mayErase(map, own, author)
     let isComplete = await this.#erase(own, { unsent, isOwn })
     const ofNobody = storagesOfNobody(map)
     for (const name of new Set(ofNobody.includes(own.name) ? Object.values(map) : [])) {
@@ -220,6 +233,10 @@ export class Device implements Users {
     // The next takeover finds spared work only by the map.
     if (isComplete) await this.#storages.unassign(stored.name)
     return isComplete
+  }
+
+  #mayErase(map: StorageMap, own: UserStorage, author: string): boolean {
+    return author === ownerOf(map, own.name) || this.#isOfDevice(map, own)
   }
 
   /** True for the storage of the device's own token, which decides on the work of all users. */

@@ -1,9 +1,11 @@
+import { MAX_REPORT_TEXT, type RefusalReport } from '../../../core/refusal-report.ts'
 import type { Hello } from '../../connection.ts'
 import { clientError } from '../../error.ts'
 import type { OfflineHost } from '../host.ts'
-import { askTime, type RefusalReport, reportRefusals } from '../node-requests.ts'
+import { askTime, reportRefusals } from '../node-requests.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import { withLiveClock } from '../outbox/stamps.ts'
+import { partsOf } from '../parts.ts'
 import type { UserSession } from './user-session.ts'
 
 /** The part of a device that a connection uses. */
@@ -25,8 +27,8 @@ export class SyncSession {
   #hello: Hello | undefined
   #started: Promise<void>
   #requeued: Promise<void> | undefined
-  /** The last report of refused writes, as JSON. A node assumes none on each new connection. */
-  #reported = JSON.stringify(reportOf([]))
+  /** The last report of refused writes, as JSON. A storage that never had any sends none. */
+  #reported = JSON.stringify(reportOf([], []))
 
   constructor(host: OfflineHost, users: Users, greeting: Hello) {
     this.#host = host
@@ -69,7 +71,7 @@ export class SyncSession {
   changed({ outbox, files }: UserSession): void {
     const hello = this.#hello
     if (hello === undefined) return
-    this.#report(outbox)
+    this.report(outbox)
     const isEmpty = outbox.writes.length + files.unsent === 0
     if (!isEmpty || hello.principal === undefined || !this.#users.isDraining(hello.principal))
       return
@@ -90,17 +92,28 @@ export class SyncSession {
   }
 
   /** Zero is reported only once no write is pending, since a pending write may be a retry of a refused one. */
-  #report({ writes, refused }: Outbox): void {
+  report({ writes, refused, deviceIds }: Pick<Outbox, 'writes' | 'refused' | 'deviceIds'>): void {
     if (writes.length > 0 && refused.length === 0) return
-    const report = reportOf(refused)
+    const report = reportOf(refused, deviceIds)
     if (JSON.stringify(report) === this.#reported) return
     this.#reported = JSON.stringify(report)
-    // A lost report is repeated on the next connection.
-    reportRefusals(this.#host, report).catch(() => undefined)
+    // A report that fails is repeated at the next change or connection.
+    reportRefusals(this.#host, report).catch(() => (this.#reported = ''))
   }
 }
 
-function reportOf(refused: Outbox['refused']): RefusalReport {
+function reportOf(refused: Outbox['refused'], deviceIds: readonly string[]): RefusalReport {
   const [oldest] = refused
-  return { count: refused.length, path: oldest?.write.path ?? '', code: oldest?.error.code ?? '' }
+  if (oldest === undefined) return { count: 0, path: '', code: '', deviceIds }
+  const { write, error } = oldest
+  // Only the message tells which write of a batch was refused.
+  const item = Number(/^write (\d+) of the batch/.exec(error.message)?.[1])
+  const { kind, path } = partsOf(write)[item] ?? write
+  return {
+    count: refused.length,
+    path: path.slice(0, MAX_REPORT_TEXT),
+    code: error.code,
+    isPatch: kind === 'patch' || kind === 'add',
+    deviceIds,
+  }
 }

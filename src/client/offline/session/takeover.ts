@@ -1,6 +1,13 @@
+import { MAX_DEVICE_IDS } from '../../../core/refusal-report.ts'
 import type { Platform } from '../../platform.ts'
 import { awaitsWrite, type FileStore, putFileRow } from '../files/file-store.ts'
-import { pendingIn, putRecord, recordIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import {
+  deviceIdsIn,
+  pendingIn,
+  putRecord,
+  recordIn,
+  WRITE_TABLES,
+} from '../outbox/outbox-store.ts'
 import { readReceipts, receiptKeys, saveReceipts } from '../outbox/receipts.ts'
 import { queuedClaims } from '../outbox/references.ts'
 import { byStamp, partsOf } from '../parts.ts'
@@ -11,6 +18,7 @@ import {
   outboxRowOf,
   type QueuedWrite,
   type Receipt,
+  REPORT_KEY,
   type Tables,
   withoutRowFields,
 } from '../storage/schema.ts'
@@ -39,6 +47,8 @@ interface UnsentWork {
   readonly receipts: readonly Receipt[]
   readonly files: readonly FileRow[]
   readonly claims: readonly ClaimRow[]
+  /** The reports of refused writes pass to the taker, who replaces or withdraws them. */
+  readonly deviceIds: readonly string[]
 }
 
 /** Moves unsent writes and files from one user's storage to another's. Returns the number of writes. */
@@ -89,11 +99,12 @@ async function release(
     .map(named)
     .sort(byStamp)
   const receipts = await readReceipts(tables, receiptKeys(writes))
+  const deviceIds = await deviceIdsIn(tables)
   const id = platform.randomHex(32)
   putRecord(tables, { ...record, ...(writes.length > 0 && { client: id }), takeover: id })
   for (const row of pending) tables.outbox.put(named(row))
   for (const row of refused) tables.refused.put({ ...row, write: named(row.write) })
-  return { id, writes, receipts, files, claims }
+  return { id, writes, receipts, files, claims, deviceIds }
 }
 
 /** Returns false and adds nothing if another write of this storage has the timestamp of one of them. */
@@ -107,6 +118,10 @@ async function adopt(tables: Tables, work: UnsentWork, takeover: Takeover): Prom
   const fresh = work.writes.filter((write) => !known.has(identityOf(write)))
   if (fresh.some(({ stamp }) => stamps.has(stamp))) return false
   if (fresh.length > 0) await saveReceipts(tables, work.receipts)
+  if (work.deviceIds.length > 0) {
+    const deviceIds = [...new Set([...work.deviceIds, ...(await deviceIdsIn(tables))])]
+    tables.report.put({ key: REPORT_KEY, deviceIds: deviceIds.slice(0, MAX_DEVICE_IDS) })
+  }
   // A retry needs a new client id, as in `OutboxStore.requeue`.
   const client = takeover.platform.randomHex(32)
   for (const write of fresh) {
@@ -144,7 +159,8 @@ function mayRetry({ author, refusal }: QueuedWrite, { taker, isDevice }: Takeove
 }
 
 /** Removes all writes or none. A node takes a write for known if a later one of its outbox says that none waits. */
-async function remove(tables: Tables, { id, writes, files, claims }: UnsentWork): Promise<void> {
+async function remove(tables: Tables, work: UnsentWork): Promise<void> {
+  const { id, writes, files, claims, deviceIds } = work
   if ((await recordIn(tables)).takeover !== id) return
   const parts = writes.flatMap(partsOf)
   const [moved, stamps] = [new Set(parts.map(identityOf)), new Set(parts.map(({ stamp }) => stamp))]
@@ -155,6 +171,7 @@ async function remove(tables: Tables, { id, writes, files, claims }: UnsentWork)
   const rows = await tables.files.all()
   for (const row of outbox) if (isMoved(row)) tables.outbox.delete(row.key)
   for (const { key, write } of refused) if (isMoved(write)) tables.refused.delete(key)
+  if (deviceIds.length > 0) tables.report.delete(REPORT_KEY)
   for (const { key } of claims) tables.claims.delete(key)
   for (const row of rows) {
     // A tab of the author may have just written another reference to the file.

@@ -6,7 +6,7 @@ import { receiptKeys } from '../outbox/receipts.ts'
 import { queuedClaims } from '../outbox/references.ts'
 import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
-import type { Tables } from '../storage/schema.ts'
+import { REPORT_KEY, type Tables } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 
 export interface EraseOptions {
@@ -85,5 +85,6 @@ async function keysOfWork(
     ...[...pending, ...refused, ...files, ...claims].map(({ key }) => key),
     ...claims.map(({ reference }) => `file ${reference.$file}`),
     ...receiptKeys(writes),
+    ...(writes.length > 0 ? [REPORT_KEY] : []),
   ])
 }

@@ -59,6 +59,15 @@ export interface RefusedRow extends RefusedWrite {
   readonly key: string | number
 }
 
+export const REPORT_KEY = 'report'
+
+/** Names the nodes' records of this storage's refused writes. It exists from the first refusal on. */
+interface ReportRow {
+  readonly key: typeof REPORT_KEY
+  /** The id under which they are reported, then the ids that a takeover has replaced. */
+  readonly deviceIds: readonly string[]
+}
+
 interface OverruledRow extends OverruledWrite {
   readonly key: string
 }
@@ -210,6 +219,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     client: new ClientRows(record, 'mark'),
     storageMap: new Rows<StorageMapRow>(record, 'places'),
     overruled: new Rows<OverruledRow>(record, 'partly'),
+    report: new Rows<ReportRow>(record, 'deviceIds'),
     receipts: new Rows<ReceiptRow>(record, 'members'),
     files: new Rows<FileRow>(record, 'file'),
     claims: new Rows<ClaimRow>(record, 'reference'),

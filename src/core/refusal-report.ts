@@ -1,0 +1,20 @@
+/** The most device ids in one report. */
+export const MAX_DEVICE_IDS = 32
+
+/** The maximum length of the path or error code in a report, in characters. */
+export const MAX_REPORT_TEXT = 1024
+
+/** What an offline client tells its node of the refused writes that it keeps. */
+export interface RefusalReport {
+  readonly count: number
+  /** The path and the error code of the oldest refused write. */
+  readonly path: string
+  readonly code: string
+  /** True if that write is a patch or an addition, and so needs its entry. */
+  readonly isPatch?: boolean
+  /**
+   * Secret ids of 32 hex digits. The node keeps the report under the first, and drops those under the others. Without
+   * any, the report ends with the connection.
+   */
+  readonly deviceIds?: readonly string[]
+}
