@@ -113,7 +113,9 @@ test.each([
   const photo = await node.putFile(new Blob(['photo']))
   await state.patch('posts/listed', { photo })
   await ada.patch('posts/empty', { photo })
-  expect((await ask('GET', `_skerry/files/posts/empty?file=${photo.$file}`)).text).not.toBe('photo')
+  expect(
+    (await ask('GET', `_skerry/files/posts/empty?file=${photo.$file}&waitMs=200`)).text,
+  ).not.toBe('photo')
 
   await state.patch('posts/others', post(['bob', 'ada']))
   await state.patch('posts/listed', post(['bob']))
