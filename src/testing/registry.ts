@@ -192,6 +192,7 @@ function keyTests(scenario: Scenario): void {
     assert.equal(await registry.saveCheckpoint('s3', right, late), 'unknown')
     assert.equal(await registry.checkpoint('k'), '1')
     await registry.removeKeys(new Map([[1, ['k']]]))
+    assert.equal(await registry.saveCheckpoint('s1', right, late), 'moved')
     assert.equal(await registry.checkpoint('k'), undefined)
   })
 }

@@ -173,6 +173,7 @@ test('the registry of another node takes keys in batches, and passes on a lastin
   expect(await registry.removeKeys(keys)).toBe(41_025)
 
   await expect.poll(async () => (await registry.head()).recovering).toBe(false)
+  await registry.addKeys(new Map([[0, ['k']]]))
   let sessions = 0
   // Use a new session for each try: one that never beats is soon fenced.
   const saved = async () => {

@@ -147,6 +147,34 @@ describe('a worker', () => {
 })
 
 describe('a checkpoint', () => {
+  const slotWithKey = new Map([[slotOf('k', 4), ['k']]])
+
+  test('is refused after a release that the worker has not heard of, and the job is aborted', async () => {
+    const { registry, job } = await working()
+    await registry.removeKeys(slotWithKey)
+    await expect(job.checkpoint.set(8)).rejects.toMatchObject({ code: 'SKERRY_JOB_MOVED' })
+    expect([job.signal.aborted, await registry.checkpoint('k')]).toEqual([true, undefined])
+  })
+
+  test('of a released job is refused even after its key is distributed again', async () => {
+    const { cluster, job, jobs, pass } = await working()
+    for (const verb of ['release', 'distribute'] as const) {
+      await cluster[verb](['k'])
+      await pass(250)
+    }
+    await expect(job.checkpoint.set(8)).rejects.toMatchObject({ code: 'SKERRY_JOB_MOVED' })
+    expect(await jobs[1]!.checkpoint.get()).toBeUndefined()
+  })
+
+  test('is saved if the registry has only lost its key', async () => {
+    const { registry, job } = await working()
+    await registry.removeKeys(slotWithKey)
+    const head = await registry.head()
+    vi.spyOn(registry, 'head').mockResolvedValue({ ...head, life: 'after the loss' })
+    await job.checkpoint.set(8)
+    expect([job.signal.aborted, await job.checkpoint.get()]).toEqual([false, 8])
+  })
+
   test('is refused if the registry knows of a newer holder, or keeps no checkpoints', async () => {
     const { registry, job } = await working()
     vi.spyOn(registry, 'saveCheckpoint').mockResolvedValue('moved')

@@ -188,10 +188,10 @@ describe('a worker', () => {
     expect([worker.rights().length, revoked.mock.calls]).toEqual([2048, []])
   })
 
-  test('ends its jobs when its lease runs out, though the registry hangs', async () => {
+  test('ends its jobs before its lease runs out, though the registry hangs', async () => {
     const { registry, worker, job, pass } = await working()
     vi.spyOn(registry, 'beatSession').mockReturnValue(new Promise(vi.fn()))
-    await pass(950)
+    await pass(850)
     expect(job.signal.aborted).toBe(false)
     await pass(50)
     expect([job.signal.aborted, worker.rights()]).toEqual([true, []])

@@ -78,7 +78,9 @@ test.each(Object.keys(HOLDERS).flatMap((holder) => [1, 2].map((last) => [holder,
         }),
     )
     await vi.advanceTimersByTimeAsync(LEASE_MS / 2)
-    await vi.advanceTimersByTimeAsync(sentMs[last - 1]! + LEASE_MS - 10 - performance.now())
+    // A worker leaves the end of its lease for its jobs to return.
+    const heldMs = holder.includes('/work/') ? 0.9 * LEASE_MS : LEASE_MS
+    await vi.advanceTimersByTimeAsync(sentMs[last - 1]! + heldMs - 10 - performance.now())
     expect(holds()).toBe(true)
     await vi.advanceTimersByTimeAsync(20)
     expect(holds()).toBe(false)

@@ -3,11 +3,12 @@ import { Database, DURABLY, literal } from '../../features/postgres/database.ts'
 import { reasonOf } from '../../core/reason.ts'
 import { checkSettings } from '../../features/postgres/settings.ts'
 import { failoverWarning, primaryColumns, type PrimaryState } from './failover.ts'
-import { SCHEMA, type Verb } from './schema.ts'
+import { FIND_OUTDATED, SCHEMA, UPGRADE, type Verb } from './schema.ts'
 
 /** The size at which a transaction takes no further call. */
 const BATCH_CHARACTERS = 512 * 1024
 const MAX_WAITING = 100_000
+const INSUFFICIENT_PRIVILEGE = '42501'
 
 export interface CallOptions {
   readonly timeoutMs?: number
@@ -68,6 +69,7 @@ export class Calls {
     if (!this.#isPrepared) {
       this.risks = await checkSettings(this.#database)
       await this.#database.install('clusters', SCHEMA, this.#isFirstUse)
+      await this.#upgrade()
       this.#primaryColumns = await primaryColumns(this.#database)
       this.#isPrepared = true
       this.#isFirstUse = false
@@ -85,6 +87,19 @@ export class Calls {
     this.#sent = []
     calls.forEach(({ resolve }, at) => resolve(rows[at]!.answer))
     if (rows[0]) this.#notePrimary(rows[0])
+  }
+
+  async #upgrade(): Promise<void> {
+    if ((await this.#database.query(FIND_OUTDATED)).length === 0) return
+    try {
+      await this.#database.query(UPGRADE)
+    } catch (error) {
+      if ((error as { code?: unknown }).code !== INSUFFICIENT_PRIVILEGE) throw error
+      this.#warn(
+        'this database user may not update the function skerry.cluster_write, so a released job key ' +
+          'may keep its checkpoint: start one process as the owner of that function',
+      )
+    }
   }
 
   #notePrimary(now: PrimaryState): void {

@@ -173,6 +173,8 @@ const WRITES = {
     IF NOT ${IS_OPEN} THEN RETURN '"unknown"'; END IF;
     PERFORM FROM skerry.cluster_rights WHERE ${SESSION} AND slot = ${number('slot')} AND epoch = ${number('epoch')};
     IF NOT FOUND THEN RETURN '"moved"'; END IF;
+    PERFORM FROM skerry.cluster_keys WHERE ${OWN} AND slot = ${number('slot')} AND hash = ${hash("a->>'key'")};
+    IF NOT FOUND THEN RETURN '"moved"'; END IF;
     INSERT INTO skerry.cluster_checkpoints VALUES (h.cluster, ${hash("a->>'key'")}, a->>'text')
     ON CONFLICT (cluster, hash) DO UPDATE SET checkpoint = excluded.checkpoint;
     RETURN '"done"';`,
@@ -189,6 +191,25 @@ const cases = (verbs: Record<string, string>, body: (sql: string) => string) =>
     .map(([verb, sql]) => `WHEN '${verb}' THEN ${body(sql)}`)
     .join('\n')
 
+/** Raise this with each change of {@link WRITES}. Processes of earlier releases call the new function too. */
+const REVISION = 2
+
+const WRITE_FUNCTION = `CREATE OR REPLACE FUNCTION skerry.cluster_write(name text, a jsonb) RETURNS jsonb LANGUAGE plpgsql AS $$
+-- revision ${REVISION}
+DECLARE h skerry.clusters; n bigint; answer jsonb; one record;
+BEGIN
+  SELECT * INTO STRICT h FROM skerry.clusters WHERE cluster = name FOR UPDATE;
+  CASE a->>'verb' ${cases(WRITES, (sql) => sql)} END CASE;
+  RETURN NULL;
+END $$;`
+
+/** Returns a row if the database has an earlier revision of the writing verbs. */
+export const FIND_OUTDATED = `SELECT 1 FROM pg_proc WHERE oid = to_regproc('skerry.cluster_write')
+  AND coalesce(substring(prosrc FROM '-- revision ([0-9]+)')::int, 1) < ${REVISION}`
+
+/** The lock is needed because PostgreSQL fails one of two concurrent replacements of a function. */
+export const UPGRADE = `SELECT pg_advisory_xact_lock(hashtext('skerry.cluster_write')); ${WRITE_FUNCTION}`
+
 // The verbs run in the database, so a process that freezes holds no lock, and a slow line costs one round trip.
 // `cluster_read` is STABLE, which gives all its queries one snapshot.
 export const SCHEMA = `${TABLES}
@@ -199,13 +220,7 @@ BEGIN
   CASE a->>'verb' ${cases(READS, (sql) => `RETURN ${sql};`)} END CASE;
 END $$;
 
-CREATE FUNCTION skerry.cluster_write(name text, a jsonb) RETURNS jsonb LANGUAGE plpgsql AS $$
-DECLARE h skerry.clusters; n bigint; answer jsonb; one record;
-BEGIN
-  SELECT * INTO STRICT h FROM skerry.clusters WHERE cluster = name FOR UPDATE;
-  CASE a->>'verb' ${cases(WRITES, (sql) => sql)} END CASE;
-  RETURN NULL;
-END $$;
+${WRITE_FUNCTION}
 
 CREATE FUNCTION skerry.cluster_call(name text, slot_count int, calls jsonb) RETURNS SETOF jsonb LANGUAGE plpgsql
 SET lock_timeout = '4s' SET enable_seqscan = off SET jit = off AS $$

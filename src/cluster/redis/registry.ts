@@ -78,7 +78,8 @@ export class RedisRegistry implements Registry {
 
   #prepared(client: Client, subscriber: Client) {
     for (const [script, lua] of scripts) {
-      client.defineCommand(script, { numberOfKeys: SCRIPT_KEYS.length, lua })
+      const numberOfKeys = SCRIPT_KEYS.length + (script === 'skerrySaveCheckpoint' ? 1 : 0)
+      client.defineCommand(script, { numberOfKeys, lua })
     }
     subscriber.on('message', (_channel: string, text: string) => this.#listeners.receive(text))
     return [client, subscriber] as const
@@ -295,7 +296,8 @@ export class RedisRegistry implements Registry {
     { slot, epoch }: Right,
     { key, text }: Checkpoint,
   ): Promise<CheckpointAnswer> {
-    const answer = await this.#script('skerrySaveCheckpoint', session, slot, epoch, key, text)
+    const given = [this.#keysOf(slot), session, slot, epoch, key, text]
+    const answer = await this.#script('skerrySaveCheckpoint', ...given)
     return answer as CheckpointAnswer
   }
 

@@ -247,12 +247,13 @@ return kept
 `,
 
   /**
-   * Saves a job's checkpoint if the session holds the slot. Returns 'done', or the reason for refusal.
-   * Arguments: session id, slot, fencing epoch, key, JSON text.
+   * Saves a job's checkpoint if the session holds the slot, and the slot the key. Returns 'done', or the reason for refusal.
+   * Arguments: session id, slot, fencing epoch, key, JSON text. One more Redis key: the set of the slot's job keys.
    */
   skerrySaveCheckpoint: `
 if redis.call('HEXISTS', sessions, ARGV[1]) == 0 then return 'unknown' end
 if redis.call('HGET', rights, ARGV[2]) ~= ARGV[1] .. ' ' .. ARGV[3] then return 'moved' end
+if redis.call('SISMEMBER', KEYS[#KEYS], ARGV[4]) == 0 then return 'moved' end
 redis.call('HSET', checkpoints, ARGV[4], ARGV[5])
 return 'done'
 `,

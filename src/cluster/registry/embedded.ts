@@ -200,7 +200,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     checkpoint: Checkpoint,
   ): Promise<CheckpointAnswer> {
     return this.#inTurn(async () => {
-      const answer = this.#state.checkCheckpoint(session, right)
+      const answer = this.#state.checkCheckpoint(session, right, checkpoint.key)
       if (answer !== 'done') return answer
       const { key, text } = checkpoint
       await this.#save([[`${CHECKPOINTS}/${toHex(key)}`, text]])

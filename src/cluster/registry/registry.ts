@@ -111,7 +111,7 @@ export type Result<V extends keyof Registry> = Awaited<ReturnType<Required<Regis
 /** Stores the saved progress of jobs, by work key. Optional for a custom registry. */
 export interface Checkpoints {
   checkpoint(key: string): Promise<string | undefined>
-  /** Saves a job's progress, provided that the session still holds the lease on its slot. */
+  /** Saves a job's progress, provided that the session still holds its slot, and the key is not released. */
   saveCheckpoint(session: string, right: Right, checkpoint: Checkpoint): Promise<CheckpointAnswer>
 }
 
@@ -121,8 +121,8 @@ export interface Checkpoint {
 }
 
 /**
- * The result of saving a job's checkpoint. `done`: saved. `moved`: the job's hash slot now belongs to another worker.
- * `unknown`: the worker's session has ended.
+ * The result of saving a job's checkpoint. `done`: saved. `moved`: the job's hash slot now belongs to another worker,
+ * or its key was released. `unknown`: the worker's session has ended.
  */
 export type CheckpointAnswer = 'done' | 'moved' | 'unknown'
 

@@ -266,15 +266,16 @@ export class RegistryState implements StateVerbs {
     return this.data.checkpoints.get(key)
   }
 
-  /** Checks whether a worker's session may save job progress. The session must hold the lease on the hash slot. */
-  checkCheckpoint(session: string, { slot, epoch }: Right): CheckpointAnswer {
+  /** Checks whether a worker's session may save job progress. The session must hold the slot, and the slot the key. */
+  checkCheckpoint(session: string, { slot, epoch }: Right, key: string): CheckpointAnswer {
     if (!this.#sessions.has(session)) return 'unknown'
     const held = this.#rights.get(slot)
-    return held?.session === session && held.epoch === epoch ? 'done' : 'moved'
+    const isHeld = held?.session === session && held.epoch === epoch
+    return isHeld && this.data.keys.get(slot)?.has(key) ? 'done' : 'moved'
   }
 
   saveCheckpoint(session: string, right: Right, { key, text }: Checkpoint): CheckpointAnswer {
-    const answer = this.checkCheckpoint(session, right)
+    const answer = this.checkCheckpoint(session, right, key)
     if (answer === 'done') this.data.checkpoints.set(key, text)
     return answer
   }

@@ -2,7 +2,7 @@ import { type Env, elapsedMs } from '../../core/env.ts'
 import { Deferred } from '../../core/deferred.ts'
 import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { sleep } from '../../core/sleep.ts'
-import type { Registry, Right } from '../registry/registry.ts'
+import type { CheckpointAnswer, Registry, Right } from '../registry/registry.ts'
 
 /** Maximum length of a checkpoint's JSON, in characters. */
 const CHECKPOINT_MAX = 65_536
@@ -20,7 +20,7 @@ export interface JobCheckpoint {
   /**
    * Saves a value whose JSON has at most 65,536 characters.
    *
-   * @throws SKERRY_JOB_MOVED if this worker no longer owns the key; nothing was written
+   * @throws SKERRY_JOB_MOVED if this worker no longer owns the key, or the key was released; nothing was written
    * @throws SKERRY_CHECKPOINT_INVALID
    */
   set(value: unknown): Promise<void>
@@ -37,6 +37,8 @@ export interface CheckpointContext {
   sessionFor(right: Right): string | undefined
   /** Sends the worker's heartbeat at once, so that it quickly restores a session lost in a registry restart. */
   beatNow(): void
+  /** Reloads the keys of a slot, and aborts the jobs of released ones. Gives lost keys back to the registry. */
+  reloadKeys(slot: number): Promise<void>
 }
 
 /** Reads and saves the checkpoints of a worker's jobs. */
@@ -51,8 +53,9 @@ export class Checkpoints {
     this.#worker = worker
   }
 
-  of(key: string, right: Right): JobCheckpoint {
-    return { get: () => this.#get(key), set: (value) => this.#set(key, right, value) }
+  /** @param isReleased true once the job's key was released, even if it has been distributed again since */
+  of(key: string, right: Right, isReleased: () => boolean): JobCheckpoint {
+    return { get: () => this.#get(key), set: (value) => this.#set(key, right, isReleased, value) }
   }
 
   async #get(key: string): Promise<unknown> {
@@ -61,17 +64,26 @@ export class Checkpoints {
     return text === undefined ? undefined : (JSON.parse(text) as unknown)
   }
 
-  async #set(key: string, right: Right, value: unknown): Promise<void> {
+  async #set(key: string, right: Right, isReleased: () => boolean, value: unknown): Promise<void> {
     const worker = this.#worker
     const text = textOf(value)
-    const answer = await this.#retried(async () => {
+    let hasReloaded = false
+    const answer = await this.#retried(async function save(): Promise<
+      CheckpointAnswer | undefined
+    > {
       const session = worker.sessionFor(right)
-      if (session === undefined) return 'moved'
+      if (session === undefined || isReleased()) return 'moved'
       const { generation, isReasserting } = worker.lease
       const saved = await worker.registry.saveCheckpoint?.(session, right, { key, text })
       // After a restart, the registry gets the slots back in batches, and refuses those that are still to come.
       const mayLackSlot = isReasserting || generation !== worker.lease.generation
       if (saved === 'moved' && mayLackSlot) return undefined
+      if (saved === 'moved' && !hasReloaded) {
+        // The registry refuses a key that it has lost just like one that was released.
+        await worker.reloadKeys(right.slot)
+        hasReloaded = true
+        return save()
+      }
       if (saved !== 'unknown') return saved
       worker.beatNow()
       return undefined

@@ -43,6 +43,8 @@ export interface RunnerHost {
 export class JobRunner {
   readonly key: string
   readonly slot: number
+  /** True once the key was released. The job may then save no checkpoint. */
+  isReleased = false
   readonly #host: RunnerHost
   readonly #abort = new AbortController()
   readonly #job: Job

@@ -143,20 +143,23 @@ export class Jobs {
     const wanted = new Set(runners.size > 0 ? keys : [])
     jobs.readded = undefined
     for (const runner of runners.values()) {
-      if (jobs.onEnded) return
-      if (wanted.has(runner.key) || runner.isAborted) continue
+      if (wanted.has(runner.key)) continue
+      runner.isReleased = true
+      if (jobs.onEnded || runner.isAborted) continue
       runner.abort(this.#abortReason)
       if (runner.isRunning) runner.watchReturn()
       else runners.delete(runner.key)
       yield
     }
+    if (jobs.onEnded) return
     for (const key of keys) {
       const known = runners.get(key)
       if (known?.isAborted) (jobs.readded ??= new Set()).add(key)
       if (known) continue
       if (!this.#mayStart(jobs)) return
-      const job = { epoch: right.epoch, checkpoint: this.#checkpoints.of(key, right) }
-      const runner = new JobRunner(this.#host, key, right.slot, job)
+      const checkpoint = this.#checkpoints.of(key, right, () => runner.isReleased)
+      const job = { epoch: right.epoch, checkpoint }
+      const runner: JobRunner = new JobRunner(this.#host, key, right.slot, job)
       runners.set(key, runner)
       void runner.attempt()
       yield

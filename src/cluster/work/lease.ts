@@ -3,6 +3,11 @@ import { PeriodicTask } from '../../core/periodic-task.ts'
 import type { Registry, Right } from '../registry/registry.ts'
 
 const BEATS_PER_LEASE = 4
+/**
+ * The part of a lease after which a worker gives it up, so that its jobs can return before it ends. A smaller part
+ * would leave the last heartbeat too little time.
+ */
+const USED_SHARE = 0.9
 /** The interval between checks for an expired lease. Polling notices an expiry soon after the machine has slept. */
 const EXPIRY_POLL_MS = 250
 /** The most hash slots in one request to the registry. */
@@ -137,7 +142,7 @@ export class Lease {
 
   #extend(sentAt: number): void {
     this.#isReasserting = false
-    this.#validUntil = sentAt + this.#parts.leaseMs
+    this.#validUntil = sentAt + this.#parts.leaseMs * USED_SHARE
     this.#watchExpiry()
     this.#holder.renewed()
   }

@@ -168,6 +168,10 @@ export class Worker extends EventStream<WorkerEvent> {
         sessionFor: ({ slot, epoch }) =>
           this.#leased.get(slot) === epoch ? this.#lease.session : undefined,
         beatNow: () => this.look(),
+        reloadKeys: async (slot) => {
+          await this.#keys.read([slot])
+          await this.#jobs?.settled()
+        },
         failed: (error) => this.#fail(error),
       },
       work,

@@ -58,7 +58,8 @@ export class JobModel {
         if (behaviour !== 'slow') return
         await wait(100, HANDOVER_MS * 0.8)
         await checkpoint.set(epoch).catch((error: Error) => {
-          if (!call.wasDisturbed) this.#violate(`C20 ${key} could not save: ${error.message}`)
+          if (!call.wasDisturbed && !call.wasReleased)
+            this.#violate(`C20 ${key} could not save: ${error.message}`)
         })
       } finally {
         this.#running.delete(call)

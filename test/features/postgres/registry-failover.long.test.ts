@@ -12,6 +12,7 @@ async function connected(url: string) {
   onTestFinished(() => calls.close())
   calls.slots = 4
   await calls.call('reassert', { session: 's', worker: 'w', rights: [{ slot: 1, epoch: 1 }] })
+  await calls.call('addKeys', { keys: [{ slot: 1, key: 'k' }] })
   const save = () =>
     calls.call('saveCheckpoint', { session: 's', slot: 1, epoch: 1, key: 'k', text: '7' })
   return { warn, save, read: () => calls.call('checkpoint', { key: 'k' }) }

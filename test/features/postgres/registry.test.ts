@@ -2,6 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createCluster } from '../../../src/cluster.ts'
 import { generateKey } from '../../../src/events.ts'
 import { PostgresRegistry } from '../../../src/cluster/postgres/registry.ts'
+import { UPGRADE } from '../../../src/cluster/postgres/schema.ts'
 import { createServer } from '../../../src/index.ts'
 import { postgresStore } from '../../../src/postgres.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
@@ -57,12 +58,30 @@ test('keys and checkpoints may be long, and have any character', async () => {
 
 test('calls that wait share a transaction, so a slow line does not limit their number', async () => {
   const { registry, right } = await working('many')
+  await registry.addKeys(new Map([[1, Array.from({ length: 500 }, (_, n) => `${n}`)]]))
   const save = (_: unknown, n: number) =>
     registry.saveCheckpoint('s', right, { key: `${n}`, text: '1' })
   expect(new Set(await Promise.all(Array.from({ length: 500 }, save)))).toEqual(new Set(['done']))
   const transactions =
     "SELECT DISTINCT xmin::text FROM skerry.cluster_checkpoints WHERE cluster = 'many'"
   expect((await sql(postgres.url, transactions)).length).toBeLessThanOrEqual(2)
+})
+
+test('outdated functions are replaced by their owner, and other users are warned', async () => {
+  const { registry, right } = await working()
+  const save = () => registry.saveCheckpoint('s', right, { key: 'released', text: '1' })
+  const user = `user_${newName().replace(/\W/g, '')}`.toLowerCase()
+  await sql(
+    postgres.url,
+    `${UPGRADE.replace(/-- revision.*|PERFORM FROM skerry.cluster_keys.*/g, '')}
+    CREATE ROLE ${user} LOGIN; GRANT USAGE ON SCHEMA skerry TO ${user};
+    GRANT ALL ON ALL TABLES IN SCHEMA skerry TO ${user}`,
+  )
+  const { warn } = await working(newName(), postgres.url.replace(/\w+@/, `${user}@`))
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('may not update'))
+  expect(await save()).toBe('done')
+  await Promise.all([working(), working(), working()])
+  expect(await save()).toBe('moved')
 })
 
 test('an emptied registry has a new life', async () => {

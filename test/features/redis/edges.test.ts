@@ -182,6 +182,7 @@ describe('on Redis', () => {
     const { granted } = (await opened.claim('s', 0, [0])) as {
       granted: readonly { slot: number; epoch: number }[]
     }
+    await opened.addKeys(new Map([[0, ['k']]]))
     const save = (session: string, lag = 0) =>
       opened.saveCheckpoint(
         session,
