@@ -7,6 +7,7 @@ import type { CoordinatorOptions } from '../options.ts'
 import type { EventStorage, ReplicaStore } from '../peers/storage.ts'
 import { machineEnv } from '../../server/machine/env.ts'
 import type { Engine } from '../../store/engine.ts'
+import { machineThreadId } from './thread-id.ts'
 
 /**
  * Makes a coordinator. It places replicas of immutable events on peers, counts their
@@ -41,12 +42,13 @@ export function openEventLog(
 }
 
 /**
- * Makes an event key that sorts by time and is unique on this node. The format is that of the library alldata.
+ * Makes an event key that sorts by time and is unique among this machine's processes and threads. The format is that
+ * of the library alldata.
  * @example
  * generateKey() // '20130927T005240652508858176'
  */
 export const generateKey: () => string = createKeyGenerator({
   env: machineEnv,
-  process: process.pid,
+  process: machineThreadId(),
   node: hostname(),
 })
