@@ -18,7 +18,13 @@ export { type EventMember, followMembers } from './events/members.ts'
 export { eventRoutes, type EventRoutesOptions } from './events/server/routes.ts'
 export type { CommitLevel, Requirement, Verdict } from './events/placement/commit.ts'
 export type { Coordinator } from './events/coordinator.ts'
-export type { ConsumeOptions, Consumer, EventHandler } from './events/reading/consumer.ts'
+export type {
+  BatchHandler,
+  ConsumeBatchesOptions,
+  ConsumeOptions,
+  Consumer,
+  EventHandler,
+} from './events/reading/consumer.ts'
 export type { ConsumerStatus, ExpiredEvents } from './events/peers/consumer-status.ts'
 export type { CoordinatorEvents, CoordinatorStatus } from './events/status.ts'
 export type { ExportOptions, ExportReport } from './events/reading/export.ts'

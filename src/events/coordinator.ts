@@ -5,12 +5,15 @@ import type { CommitLevel } from './placement/commit.ts'
 import { Emitter } from '../core/emitter.ts'
 import { quoted } from '../core/errors/excerpt.ts'
 import {
+  type BatchHandler,
+  type ConsumeBatchesOptions,
   type ConsumeOptions,
   type Consumer,
   Consumers,
   type EventHandler,
 } from './reading/consumer.ts'
 import { Nodes } from './reading/nodes.ts'
+import { keyBound } from './log/bounds.ts'
 import { wallMs } from './log/key.ts'
 import { Records } from './log/records.ts'
 import { MemoryEngine } from '../store/memory.ts'
@@ -24,6 +27,7 @@ import {
   type DecommissionOptions,
   type DecommissionReport,
 } from './repair/decommission.ts'
+import { searchByDigests } from './repair/changed-keys.ts'
 import { assertBatch } from './put/batch.ts'
 import { Puts, type PutCounts } from './put/puts.ts'
 import {
@@ -145,14 +149,15 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#consumers = new Consumers({
       env: this.#options.env,
       records: new Records(this.#options.engine ?? new MemoryEngine(), 'consumers/'),
-      scan: (range) => this.scanTexts(range),
+      peers,
+      scan: (range, marks) => this.#scan(range, marks),
+      newSearch: () => searchByDigests({ options: this.#options, nodes: nodes!, peers }),
       closedUpTo: () =>
         isDroppingStore(storage) ? storage.startFor(wallMs(this.#options.env)) : '',
       start: () => this.#retention?.start ?? '',
       stuck: (name, key, error) => this.emit('consumerStuck', name, key, error),
       duplicate: (name, peer) => this.emit('consumerDuplicate', name, peer),
       replay: (name, key) => this.emit('consumerReplay', name, key),
-      isUp: (peer) => peers.get(peer)?.available === true,
       missed: (name, events) => this.emit('consumerMissed', name, events),
       runInBackground: (work) => this.#antiEntropy.runInBackground(work),
       failed: (error) => this.#failed(error),
@@ -207,6 +212,14 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   /** Tells the coordinator whether all peers have been added. While false, reads that could miss events fail. */
   set knowsPeers(known: boolean) {
     this.#peers.isComplete = known
+  }
+
+  /**
+   * Sets a check of whether the list of peers is up to date. While it returns false, consumers handle the events that
+   * they find, but keep their positions, so that they can still get those of further peers. Default: always true.
+   */
+  confirmPeersBy(isCurrent: () => boolean): void {
+    this.#peers.isCurrent = isCurrent
   }
 
   /** Marks a peer as up or down. Writes for a peer that is down are kept for hinted handoff. */
@@ -342,8 +355,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   /** Like {@link scan}, but yields batches of JSON texts. */
   async *scanTexts(options: ScanOptions = {}): AsyncGenerator<readonly StoredText[], void> {
-    await this.#opening
-    yield* this.#readerFor('scan').scan(options)
+    yield* this.#scan(this.#withKeyBounds(options))
   }
 
   /**
@@ -354,8 +366,23 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
    * const consumer = server.events.consume('billing', async ({ key, event }) => bill(key, event))
    */
   consume(name: string, handler: EventHandler, options: ConsumeOptions = {}): Consumer {
+    return this.consumeBatches(name, ([event]) => handler(event!), { ...options, batchSize: 1 })
+  }
+
+  /**
+   * Like {@link consume}, but passes up to `batchSize` events at a time, and saves the progress once for each batch.
+   * It does not wait for a batch to fill. A crash can repeat the events of one batch.
+   * @throws SKERRY_OPTION_INVALID
+   * @example
+   * server.events.consumeBatches('archive', (events) => insertAll(events), { batchSize: 1000 })
+   */
+  consumeBatches(
+    name: string,
+    handler: BatchHandler,
+    options: ConsumeBatchesOptions = {},
+  ): Consumer {
     this.#readerFor('consume')
-    return this.#consumers.begin(name, handler, options)
+    return this.#consumers.begin(name, handler, this.#withKeyBounds(options))
   }
 
   /**
@@ -379,7 +406,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
    */
   async repair(options: RepairOptions = {}): Promise<RepairReport> {
     await this.#opening
-    return this.#antiEntropy.repair(options)
+    return this.#antiEntropy.repair(this.#withKeyBounds(options))
   }
 
   /**
@@ -476,6 +503,17 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     if (this.#state === 'closed') throw skerryError('EVENTS_CLOSED')
     if (this.#state === 'open') this.#puts.begin(request)
     else this.#opening.then(() => this.#put(request)).catch(request.reject)
+  }
+
+  async *#scan(options: ScanOptions, marks?: Map<string, string>) {
+    await this.#opening
+    yield* this.#readerFor('scan').scan(options, marks)
+  }
+
+  /** Converts times in a range into keys. A storage other than an event log may have keys of any form. */
+  #withKeyBounds<Range extends Pick<ScanOptions, 'from' | 'to'>>(range: Range): Range {
+    if (!this.#store || !isDroppingStore(this.#store)) return range
+    return { ...range, from: keyBound('from', range.from), to: keyBound('to', range.to) }
   }
 
   async #openDecommission(): Promise<Decommission> {

@@ -265,7 +265,7 @@ describe('a consumer', () => {
     await pass(3 * HOUR_MS, HOUR_MS / 2)
     coordinator.consume('c', ({ event }) => handled.push(event), { pollMs: 30_000 })
     await pass(30_000)
-    expect([handled, records.get('at/c')]).toEqual([['own'], undefined])
+    expect([handled, records.get('at/c')]).toEqual([['own'], ''])
     away.clear()
     await pass(30_000)
     expect(handled).toEqual(['own', 'late'])

@@ -5,6 +5,7 @@ import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isConsumerStatus } from '../peers/consumer-status.ts'
 import { AnswerCheck } from '../peers/identity.ts'
+import { isMemberList } from '../peers/member-list.ts'
 import type { Peer } from '../peers/peers.ts'
 import type {
   LogExtent,
@@ -116,13 +117,14 @@ export class HttpTransport implements PeerTransport {
   }
 
   async range(peer: Peer, range: ReplicaRange): Promise<ReplicaPage> {
-    const { from, below, limit, digests, subject, most, summarize } = range
+    const { from, below, limit, digests, subject, most, summarize, since } = range
     const query = new URLSearchParams({ from, limit: String(limit) })
     if (below !== undefined) query.set('below', below)
     if (digests) query.set('digests', '1')
     if (subject !== undefined) query.set('subject', subject)
     if (most !== undefined) query.set('most', String(most))
     if (summarize !== undefined) query.set('summarize', summarize)
+    if (since !== undefined) query.set('since', since)
     const { status, body } = await this.#ask(peer, 'GET', `${PATH}?${query.toString()}`)
     return readPage(JSON.parse(bodyOf(status, body)))
   }
@@ -262,9 +264,8 @@ function bodyOf(status: number, body: string): string {
 }
 
 function readPage(value: unknown): ReplicaPage {
-  const { rows, more, summary, log, isRefilling, isLeaving, consumers } = (value ?? {}) as Readonly<
-    Record<keyof ReplicaPage, unknown>
-  >
+  const { rows, more, summary, log, isRefilling, isLeaving, consumers, members, mark } = (value ??
+    {}) as Readonly<Record<keyof ReplicaPage, unknown>>
   const isRow = (row: unknown): row is ReplicaRow =>
     Array.isArray(row) && typeof row[0] === 'string' && typeof row[1] === 'string'
   if (!Array.isArray(rows) || !rows.every(isRow) || typeof more !== 'boolean') {
@@ -278,6 +279,8 @@ function readPage(value: unknown): ReplicaPage {
     ...(isRefilling === true && { isRefilling }),
     ...(isLeaving === true && { isLeaving }),
     ...(Array.isArray(consumers) && { consumers: consumers.filter(isConsumerStatus) }),
+    ...(isMemberList(members) && { members }),
+    ...(typeof mark === 'string' && { mark }),
   }
 }
 

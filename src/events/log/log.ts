@@ -15,6 +15,8 @@ import { PAGE_CHARACTERS, Records, type TextRecord } from './records.ts'
 import { HOUR_LENGTH, LogDigests } from './digests.ts'
 import { LogStart } from './log-start.ts'
 import { invalidateSubjectIndex, SubjectIndex } from './subjects.ts'
+import { WriteMarks } from './write-marks.ts'
+import type { MemberList } from '../peers/member-list.ts'
 import {
   type Answer,
   COMPARED_AT_ONCE,
@@ -83,12 +85,15 @@ const DAY_MS = 86_400_000
 export class EventLog extends Emitter<EventLogEvents> implements EventStorage, DroppingStore {
   /** True while this log may lack replicas that it has acknowledged, as on a new disk. */
   isRefilling = false
+  /** The members that this node knows. Each page names them, so that a reader notices if it knows too few. */
+  memberList: MemberList | undefined
   readonly #env: Env
   readonly #records: Records
   readonly #calendar: IntervalCalendar
   readonly #graceMs: number
   readonly #start: LogStart
   readonly #digests: LogDigests
+  readonly #marks: WriteMarks
   readonly #subjects: SubjectIndex | undefined
   /** Runs one comparison of long events at a time, since each holds two parsed events in memory. */
   readonly #inTurn = serial()
@@ -124,6 +129,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     }
     const failed = (error: unknown) => void this.emit('error', error)
     this.#digests = new LogDigests({ env, records, prefix: EVENTS, scrubIntervalMs, failed })
+    this.#marks = new WriteMarks(env)
     this.#env = env
     this.#records = records
     this.#calendar = new IntervalCalendar(interval)
@@ -248,17 +254,20 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   async rangeReplicas(range: ReplicaRange): Promise<ReplicaPage> {
-    const { below = LAST, limit, digests = false } = range
-    const { start, isRefilling, isLeaving } = this
+    const { below = LAST, limit, digests = false, since } = range
+    const { start, isRefilling, isLeaving, memberList } = this
     const about = {
       log: { start, droppable: this.#droppable },
       ...(isRefilling && { isRefilling }),
       ...(isLeaving && { isLeaving }),
+      ...(memberList && { members: memberList }),
+      ...(since !== undefined && { mark: this.#marks.mark() }),
     }
     const summary =
       range.summarize === undefined ? undefined : this.#digests.within(range.summarize)
     if (summary) return { rows: [], more: false, summary, ...about }
-    const from = range.from > start ? range.from : start
+    const changed = since === undefined ? '' : this.#marks.lowestSince(since)
+    const from = [range.from, start, changed].reduce((a, b) => (a > b ? a : b))
     const found = await this.#find({ ...range, from, below, limit: limit + 1 })
     const page = found
       .slice(0, limit)
@@ -384,6 +393,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     const indexChanges = this.#subjects?.changes(key, text) ?? []
     const done = this.#records.write([{ key: EVENTS + key, value: text }, ...indexChanges])
     this.#digests.written(key, done)
+    this.#marks.written(key, done)
     return done
   }
 

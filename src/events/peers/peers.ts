@@ -44,6 +44,8 @@ export interface PlacedPeer {
 export class PeerBook {
   /** False until this node has learned the full list of peers. */
   isComplete = true
+  /** Returns false while members may have joined without this node hearing of it. */
+  isCurrent = (): boolean => true
   /** The peers as they were added and marked. */
   readonly #peers = new Map<string, PlacedPeer>()
   /** The ids of the peers at each address, from the least to the most recently added. */

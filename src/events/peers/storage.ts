@@ -3,6 +3,7 @@ import { SkerryError, skerryError } from '../../core/errors.ts'
 import { scanJson } from '../../core/json-scan.ts'
 import { isSameJson } from '../../core/json.ts'
 import type { ConsumerStatus } from './consumer-status.ts'
+import type { MemberList } from './member-list.ts'
 
 /** A completion callback, called with an error on failure and with no argument on success. */
 export type Answer = (error?: unknown) => void
@@ -43,6 +44,11 @@ export interface ReplicaRange {
    * A node that has no digests ignores it.
    */
   readonly summarize?: string | undefined
+  /**
+   * The `mark` of an earlier page, or an empty string to get a first one. The node may leave out the events that it
+   * already had at that mark.
+   */
+  readonly since?: string | undefined
 }
 
 /** The number and digest of a node's events whose keys have a prefix. The digest is empty while it is unknown. */
@@ -85,6 +91,10 @@ export interface ReplicaPage {
   readonly isLeaving?: boolean
   /** The consumers that run on the node. Nodes up to 0.3.0 don't send them. */
   readonly consumers?: readonly ConsumerStatus[] | undefined
+  /** The members that the node knows; absent if it follows no cluster, or does not report them. */
+  readonly members?: MemberList | undefined
+  /** The answer to `since`: names the state of the node's log just before this page was read. */
+  readonly mark?: string | undefined
 }
 
 export interface StoredReplica {
@@ -96,6 +106,8 @@ export interface StoredReplica {
  * A readable store of event replicas, needed for reads and repair. Events are passed as JSON text, to avoid parsing.
  */
 export interface ReplicaStore {
+  /** The members that this node knows, if it follows a cluster. */
+  readonly memberList?: MemberList | undefined
   /** True while the store may lack replicas that it once had. */
   readonly isRefilling?: boolean
   /** True while the store refuses all replicas with SKERRY_EVENTS_LEAVING. */

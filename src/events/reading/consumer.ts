@@ -1,9 +1,12 @@
 import { backoffMs } from '../../core/backoff.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
+import { HOUR_LENGTH, PREFIX_END } from '../log/digests.ts'
 import { keyAt, keyTimeMs, wallMs } from '../log/key.ts'
 import { type RecordChange, type Records, under } from '../log/records.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
+import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
+import { Progress } from './progress.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
 import {
   consumerNames,
@@ -17,8 +20,11 @@ import { sleep } from '../../core/sleep.ts'
 /** Handles one event. Events are delivered sequentially, and an event is redelivered if the handler fails. */
 export type EventHandler = (event: StoredEvent) => unknown
 
+/** Handles one or more events in key order. The whole batch is redelivered if the handler fails. */
+export type BatchHandler = (events: StoredEvent[]) => unknown
+
 export interface ConsumeOptions {
-  /** The first key, inclusive, for a consumer without a saved position. Default: the oldest event. */
+  /** The first key or ISO 8601 time, inclusive. Counts only at the first start of a name. Default: the oldest event. */
   readonly from?: string | undefined
   /** Polling interval for new events, in milliseconds; default 1,000. */
   readonly pollMs?: number | undefined
@@ -26,11 +32,28 @@ export interface ConsumeOptions {
   readonly lateMs?: number | undefined
 }
 
+export interface ConsumeBatchesOptions extends ConsumeOptions {
+  /** The most events in one call of the handler, from 1 to 10,000; default 500. */
+  readonly batchSize?: number | undefined
+}
+
+/**
+ * Passes the keys of a range to `handle` in pages, except those of parts that have not changed since `handle` resolved
+ * to true for them. Resolves to true if all nodes answered, and `handle` always resolved to true.
+ */
+export type ChangeSearch = (
+  range: { readonly from: string; readonly to: string },
+  handle: (keys: readonly string[]) => Promise<boolean>,
+  signal: AbortSignal,
+) => Promise<boolean>
+
 export interface ConsumerHost {
   readonly env: Env
   /** Stores the consumers' positions and the keys of handled events. */
   readonly records: Records
-  scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
+  readonly peers: PeerBook
+  scan(options: ScanOptions, marks?: Map<string, string>): AsyncIterable<readonly StoredText[]>
+  newSearch(): ChangeSearch
   /** Returns the key below which the event log accepts no new events. */
   closedUpTo(): string
   /** Returns the retention cutoff. */
@@ -40,16 +63,19 @@ export interface ConsumerHost {
   missed(name: string, events: number): void
   duplicate(name: string, peer: string): void
   replay(name: string, key: string): void
-  isUp(peer: string): boolean
   runInBackground(work: () => Promise<unknown>): void
 }
 
 /** Overlap between consecutive polls for new events. It catches events that arrive a little late. */
 const OVERLAP_MS = 10_000
-/** Pause between two scans for late events while a node is unreachable. */
+/** Pause between two scans for late events while a node or the registry is unreachable. */
 const INCOMPLETE_MS = 60_000
 const STUCK_FAILURES = 3
 const STUCK_MS = 60_000
+const BATCH_SIZE = 500
+const MAX_BATCH_SIZE = 10_000
+/** A batch ends early at this length of JSON, to bound its memory. */
+const MAX_BATCH_CHARACTERS = 4 << 20
 
 /**
  * Passes each event of a cluster to a handler once, and resumes after a restart. Rescans recent events to catch late
@@ -60,19 +86,22 @@ export class Consumer {
   readonly #host: ConsumerHost
   readonly #unread: UnreadEvents
   readonly #alsoOn: () => readonly string[]
-  readonly #handler: EventHandler
-  readonly #options: ConsumeOptions
-  readonly #position: string
-  readonly #handledPrefix: string
+  readonly #handler: BatchHandler
+  readonly #options: ConsumeBatchesOptions
+  readonly #progress: Progress
+  readonly #search: ChangeSearch
+  /** The state of each node's log at the last poll. */
+  readonly #marks = new Map<string, string>()
   /** Resolves once the consumer has stopped. */
   readonly ended: Promise<void>
-  /** The consumer's saved position: all events with lower keys have been handled. */
-  #from: string
+  #isOpen = false
   /** A first event below this key may have been handled on another disk. Empty if no check is due. */
-  #replayBelow: string
+  #replayBelow = ''
   #recent = ''
   #lateScanAt = -Infinity
-  /** The event that is being handled, with the monotonic time of the first attempt. */
+  /** The peers of the last scan for late events, if that may have missed some. It is repeated once they change. */
+  #incompleteWith: readonly PlacedPeer[] | undefined
+  /** The first of the events that are being handled, with the monotonic time of the first attempt. */
   #current: { readonly key: string; readonly sinceMs: number; failures: number } | undefined
   /** The wall time from which events may be unhandled; undefined once a poll has handled all. */
   #behindSinceMs: number | undefined
@@ -85,8 +114,8 @@ export class Consumer {
       readonly alsoOn: () => readonly string[]
     },
     name: string,
-    handler: EventHandler,
-    options: ConsumeOptions,
+    handler: BatchHandler,
+    options: ConsumeBatchesOptions,
   ) {
     this.#unread = host.unread
     this.#alsoOn = host.alsoOn
@@ -94,16 +123,13 @@ export class Consumer {
     this.#host = host
     this.#handler = handler
     this.#options = options
-    this.#position = progressKeys(name).position
-    this.#handledPrefix = progressKeys(name).handled
-    const from = host.records.get(this.#position) ?? options.from
-    this.#from = from ?? ''
-    this.#replayBelow = from === undefined ? keyAt(wallMs(host.env) - OVERLAP_MS) : ''
+    this.#progress = new Progress(host.records, name)
+    this.#search = host.newSearch()
     this.ended = this.#run()
   }
 
   /**
-   * Stops the consumer once the current event is handled. A later consumer with the same name
+   * Stops the consumer once the current event or batch is handled. A later consumer with the same name
    * resumes from there.
    */
   async close(): Promise<void> {
@@ -131,44 +157,79 @@ export class Consumer {
   async #run(): Promise<void> {
     // Lets the caller add listeners first.
     await Promise.resolve()
-    while (!this.#isClosed) {
+    do {
       const beganMs = wallMs(this.#host.env)
       try {
-        if (this.#host.env.monotonicMs() >= this.#lateScanAt) await this.#scanForLate()
-        else await this.#handleAll({ from: this.#recent })
-        const recent = keyAt(beganMs - OVERLAP_MS)
-        this.#recent = recent > this.#from ? recent : this.#from
+        if (!this.#isOpen) await this.#open()
+        if (this.#isClosed) return
+        if (this.#isLateScanDue) await this.#scanForLate()
+        else await this.#handleAll({ from: this.#recent }, this.#marks)
+        const [recent, { position }] = [keyAt(beganMs - OVERLAP_MS), this.#progress]
+        this.#recent = recent > position ? recent : position
         this.#behindSinceMs = undefined
       } catch (error) {
         this.#behindSinceMs ??= beganMs
         this.#host.failed(error)
       }
       await sleep(this.#host.env, this.#options.pollMs ?? 1_000, this.#closing.signal)
+    } while (!this.#isClosed)
+  }
+
+  /** Saves the position before the first read, since the next start may bring a later `from`. */
+  async #open(): Promise<void> {
+    const [{ from = '' }, { countedBelow }] = [this.#options, this.#unread]
+    await this.#progress.open(countedBelow < from ? countedBelow : from)
+    const { position, newest } = this.#progress
+    if (this.#options.from === undefined && position === '' && newest === undefined) {
+      this.#replayBelow = keyAt(wallMs(this.#host.env) - OVERLAP_MS)
     }
+    this.#isOpen = true
+  }
+
+  get #isLateScanDue(): boolean {
+    const { env, peers } = this.#host
+    const havePeersChanged = (this.#incompleteWith ?? peers.list) !== peers.list
+    return havePeersChanged || env.monotonicMs() >= this.#lateScanAt
   }
 
   /**
-   * Rescans the event log from the consumer's saved position, to handle events that arrived late. Advances the saved
-   * position only if all nodes answered, and only past events that it saw: an empty range may be a lost disk.
+   * Handles all events from the saved position on, including those that arrived late. Advances the position only if
+   * all members are known and have answered.
    */
   async #scanForLate(): Promise<void> {
-    const { env } = this.#host
-    const closedUpTo = this.#host.closedUpTo()
-    let upTo = this.#from
+    const { env, peers } = this.#host
     const { lateMs = 600_000 } = this.#options
-    const reachedAll = await this.#handleFromAll((key) => {
-      if (key < closedUpTo) upTo = `${key}0`
-    })
-    const pauseMs = reachedAll ? lateMs : Math.min(lateMs, INCOMPLETE_MS)
-    this.#lateScanAt = env.monotonicMs() + pauseMs
-    if (reachedAll && upTo > this.#from && !this.#isClosed) await this.#advance(upTo)
+    const [closedUpTo, list, wasCurrent] = [this.#host.closedUpTo(), peers.list, peers.isCurrent()]
+    const { position, newest = '' } = this.#progress
+    // All events after the hour of the newest handled one are needed, so digests would save nothing there.
+    const hourEnd = newest && newest.slice(0, HOUR_LENGTH) + PREFIX_END
+    const isSearched = hourEnd <= position || (await this.#handleChanged(position, hourEnd))
+    if (this.#isClosed) return
+    const reachedAll = await this.#handleFromAll(hourEnd > position ? hourEnd : position)
+    if (this.#isClosed) return
+    const knewAll = wasCurrent && peers.isCurrent() && peers.list === list
+    const isComplete = isSearched && reachedAll && knewAll
+    this.#incompleteWith = isComplete ? undefined : list
+    this.#lateScanAt = env.monotonicMs() + (isComplete ? lateMs : Math.min(lateMs, INCOMPLETE_MS))
+    if (isComplete) await this.#progress.advance(closedUpTo)
   }
 
-  /** Processes the unhandled events after this consumer's checkpoint. Returns true if every node was reachable. */
-  async #handleFromAll(saw: (key: string) => void): Promise<boolean> {
-    const from = this.#from
+  /** Handles the late events of a range that is mostly handled. Returns true if none can be left. */
+  async #handleChanged(from: string, to: string): Promise<boolean> {
+    // An empty scan fails if too few nodes answer. Without it, each retry during an outage would search again.
+    await this.#handleAll({ from: to, to })
+    const handle = async (keys: readonly string[]) => {
+      const late = keys.filter((key) => !this.#progress.has(key))
+      if (late.length > 0) await this.#handleAll({ from: late[0], to: `${late.at(-1)}0` })
+      return late.every((key) => this.#progress.has(key))
+    }
+    return this.#search({ from, to }, handle, this.#closing.signal)
+  }
+
+  /** Handles the events from a key on. Returns true if every node was reachable. */
+  async #handleFromAll(from: string): Promise<boolean> {
     try {
-      await this.#handleAll({ from, maxUnreachable: 0 }, saw)
+      await this.#handleAll({ from, maxUnreachable: 0 })
       return true
     } catch (error) {
       const isIncomplete = error instanceof SkerryError && error.code === 'SKERRY_EVENTS_INCOMPLETE'
@@ -178,52 +239,48 @@ export class Consumer {
     }
   }
 
-  async #handleAll(range: ScanOptions, saw?: (key: string) => void): Promise<void> {
-    const { records } = this.#host
-    for await (const batch of this.#host.scan(range)) {
-      for (const event of batch) {
-        if (event.key < this.#replayBelow) await this.#checkReplay(event.key)
+  async #handleAll(range: ScanOptions, marks?: Map<string, string>): Promise<void> {
+    const { batchSize = BATCH_SIZE } = this.#options
+    const batch: StoredText[] = []
+    let characters = 0
+    for await (const page of this.#host.scan(range, marks)) {
+      for (const event of page) {
         if (this.#isClosed) return
-        if (records.get(this.#handledPrefix + event.key) === undefined) await this.#handle(event)
-        saw?.(event.key)
+        if (this.#progress.has(event.key)) continue
+        characters += event.text.length
+        if (batch.push(event) < batchSize && characters < MAX_BATCH_CHARACTERS) continue
+        await this.#handle(batch.splice(0))
+        characters = 0
       }
     }
+    if (batch.length > 0) await this.#handle(batch)
   }
 
-  /** A new consumer looks the same as one whose disk was replaced, so this reports both, and stops neither. */
-  async #checkReplay(key: string): Promise<void> {
-    const handled = await this.#host.records.range({ ...under(this.#handledPrefix), limit: 1 })
+  async #handle(batch: readonly StoredText[]): Promise<void> {
+    const { env } = this.#host
+    const keys = batch.map(({ key }) => key)
+    const first = keys[0]!
+    // A new consumer looks the same as one whose disk was replaced, so this reports both, and stops neither.
+    if (first < this.#replayBelow) this.#host.replay(this.name, first)
     this.#replayBelow = ''
-    if (handled.length === 0 && this.#from === '') this.#host.replay(this.name, key)
-  }
-
-  async #handle({ key, text }: StoredText): Promise<void> {
-    const { env, records } = this.#host
-    const current = (this.#current = { key, sinceMs: env.monotonicMs(), failures: 0 })
-    this.#behindSinceMs = keyTimeMs(key) ?? wallMs(env)
+    const current = (this.#current = { key: first, sinceMs: env.monotonicMs(), failures: 0 })
+    this.#behindSinceMs = keyTimeMs(first) ?? wallMs(env)
     let counted: RecordChange[] | undefined
     while (!this.#isClosed) {
       try {
-        await this.#handler({ key, event: JSON.parse(text) as unknown })
-        counted ??= this.#unread.handled(key)
-        await records.write([{ key: this.#handledPrefix + key, value: '' }, ...counted])
+        await this.#handler(
+          batch.map(({ key, text }) => ({ key, event: JSON.parse(text) as unknown })),
+        )
+        counted ??= keys.flatMap((key) => this.#unread.handled(key)).slice(-1)
+        await this.#progress.add(keys, counted)
         break
       } catch (error) {
         this.#host.failed(error)
-        if (++current.failures === STUCK_FAILURES) this.#host.stuck(this.name, key, error)
+        if (++current.failures === STUCK_FAILURES) this.#host.stuck(this.name, first, error)
         await sleep(env, backoffMs(current.failures, env.random()), this.#closing.signal)
       }
     }
     this.#current = undefined
-  }
-
-  async #advance(from: string): Promise<void> {
-    const { records } = this.#host
-    await records.write([{ key: this.#position, value: from }])
-    this.#from = from
-    const handled = { from: this.#handledPrefix, below: this.#handledPrefix + from }
-    for await (const page of records.pages(handled))
-      await records.write(page.map(([key]) => ({ key })))
   }
 
   get #isClosed(): boolean {
@@ -247,11 +304,15 @@ export class Consumers {
    * Starts a consumer.
    * @throws SKERRY_OPTION_INVALID if the name is invalid or already in use
    */
-  begin(name: string, handler: EventHandler, options: ConsumeOptions): Consumer {
+  begin(name: string, handler: BatchHandler, options: ConsumeBatchesOptions): Consumer {
     this.#assertIdle(name)
+    const { batchSize = BATCH_SIZE } = options
+    if (!Number.isInteger(batchSize) || batchSize < 1 || batchSize > MAX_BATCH_SIZE) {
+      throw skerryError('OPTION_INVALID', 'batchSize', batchSize, `give 1 to ${MAX_BATCH_SIZE}`)
+    }
     const unread = this.#unreadOf(name, options.from)
     const peers = new Set<string>()
-    const alsoOn = () => [...peers].filter((peer) => this.#host.isUp(peer)).sort()
+    const alsoOn = () => [...peers].filter((peer) => this.#host.peers.get(peer)?.available).sort()
     const consumer = new Consumer({ ...this.#host, unread, alsoOn }, name, handler, options)
     this.#running.set(name, consumer)
     this.#duplicates.set(name, peers)

@@ -1,6 +1,8 @@
 import { skerryError } from '../../core/errors.ts'
 import { FairSemaphore } from '../../core/fair-semaphore.ts'
+import { PREFIX_END } from '../log/digests.ts'
 import type { ResolvedOptions } from '../options.ts'
+import { isOlder } from '../peers/member-list.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
 import {
   COMPARED_AT_ONCE,
@@ -68,6 +70,22 @@ export class Nodes {
     throw skerryError('EVENTS_INCOMPLETE', 'members that this node has yet to learn of')
   }
 
+  /**
+   * Returns a function that lists the members which a page names, but which this node does not know at this moment.
+   * A read that begins now does not ask them, so it must count them as unreachable.
+   */
+  unknownMembers(): (page: ReplicaPage) => string[] {
+    const own = this.#store.memberList
+    const known = new Set([this.localId, ...this.#peers.list.map(({ id }) => id)])
+    // A coordinator without a cluster has the peers that its program chose, perhaps under other names.
+    return ({ members }) =>
+      own && members && !isOlder(members, own) ? members.ids.filter((id) => !known.has(id)) : []
+  }
+
+  get followsCluster(): boolean {
+    return this.#store.memberList !== undefined
+  }
+
   all(): ReachableNodes {
     const local: WalkSource = {
       id: this.localId,
@@ -100,13 +118,13 @@ export class Nodes {
     }
   }
 
-  /** Counts the nodes among `ids` whose lack of an event proves nothing. */
-  async countRefilling(ids: readonly string[]): Promise<number> {
+  /** Fetches a page without events from each of these nodes; undefined for one that fails. */
+  async emptyPages(ids: readonly string[]): Promise<(ReplicaPage | undefined)[]> {
     const sources = this.all().sources.filter(({ id }) => ids.includes(id))
     const pages = await Promise.allSettled(
-      sources.map(async (source) => source.range({ from: '', limit: 1, digests: true })),
+      sources.map(async (source) => source.range({ from: PREFIX_END, limit: 1, digests: true })),
     )
-    return pages.filter((page) => page.status === 'rejected' || page.value.isRefilling).length
+    return pages.map((page) => (page.status === 'fulfilled' ? page.value : undefined))
   }
 
   async put(id: string, replica: Replica): Promise<void> {

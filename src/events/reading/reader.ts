@@ -5,7 +5,7 @@ import { subjectOf } from '../log/subjects.ts'
 import { planRepair } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import { PAGE_CHARACTERS } from '../log/records.ts'
-import { isStandIn, standInFor } from '../peers/storage.ts'
+import { isStandIn, type ReplicaPage, standInFor } from '../peers/storage.ts'
 import { walk, type WalkedRow, type WalkOptions } from './walk.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { PeerBook } from '../peers/peers.ts'
@@ -23,9 +23,9 @@ export interface StoredText {
 }
 
 export interface ScanOptions {
-  /** First key, inclusive. Default: the oldest event. */
+  /** First key or ISO 8601 time, inclusive. Default: the oldest event. */
   readonly from?: string | undefined
-  /** Upper bound of keys, exclusive. Default: none. */
+  /** Upper bound, as a key or ISO 8601 time, exclusive. Default: none. */
   readonly to?: string | undefined
   /**
    * The number of unreachable nodes that the scan tolerates; with more, it fails. The default is the highest number at
@@ -156,13 +156,22 @@ export class Reader {
     const { replicas, spares } = place(key, peers.list, replicationFactor - 1, replicationStrategy)
     const ids = [nodes.localId, ...[...replicas, ...spares].map(({ id }) => id)]
     const knewPeers = peers.isComplete
+    const unknownIn = nodes.unknownMembers()
     const asked = await takeCensus(nodes, { read, replicationFactor, ids, found })
     const { text, holders, unknown } = asked
     if (text === undefined) {
       nodes.assertKnown(knewPeers)
-      const refilling = unknown.length > 0 ? await nodes.countRefilling(asked.lacking) : 0
-      if (unknown.length + refilling < minReplicas(options)) found(undefined)
-      else throw skerryError('EVENTS_INCOMPLETE', unknown.join(', '))
+      const mustAsk = unknown.length > 0 || nodes.followsCluster
+      const pages = mustAsk ? await nodes.emptyPages(asked.lacking) : []
+      const missed = new Set([
+        ...unknown,
+        ...pages.flatMap((page) => (page ? unknownIn(page) : [])),
+      ])
+      const silent = pages.filter((page) => page === undefined).length
+      const refilling = pages.filter((page) => page?.isRefilling).length
+      const unasked = missed.size + silent
+      if (unasked === 0 || unasked + refilling < minReplicas(options)) found(undefined)
+      else throw skerryError('EVENTS_INCOMPLETE', [...missed].join(', ') || 'a peer')
     } else if (asked.conflict) {
       this.#host.conflict(key, holders)
     } else {
@@ -177,11 +186,16 @@ export class Reader {
 
   /**
    * Yields the events of the whole cluster in key order, without duplicates.
-   * @throws SKERRY_EVENTS_INCOMPLETE if more than `maxUnreachable` nodes are unreachable
+   * @param marks lets each node leave out the events of the last finished scan with this map; updated at the end
+   * @throws SKERRY_EVENTS_INCOMPLETE if more than `maxUnreachable` members are unreachable or unknown here
    */
-  async *scan(options: ScanOptions): AsyncGenerator<readonly StoredText[], void> {
+  async *scan(
+    options: ScanOptions,
+    marks?: Map<string, string>,
+  ): AsyncGenerator<readonly StoredText[], void> {
     const { nodes } = this.#host
-    const { from = '', to, subject, maxUnreachable = minReplicas(this.#host.options) - 1 } = options
+    const { from = '', to, maxUnreachable = minReplicas(this.#host.options) - 1 } = options
+    const subject = subjectText(options.subject)
     const isWanted = this.#filterBy(subject)
     if (!options.maxUnreachable) nodes.assertKnown()
     const { sources, down } = nodes.all()
@@ -200,6 +214,12 @@ export class Reader {
       if (options.maxUnreachable === undefined) emptied.add(id)
       check()
     }
+    const unknownIn = nodes.unknownMembers()
+    const newMarks = new Map<string, string>()
+    const began = (id: string, page: ReplicaPage) => {
+      if (page.mark !== undefined) newMarks.set(id, page.mark)
+      for (const member of unknownIn(page)) unreachable(`${member} (not known here yet)`)
+    }
     for (const id of down) unreachable(id)
     const range = { from, below: to, limit: this.#host.options.pageRows, subject }
     for await (const batch of walk(sources, {
@@ -207,6 +227,8 @@ export class Reader {
       most: PAGE_CHARACTERS,
       unreachable,
       refilling,
+      began,
+      marks,
     })) {
       for (const part of partsOf(batch)) {
         const rows = hasStandIn(part[0]!) ? await this.#withTexts(part[0]!, unreachable) : part
@@ -214,6 +236,8 @@ export class Reader {
         yield rows.map((row) => ({ key: row.key, text: leastText(row) })).filter(isWanted)
       }
     }
+    marks?.clear()
+    for (const [id, mark] of newMarks) if (!missed.has(id)) marks?.set(id, mark)
   }
 
   /**
@@ -262,6 +286,13 @@ export class Reader {
       'set the option subject of events first',
     )
   }
+}
+
+/** Numbers are indexed by their text. */
+function subjectText(subject: unknown): string | undefined {
+  if (subject === undefined || typeof subject === 'string') return subject
+  if (typeof subject === 'number' && Number.isFinite(subject)) return String(subject)
+  throw skerryError('OPTION_INVALID', 'subject', subject, 'give a string or a number')
 }
 
 /** The least number of replicas that an acknowledged event has, at the configured commit level. */

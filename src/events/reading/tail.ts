@@ -1,4 +1,5 @@
 import type { Env } from '../../core/env.ts'
+import { keyBound } from '../log/bounds.ts'
 import { keyAt, wallMs } from '../log/key.ts'
 import type { ScanOptions, StoredText } from './reader.ts'
 import { sleep } from '../../core/sleep.ts'
@@ -9,7 +10,7 @@ export interface TailSource {
 
 export interface TailOptions {
   readonly env: Env
-  /** First key, inclusive. Default: the key for the current time. */
+  /** First key or ISO 8601 time, inclusive. Default: the key for the current time. */
   readonly from?: string | undefined
   /** The number of unreachable nodes that a poll tolerates; see `ScanOptions`. */
   readonly maxUnreachable?: number | undefined
@@ -38,7 +39,7 @@ export class Tail {
   constructor(source: TailSource, options: TailOptions) {
     this.#source = source
     this.#options = options
-    this.#from = options.from ?? keyAt(wallMs(options.env))
+    this.#from = keyBound('from', options.from) ?? keyAt(wallMs(options.env))
   }
 
   /** Yields new events in batches until {@link close} is called. */

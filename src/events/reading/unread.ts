@@ -74,6 +74,11 @@ export class UnreadEvents {
       text === undefined ? { countedBelow: from, counts: [] } : (JSON.parse(text) as Saved)
   }
 
+  /** The `from` of the consumer's first start, until events from there on are due to expire. */
+  get countedBelow(): string {
+    return this.#saved.countedBelow
+  }
+
   async count(expiring: Expiring): Promise<void> {
     const saved = this.#saved
     const position = this.#position

@@ -26,6 +26,10 @@ export interface WalkOptions extends ReplicaRange {
   unreachable(id: string, error: unknown): void
   /** Called for each page of a node that may lack replicas. It may throw to end the walk. */
   readonly refilling?: (id: string) => void
+  /** Called with the first page of each node, before any row is yielded. It may throw to end the walk. */
+  readonly began?: (id: string, page: ReplicaPage) => void
+  /** The value of `since` for each node. Default: nodes are asked for no marks. */
+  readonly marks?: ReadonlyMap<string, string> | undefined
 }
 
 /** Number of attempts to fetch a page of events from a node before that node counts as unreachable. */
@@ -82,6 +86,7 @@ class Cursor {
   #rows: readonly ReplicaRow[] = []
   #at = 0
   #more = true
+  #hasBegun = false
   #from: string
   #next: Promise<ReplicaPage | undefined> | undefined
 
@@ -113,6 +118,8 @@ class Cursor {
   async fill(): Promise<void> {
     if (!this.mustFill) return
     const page = await (this.#next ?? this.#fetch())
+    if (page && !this.#hasBegun) this.#options.began?.(this.id, page)
+    this.#hasBegun = true
     if (page?.isRefilling) this.#options.refilling?.(this.id)
     this.#rows = page?.rows ?? []
     this.#at = 0
@@ -126,8 +133,9 @@ class Cursor {
   }
 
   async #fetch(): Promise<ReplicaPage | undefined> {
-    const { below, limit, digests, subject, most } = this.#options
-    const range: ReplicaRange = { from: this.#from, below, limit, digests, subject, most }
+    const { below, limit, digests, subject, most, marks } = this.#options
+    const since = marks && (marks.get(this.id) ?? '')
+    const range: ReplicaRange = { from: this.#from, below, limit, digests, subject, most, since }
     let failure: unknown
     for (let attempt = 0; attempt < PAGE_ATTEMPTS; attempt++) {
       try {

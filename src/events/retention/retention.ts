@@ -56,6 +56,8 @@ export class Retention {
   #hookDoneBelow = ''
   #peerStart = ''
   #waitingFor: readonly string[] = []
+  /** The members that only peers know. They count as unreachable. */
+  #unknown = new Set<string>()
   #reportedStart = ''
   #trusted = ''
   /**
@@ -135,8 +137,11 @@ export class Retention {
    */
   async #fetchExtents(): Promise<PeerExtents> {
     const { nodes, peers } = this.#host
+    const unknownIn = nodes?.unknownMembers()
+    this.#unknown = new Set()
     const asked = peers.up.map(async (peer) => {
       const page = await nodes?.first(peer)
+      if (page && unknownIn) for (const id of unknownIn(page)) this.#unknown.add(id)
       return [peer.id, isValid(page?.log) ? page.log : undefined] as const
     })
     const answers = await Promise.allSettled(asked)
@@ -151,16 +156,16 @@ export class Retention {
 
   /** Returns the event key below which all nodes agree to drop events; empty unless a majority of nodes answered. */
   #agreedCutoff(extents: PeerExtents, droppable: string, withoutAbsent: string): string {
-    const { list, size } = this.#host.peers
+    const ids = [...new Set([...this.#host.peers.list.map(({ id }) => id), ...this.#unknown])]
     let agreed = droppable
     const waitingFor: string[] = []
-    for (const { id } of list) {
+    for (const id of ids) {
       const start = extents.has(id) ? (extents.get(id)?.droppable ?? '') : withoutAbsent
       if (start < droppable) waitingFor.push(id)
       agreed = least(agreed, start)
     }
-    const isMajority = this.#host.peers.isComplete && 2 * (extents.size + 1) > size + 1
-    const absent = list.flatMap(({ id }) => (extents.has(id) ? [] : id))
+    const isMajority = this.#host.peers.isComplete && 2 * (extents.size + 1) > ids.length + 1
+    const absent = ids.filter((id) => !extents.has(id))
     this.#waitingFor = isMajority ? waitingFor : [...new Set([...waitingFor, ...absent])]
     return isMajority ? agreed : ''
   }

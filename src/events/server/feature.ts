@@ -7,6 +7,7 @@ import { streamsOf } from '../../cluster/server/streams.ts'
 import { wallMs } from '../log/key.ts'
 import { diagnoseEvents } from './findings.ts'
 import { tokenOverTls } from './plain-token.ts'
+import { isRegistryAway } from './membership.ts'
 import { eventMetrics } from './metrics.ts'
 import { openEventNode } from './node.ts'
 import { operations } from './operations.ts'
@@ -56,7 +57,7 @@ export async function eventsFeature(
     },
     setup(node) {
       eventMetrics(node.metrics, events.coordinator)
-      events.membership.follow(node.cluster)
+      events.membership.follow(node.cluster, () => isRegistryAway(node.status().cluster))
       node
         .joined()
         .then(() => events.joined())

@@ -2,6 +2,7 @@ import type { Env } from '../../core/env.ts'
 import { PeriodicTask } from '../../core/periodic-task.ts'
 import type { Engine } from '../../store/engine.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import type { MembershipStatus } from '../../cluster/server/membership.ts'
 import type { SavedRoster } from '../../cluster/view/roster.ts'
 import type { Coordinator } from '../coordinator.ts'
 import type { EventLog } from '../log/log.ts'
@@ -22,6 +23,10 @@ export interface EventMembershipParts {
 
 const REFILL_RETRY_MS = 60_000
 
+export function isRegistryAway(cluster: MembershipStatus | undefined): boolean {
+  return cluster?.state === 'joining' || cluster?.registryError !== undefined
+}
+
 /**
  * Makes the members of the cluster the peers of a coordinator, and believes no empty disk. A node that has saved no
  * members can't tell a new cluster from a lost registry, so its reads are incomplete until it knows as many members
@@ -39,6 +44,7 @@ export class EventMembership {
   /** True until the first sweep. It runs at every start, since the disk may be an old copy. */
   #isSweepDue = true
   #isClosed = false
+  #isRegistryAway = (): boolean => false
 
   constructor(parts: EventMembershipParts) {
     const { env, id, options, coordinator, log, hints, failed } = parts
@@ -49,13 +55,15 @@ export class EventMembership {
     this.#sweeps = new PeriodicTask(env, REFILL_RETRY_MS, () => this.#sweep().catch(failed))
     const saved = this.#known.read()
     this.#isConfirmed = saved !== undefined
-    if (saved) this.#updatePeers(saved.members)
+    if (saved) this.#adopt(saved)
     else coordinator.knowsPeers = this.#replicas === 1 && !parts.isRegistryElsewhere
+    coordinator.confirmPeersBy(() => this.#members !== undefined && !this.#isRegistryAway())
     log.isRefilling = this.#hasSweeps && this.#known.isRefilling
   }
 
-  /** Follows a cluster that has not started yet. */
-  follow(cluster: Pick<Cluster, 'keepRoster'>): void {
+  /** Follows a cluster that has not started yet. `isAway` tells whether its registry is unreachable. */
+  follow(cluster: Pick<Cluster, 'keepRoster'>, isAway = this.#isRegistryAway): void {
+    this.#isRegistryAway = isAway
     cluster.keepRoster(this.#known.read(), (roster) => {
       this.#take(roster).catch(this.#parts.failed)
     })
@@ -93,7 +101,7 @@ export class EventMembership {
     const { members } = roster
     const [before, isMember] = [this.#members, members.some(({ id }) => id === this.#parts.id)]
     this.#members = members
-    this.#updatePeers(members)
+    this.#adopt(roster)
     this.#checkRestarted(members, before)
     if (!this.#isConfirmed) {
       if (members.length < this.#replicas) return
@@ -104,6 +112,11 @@ export class EventMembership {
     }
     this.#sweepSoon()
     await this.#known.keep(roster)
+  }
+
+  #adopt({ members, life, version }: SavedRoster): void {
+    this.#parts.log.memberList = { ids: members.map(({ id }) => id), life, version }
+    this.#updatePeers(members)
   }
 
   /** Asks the members that have started since `before` whether they are refilling. */

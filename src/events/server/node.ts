@@ -27,6 +27,7 @@ import type { PeerTls } from '../../server/access/tls.ts'
 import type { Reach } from '../../runtime/http.ts'
 import type { LiveStream, Streams } from '../../cluster/server/streams.ts'
 import type { ResolvedServerEvents } from './options.ts'
+import { machineThreadId } from './thread-id.ts'
 
 export interface EventNodeParts {
   readonly env: Env
@@ -75,7 +76,7 @@ export class EventNode {
     })
     for (const [part, damage] of this.damage.found) logDamage(logger, part, damage)
     const node = `${hostname()} ${id}`
-    this.#generateKey = createKeyGenerator({ env, process: process.pid, node })
+    this.#generateKey = createKeyGenerator({ env, process: machineThreadId(), node })
     this.coordinator.on('error', (error) => logger.warn({ err: error }, 'events'))
     this.coordinator.on('conflict', (key, nodes) => {
       logger.error({ key, nodes }, 'nodes hold different events under one key')
@@ -96,7 +97,7 @@ export class EventNode {
     this.coordinator.on('consumerReplay', (consumer, key) => {
       const message =
         `the consumer '${consumer}' has no saved progress on this node, and starts at the oldest event, ${key}. ` +
-        "If it has run on another machine, it repeats those events: stop it, and restore that machine's backup or set its option 'from'"
+        "If it has run on another machine, it repeats those events: stop it, and restore that machine's backup, or call events.forgetConsumer and set its option 'from'"
       warnOperator(logger, { consumer, key }, message)
     })
     this.log.on('error', (error) => logger.error({ err: error }, 'event log'))

@@ -1,11 +1,15 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { Coordinator } from '../../../src/events/coordinator.ts'
 import { EventLog } from '../../../src/events/log/log.ts'
 import { AnswerCheck } from '../../../src/events/peers/identity.ts'
 import type { ReplicaPage, ReplicaRange } from '../../../src/events/peers/storage.ts'
 import { ReplicaPlaces } from '../../../src/events/placement/replica-places.ts'
+import { Nodes } from '../../../src/events/reading/nodes.ts'
+import { Progress } from '../../../src/events/reading/progress.ts'
 import { AntiEntropy } from '../../../src/events/repair/anti-entropy.ts'
 import { UnderReplicatedEvents } from '../../../src/events/repair/under-replicated.ts'
 import { AgeingScenario } from './ageing.ts'
+import { ConsumingScenario } from './consuming.ts'
 import { MaintenanceScenario } from './maintenance.ts'
 import { EventsScenario } from './scenario.ts'
 
@@ -89,6 +93,27 @@ test('a decommission that copies nothing is found out', async () => {
     return given[1] === 'own' ? Promise.resolve(nothing) : repair.apply(this, given)
   })
   expect(await maintained()).toContain('a decommission succeeded, but')
+})
+
+const consumed = () =>
+  firstFault(
+    Array.from({ length: 20 }, (_, at) => at + 1),
+    (seed) => new ConsumingScenario(seed).run(),
+  )
+
+test('a consumer that trusts an outdated list of members is found out', async () => {
+  vi.spyOn(Coordinator.prototype, 'confirmPeersBy').mockReturnValue()
+  expect(await consumed()).toContain('never handled')
+})
+
+test('a scan that ignores the members that its peers know is found out', async () => {
+  vi.spyOn(Nodes.prototype, 'unknownMembers').mockReturnValue(() => [])
+  expect(await consumed()).toContain('a scan succeeded without')
+})
+
+test('a consumer that forgets its handled keys is found out', async () => {
+  vi.spyOn(Progress.prototype, 'has').mockReturnValue(false)
+  expect(await consumed()).toContain('handled twice')
 })
 
 const AGEING_SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]

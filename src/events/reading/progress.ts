@@ -1,0 +1,69 @@
+import { type KeyRange, type RecordChange, type Records, under } from '../log/records.ts'
+import { progressKeys } from './unread.ts'
+
+/** The saved progress of one consumer: its position, and the keys that it has handled from there on. */
+export class Progress {
+  readonly #records: Records
+  readonly #keys: ReturnType<typeof progressKeys>
+  #position = ''
+  #newest: string | undefined
+
+  constructor(records: Records, name: string) {
+    this.#records = records
+    this.#keys = progressKeys(name)
+  }
+
+  /** The first key that may still have to be handled. */
+  get position(): string {
+    return this.#position
+  }
+
+  /** The highest handled key; undefined if none is known. */
+  get newest(): string | undefined {
+    return this.#newest
+  }
+
+  /** Loads the progress. Without a saved position, saves `from`, or the oldest handled key if that is lower. */
+  async open(from: string): Promise<void> {
+    const { position, handled } = this.#keys
+    const saved = this.#records.get(position)
+    if (saved === undefined) {
+      const oldest = (await this.#firstHandled(under(handled))) ?? from
+      await this.#moveTo(oldest < from ? oldest : from)
+    } else this.#position = saved
+    this.#newest = await this.#firstHandled({ ...under(handled), reverse: true })
+  }
+
+  has(key: string): boolean {
+    if (this.#newest === undefined || key > this.#newest) return false
+    return this.#records.get(this.#keys.handled + key) !== undefined
+  }
+
+  /** Saves keys as handled, in one commit with `others`. */
+  async add(keys: readonly string[], others: readonly RecordChange[]): Promise<void> {
+    for (const key of keys) if (key >= (this.#newest ?? '')) this.#newest = key
+    const changes = keys.map((key) => ({ key: this.#keys.handled + key, value: '' }))
+    await this.#records.write([...changes, ...others])
+  }
+
+  /** Moves the position past the last handled key below `below`, and no further: an empty range may be a lost disk. */
+  async advance(below: string): Promise<void> {
+    const { handled } = this.#keys
+    const range = { from: handled, below: handled + below }
+    const last = await this.#firstHandled({ ...range, reverse: true })
+    if (last === undefined) return
+    if (last >= this.#position) await this.#moveTo(`${last}0`)
+    for await (const page of this.#records.pages(range))
+      await this.#records.write(page.map(([key]) => ({ key })))
+  }
+
+  async #moveTo(position: string): Promise<void> {
+    await this.#records.write([{ key: this.#keys.position, value: position }])
+    this.#position = position
+  }
+
+  async #firstHandled(range: KeyRange & { reverse?: boolean }): Promise<string | undefined> {
+    const [record] = await this.#records.range({ ...range, limit: 1 })
+    return record?.[0].slice(this.#keys.handled.length)
+  }
+}
