@@ -61,6 +61,21 @@ test('hints are handed over, also those of an event that no log has', async () =
   expect([site.at('a1').status().hints, site.holders(key)]).toEqual([0, ['a2', 'a3']])
 })
 
+test('a hint that can’t be delivered is kept, and fails the decommission', async () => {
+  const site = await Site.of({ replicationFactor: 2 }, 'a1', 'a2')
+  const key = site.nextKey()
+  const refusing = vi.spyOn(site.transport, 'put').mockRejectedValue(new Error('full'))
+  vi.spyOn(site.log('a1'), 'writeReplica').mockRejectedValue(new Error('full'))
+  await expect(site.at('a1').put(key, 1)).rejects.toMatchObject({ code: 'SKERRY_EVENTS_FAILED' })
+  await site.at('a1').settled()
+  await site.start('a3')
+  await expect(site.at('a1').decommission()).rejects.toThrow(/a hint for a\d failed: full/)
+  expect([site.at('a1').status().hints, site.holders(key)]).toEqual([2, []])
+  refusing.mockRestore()
+  await site.at('a1').decommission()
+  expect(site.holders(key)).toContain('a2')
+})
+
 test('it is refused below the replication factor, and while a member is silent', async () => {
   const site = await Site.of(ZONES, 'e1', 'w1')
   await expect(site.at('e1').decommission()).rejects.toThrow(/1 member would stay .* add a node/)

@@ -22,11 +22,19 @@ export async function decommission(
   flags: DecommissionFlags,
   id: string,
 ): Promise<void> {
-  const { events, copied, consumers } = await handOver(await askerOf(control, flags, id), id)
+  const ask = await askerOf(control, flags, id)
+  let report = await untilVerified(ask, id, 'POST')
   if (await isMember(control, id)) {
     await control.drain(id)
+    // A drain may take long. If the decommission was cancelled meanwhile, the member has new events.
+    report = await untilVerified(ask, id, 'GET')
     await control.leave(id)
   }
+  if ((await ask('GET')).phase !== 'verified') {
+    const why = `it has restarted, or the decommission was cancelled, just as it left; run 'skerry cluster join' at ${id}`
+    throw skerryError('EVENTS_DECOMMISSION_INCOMPLETE', id, why)
+  }
+  const { events, copied, consumers } = report
   for (const name of consumers) {
     writeErr(
       `warning: the progress of the consumer '${name}' stays on ${id}. ` +
@@ -58,11 +66,11 @@ async function isMember(control: ClusterControl, id: string): Promise<boolean> {
   return (await control.members()).some((member) => member.id === id)
 }
 
-/** Starts the handover, and follows it until the member has verified it. */
-async function handOver(ask: Ask, id: string) {
+/** Follows the handover until the member has verified it. A `POST` starts it first. */
+async function untilVerified(ask: Ask, id: string, first: 'POST' | 'GET') {
   let shown: { readonly phase: string; readonly progress: EventProgress } | undefined
   try {
-    for (let state = await ask('POST'); ; state = await ask('GET')) {
+    for (let state = await ask(first); ; state = await ask('GET')) {
       if (state.phase === 'verified') return state
       if (state.phase === 'failed') throw refused(state.code, 503, state.message)
       if (state.phase === 'none') {

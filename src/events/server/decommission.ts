@@ -4,6 +4,7 @@ import type { MembershipStatus } from '../../cluster/server/membership.ts'
 import type { Coordinator } from '../coordinator.ts'
 import type { EventLog } from '../log/log.ts'
 import type { DecommissionProgress, DecommissionReport } from '../repair/decommission.ts'
+import { isRegistryAway } from './membership.ts'
 
 /** How far the decommission of a node has come since the node started. */
 export type DecommissionState = { readonly id: string } & (
@@ -30,7 +31,9 @@ export class DecommissionJob {
   }
 
   get state(): DecommissionState {
-    return this.#state
+    // A program may cancel at the coordinator, without this job.
+    const isCancelled = this.#state.phase === 'verified' && !this.#log.isLeaving
+    return isCancelled ? { id: this.#id, phase: 'none' } : this.#state
   }
 
   /**
@@ -92,6 +95,7 @@ function whyNeeded(cluster: MembershipStatus | undefined): string | undefined {
   if (cluster?.keepers !== undefined) {
     return 'it is a keeper of the registry; replace its machine under the same address and id instead'
   }
-  const isCutOff = cluster?.state === 'joining' || cluster?.registryError !== undefined
-  return isCutOff ? 'it does not reach the registry, so it may not know all members' : undefined
+  return isRegistryAway(cluster)
+    ? 'it does not reach the registry, so it may not know all members'
+    : undefined
 }
