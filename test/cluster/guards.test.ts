@@ -245,8 +245,9 @@ describe('the state of a registry', () => {
     registry.release('a', 0, [0])
     expect([...registry.rights()]).toEqual([[0, 'b']])
     expect(registry.claim('b', 0, [0])).toEqual({ granted: [{ slot: 0, epoch: 10 }] })
-    expect(registry.checkCheckpoint('a', { slot: 0, epoch: 10 })).toBe('moved')
-    expect(registry.checkCheckpoint('b', { slot: 0, epoch: 9 })).toBe('moved')
+    registry.addKeys(new Map([0, 1].map((slot) => [slot, ['k']])))
+    expect(registry.checkCheckpoint('a', { slot: 0, epoch: 10 }, 'k')).toBe('moved')
+    expect(registry.checkCheckpoint('b', { slot: 0, epoch: 9 }, 'k')).toBe('moved')
   })
 
   test('changes the stamp of its keys exactly when they change', () => {
