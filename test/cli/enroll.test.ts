@@ -88,3 +88,17 @@ test.each(['token', 'person'])('%s remove says that its file is missing', async 
   await writeFile(file, '{"tokens":[]}')
   expect((await remove()).stderr).toContain("'shop-1'")
 })
+
+test('enroll fills in the placeholders of all patterns, and refuses unknown ones', async () => {
+  const { out, enroll, tokens } = await desk()
+  expect((await enroll('shop-7', '--push-key', 'sales/{id}/*')).stderr).toContain('{node}')
+  const pushed = ['--push-key', 'sales/{node}/*', '--evict', 'sales/{node}/*=90d']
+  await enroll('shop-7', ...pushed, '--pull-key', 'settings/{node}', '--key', 'notes/{sub}/*')
+  expect(JSON.parse(await readFile(`${out}/skerry.json`, 'utf8'))).toMatchObject({
+    pushKey: ['sales/shop-7/*'],
+    evict: ['sales/shop-7/*=90d'],
+    pullKey: ['settings/shop-7'],
+    key: ['notes/shop-7/*'],
+  })
+  expect(await tokens()).toContain('sales/shop-7/*')
+})

@@ -20,6 +20,8 @@ import { writeOut } from '../output.ts'
 const CONFIG_FILE = 'skerry.json'
 const TOKEN_FILE = 'peer.token'
 
+const PLACEHOLDER = /\{(node|sub)\}/g
+
 interface EnrollFlags extends FileFlags {
   readonly leader: string
   readonly out: string
@@ -36,7 +38,7 @@ export function addEnroll(program: Command): void {
     'enroll',
     'set up a new follower: add its token, and write the files for its machine',
   )
-    .argument('<id>', 'its node id, such as shop-7')
+    .argument('<id>', 'its node id, such as shop-7; {node} in a pattern stands for it')
     .requiredOption('--leader <url>', 'the address at which it reaches the node of this token file')
     .requiredOption('--out <dir>', `where to write ${CONFIG_FILE} and ${TOKEN_FILE}`)
     .option('--pull-key <path>', 'a path or glob that it only receives; again for more', collect)
@@ -51,7 +53,8 @@ export function addEnroll(program: Command): void {
     .action(enroll)
 }
 
-async function enroll(id: string, flags: EnrollFlags): Promise<void> {
+async function enroll(id: string, given: EnrollFlags): Promise<void> {
+  const flags = withPlaceholdersFilled(given, id)
   const { tokenFile, out, place } = flags
   const config = await checkedConfig(id, flags)
   const { token, sha256 } = newToken()
@@ -89,6 +92,14 @@ async function enroll(id: string, flags: EnrollFlags): Promise<void> {
     `Added '${id}' to ${tokenFile}. Move ${out} to its machine, since ${TOKEN_FILE} is its secret, and run in that folder:\n` +
       `skerry serve --config ${CONFIG_FILE}\n`,
   )
+}
+
+/** Only token files have placeholders, so a configuration would take them literally. The id is the token's name too. */
+function withPlaceholdersFilled(flags: EnrollFlags, id: string): EnrollFlags {
+  const filled = { ...flags }
+  for (const name of ['pullKey', 'pushKey', 'key', 'evict'] as const)
+    filled[name] &&= filled[name].map((pattern) => pattern.replace(PLACEHOLDER, () => id))
+  return filled
 }
 
 /** Builds the follower's configuration, and checks it as its node will. */
