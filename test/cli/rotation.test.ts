@@ -1,8 +1,9 @@
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { expect, test } from 'vitest'
 import { restoreBackup } from '../../src/assembly/restore.ts'
 import { rotate } from '../../src/cli/admin/rotation.ts'
+import { whileLocked } from '../../src/cli/admin/unfinished-backups.ts'
 import type { Server } from '../../src/index.ts'
 import type { BackupManifest } from '../../src/server/backup/backup.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
@@ -98,4 +99,27 @@ test('none is removed for a backup of a stopped node that has lost records, or o
   for (let night = 0; night < 2; night++)
     expect((await run(command)).stderr).toContain('No older backup was removed')
   expect(await readdir(parent)).toContain(name)
+})
+
+test('--keep removes the folder of an interrupted run, and lists those that may be anything else', async () => {
+  const [node, parent] = [await onDisk(), scratchDir()]
+  const names = [1, 2, 3, 4, 5].map((day) => `skerry-2020-01-0${day}T000000.000Z`)
+  const [interrupted, running, recent, unmarked, withNotes] = names.map(
+    (name) => `${parent}/${name}`,
+  )
+  await whileLocked(running!, async () => {
+    await writeFile(`${running}/records.msgpack.gz`, 'half')
+    // A copy is what a killed run leaves: the same files, and no lock.
+    for (const copy of [interrupted, recent, unmarked, withNotes])
+      await cp(running!, copy!, { recursive: true })
+    await rm(`${unmarked}/data.lock`)
+    await writeFile(`${withNotes}/notes.txt`, 'mine')
+    for (const folder of [interrupted, running, unmarked, withNotes])
+      for (const file of await readdir(folder!)) await utimes(`${folder}/${file}`, 0, 0)
+
+    const { code, name, stderr } = await backUp(node, parent)
+    expect([code, await readdir(parent)]).toEqual([0, [...names.slice(1), name]])
+    expect(stderr).toContain(`: ${names.slice(1).join(', ')}.`)
+    expect(await readdir(`${parent}/${name}`)).toEqual(['backup.json', 'records.msgpack.gz'])
+  })
 })

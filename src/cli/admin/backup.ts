@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
-import { join, resolve } from 'node:path'
-import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
+import { dirname, join, resolve } from 'node:path'
+import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { naming } from '../../core/errors/excerpt.ts'
 import { counted } from '../../core/fleet/words.ts'
 import type { BackupManifest } from '../../server/backup/backup.ts'
 import { count, writeErr, writeOut } from '../output.ts'
@@ -77,7 +78,8 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
     hasLoss = true
     writeErr(`records are missing that the disk has lost: ${why}\n`)
   }
-  const manifest = await take(dir, flags, (records) => progress.reach(records), lost)
+  const write = () => take(dir, flags, (records) => progress.reach(records), lost)
+  const manifest = await (keep === undefined ? write() : writeDated(dir, write))
     .finally(() => progress.end())
     .catch(async (error: unknown) => {
       if (keep !== undefined) await removeIfEmpty(dir)
@@ -112,6 +114,25 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
   if (damaged.length > 0) {
     const missing = count(damaged.length, 'damaged record is', 'damaged records are')
     writeErr(`${missing} missing; the manifest in ${dir} lists what is\n`)
+  }
+}
+
+/** Writes the folder of a run with `--keep`. Cleans up after interrupted runs first, since it may need their space. */
+async function writeDated(
+  dir: string,
+  write: () => Promise<BackupManifest>,
+): Promise<BackupManifest> {
+  const { removeInterrupted, whileLocked } = await import('./unfinished-backups.ts')
+  try {
+    const unfinished = await removeInterrupted(dirname(dir))
+    if (unfinished.length > 0)
+      process.stderr.write(
+        `These folders hold no finished backup, but may be in use or have other files: ${naming(unfinished)}. Remove by hand those that stay after tomorrow's run.\n`,
+      )
+    return await whileLocked(dir, write)
+  } catch (error) {
+    if (error instanceof SkerryError) throw error
+    throw skerryErrorFrom(error, 'BACKUP_FAILED', dir, messageOf(error))
   }
 }
 

@@ -1,6 +1,7 @@
 import { readdir, readFile, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type BackupManifest, MANIFEST_FILE, RECORDS_FILE } from '../../server/backup/backup.ts'
+import { LOCK } from '../../store/sqlite/files.ts'
 
 const NAME = /^skerry-\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z$/
 
@@ -18,6 +19,14 @@ export function datedName(time: Date): string {
   return `skerry-${time.toISOString().replaceAll(':', '')}`
 }
 
+/** Lists the folders under `parent` that are named like backups, oldest first. */
+export async function datedFolders(parent: string): Promise<string[]> {
+  const entries = await readdir(parent, { withFileTypes: true })
+  return entries
+    .flatMap((each) => (each.isDirectory() && NAME.test(each.name) ? each.name : []))
+    .sort()
+}
+
 /** Removes the oldest dated backups under `parent`, so that `keep` of them stay, among them the new one `name`. */
 export async function rotate(
   parent: string,
@@ -25,9 +34,7 @@ export async function rotate(
   keep: number,
 ): Promise<Rotation> {
   const [own, spared]: [string[], string[]] = [[], []]
-  const entries = await readdir(parent, { withFileTypes: true })
-  const folders = entries.filter((each) => each.isDirectory()).map((each) => each.name)
-  for (const other of folders.filter((each) => NAME.test(each) && each !== name).sort()) {
+  for (const other of (await datedFolders(parent)).filter((each) => each !== name)) {
     const { node, epoch } = await manifestIn(join(parent, other))
     if (node === undefined) continue
     // A restore, an empty disk and a loss of data each begin a new epoch.
@@ -58,7 +65,8 @@ async function manifestIn(folder: string): Promise<Partial<BackupManifest>> {
 
 /** Removes the manifest first, so that an interruption leaves nothing that looks complete. Other files stay. */
 async function remove(folder: string): Promise<void> {
-  for (const file of [MANIFEST_FILE, RECORDS_FILE]) await rm(join(folder, file), { force: true })
+  for (const file of [MANIFEST_FILE, RECORDS_FILE, LOCK])
+    await rm(join(folder, file), { force: true })
   await removeIfEmpty(folder)
 }
 
