@@ -730,3 +730,20 @@ test('a script warns of a write during the import, and stops for a table with ti
   expect(stderr).toContain("'articles/2' changed during the import")
   expect(await held()).toEqual([LAMP, { ...MUG, name: 'Cup' }])
 })
+
+test('a stocktake by a dotted heading is refused, unless the entries have a field of that very name', async () => {
+  const { state, command, held } = await shop()
+  await state.add('articles/1', { sizes: { m: -1 } })
+  const table = (rows: string, ...flags: string[]) =>
+    run(command(`id,sizes.m\n${rows}\n`, '--update', '--number', 'sizes.m', ...flags))
+  const stocktake = ['--stocktake', 'sizes.m']
+  await table('2,5')
+  for (const rows of ['1,9', '1,9\n2,9', '3,9'])
+    expect((await table(rows, ...stocktake)).stderr).toContain('{"sizes":{"m":9}}')
+  await table('2,6', ...stocktake)
+  await run(command('[{"id":1,"sizes":{"m":9}}]', '--update', ...stocktake))
+  expect(await held()).toEqual([
+    { ...LAMP, sizes: { m: 9, l: 4 } },
+    { ...MUG, 'sizes.m': 6 },
+  ])
+})

@@ -129,6 +129,7 @@ export function updating(
     ).values(),
   ]
   const taken = stocktake.map((name) => stocktakeIn(name, records))
+  for (const names of taken) assertNotNested(names, compared)
   const isTaken = (names: Names) => taken.some((outer) => isWithin(names, outer))
   // These are no counts here yet, but a shop that is cut off may have sold.
   const unsold = taken.filter((names) => !counts.some((each) => keyAt(each) === keyAt(names)))
@@ -305,6 +306,25 @@ function stocktakeIn(name: string, records: readonly PathRecord[]): Names {
     if (tree.get(keyAt(name.split('.'))!) !== undefined) return name.split('.')
   }
   throw skerryError('OPTION_INVALID', '--stocktake', name, 'no record has this member')
+}
+
+/** Refuses the stocktake of a dotted heading that would add a field of that name, and leave the nested one alone. */
+function assertNotNested([heading, ...inner]: Names, compared: Compared): void {
+  if (inner.length > 0 || !heading!.includes('.')) return
+  const nested = heading!.split('.')
+  const entries = [...compared].flatMap(([{ data }, entry]) =>
+    new MemberTree(data).has(keyAt([heading!])!) ? entry : [],
+  )
+  const lacking = entries.filter(({ changed }) =>
+    changed.some(({ names, was }) => names.length === 1 && names[0] === heading && !was),
+  )
+  const mayBeNested = lacking.some(({ counts, removed }) =>
+    [...counts, ...removed].some((names) => isWithin(nested, names)),
+  )
+  if (lacking.length < entries.length && !mayBeNested) return
+  const example = nested.reduceRight((value, name) => `{${JSON.stringify(name)}:${value}}`, '9')
+  const why = `a heading is taken literally, so this would add a field with a dot in its name; for a nested counter, import JSON records with an id and ${example}`
+  throw skerryError('OPTION_INVALID', '--stocktake', heading, why)
 }
 
 function totals(records: readonly PathRecord[], compared: Compared, changes: number): string {
