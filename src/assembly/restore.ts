@@ -23,7 +23,7 @@ import {
   MANIFEST_FILE,
   RECORDS_FILE,
 } from '../server/backup/backup.ts'
-import { mayHaveFollowers, scheduleEvictionCheck } from '../server/backup/followers.ts'
+import { awaitPeers, mayHaveFollowers, scheduleEvictionCheck } from '../server/backup/followers.ts'
 import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'
 import { lockDirectory } from '../store/sqlite/lock.ts'
 
@@ -114,6 +114,7 @@ async function restoreRecords(
     const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
     await store.renewEpoch()
     await scheduleEvictionCheck(store, Date.parse(taken))
+    await awaitPeers(store)
     for (const plugin of plugins) await plugin.restored?.(engines)
     const hasFollowers = await mayHaveFollowers(store)
     await store.close()

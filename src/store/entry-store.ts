@@ -255,6 +255,8 @@ export interface EntryStore {
   readonly generation?: number
   /** No tombstone after this sequence number has been purged. Absent if the store can't tell, and so has no feed. */
   readonly purgedSeq?: number
+  /** The highest timestamp that the store had seen when it was opened. Only local stores tell. */
+  readonly lastStampAtStart?: bigint
   /** True while tombstones of a large delete that overlaps the pattern are yet to be written. */
   isDeleting?(pattern: string): boolean
   /** False while the store's backend is out of reach. */

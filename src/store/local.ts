@@ -38,6 +38,7 @@ import type { LocalStoreOptions } from './opener.ts'
 export class LocalStore implements port.Store {
   readonly keepsOrder = true
   generation = 0
+  readonly lastStampAtStart: bigint
   readonly lead?: Sharing['lead']
   readonly catchUp?: Sharing['catchUp']
   readonly #env: Env
@@ -111,6 +112,7 @@ export class LocalStore implements port.Store {
     this.#ledger = opened.ledger
     this.#horizons = opened.horizons
     this.#withheld = opened.withheld
+    this.lastStampAtStart = opened.mark
     this.#seq = opened.seq
     this.#purgedSeq = opened.purgedSeq
     this.#feed = new Feed(env, opened.seq)

@@ -14,6 +14,9 @@ export const FLAPPING_LOSSES = 5
 /** A connected peer is reported as slow once it has lagged behind for this long. */
 export const SLOW_MS = 300_000
 
+/** More peers than this share one finding after a restore, since a report has room for only a few. */
+const MAX_AWAITED_FINDINGS = 10
+
 /** Says what is wrong with a node's links, and which entries its leaders lack. */
 export function diagnoseSync(status: SyncStatus): Diagnosis {
   const { nodeId, links, peers } = status
@@ -21,6 +24,8 @@ export function diagnoseSync(status: SyncStatus): Diagnosis {
     findings: [
       ...emptyStart(status),
       ...lacksEvicted(status),
+      ...evictedElsewhere(status),
+      ...awayAfterRestore(status),
       ...unprotected(status),
       ...eviction(status),
       ...peers.flatMap(poorLink),
@@ -142,8 +147,31 @@ function lacksEvicted({ nodeId: node, lacksEvicted = [] }: SyncStatus): Finding[
       ? `may lack entries of ${path} that ${peer} has evicted, since its backup is older than those.`
       : `lacks entries that ${peer} has evicted, up to ${path}.`,
     advice:
-      'It has gone back to an older backup, or lost its data, and only a newer backup or its previous data directory has them, with their files. Export all entries here, start this node on that data, and import the export. Only then accept the data as it is.',
+      'It has gone back to an older backup, or lost its data, and only a newer backup or its previous data directory has them, with their files. Export all entries here, start this node on that data, and import the export with --skip-deleted, or it revives deleted entries. An export has no deletes or files, so keep this directory, and repeat the deletes that were made here. Only then accept the data as it is.',
   }))
+}
+
+function evictedElsewhere({ nodeId: node, evictedElsewhere = [] }: SyncStatus): Finding[] {
+  return evictedElsewhere.map(({ peer, path, leaders }) => ({
+    ...{ kind: 'lacks-evicted', urgency: 'later', node, paths: [path] },
+    command: 'skerry recover --done',
+    says: `lacks entries that ${peer} has evicted while it followed ${listed(leaders)}, up to ${path}. Those entries are only there.`,
+    advice: `If ${peer} has moved here, nothing is lost, and eviction goes on. If this node replaces ${listed(leaders)}, keep that data until you have copied the entries and their files here. Then accept the data as it is.`,
+  }))
+}
+
+function awayAfterRestore({ nodeId, awaitedAfterRestore: peers = [] }: SyncStatus): Finding[] {
+  const about = {
+    ...({ kind: 'away', urgency: 'now', action: 'What to check' } as const),
+    advice:
+      'A peer may have writes that the backup lacks, so wait for its link before you repair or import anything. Check its power, then its network. Forget it only if it is gone for good.',
+  }
+  if (peers.length > MAX_AWAITED_FINDINGS) {
+    const says = `was restored from a backup, and ${listed(peers)} have been away since.`
+    return [{ ...about, node: nodeId, says }]
+  }
+  const says = `has been away since ${nodeId} was restored from a backup.`
+  return peers.map((node) => ({ ...about, node, says, command: `skerry forget ${node}` }))
 }
 
 function unprotected({ nodeId: node, unprotected = [] }: SyncStatus): Finding[] {

@@ -1,6 +1,6 @@
 import { EVERYTHING } from '../core/path.ts'
 import type { CollectionStatus } from './collector.ts'
-import type { EvictedGap } from './eviction/confirmations.ts'
+import type { EvictedElsewhere, EvictedGap } from './eviction/confirmations.ts'
 import type { EvictionStatus, UnprotectedRange } from './eviction/evictor.ts'
 import type { CloneStatus } from './fleet/admission.ts'
 import type { RelocationStatus } from './leader/announcement.ts'
@@ -134,6 +134,10 @@ export interface SyncStatus {
   readonly unprotected?: readonly UnprotectedRange[]
   /** The followers that have evicted entries which this node lacks, until `recover --done`. Absent if there are none. */
   readonly lacksEvicted?: readonly EvictedGap[]
+  /** The followers that have evicted entries under another leader, until `recover --done`. Absent if there are none. */
+  readonly evictedElsewhere?: readonly EvictedElsewhere[]
+  /** The peers that have not linked since `skerry restore`. Absent if there are none. */
+  readonly awaitedAfterRestore?: readonly string[]
   /** Number of entry versions held back for an operator's review, since they might resurrect deleted entries. */
   readonly withheld: number
   /** Node ids claimed by several processes, as from a copied data directory. Only one of them is linked. */

@@ -38,6 +38,7 @@ import { NO_UNLINKED_PEERS } from './peers/unlinked.ts'
 import type { FeatureMessage, Hello, NodeMessage } from './protocol/messages.ts'
 import { offerToOthers } from './protocol/sharing.ts'
 import type { Channel } from './protocol/transport.ts'
+import { AwaitedPeers } from './recover/awaited-peers.ts'
 import { EmptyStart } from './recover/empty-start.ts'
 import {
   type FileRecovery,
@@ -95,6 +96,7 @@ export class Sync {
   readonly #collector: Collector
   readonly #commits: Commits
   readonly #emptyStart: EmptyStart
+  readonly #awaitedPeers: AwaitedPeers
   readonly #evictor: LocalEvictor
   readonly #confirmations: Confirmations
   readonly #oneRecoveryAtATime = serial()
@@ -135,6 +137,7 @@ export class Sync {
     this.#commits = new Commits(env, (...asked) => this.#isCommittedAt(...asked))
     this.#collector = new Collector(context, this.addresses, options)
     this.#emptyStart = new EmptyStart(store, options.leader !== undefined)
+    this.#awaitedPeers = new AwaitedPeers(store, this.#known)
     this.#evictor = new LocalEvictor(context, {
       ages: options.evict ?? new Map(),
       isToLeader: (link) => {
@@ -253,6 +256,8 @@ export class Sync {
       })
     const { nodeId, epoch, run, seq, withheldCount } = store
     const beganEmpty = this.#emptyStart.status
+    const awaitedAfterRestore = this.#awaitedPeers.ids
+    const evictedElsewhere = this.#confirmations.elsewhere
     const { unprotected } = this.#evictor
     const [eviction, lacksEvicted] = [this.#evictor.status, this.#confirmations.gaps]
     return {
@@ -265,6 +270,8 @@ export class Sync {
       ...(eviction.length > 0 && { eviction }),
       ...(unprotected.length > 0 && { unprotected }),
       ...(lacksEvicted.length > 0 && { lacksEvicted }),
+      ...(evictedElsewhere.length > 0 && { evictedElsewhere }),
+      ...(awaitedAfterRestore.length > 0 && { awaitedAfterRestore }),
       withheld: withheldCount,
       clones: this.#admission.clones,
       conflicts: this.#conflicts,
@@ -359,6 +366,7 @@ export class Sync {
     await this.fleet.load()
     await this.addresses.load()
     await this.#emptyStart.load()
+    await this.#awaitedPeers.load()
     await this.#confirmations.load()
     await this.fleet.measureLag()
   }

@@ -33,7 +33,7 @@ test('recover --done is refused until the evicted entries and their files are ba
   await office.saysSoon(/lacks entries that shop has evicted/)
   const done = () => office.ask('recover', '--done')
   expect((await done()).stderr).toMatch(
-    /that this node still lacks, such as 'sales.shop.2'.*--drop/,
+    /that this node still lacks, such as 'sales.shop.2'.*--accept-loss/,
   )
   await office.ask('import', sales)
   expect((await done()).stderr).toContain("files this node still lacks, such as 'sales/shop/1'")
@@ -53,7 +53,7 @@ test('the remedy for lacks-evicted brings back the files, and keeps the writes s
   const all = join(scratchDir(), 'all.ndjson')
   await office.ask('export', all)
   await office.restore(newer)
-  await office.ask('import', all)
+  await office.ask('import', all, '--skip-deleted')
   await office.ask('recover', '--done')
   await office.saysSoon(ALL_IS_WELL)
   expect(await office.state.keys(SALES)).toHaveLength(3)

@@ -126,7 +126,7 @@ async function writeDated(
   try {
     const unfinished = await removeInterrupted(dirname(dir))
     if (unfinished.length > 0)
-      process.stderr.write(
+      writeErr(
         `These folders hold no finished backup, but may be in use or have other files: ${naming(unfinished)}. Remove by hand those that stay after tomorrow's run.\n`,
       )
     return await whileLocked(dir, write)

@@ -12,6 +12,7 @@ interface RecoverFlags extends RemoteFlags {
   readonly dryRun?: true
   readonly drop?: true
   readonly done?: true
+  readonly acceptLoss?: true
   readonly json?: true
 }
 
@@ -23,21 +24,22 @@ export function addRecover(program: Command): void {
     )
     .option('--from <node>', 'the follower, as skerry status names it')
     .option('--dry-run', 'list the changes, and write nothing')
-    .option(
-      '--drop',
-      "discard the follower's versions instead, and give it the leader's; with --done, accept that evicted entries are lost",
-    )
+    .option('--drop', "discard the follower's versions instead, and give it the leader's")
     .addOption(done.conflicts(['from', 'dryRun']))
+    .option('--accept-loss', 'with --done: accept that missing evicted entries are lost')
     .option('--json', 'print the JSON response of the node')
     .addHelpText('after', '\nExits with 1 if entries or files are left that need another step.')
     .action(recover)
 }
 
 async function recover(flags: RecoverFlags): Promise<void> {
-  const { from, dryRun, drop, done, json } = flags
+  const { from, dryRun, drop, done, acceptLoss, json } = flags
+  if (acceptLoss && !done)
+    throw skerryError('OPTION_INVALID', '--accept-loss', true, 'it goes with --done')
+  if (done && drop) writeErr('--drop with --done is deprecated; use --accept-loss.\n')
   if (from === undefined && !done)
     throw skerryError('REQUEST_INVALID', 'give --from NODE or --done; skerry status says which')
-  const text = await post(flags, { from, dryRun, drop, done })
+  const text = await post(flags, { from, dryRun, drop: drop ?? acceptLoss, done })
   if (done) {
     const { wasReported, sampled } = JSON.parse(text) as {
       wasReported: boolean

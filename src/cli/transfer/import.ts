@@ -28,6 +28,7 @@ interface RecordFlags {
 interface ImportFlags extends RemoteFlags, RecordFlags {
   readonly key?: readonly string[]
   readonly into?: string
+  readonly skipDeleted?: true
   readonly yes?: true
 }
 
@@ -45,6 +46,10 @@ export function addImport(program: Command): void {
     .description('merge what export wrote into a node, or write records of your own: see --into')
     .argument('<file>', 'also compressed by gzip; - for stdin')
     .option('--key <path...>', 'of what export wrote, only what these paths or globs cover')
+    .option(
+      '--skip-deleted',
+      'of what export wrote, leave out old entries that the node may have deleted',
+    )
     .option(
       '--into <glob>',
       "take JSON, CSV, TSV or .xlsx of your own, one entry a record, such as 'users/*'; " +
@@ -84,6 +89,9 @@ async function importFrom(file: string, flags: ImportFlags): Promise<void> {
   if (key !== undefined) {
     throw skerryError('OPTION_INVALID', '--key', key, 'it does not go with --into')
   }
+  if (flags.skipDeleted) {
+    throw skerryError('OPTION_INVALID', '--skip-deleted', true, 'it does not go with --into')
+  }
   if (stocktake !== undefined && !update) {
     throw skerryError('OPTION_INVALID', '--stocktake', stocktake, 'it goes with --update')
   }
@@ -109,9 +117,12 @@ function encodingNamed(text: string): string {
 async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   const remote = new Remote(flags)
   const bookmark = file === '-' ? undefined : await bookmarkOf(file, remote, flags)
-  const requests = new ImportRequests(remote, withQuery('/_skerry/import', { key: flags.key }))
+  const query = { key: flags.key, skipDeleted: flags.skipDeleted && 'true' }
+  const requests = new ImportRequests(remote, withQuery('/_skerry/import', query))
+  if (flags.skipDeleted && !(await requests.skipsDeleted()))
+    throw skerryError('OPTION_INVALID', '--skip-deleted', true, 'the node is too old for it')
   const progress = new Progress('lines', undefined)
-  let [entries, changed, skipped, deleted] = [0, 0, 0, 0]
+  let [entries, changed, skipped, deleted, revived, leftOut] = [0, 0, 0, 0, 0, 0]
   let firstSkipped: string | undefined
   try {
     for await (const merged of requests.merge(batchesOf(file, bookmark?.lines ?? 0), file)) {
@@ -119,9 +130,11 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
       changed += merged.changed
       deleted += merged.deleted ?? 0
       skipped += merged.skipped?.length ?? 0
+      revived += listPaths('may be revived', merged.revived)
+      leftOut += listPaths('left out', merged.leftOut)
       firstSkipped ??= merged.skipped?.[0]
       // The bookmark stays before a skipped line, so that a resumed import reports that too.
-      if (skipped === 0) await bookmark?.move(merged.upTo)
+      if (skipped + leftOut === 0) await bookmark?.move(merged.upTo)
       progress.reach(merged.upTo)
     }
   } catch (error) {
@@ -132,13 +145,28 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   }
   await bookmark?.remove()
   writeErr(
-    `${count(entries - skipped - deleted, 'entry', 'entries')} imported, ${changed} of them new\n`,
+    `${count(entries - skipped - deleted - leftOut, 'entry', 'entries')} imported, ${changed} of them new\n`,
   )
   if (deleted > 0) {
     const stay = count(deleted, 'entry stays', 'entries stay')
     writeErr(`${stay} deleted, since the delete is newer; --into writes entries anew\n`)
   }
+  const doubt = 'may have been deleted here, since the node has purged tombstones of that time'
+  if (revived > 0)
+    writeErr(
+      `${count(revived, 'imported entry', 'imported entries')} ${doubt}; check the list above, and delete again what should be gone\n`,
+    )
+  if (leftOut > 0)
+    writeErr(
+      `${count(leftOut, 'entry', 'entries')} left out that ${doubt}; to take one, import again with --key PATH instead of --skip-deleted\n`,
+    )
   if (skipped > 0) throw skerryError('IMPORT_WOULD_ERASE', skipped, firstSkipped!)
+}
+
+/** Prints each path after a label, and returns their number. */
+function listPaths(label: string, paths: readonly string[] = []): number {
+  if (paths.length > 0) writeErr(paths.map((path) => `${label}\t${path}\n`).join(''))
+  return paths.length
 }
 
 async function bookmarkOf(file: string, remote: Remote, { key }: ImportFlags): Promise<Bookmark> {

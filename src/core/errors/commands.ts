@@ -35,6 +35,11 @@ export const commandErrors = {
     message: (count: number, first: string) =>
       `${count} left out, such as '${excerpt(first)}': the file lacks the record of patches and additions, and would erase those of this node; export again from an upgraded node, and don't edit the lines`,
   },
+  IMPORT_BEFORE_RECOVERY: {
+    status: 409,
+    message: (path: string, peers: string) =>
+      `this node may have lost '${excerpt(path)}' in a restore, and creating it would overwrite the entry at ${peers}; nothing was written. Wait for the link, and run 'skerry recover --from NODE' if 'skerry status' says so. If a node is gone for good, run 'skerry forget NODE'. Until then, import only the records that have an entry`,
+  },
   IMPORT_UNORDERED: {
     status: 409,
     message: () =>

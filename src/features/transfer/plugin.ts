@@ -1,5 +1,5 @@
 import { nothingToReport } from '../../core/fleet/findings.ts'
-import type { Plugin } from '../../server/feature.ts'
+import type { NodeParts, Plugin } from '../../server/feature.ts'
 import { JSON_BODY, listOf, NDJSON, type Operation, ref } from '../../server/operation.ts'
 import { pulledKeys } from '../../server/options/keys.ts'
 import { skerryError } from '../../core/errors.ts'
@@ -13,17 +13,19 @@ export const operations: Record<string, Operation> = {
     query: ['key', 'members'],
   },
   'POST /_skerry/import': {
-    summary: 'Merges exported lines, all or none.',
+    summary:
+      'Merges exported lines, all or none. `revived` lists the new entries that may have been deleted here. `skipDeleted=true` leaves out those from before the start of this node, and lists them as `leftOut`.',
     answers: { 200: ref('Any') },
     errors: [408, 409, 413, 415],
-    query: ['key'],
+    query: ['key', 'skipDeleted'],
     body: [NDJSON],
   },
   'POST /_skerry/compare': {
     summary:
-      'Takes a batch of `set`, writes nothing, and tells for each the fields that it would have `changed` or `removed`, the `counts` of its entry, and when that was last `written` whole; `null` if there is none. A long answer ends early.',
+      'Takes a batch of `set`, writes nothing, and tells for each the fields that it would have `changed` or `removed`, the `counts` of its entry, and when that was last `written` whole; `null` if there is none. A long answer ends early. With `creates=PATH`, it is refused while a peer may have entries beside that path which this node has lost in a restore.',
     answers: { 200: listOf({}) },
-    errors: [408, 413, 415],
+    errors: [408, 409, 413, 415],
+    query: ['creates'],
     body: JSON_BODY,
   },
   'POST /_skerry/validate': {
@@ -66,6 +68,7 @@ export const transfer: Plugin = {
     const imports = new Imports(store, env)
     await imports.resume()
     const inTurn = serial()
+    let parts: NodeParts
     return {
       name: 'transfer',
       diagnose: nothingToReport,
@@ -80,9 +83,10 @@ export const transfer: Plugin = {
         },
       },
       operations,
+      attach: (given) => (parts = given),
       routes(app, { state }) {
         transferRoutes(app, store, readOnly, imports)
-        compareRoute(app, state.text)
+        compareRoute(app, state.text, parts.links)
         validateRoute(app, state.text)
       },
       stop: () => imports.close(),

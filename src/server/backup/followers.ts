@@ -1,6 +1,7 @@
 import type { Store } from '../../store/store.ts'
 import { noteRestore } from '../../sync/eviction/confirmations.ts'
 import { KnownPeers } from '../../sync/peers/known.ts'
+import { AwaitedPeers } from '../../sync/recover/awaited-peers.ts'
 
 /** Tells from the store of a stopped node whether other nodes may follow it. */
 export async function mayHaveFollowers(store: Store): Promise<boolean> {
@@ -17,4 +18,11 @@ export async function scheduleEvictionCheck(store: Store, takenMs: number): Prom
     follows !== false && receiveOnlyKeys.length > 0 ? nodeId : [],
   )
   await noteRestore(store, pushing, takenMs)
+}
+
+/** Makes a restored node report each of its peers as away, until that one links or is forgotten. */
+export async function awaitPeers(store: Store): Promise<void> {
+  const peers = new KnownPeers(store, [])
+  await peers.load()
+  await new AwaitedPeers(store, peers).awaitAll()
 }

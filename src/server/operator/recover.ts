@@ -39,6 +39,6 @@ function refusalOf({ peer, path, lacks }: UnrecoveredEntry, showsPath: boolean):
     lacks === 'entry'
       ? `that this node still lacks${example}; take them from a newer backup or the previous data directory`
       : `whose files this node still lacks${example}; an export has no files, so copy them with skerry file get and skerry file put --path`
-  const why = `has evicted entries ${problem}. To accept the loss, run skerry recover --done --drop`
+  const why = `has evicted entries ${problem}. To accept the loss, run skerry recover --done --accept-loss`
   return skerryError('RECOVERY_UNAVAILABLE', peer, why)
 }

@@ -9,10 +9,20 @@ import type { EvictedRange } from '../../store/replication.ts'
 import type { Store } from '../../store/store.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
-import { flag, list, namedVersion, optional, record, stamp, text } from '../protocol/fields.ts'
+import {
+  evictedVersion,
+  flag,
+  list,
+  namedVersion,
+  optional,
+  record,
+  stamp,
+  text,
+} from '../protocol/fields.ts'
 import {
   type Confirm,
   type Evicted,
+  type EvictedVersion,
   MAX_CONFIRMED,
   type NamedVersion,
 } from '../protocol/messages.ts'
@@ -30,6 +40,15 @@ export interface EvictedGap {
   readonly writtenMs: number
   /** True if only the backup's time shows the gap. `path` is then a glob. */
   readonly isInferred?: true
+}
+
+/** Entries that this node lacks because a follower has evicted them under other leaders, as before a move. */
+export interface EvictedElsewhere {
+  readonly peer: string
+  /** The newest such entry that the follower has named. */
+  readonly path: string
+  /** The ids of the leaders that confirmed the evictions. */
+  readonly leaders: readonly string[]
 }
 
 /** An evicted entry that this node has not got back, or has got back without its files. */
@@ -54,6 +73,14 @@ const NOTED = record<Noted>({
   isInferred: optional(flag),
 })
 
+interface Move {
+  /** The missing versions that other leaders have confirmed, newest first. */
+  readonly versions: readonly EvictedVersion[]
+  readonly isAccepted: boolean
+}
+
+const MOVE = record<Move>({ versions: list(evictedVersion), isAccepted: flag })
+
 /** Saves the backup's time in a store that was just restored, for {@link Confirmations.checkRestore}. */
 export async function noteRestore(
   store: Store,
@@ -71,15 +98,27 @@ export class Confirmations {
   readonly #context: SyncContext
   readonly #hasFiles: (entry: Entry) => Promise<boolean>
   readonly #gaps: DurableMap<Noted>
+  readonly #moves: DurableMap<Move>
 
   /** @param hasFiles tells whether this node has all files that an entry refers to */
   constructor(context: SyncContext, hasFiles: (entry: Entry) => Promise<boolean>) {
     this.#context = context
     this.#hasFiles = hasFiles
     this.#gaps = new DurableMap(context.store, 'lacks evicted/', NOTED)
+    this.#moves = new DurableMap(context.store, 'evicted elsewhere/', MOVE)
   }
 
-  readonly load = untilDone(() => this.#gaps.load())
+  readonly load = untilDone(async () => {
+    await Promise.all([this.#gaps.load(), this.#moves.load()])
+  })
+
+  /** Unlike gaps, these don't stop eviction, since no remedy replaces this node's data. */
+  get elsewhere(): EvictedElsewhere[] {
+    return [...this.#moves].flatMap(([peer, { versions, isAccepted }]) => {
+      const leaders = [...new Set(versions.map(({ leader }) => leader!))]
+      return isAccepted ? [] : { peer, path: versions[0]!.path, leaders }
+    })
+  }
 
   /** The gaps that no operator has accepted yet. */
   get gaps(): EvictedGap[] {
@@ -135,18 +174,22 @@ export class Confirmations {
     const { nodeId: peer } = link.peer!
     assertFew(versions)
     await this.load()
-    const lost: NamedVersion[] = []
+    const lost: EvictedVersion[] = []
     for (const version of versions.filter(({ path }) => link.session!.sharing.takes(path))) {
       // A tombstone shows that the entry was here, and was deleted on purpose.
       if ((await this.#notOlder(link, version)) === undefined) lost.push(version)
     }
-    const [newest, ...others] = lost.sort((a, b) => Number(b.stamp - a.stamp))
+    lost.sort((a, b) => Number(b.stamp - a.stamp))
+    const { nodeId } = this.#context.store
+    const own = lost.filter(({ leader = nodeId }) => leader === nodeId)
     const noted = this.#gaps.get(peer)
-    const known = noted ? versionsOf(noted).map(({ stamp }) => stamp) : []
-    // The follower names the same versions on each link, until it has evicted others.
-    if (newest === undefined || lost.every(({ stamp }) => known.includes(stamp))) return false
-    await this.#gaps.save(peer, { ...newest, others, isAccepted: false })
-    return true
+    const known = noted ? versionsOf(noted) : []
+    const isGap = hasOthers(own, known)
+    if (isGap) await this.#gaps.save(peer, { ...own[0]!, others: own.slice(1), isAccepted: false })
+    const foreign = lost.filter((version) => !own.includes(version))
+    const isMove = hasOthers(foreign, [...known, ...(this.#moves.get(peer)?.versions ?? [])])
+    if (isMove) await this.#moves.save(peer, { versions: foreign, isAccepted: false })
+    return isGap || isMove
   }
 
   /** Looks for proof that a gap is still open. Of the evicted entries that are missing, it knows only the last few. */
@@ -185,7 +228,9 @@ export class Confirmations {
     await this.load()
     const open = [...this.#gaps].filter(([, { isAccepted }]) => !isAccepted)
     for (const [peer, gap] of open) await this.#gaps.save(peer, { ...gap, isAccepted: true })
-    return open.length > 0
+    const moves = [...this.#moves].filter(([, { isAccepted }]) => !isAccepted)
+    for (const [peer, move] of moves) await this.#moves.save(peer, { ...move, isAccepted: true })
+    return open.length + moves.length > 0
   }
 
   /** Reads this node's version of a path, if that is the named one or a later one. */
@@ -195,6 +240,11 @@ export class Confirmations {
     const entry = await store.newest(path)
     return entry && stampOf(entry) >= stamp ? entry : undefined
   }
+}
+
+/** A follower names the same versions on each link, until it has evicted others. */
+function hasOthers(named: readonly NamedVersion[], known: readonly NamedVersion[]): boolean {
+  return named.some(({ stamp }) => !known.some((each) => each.stamp === stamp))
 }
 
 function versionsOf(gap: Noted): NamedVersion[] {

@@ -10,10 +10,11 @@ import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 import type { CountedEntries } from '../peers/stranded.ts'
 import { savedAckOf } from '../protocol/epochs.ts'
-import { list, namedVersion } from '../protocol/fields.ts'
+import { evictedVersion, list } from '../protocol/fields.ts'
 import {
   type Confirmed,
   type Cutoff,
+  type EvictedVersion,
   MAX_CONFIRMED,
   type NamedVersion,
   supports,
@@ -32,7 +33,7 @@ const MAX_RECHECK_MS = 86_400_000
 /** The number of evicted versions that are remembered for each glob, and named to the leader on each link. */
 const WITNESSES = 8
 const WITNESS_PREFIX = 'evicted/'
-const VERSIONS = list(namedVersion)
+const VERSIONS = list(evictedVersion)
 
 /** The state of eviction under one glob. */
 export interface EvictionStatus {
@@ -91,7 +92,7 @@ export class LocalEvictor {
   readonly #host: EvictorHost
   readonly #rules: Rule[]
   readonly #times: DurableMap<AckTimes>
-  readonly #witnesses: DurableMap<readonly NamedVersion[]>
+  readonly #witnesses: DurableMap<readonly EvictedVersion[]>
   readonly #oneSaveAtATime = serial()
   readonly #intervalMs: number
   #asked: { link: Link; id: number; settle(held: readonly number[] | undefined): void } | undefined
@@ -117,7 +118,24 @@ export class LocalEvictor {
     // Times from before a pause in eviction would miss the entries that were sent again meanwhile.
     await this.#times.load((name) => this.#rules.some((rule) => this.#nameOf(rule) === name))
     await Promise.all([this.#witnesses.load(), this.ranges.load()])
+    await this.#inferLeaders()
   })
+
+  /** Adds the leader to versions that were stored without one, if only one peer ever got their path. Runs before any link. */
+  async #inferLeaders(): Promise<void> {
+    const { known } = this.#context
+    for (const [name, versions] of this.#witnesses) {
+      await known.load()
+      const inferred = versions.map((version) => {
+        const peers = known.all.filter(({ keys }) => keys.some((key) => matches(key, version.path)))
+        return version.leader === undefined && peers.length === 1
+          ? { leader: peers[0]!.nodeId, ...version }
+          : version
+      })
+      if (inferred.some((version, at) => version !== versions[at]))
+        await this.#witnesses.save(name, inferred)
+    }
+  }
 
   get status(): EvictionStatus[] {
     return this.#rules.map(({ glob, ageMs, evicted, unconfirmed, obstacle }) => {
@@ -290,7 +308,8 @@ export class LocalEvictor {
 
   async #remove(rule: Rule, entries: readonly SequencedEntry[], link: Link): Promise<void> {
     const name = this.#nameOf(rule)
-    const all = [...(this.#witnesses.get(name) ?? []), ...entries.map(versionOf)]
+    const evicted = entries.map((each) => ({ leader: link.peer!.nodeId, ...versionOf(each) }))
+    const all = [...(this.#witnesses.get(name) ?? []), ...evicted]
     // A restore first loses what the leader got last: the newest entry, or one that it had lacked until now.
     const newest = all.reduce((one, other) => (other.stamp > one.stamp ? other : one))
     const witnesses = [...new Set([newest, ...all.slice(1 - WITNESSES)])]

@@ -108,4 +108,10 @@ export function record<T>(fields: Fields<T>): Field<T> {
 
 export const namedVersion = record<{ path: string; stamp: bigint }>({ path: text, stamp })
 
+export const evictedVersion = record<{ path: string; stamp: bigint; leader?: string | undefined }>({
+  path: text,
+  stamp,
+  leader: optional(text),
+})
+
 export const cutoff = record<{ glob: string; stamp: bigint }>({ glob: text, stamp })

@@ -11,6 +11,7 @@ import {
   type Fields,
   flag,
   list,
+  evictedVersion,
   namedVersion,
   nullable,
   optional,
@@ -203,7 +204,7 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   recovered: format('shared', { key: count }),
   confirm: format('shared', { id: count, versions: list(namedVersion) }),
   confirmed: format('shared', { id: count, held: counts }),
-  evicted: format('shared', { versions: list(namedVersion) }),
+  evicted: format('shared', { versions: list(evictedVersion) }),
   'evicted-up-to': format('shared', { cutoffs: list(cutoff) }),
 }
 

@@ -457,10 +457,15 @@ export interface Confirmed {
   readonly held: readonly number[]
 }
 
-/** The last versions that a follower has evicted. A leader that lacks one has gone back. Requires `evict`. */
+export interface EvictedVersion extends NamedVersion {
+  /** The id of the leader that confirmed the eviction, if the follower knows it. */
+  readonly leader?: string | undefined
+}
+
+/** The last versions that a follower has evicted, for the leader to check that it has them. Requires `evict`. */
 export interface Evicted {
   readonly kind: 'evicted'
-  readonly versions: readonly NamedVersion[]
+  readonly versions: readonly EvictedVersion[]
 }
 
 /** Tells a leader which entries its follower may have evicted, before any write to their paths. Requires `evict`. */

@@ -4,7 +4,7 @@ import type { Comparison } from '../../../features/transfer/comparison.ts'
 import { canAsk, confirm } from '../../confirm.ts'
 import { count, printData, writeErr } from '../../output.ts'
 import { Progress } from '../../progress.ts'
-import type { Remote } from '../../remote.ts'
+import { type Remote, withQuery } from '../../remote.ts'
 import { writeAsCompared } from './concurrent-writes.ts'
 import {
   type Compared,
@@ -113,6 +113,11 @@ async function effectsOf(
       takesAway: true,
     }
   }
+  if (update)
+    await assertRecovered(
+      records.filter((record) => !compared.has(record)),
+      remote,
+    )
   const warnings = await shortenedIdWarnings(records, compared, entryPages(into, remote))
   const notes: string[] = []
   // JSON that replaces its entries is taken as it is, and the collections of one file have fields of their own.
@@ -147,6 +152,19 @@ async function effectsOf(
     sentences: [...notes, ...effects.sentences, ...warnings],
     takesAway: effects.takesAway || warnings.length > 0,
   }
+}
+
+/**
+ * Asks the node, once for each glob, whether records without an entry can be taken for new.
+ * @throws SKERRY_IMPORT_BEFORE_RECOVERY
+ */
+async function assertRecovered(missing: readonly PathRecord[], remote: Remote): Promise<void> {
+  const byParent = new Map<string, PathRecord>()
+  for (const record of missing)
+    if (!isFresh(record))
+      byParent.set(record.path.slice(0, record.path.lastIndexOf('/') + 1), record)
+  for (const record of byParent.values())
+    await post(remote, withQuery('/_skerry/compare', { creates: record.path }), [record])
 }
 
 /**

@@ -12,6 +12,10 @@ interface Merged {
   readonly skipped?: readonly string[]
   /** How many of the entries stay deleted. */
   readonly deleted?: number
+  /** The paths of new entries that may have been deleted on purpose. */
+  readonly revived?: readonly string[]
+  /** The paths that `--skip-deleted` has left out for that reason. */
+  readonly leftOut?: readonly string[]
 }
 
 interface Sent {
@@ -41,6 +45,11 @@ export class ImportRequests {
   constructor(remote: Remote, target: string) {
     this.#remote = remote
     this.#target = target
+  }
+
+  /** Sends an empty request, to learn whether the node honours `skipDeleted`. Older ones ignore it. */
+  async skipsDeleted(): Promise<boolean> {
+    return (await this.#ask(new Uint8Array())).leftOut !== undefined
   }
 
   /** Uploads batches to the node in order, and yields each batch once stored. Stops at the first refused batch. */
@@ -118,6 +127,8 @@ export class ImportRequests {
       changed: first.changed + second.changed,
       deleted: (first.deleted ?? 0) + (second.deleted ?? 0),
       skipped: [...(first.skipped ?? []), ...(second.skipped ?? [])],
+      revived: [...(first.revived ?? []), ...(second.revived ?? [])],
+      leftOut: [...(first.leftOut ?? []), ...(second.leftOut ?? [])],
     }
   }
 

@@ -1,6 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { differencesOf } from '../../../core/differences.ts'
 import { skerryError } from '../../../core/errors.ts'
+import { naming } from '../../../core/errors/excerpt.ts'
 import { jsonKind } from '../../../core/json.ts'
 import {
   counterKeys,
@@ -12,9 +13,14 @@ import {
   versionIn,
 } from '../../../core/members/members.ts'
 import { scanData } from '../../../core/json-scan.ts'
+import { assertKey, EVERYTHING } from '../../../core/path.ts'
 import { fieldChecksum } from '../../../core/table/checksums.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
-import { assertMay } from '../../../server/access/access.ts'
+import { assertMay, type Principal } from '../../../server/access/access.ts'
+import { unseenPeers } from '../../../server/history/unseen.ts'
+import { targetQuery } from '../../../server/http/address.ts'
+import type { Links } from '../../../server/links/links.ts'
+import { single } from '../../../server/rest/query.ts'
 import { allowedBatch } from '../../../server/rest/batch.ts'
 import { bodyText, JSON_TYPE } from '../../../server/rest/body.ts'
 import type { State } from '../../../state/state.ts'
@@ -28,9 +34,11 @@ const SHOWN_CHARACTERS = 100
 const RECENT_VERSIONS = 5
 
 /** Adds `POST /_skerry/compare`, which tells what each `set` of a batch would do to its entry, and writes nothing. */
-export function compareRoute(app: FastifyInstance, state: State): void {
-  app.post('/_skerry/compare', { config: { access: 'within' } }, (request, reply) =>
-    app.capacity.scan(reply, async () => {
+export function compareRoute(app: FastifyInstance, state: State, links: Links): void {
+  app.post('/_skerry/compare', { config: { access: 'within' } }, async (request, reply) => {
+    const creates = single(targetQuery(request.raw.url!), 'creates')
+    if (creates !== undefined) await assertRecovered(creates, links, request.principal)
+    return app.capacity.scan(reply, async () => {
       const { principal, body } = request
       const records = allowedBatch(bodyText(body as Buffer | undefined), principal).map((write) => {
         if (write.op !== 'set') throw skerryError('BATCH_INVALID', 'only a set can be compared')
@@ -49,8 +57,18 @@ export function compareRoute(app: FastifyInstance, state: State): void {
       }
       await app.capacity.hold(reply, characters)
       return reply.type(JSON_TYPE).send(`[${texts.join()}]`)
-    }),
-  )
+    })
+  })
+}
+
+/** Refuses to take a path for unused while a peer may have entries of its glob that this node has lost. */
+async function assertRecovered(path: string, links: Links, principal: Principal): Promise<void> {
+  assertKey(path)
+  assertMay(principal, 'read', path)
+  const { unrecovered } = await unseenPeers(links, `${path.slice(0, path.lastIndexOf('/') + 1)}*`)
+  if (unrecovered.length === 0) return
+  const peers = principal.may('monitor', EVERYTHING) ? naming(unrecovered) : 'another node'
+  throw skerryError('IMPORT_BEFORE_RECOVERY', path, peers)
 }
 
 /** Compares data with an entry as read filters show it; null if there is none. */

@@ -15,6 +15,7 @@ import { assertMay, type Verb } from '../../../server/access/access.ts'
 import { type Access, type Demand, writerIn } from '../../../server/access/policy.ts'
 import { ImportOrder } from './import-order.ts'
 import { erasingCopies, membersJson, withExportedMembers } from './members.ts'
+import { possibleRevivals, predatesStart } from './revivals.ts'
 import { machineEnv } from '../../../server/machine/env.ts'
 import { targetQuery } from '../../../server/http/address.ts'
 import { single } from '../../../server/rest/query.ts'
@@ -75,9 +76,13 @@ export function transferRoutes(
   app.post<ImportRoute>('/_skerry/import', importing, async (request, reply) => {
     const merge = async (turn?: () => Promise<void>) => {
       const entries = importedBy(request, readOnly)
+      const skipsDeleted = isSkippingDeleted(request)
       await turn?.()
+      const revivals = await possibleRevivals(entries, store, new TimeSlice(machineEnv))
+      const leftOut = new Set(revivals.filter((each) => skipsDeleted && predatesStart(each, store)))
+      const revived = revivals.flatMap((each) => (leftOut.has(each) ? [] : each.path))
       const erasing = await erasingCopies(entries, store, machineEnv.hash)
-      const harmless = erasing.size > 0 ? entries.filter((each) => !erasing.has(each)) : entries
+      const harmless = entries.filter((each) => !erasing.has(each) && !leftOut.has(each))
       const changed = await imports.merge(harmless, writerIn(request))
       const skipped = Array.from(erasing, ({ path }) => path)
       const deleted = changed < harmless.length ? await countDeleted(harmless, store) : 0
@@ -85,6 +90,8 @@ export function transferRoutes(
         ...{ entries: entries.length, changed },
         ...(skipped.length > 0 && { skipped }),
         ...(deleted > 0 && { deleted }),
+        ...(revived.length > 0 && { revived }),
+        ...(skipsDeleted && { leftOut: Array.from(leftOut, ({ path }) => path) }),
       }
     }
     const place = request.headers[PLACE_HEADER]
@@ -92,6 +99,12 @@ export function transferRoutes(
     void reply.header(PLACE_HEADER, place)
     return order.run(place, reply.raw, merge)
   })
+}
+
+function isSkippingDeleted({ raw }: FastifyRequest): boolean {
+  const text = single(targetQuery(raw.url!), 'skipDeleted') ?? 'false'
+  if (text === 'true' || text === 'false') return text === 'true'
+  throw skerryError('REQUEST_INVALID', "'skipDeleted' must be true or false")
 }
 
 /** Counts the merged entries that have lost to a later delete. Whoever imports them may have meant to undo it. */
