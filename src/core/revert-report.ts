@@ -20,6 +20,8 @@ export interface RevertPage {
   readonly paths: readonly RevertedPath[]
   /** The number of further paths, at which an earlier revert has left nothing to do. */
   readonly alreadyReverted: number
+  /** The number of further paths at which only a revert wrote in the period. A node of 0.4.0 omits it. */
+  readonly onlyReverts?: number
   /** The globs of which this node may have evicted entries of the period. Those are not among the paths. */
   readonly evicted: readonly string[]
   readonly next?: string

@@ -41,6 +41,13 @@ export interface Uniqueness extends Pick<EntryStore, 'write' | 'deliver'> {
    * @throws SKERRY_VALUE_TAKEN, SKERRY_INDEX_UNAVAILABLE
    */
   claim(path: string, data: string): void
+  /**
+   * Frees the values of these paths for the rest of the current atomic write, so that entries can swap them. Must be
+   * called inside a `decide` callback, and the write must fail unless it then claims or deletes each path.
+   */
+  vacate(paths: readonly string[]): void
+  /** True if a path under the pattern may have a unique field. */
+  overlaps(pattern: string): boolean
   /** Lists the values of the unique fields in `data`, as JSON. */
   valuesIn(path: string, data: string): [pattern: string, field: string, value: string][]
 }

@@ -4,7 +4,10 @@ import { type Env, NS_PER_MS } from '../core/env.ts'
 import { SkerryError, skerryError } from '../core/errors.ts'
 import {
   assignmentsIn,
+  dataAfter,
   dotted,
+  hasRevertIn,
+  type HistoryBreak,
   isRevert,
   type Mistake,
   MemberTree,
@@ -16,10 +19,14 @@ import {
 } from '../core/members/members.ts'
 import { assertKey, intersect, isGlob, matches } from '../core/path.ts'
 import type { RevertedPath, RevertPage } from '../core/revert-report.ts'
+import { serial } from '../core/serial.ts'
 import { TimeSlice } from '../core/time-slice.ts'
-import type { Decide, Writer as Author } from '../store/store.ts'
+import type { Decide, Write, Writer as Author } from '../store/store.ts'
+import type { Uniqueness } from './indexes.ts'
 import type { StateOptions } from './options.ts'
 import type { HistoryReader } from './reads/history-reader.ts'
+import { Handovers, type PathGroups } from './revert/handovers.ts'
+import { loadRuns, saveRun, type StoredRun } from './revert/runs.ts'
 import type { Rules } from './rules/rules.ts'
 import type { CommitOptions } from './writes/commitment.ts'
 import type { Versions } from './writes/version.ts'
@@ -31,12 +38,17 @@ const PAGE_PATHS = 10_000
 const PAGE_CHARACTERS = 1024 * 1024
 
 /** The number and length of restorations from which they are committed together. */
-const GROUP_PATHS = 200
-const GROUP_CHARACTERS = 1024 * 1024
+const BATCH_GROUPS = 200
+const BATCH_CHARACTERS = 1024 * 1024
+
+/** Limit on the memory of paths that must be written atomically, and the estimate for each beyond its data. */
+const MAX_GROUP_CHARACTERS = 32 * 1024 * 1024
+const PLAN_OVERHEAD = 1000
 
 const HISTORY_PAGE = 100
 
 const OVERTAKEN = 'a later write has arrived meanwhile, or one that is dated in the future waits'
+const TAKEN_ADVICE = '. If that entry is a mistake too, revert it, and this one comes back'
 
 export interface RevertRequest extends Pick<CommitOptions, 'from'> {
   readonly pattern: string
@@ -54,14 +66,35 @@ interface ReverterParts {
   readonly rules: Rules
   readonly history: HistoryReader
   readonly versions: Versions
+  readonly uniqueness: Uniqueness | undefined
   readonly planner: Planner
   readonly writer: Writer
   readonly evictAfterMs: ReadonlyMap<string, number>
 }
 
-/** Takes back the writes of a period under a glob, path by path, and keeps all other writes. */
+/** A request, with what the node knows of its own past. */
+interface Context extends RevertRequest {
+  readonly runs: readonly StoredRun[]
+  readonly breaksAt: (path: string) => readonly HistoryBreak[]
+  readonly slice: TimeSlice
+}
+
+interface Planned {
+  /** The report if nothing is written. */
+  readonly left: RevertedPath
+  readonly current: Entry
+  readonly restoration: Restoration | undefined
+  readonly isShown: (field: string) => boolean
+  readonly characters: number
+}
+
+/** Takes back the writes of a period under a glob, and keeps all other writes. */
 export class Reverter {
   readonly #parts: ReverterParts
+  /** A page must know of all reverts before it. */
+  readonly #onePageAtATime = serial()
+  /** The groups of the latest unfinished revert, since finding them reads all its pages. */
+  #pending: { readonly id: string; readonly groups: PathGroups } | undefined
 
   constructor(parts: ReverterParts) {
     this.#parts = parts
@@ -70,37 +103,96 @@ export class Reverter {
   /** @throws SKERRY_HISTORY_UNAVAILABLE, SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED */
   async page(request: RevertRequest): Promise<RevertPage> {
     const { store, env, rules } = this.#parts
-    assertKey(request.pattern)
-    rules.assertOpen(request.pattern, 'read')
+    const { pattern, mistake, after, isDryRun } = request
+    assertKey(pattern)
+    rules.assertOpen(pattern, 'read')
     if (store.history === undefined) throw skerryError('HISTORY_UNAVAILABLE')
-    await store.catchUp?.()
-    const slice = new TimeSlice(env)
-    const candidates = await this.#changedSince(request, slice)
+    const now = () => store.nextStamp?.() ?? store.time()
+    return this.#onePageAtATime(async () => {
+      await store.catchUp?.()
+      const stored = await loadRuns(store)
+      const runs = stored.filter((run) => intersect(run.pattern, pattern) !== undefined)
+      const continued = runs.findLast(
+        (run) =>
+          after !== undefined &&
+          run.upTo === after &&
+          run.pattern === pattern &&
+          run.since === mistake.since &&
+          run.by === mistake.by,
+      )
+      const beganAt = continued?.beganAt ?? now()
+      const unknown = [{ kind: 'unknown', from: 0n, until: beganAt }] as const
+      const breaksAt = store.historyBreaks?.() ?? (() => unknown)
+      const page = await this.#page({ runs, breaksAt, slice: new TimeSlice(env), ...request })
+      if (isDryRun) return page
+      const hasRefusals =
+        continued?.hasRefusals === true || page.paths.some(({ outcome }) => outcome === 'refused')
+      const run = { pattern, beganAt, endedAt: now(), upTo: page.next, hasRefusals, ...mistake }
+      await saveRun(store, run, stored)
+      return page
+    })
+  }
+
+  async #page(context: Context): Promise<RevertPage> {
+    const { pattern, mistake, after, isDryRun } = context
+    const idAt = (path?: string) =>
+      [pattern, mistake.since, mistake.until, mistake.by, isDryRun, path].join('\n')
+    const groups =
+      this.#pending?.id === idAt(after) ? this.#pending.groups : await this.#groups(context)
+    const candidates = await this.#changedSince(context)
     const paths: RevertedPath[] = []
-    let [at, reported, alreadyReverted] = [0, 0, 0]
+    const counts = { alreadyReverted: 0, onlyReverts: 0 }
+    let [at, reported] = [0, 0]
     while (at < candidates.length && reported < PAGE_CHARACTERS) {
-      const group: (() => Promise<RevertedPath>)[] = []
+      const batch: Planned[][] = []
       let characters = 0
       while (
         at < candidates.length &&
-        group.length < GROUP_PATHS &&
-        characters < GROUP_CHARACTERS
+        batch.length < BATCH_GROUPS &&
+        characters < BATCH_CHARACTERS
       ) {
-        if (slice.isOver) await slice.next()
-        const planned = await this.#plan(candidates[at++]!, request)
-        if (planned === 'already-reverted') alreadyReverted++
-        else if (planned) {
-          group.push(planned.perform)
-          characters += planned.characters
-        }
+        const path = candidates[at++]!
+        const group = groups.get(path) ?? [path]
+        if (group[0] !== path) continue
+        const plans = await this.#planGroup(group, context, counts)
+        characters += plans.reduce((sum, plan) => sum + plan.characters, 0)
+        if (plans.length > 0) batch.push(plans)
       }
-      const done = await Promise.all(group.map((perform) => perform()))
-      paths.push(...done)
+      const done = (await Promise.all(batch.map((plans) => this.#perform(plans, context)))).flat()
+      for (const each of done) paths.push(each)
       reported += JSON.stringify(done).length
     }
-    const isLast = at === candidates.length && at < PAGE_PATHS
-    const page = { paths, alreadyReverted, evicted: this.#evictedSince(request) }
-    return isLast ? page : { ...page, next: candidates[at - 1]! }
+    const page = { paths, ...counts, evicted: this.#evictedSince(context) }
+    const next = at === candidates.length && at < PAGE_PATHS ? undefined : candidates[at - 1]
+    this.#pending = next === undefined ? undefined : { id: idAt(next), groups }
+    return next === undefined ? page : { ...page, next }
+  }
+
+  /** Finds the paths that hand unique values to each other, across all pages. */
+  async #groups(context: Context): Promise<PathGroups> {
+    const { uniqueness, env } = this.#parts
+    if (!uniqueness?.overlaps(context.pattern)) return new Map()
+    const handovers = new Handovers()
+    let after: string | undefined
+    do {
+      const paths = await this.#changedSince({ ...context, after })
+      for (const path of paths.filter((each) => uniqueness.overlaps(each))) {
+        const examined = await this.#examine(path, context, true)
+        if (examined === undefined) continue
+        const { history, current, restoration, caveats, isAffected } = examined
+        const valuesIn = (data?: string | null) =>
+          data ? uniqueness.valuesIn(path, data).map((value) => env.hash(value.join('\n'))) : []
+        // A deleted entry that can't come back still protects the copy that has its values.
+        const wanted =
+          !restoration && caveats.includes('no-earlier-version')
+            ? history.versions.findLast(({ entry }) => entry.data !== null)?.entry.data
+            : dataAfter(history, restoration)
+        if (wanted !== current.data)
+          handovers.add(path, valuesIn(current.data), valuesIn(wanted), isAffected)
+      }
+      after = paths[PAGE_PATHS - 1]
+    } while (after !== undefined)
+    return handovers.groups()
   }
 
   /** Lists the globs of which entries may have been evicted, with their history, after the mistake changed them. */
@@ -114,14 +206,19 @@ export class Reverter {
   }
 
   /** Lists the next paths, in order, that were written or deleted since the mistake began. */
-  async #changedSince({ pattern, mistake, after = '' }: RevertRequest, slice: TimeSlice) {
-    const { store } = this.#parts
+  async #changedSince({ pattern, mistake, after = '', runs, slice }: Context) {
+    const { store, uniqueness } = this.#parts
+    // An entry that an earlier revert could not restore may get its unique value back now.
+    const refused = uniqueness?.overlaps(pattern) ? runs.filter((run) => run.hasRefusals) : []
+    const since = refused.reduce(
+      (first, run) => (run.since < first ? run.since : first),
+      mistake.since,
+    )
     if (!isGlob(pattern)) return [pattern]
     let paths: string[] = []
     const first = () => [...new Set(paths)].sort().slice(0, PAGE_PATHS)
     const see = (path: string, stamp: bigint): void => {
-      if (stamp >= mistake.since && path > after && paths.push(path) > 2 * PAGE_PATHS)
-        paths = first()
+      if (stamp >= since && path > after && paths.push(path) > 2 * PAGE_PATHS) paths = first()
     }
     await store.visit(pattern, (entry) => see(entry.path, stampOf(entry)), slice)
     // Until then, the entries of a large delete by glob are neither visible nor among the deletions.
@@ -135,64 +232,120 @@ export class Reverter {
     return first()
   }
 
-  /** Returns undefined if the mistake has not touched the path, or if read filters hide it. */
-  async #plan(path: string, request: RevertRequest) {
-    const history = await this.#historyOf(path, request.mistake)
+  /** Reads the history of a path, and works out its revert. Returns undefined if the path has no version. */
+  async #examine(
+    path: string,
+    { mistake, runs: all, breaksAt, slice }: Context,
+    finishesRuns: boolean,
+  ) {
+    if (slice.isOver) await slice.next()
+    const runs = all.filter(({ pattern, upTo = path }) => path <= upTo && matches(pattern, path))
+    const history = { breaks: breaksAt(path), ...(await this.#historyOf(path, mistake, runs)) }
     const current = history.versions.at(-1)?.entry
-    if (current === undefined) return undefined
-    const { restoration, isAffected, ...found } = planRevert(
-      history,
-      request.mistake,
-      this.#parts.store.nodeId,
-    )
-    const isSettled = restoration === undefined && found.caveats.length === 0
-    if (isSettled && !isAffected) return undefined
-    const isShown = await this.#shownFields(path)
-    if (isShown === undefined) return undefined
-    if (isSettled) return 'already-reverted'
-    const left = { path, outcome: 'left', fields: [], numbers: [], ...found } as const
-    const perform = async (): Promise<RevertedPath> => {
-      const done = restoration ? await this.#restore(left, current, restoration, request) : left
-      const [fields, numbers, uncertain] = [done.fields, done.numbers, done.uncertain].map(
-        (names) => names.filter(isShown),
-      )
-      return { ...done, fields: fields!, numbers: numbers!, uncertain: uncertain! }
-    }
-    const values = [
-      restoration?.whole?.data,
-      ...(restoration?.fields ?? []).map((one) => one.value),
-    ]
-    const characters = values.reduce((sum, value) => sum + (value?.length ?? 0), 0)
-    return { perform, characters: characters + (current.data?.length ?? 0) }
+    const options = { nodeId: this.#parts.store.nodeId, runs, finishesRuns }
+    return current && { history, current, ...planRevert(history, mistake, options) }
   }
 
-  async #restore(
-    left: RevertedPath,
-    current: Entry,
-    restoration: Restoration,
-    { isDryRun, reverter: by, from }: RevertRequest,
-  ): Promise<RevertedPath> {
-    const { planner, writer, versions } = this.#parts
-    const { path } = left
-    let done: RevertedPath = { ...left, outcome: 'refused', error: OVERTAKEN }
-    const decide: Decide = (held, _isDamaged, _isDeferred, restored) => {
-      // An edit since the plan would be deleted with the entry.
-      if (restored!.data === null) versions.assert(path, held, { ifMatch: versions.of(current) })
-      const data = planner.admit(restored!, by, held)
-      done = reportOf(left, restoration, held, restored!)
-      return isDryRun ? undefined : data
+  /** Plans the paths that need a write or a report, and counts the others. Leaves out those that read filters hide. */
+  async #planGroup(
+    group: readonly string[],
+    context: Context,
+    counts: Record<'alreadyReverted' | 'onlyReverts', number>,
+  ): Promise<Planned[]> {
+    const plans: Planned[] = []
+    let total = 0
+    for (const path of group) {
+      const examined = await this.#examine(path, context, group.length > 1)
+      if (examined === undefined) continue
+      const { history, current, restoration, isAffected, caveats, uncertain } = examined
+      const isSettled = restoration === undefined && caveats.length + uncertain.length === 0
+      if (
+        isSettled &&
+        !isAffected &&
+        !hasRevertIn(history, context.mistake, this.#parts.store.nodeId)
+      )
+        continue
+      const isShown = await this.#shownFields(path)
+      if (isShown === undefined) continue
+      if (isSettled) {
+        counts[isAffected ? 'alreadyReverted' : 'onlyReverts']++
+        continue
+      }
+      const values = [
+        current.data,
+        restoration?.whole?.data,
+        ...(restoration?.fields ?? []).map((one) => one.value),
+      ]
+      const characters = values.reduce((sum, value) => sum + (value?.length ?? 0), 0)
+      const left = { path, outcome: 'left', fields: [], numbers: [], caveats, uncertain } as const
+      if ((total += characters + PLAN_OVERHEAD) > MAX_GROUP_CHARACTERS && group.length > 1) {
+        const error = `it exchanges unique values with ${group.length - 1} entries, too many for one commit, so all of them stay; restart the node without that unique field, and revert again`
+        const refused = { ...left, outcome: 'refused', error } as const
+        return [{ left: refused, current, restoration: undefined, isShown, characters }]
+      }
+      plans.push({ left, current, restoration, isShown, characters })
     }
+    return plans
+  }
+
+  async #perform(plans: readonly Planned[], request: RevertRequest): Promise<RevertedPath[]> {
+    const blocking = plans.find(({ restoration }) => restoration === undefined)
+    const done = blocking
+      ? refusalsOf(plans, blocking, undefined)
+      : await this.#restore(plans, request)
+    return done.map((report, at) => {
+      const shown = (names: readonly string[]) => names.filter(plans[at]!.isShown)
+      const { fields, numbers, uncertain } = report
+      return {
+        ...report,
+        fields: shown(fields),
+        numbers: shown(numbers),
+        uncertain: shown(uncertain),
+      }
+    })
+  }
+
+  /** Writes the restorations of a group, all or none. */
+  async #restore(
+    plans: readonly Planned[],
+    { isDryRun, reverter: by, from }: RevertRequest,
+  ): Promise<RevertedPath[]> {
+    const { planner, writer, versions, uniqueness } = this.#parts
+    const done: RevertedPath[] = []
+    // The store skips a write that is overtaken, without calling its `decide`.
+    const assertDone = (count: number): undefined => {
+      if (done.length < count) throw new SkerryError('SKERRY_PRECONDITION_FAILED', 412, OVERTAKEN)
+    }
+    const writes = plans.map(({ left, current, restoration }, at): Write => {
+      const { path } = left
+      const decide: Decide = (held, _isDamaged, _isDeferred, restored) => {
+        assertDone(at)
+        if (at === 0 && plans.length > 1) uniqueness!.vacate(plans.map((plan) => plan.left.path))
+        // An edit since the plan would be deleted with the entry.
+        if (restored!.data === null) versions.assert(path, held, { ifMatch: versions.of(current) })
+        const data = planner.admit(restored!, by, held)
+        done[at] = reportOf(left, restoration!, held, restored!)
+        return isDryRun ? undefined : data
+      }
+      return { path, decide, restoration: restoration!, by, caller: from?.caller }
+    })
+    writes.push({ path: writes[0]!.path, decide: () => assertDone(plans.length) })
     try {
-      await writer.performPlanned([{ path, decide, restoration, by, caller: from?.caller }], from)
+      await writer.performPlanned(writes, from)
       return done
     } catch (error) {
       if (!(error instanceof SkerryError) || error.status >= 500) throw error
-      return { ...left, outcome: 'refused', error: error.message }
+      const advice = error.code === 'SKERRY_VALUE_TAKEN' ? TAKEN_ADVICE : ''
+      return refusalsOf(plans, plans[done.length] ?? plans[0]!, error.message + advice)
     }
   }
 
-  /** Reads the versions of a path back to one from before the mistake. */
-  async #historyOf(path: string, { since }: Mistake): Promise<PathHistory> {
+  /** Reads the versions of a path back to one from before the mistake, and before the reverted writes that it meets. */
+  async #historyOf(
+    path: string,
+    { since }: Mistake,
+    runs: readonly Mistake[],
+  ): Promise<Omit<PathHistory, 'breaks'>> {
     const { store } = this.#parts
     const history: PastVersion[] = []
     let range: { limit: number; before?: number } = { limit: HISTORY_PAGE }
@@ -200,8 +353,13 @@ export class Reverter {
     const take = (version: PastVersion): void => {
       history.push(version)
       // What an earlier revert has written may have to be worked out again.
-      for (const write of assignmentsIn(version.entry).filter(isRevert))
-        if (write.stamp <= start) start = write.stamp - 1n
+      for (const write of assignmentsIn(version.entry))
+        if (
+          write.stamp <= start &&
+          (isRevert(write) ||
+            runs.some((run) => write.stamp >= run.since && write.stamp <= run.until))
+        )
+          start = write.stamp - 1n
     }
     for (;;) {
       const { current, versions, next } = await store.history!(path, range)
@@ -231,6 +389,20 @@ export class Reverter {
     const isShown = (name: string) => trees.some((tree) => tree.has(name.replaceAll('.', '\n')))
     return versions.length === 0 ? undefined : isShown
   }
+}
+
+/** Reports a group that stays as it is because of one path. Without an error, that path's caveats say why. */
+function refusalsOf(
+  plans: readonly Planned[],
+  cause: Planned,
+  error: string | undefined,
+): RevertedPath[] {
+  const linked = `it exchanges unique values with '${cause.left.path}', which can't be reverted`
+  return plans.map((plan) =>
+    plan.restoration
+      ? { ...plan.left, outcome: 'refused', error: plan === cause ? error! : linked }
+      : plan.left,
+  )
 }
 
 function reportOf(

@@ -1,4 +1,5 @@
 import type { Entry } from '../core/entry.ts'
+import type { HistoryBreak } from '../core/members/members.ts'
 
 /** A version in a path's history: overwritten, or the loser of a conflict. */
 export interface KeptVersion {
@@ -48,6 +49,8 @@ export interface Deletion {
 export interface HistoryStore {
   /** Reads earlier versions of a path. Absent if the store has no history support. */
   history?(path: string, range: HistoryRange): Promise<HistoryPage>
+  /** Returns a function that lists the periods of which a path's history may lack versions. */
+  historyBreaks?(): (path: string) => readonly HistoryBreak[]
   /** All deletions that the store remembers, in no particular order. A large delete by glob adds its own by degrees. */
   deletions?(): AsyncIterable<readonly Deletion[]>
   /** Waits until `deletions` has those of all deletes so far. Resolves to false if their tombstones can't be written. */

@@ -1,7 +1,7 @@
 import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
-import { intersect } from '../core/path.ts'
+import { EVERYTHING, intersect } from '../core/path.ts'
 import { TimeSlice } from '../core/time-slice.ts'
 import { Archive, deletionsIn } from './archive/archive.ts'
 import { NO_HISTORY } from './archive/policy.ts'
@@ -406,6 +406,10 @@ export class LocalStore implements port.Store {
     return this.#archive.page(path, await this.pages.settled(path), range)
   }
 
+  historyBreaks() {
+    return this.#archive.breaks()
+  }
+
   deletions() {
     return deletionsIn(this.#engine)
   }
@@ -466,6 +470,8 @@ export class LocalStore implements port.Store {
     const identity = begin(this.#env, this.#identity, group.seq + 1)
     group.epoch = identity.epoch
     group.keep({ key: layout.IDENTITY_KEY, value: identities.packIdentity(identity) })
+    if (begin === identities.rewound)
+      this.#archive.recordLoss(group, EVERYTHING, this.lastStampAtStart)
     this.#ledger.endEpoch(group, identity.acknowledgedTo)
     group.afterwards(() => (this.#identity = identity))
   }

@@ -1,5 +1,6 @@
 import { entryTuple, pack, readEntry, unpack } from '../../src/core/codec.ts'
 import type { Entry } from '../../src/core/entry.ts'
+import { Indexes, type IndexOptions } from '../../src/features/indexes/indexes.ts'
 import type { StateOptions } from '../../src/state/options.ts'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 import { State } from '../../src/state/state.ts'
@@ -11,10 +12,15 @@ import { VirtualEnv } from '../../src/testing/env.ts'
 export const PATH = 'stock/lamp'
 
 /** A node without links that merges `stock/*`; tests carry its versions by hand. */
-export async function shop(nodeId: string, env: VirtualEnv, options: Partial<StateOptions> = {}) {
+export async function shop(
+  nodeId: string,
+  env: VirtualEnv,
+  { unique, ...options }: Partial<StateOptions> & Pick<IndexOptions, 'unique'> = {},
+) {
   const history = new HistoryRetention(options.history ?? {}, {})
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId, history })
-  const state = new State({ store, env, merge: ['stock/*'], ...options })
+  const indexes = unique && new Indexes({ store, env, unique })
+  const state = new State({ store, env, indexes, merge: ['stock/*'], ...options })
   return {
     store,
     state,

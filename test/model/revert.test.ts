@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
+import { hasFailed } from '../../src/cli/data/revert.ts'
 import { entryTuple, pack, readEntry, unpack } from '../../src/core/codec.ts'
-import { membersFault } from '../../src/core/members/members.ts'
+import { membersFault, type Mistake } from '../../src/core/members/members.ts'
 import type { RevertedPath } from '../../src/core/revert-report.ts'
 import type { WriteRequest } from '../../src/state/writes/writing.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
@@ -144,7 +145,8 @@ const ALL = ['add', 'add', 'add', 'add', 'patch', 'patch', 'patch', 'set', 'dele
 
 /**
  * Lists the right writes that a later mistake has overtaken, and of which the office's history can have no trace: they
- * were not delivered, or the mistake wrote the same value, so that they lost nothing.
+ * were not delivered, or the mistake wrote the same value, so that they lost nothing. Nor is it a conflict if a patch
+ * sets a counter after an addition.
  */
 function overtaken(writes: readonly Made[], office: Shop): Made[] {
   const arrival = ({ arrivals }: Made) => arrivals.get(office) ?? Infinity
@@ -157,8 +159,16 @@ function overtaken(writes: readonly Made[], office: Shop): Made[] {
           (later) =>
             later.isMistake &&
             arrival(later) <= arrival(write) &&
-            (!write.isDelivered || shareValue(write, later)),
+            (!write.isDelivered || shareValue(write, later) || resetsCounter(later, write)),
         ),
+  )
+}
+
+function resetsCounter(patch: Made, addition: Made): boolean {
+  return (
+    patch.op === 'patch' &&
+    addition.op === 'add' &&
+    Object.keys(addition.data).some((name) => name in patch.data)
   )
 }
 
@@ -175,7 +185,55 @@ function isNamed({ outcome, caveats }: RevertedPath): boolean {
   return outcome === 'refused' || caveats.some((caveat) => !harmless.includes(caveat))
 }
 
-async function run(seed: number, tally: { exact: number; excused: number }): Promise<void> {
+/** Reverts a period, and checks that a dry run foretells the report and that a second run writes nothing. */
+async function revert(
+  office: Shop,
+  mistake: Mistake,
+  seed: number,
+): Promise<readonly RevertedPath[]> {
+  const page = async (isDryRun = false) =>
+    (await office.state.parts.reverter.page({ pattern: 'stock/*', mistake, isDryRun })).paths
+  const before = office.store.seq
+  const preview = await page(true)
+  expect(office.store.seq).toBe(before)
+  const report = await page()
+  expect(report, `the dry run of seed ${seed}`).toEqual(preview)
+  const after = office.store.seq
+  await page()
+  expect(office.store.seq, `a second run of seed ${seed}`).toBe(after)
+  return report
+}
+
+/** Puts periods in a random order. If no right write lies between them, one over all may replace the last. */
+function inAnyOrder(fleet: Fleet, periods: readonly Mistake[], mayJoin: boolean): Mistake[] {
+  const rest = [...periods]
+  const order = periods.map(() => rest.splice(Math.floor(fleet.random() * rest.length), 1)[0]!)
+  const all = { ...periods[0]!, until: periods.at(-1)!.until }
+  return mayJoin && fleet.random() < 0.3 ? [...order.slice(0, -1), all] : order
+}
+
+/** Joins what several reverts have said of one path. */
+function saidOf(reports: readonly RevertedPath[], path: string): RevertedPath | undefined {
+  const all = reports.filter((each) => each.path === path)
+  const main =
+    all.find(({ outcome }) => outcome === 'refused') ??
+    all.find(({ outcome }) => outcome !== 'left') ??
+    all[0]
+  return (
+    main && {
+      ...main,
+      caveats: all.flatMap(({ caveats }) => caveats),
+      uncertain: all.flatMap(({ uncertain }) => uncertain),
+    }
+  )
+}
+
+interface Tally {
+  exact: number
+  excused: number
+}
+
+async function run(seed: number, mistakes: number, tally: Tally): Promise<void> {
   const fleet = new Fleet(seed)
   const { env } = fleet
   const versions = fleet.pick([50, 50, 50, 2])
@@ -187,28 +245,23 @@ async function run(seed: number, tally: { exact: number; excused: number }): Pro
   await fleet.sync()
   const [chance, by] = [fleet.pick([1, 0.5, 0.1]), fleet.pick(['temp', undefined])]
   await fleet.play(ALL, chance)
-  env.advance(1000)
-  const since = office.store.time()
-  await fleet.play(by ? ALL : ['add'], chance, fleet.pick([[office], fleet.nodes]))
-  const until = office.store.time() + 1000n
-  await fleet.play(ALL, chance)
+  const periods: Mistake[] = []
+  while (periods.length < mistakes) {
+    env.advance(1000)
+    const since = office.store.time()
+    await fleet.play(by ? ALL : ['add'], chance, fleet.pick([[office], fleet.nodes]))
+    periods.push({ since, until: office.store.time() + 1000n, by })
+    await fleet.play(ALL, chance)
+  }
   for (const { isMistake, arrivals } of fleet.writes)
     if (isMistake && !arrivals.has(office)) await fleet.send([...arrivals.keys()][0]!, office)
 
-  env.advance(1000)
-  const revert = async (isDryRun = false) => {
-    const request = { pattern: 'stock/*', mistake: { since, until, by }, isDryRun }
-    return (await office.state.parts.reverter.page(request)).paths
+  const reports: RevertedPath[] = []
+  for (const period of inAnyOrder(fleet, periods, by !== undefined)) {
+    env.advance(1000)
+    reports.push(...(await revert(office, period, seed)))
   }
-  const before = office.store.seq
-  const preview = await revert(true)
-  expect(office.store.seq).toBe(before)
-  const report = await revert()
-  expect(report).toEqual(preview)
   fleet.isReverted = true
-  const after = office.store.seq
-  await revert()
-  expect(office.store.seq, 'a second run').toBe(after)
   await fleet.play(ALL, chance)
   await fleet.sync()
   await fleet.sync()
@@ -218,8 +271,8 @@ async function run(seed: number, tally: { exact: number; excused: number }): Pro
     const [entry, ...copies] = fleet.nodes.map(({ store }) => store.readNow(path))
     for (const copy of copies) expect(copy?.data).toBe(entry?.data)
     const [actual, expected] = [entry && (JSON.parse(entry.data!) as Data), withoutMistakes(writes)]
-    const said = report.find((each) => each.path === path)
-    const story = JSON.stringify({ seed, path, actual, expected, said, writes }, null, 1)
+    const said = saidOf(reports, path)
+    const story = JSON.stringify({ seed, path, actual, expected, said, writes })
     if (isDeepStrictEqual(actual, expected)) {
       if (said && said.outcome !== 'left') tally.exact++
       const isKept = writes.slice(1).every(({ op, isMistake }) => isMistake || op in FORMS)
@@ -244,9 +297,97 @@ async function run(seed: number, tally: { exact: number; excused: number }): Pro
   }
 }
 
-test('a revert leaves what would be there without the mistake, or names the difference', async () => {
+/** One node keeps articles with barcodes. Mistakes import them again under any id, and swap barcodes and prices. */
+async function runList(
+  seed: number,
+  { versions, isUnique }: { versions: number; isUnique: boolean },
+  tally: Tally,
+): Promise<void> {
+  const fleet = new Fleet(seed)
+  const office = await shop('office', fleet.env, {
+    history: { '**': versions },
+    unique: isUnique ? { 'stock/*': ['code'] } : {},
+  })
+  const paths = [...'abcdef'].map((id) => `stock/${id}`)
+  const read = (path: string) =>
+    JSON.parse(office.store.readNow(path)?.data ?? 'null') as Data | null
+  const patch = (path: string, data: Data) =>
+    office.state.patch(path, JSON.stringify(data), { form: 'merge-patch' })
+  const codes = () => paths.flatMap((path) => read(path)?.['code'] ?? []).sort()
+  for (const code of [0, 1, 2, 3])
+    await office.state.set(paths[code]!, JSON.stringify({ code, cents: 0 }))
+  const right = paths.map(read)
+  const periods: Mistake[] = []
+  for (let left = fleet.pick([1, 2, 2, 3]); left > 0; left--) {
+    fleet.env.advance(1000)
+    const since = office.store.time()
+    for (let steps = fleet.pick([1, 2, 3]); steps > 0; steps--) {
+      const [from, to, cents] = [
+        fleet.pick(paths.filter(read)),
+        fleet.pick(paths),
+        office.store.seq,
+      ]
+      const [code, other] = [read(from)!['code']!, read(to)]
+      if (fleet.random() < 0.2) await patch(from, { cents })
+      else if (other && from !== to) {
+        await patch(from, { code: null })
+        await patch(to, { code })
+        await patch(from, { code: other['code']! })
+      } else {
+        await office.state.delete(from)
+        fleet.env.advance(1)
+        await office.state.set(to, JSON.stringify({ code, cents }))
+      }
+      fleet.env.advance(1)
+    }
+    periods.push({ since, until: office.store.time() })
+  }
+
+  const [wrong, reports] = [paths.map(read), [] as RevertedPath[]]
+  for (const period of inAnyOrder(fleet, periods, true)) {
+    fleet.env.advance(1000)
+    reports.push(...(await revert(office, period, seed)))
+    if (isUnique) expect(codes(), `seed ${seed}`).toEqual([...new Set(codes())])
+  }
+  const story = JSON.stringify({ seed, wrong, actual: paths.map(read), reports })
+  if (versions === 0) expect(paths.map(read), story).toEqual(wrong)
+  if (versions > 2) expect(paths.map(read), story).toEqual(right)
+  for (const [at, path] of paths.entries()) {
+    const isExact = isDeepStrictEqual(read(path), right[at])
+    tally[isExact ? 'exact' : 'excused']++
+    if (!isExact)
+      expect(
+        reports.filter(hasFailed).map((each) => each.path),
+        story,
+      ).toContain(path)
+  }
+}
+
+async function tallyOf(play: (seed: number, tally: Tally) => Promise<void>): Promise<Tally> {
   const tally = { exact: 0, excused: 0 }
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) await run(seed, tally)
-  // A revert that only made excuses would pass the rest.
-  if (RUNS >= 100) expect(tally.exact).toBeGreaterThan(3 * tally.excused)
-}, 600_000)
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) await play(seed, tally)
+  return tally
+}
+
+test.each([1, 2])(
+  'reverts of %i mistakes leave what would be there without them, or name the difference',
+  async (mistakes) => {
+    const { exact, excused } = await tallyOf((seed, tally) => run(seed, mistakes, tally))
+    // A revert that only made excuses would pass the rest. Each mistake is a chance for one.
+    if (RUNS >= 100) expect(exact).toBeGreaterThan((3 * excused) / mistakes)
+  },
+  600_000,
+)
+
+test.each([
+  { versions: 50, isUnique: false },
+  { versions: 50, isUnique: true },
+  { versions: 2, isUnique: true },
+  { versions: 0, isUnique: false },
+])(
+  'reverts in any order bring a list back, or fail at each path that differs: %o',
+  async (options) => {
+    await tallyOf((seed, tally) => runList(seed, options, tally))
+  },
+  600_000,
+)

@@ -33,8 +33,14 @@ interface Report extends Omit<RevertPage, 'next'>, UnseenPeers {
 const NOTHING_FOUND =
   "No write matches. Compare the glob, the times and any --by with 'skerry history --since'."
 
+const WAY_BACK =
+  "A revert is never reverted. To get the earlier versions back, find the paths with 'skerry history GLOB --since TIME', list the versions with 'skerry history PATH', and run 'skerry history PATH --restore VERSION' with the one before the revert."
+
 const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
-  'no-earlier-version': 'the history lacks the version before the change; take it from a backup',
+  'no-earlier-version':
+    'the history lacks the version before the change, or began too late to show that there was none; revert at a node that has the history, such as the leader, or use a backup',
+  'other-revert':
+    "this revert can't be combined with an earlier one, so a wrong value may remain; check 'skerry history PATH', and --restore the right version",
   'history-gap':
     "this node was restored, so the values are those of the backup, and may be outdated; compare with 'skerry history' at another node, best before you revert",
   'author-unknown': 'the history does not say who wrote it whole; try without --by',
@@ -98,7 +104,11 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
   const isPartial = report.evicted.length + report.unrecovered.length > 0
   const isEmpty = report.paths.length + report.alreadyReverted === 0
   if (report.userId !== undefined) warnOfUserId(by!, report.userId)
-  else if (isEmpty) writeErr(`${NOTHING_FOUND}\n`)
+  else if (isEmpty && !report.onlyReverts) writeErr(`${NOTHING_FOUND}\n`)
+  if (report.onlyReverts)
+    writeErr(
+      `At ${count(report.onlyReverts, 'path')}, the period holds only a revert. ${WAY_BACK}\n`,
+    )
   if (isEmpty || report.paths.some(hasFailed) || isMisspelled(report) || isPartial)
     process.exitCode = 1
 }
@@ -126,7 +136,7 @@ function untilOf(text: string): string {
 async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<Report> {
   const paths: RevertedPath[] = []
   let first: UnseenPeers | undefined
-  let alreadyReverted = 0
+  let [alreadyReverted, onlyReverts] = [0, 0]
   let page: (RevertPage & Report) | undefined
   do {
     const body = JSON.stringify({
@@ -145,19 +155,21 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
     paths.push(...page.paths)
     first ??= page
     alreadyReverted += page.alreadyReverted
+    onlyReverts += page.onlyReverts ?? 0
   } while (page.next !== undefined)
   const { evicted, until, userId } = page
   const { unrecovered, unconfirmed } = first
-  return { paths, alreadyReverted, evicted, unrecovered, unconfirmed, until, userId }
+  return { paths, alreadyReverted, onlyReverts, evicted, unrecovered, unconfirmed, until, userId }
 }
 
 function isWritten({ outcome }: RevertedPath): boolean {
   return outcome !== 'left' && outcome !== 'refused'
 }
 
-function hasFailed({ outcome, caveats }: RevertedPath): boolean {
+/** True if the path makes the command exit with 1. */
+export function hasFailed({ outcome, caveats }: RevertedPath): boolean {
   const isUnknown = caveats.some((caveat) =>
-    ['no-earlier-version', 'history-gap', 'author-unknown'].includes(caveat),
+    ['no-earlier-version', 'history-gap', 'author-unknown', 'other-revert'].includes(caveat),
   )
   return outcome === 'refused' || isUnknown
 }

@@ -11,13 +11,9 @@ export { Preview } from './preview.ts'
 export { EntryWriter, type Outcome, restampedMembers } from './writing.ts'
 
 // Take back a mistake.
-export {
-  type Caveat,
-  type Mistake,
-  type PastVersion,
-  type PathHistory,
-  planRevert,
-} from './mistake.ts'
+export type { Caveat } from './mistake.ts'
+export type { HistoryBreak, Mistake, PastVersion, PathHistory } from './path-history.ts'
+export { dataAfter, hasRevertIn, planRevert, type RevertRun } from './revert-order.ts'
 export type { Restoration } from './restoration.ts'
 
 // Keep counts exact: recount after a late stocktake, and find retries.

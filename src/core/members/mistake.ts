@@ -2,22 +2,25 @@ import { isWrittenBy } from '../author.ts'
 import { tombstone } from '../entry.ts'
 import type { Version } from './encoding/paged.ts'
 import { versionIn } from './entries.ts'
+import {
+  type HistoryBreak,
+  idOf,
+  isCreation,
+  isExactlyBy,
+  isInPeriod,
+  isLostDelivery,
+  type Mistake,
+  type PastVersion,
+  type PathHistory,
+  type PathWrites,
+} from './path-history.ts'
 import { assignmentsIn } from './reading.ts'
 import type { Restoration } from './restoration.ts'
-import type { Signature } from './rule/tally.ts'
 import { dotted, isObject, wayTo } from './rule/tree.ts'
-import { isRevert, lastAssignment, lastWrite, type Stamped, type Whole } from './rule/writes.ts'
-import { type SeenVersion, Timeline } from './timeline.ts'
+import { isRevert, isRevertOf, lastAssignment, type Stamped, type Whole } from './rule/writes.ts'
+import { Timeline } from './timeline.ts'
 
-// Selects the writes of a mistake in the history of one path, and decides what replaces those that still stand.
-
-/** The writes to take back: those between two stamps, both included. Additions and reverts are never among them. */
-export interface Mistake {
-  readonly since: bigint
-  readonly until: bigint
-  /** Only the writes of this person. Default: of anybody. */
-  readonly by?: string | undefined
-}
+// Decides what replaces the writes of a mistake that still stand at one path.
 
 /** The reasons why a path may differ from what it would be without the mistake. */
 export type Caveat =
@@ -31,20 +34,7 @@ export type Caveat =
   | 'written-again'
   | 'made-elsewhere'
   | 'offline-edit-lost'
-
-export interface PastVersion extends SeenVersion {
-  /** When it entered the history; undefined for the current version. */
-  readonly keptAt?: bigint | undefined
-  /** Set if the history may lack versions between this one and that timestamp. */
-  readonly gapUntil?: bigint | undefined
-}
-
-export interface PathHistory {
-  /** Oldest first; the last is the current one. */
-  readonly versions: readonly PastVersion[]
-  /** True if there were older ones. */
-  readonly isTrimmed: boolean
-}
+  | 'other-revert'
 
 export interface RevertPlan {
   /** Undefined if there is nothing to write. */
@@ -56,45 +46,60 @@ export interface RevertPlan {
   readonly isAffected: boolean
 }
 
-export function planRevert(history: PathHistory, mistake: Mistake, nodeId: string): RevertPlan {
-  return new Planning(history, mistake, nodeId).plan()
+/** What a plan takes back beside its own mistake. */
+export interface Extension {
+  /** The ids of further writes: those of other periods, and reverts to work out again. */
+  readonly ids: ReadonlySet<string>
+  /** The periods of earlier reverts in which the path was written. */
+  readonly periods: readonly Mistake[]
+}
+
+export function planMistake(
+  history: PathHistory,
+  writes: PathWrites,
+  mistake: Mistake,
+  extension: Extension = { ids: new Set(), periods: [] },
+): RevertPlan {
+  return new Planning(history, writes, mistake, extension).plan()
 }
 
 class Planning {
   readonly #mistake: Mistake
-  readonly #nodeId: string
+  readonly #extension: Extension
+  readonly #writes: PathWrites
+  readonly #breaks: PathHistory['breaks']
   readonly #versions: readonly Version[]
   readonly #current: Version
   readonly #timeline: Timeline
-  /** The authors of whole writes. A version with later changes has only their origins. */
-  readonly #authors = new Map<string, Signature>()
   readonly #caveats = new Set<Caveat>()
   readonly #hasLostEdit: boolean
   readonly #stampsInGaps: ReadonlySet<bigint>
   #isAffected = false
+  /** True if the mistake seems to have created the entry, which stays all the same. */
+  #isSpared = false
 
-  constructor({ versions: history, isTrimmed }: PathHistory, mistake: Mistake, nodeId: string) {
+  constructor(
+    { versions: history, isTrimmed, breaks }: PathHistory,
+    writes: PathWrites,
+    mistake: Mistake,
+    extension: Extension,
+  ) {
     this.#mistake = mistake
-    this.#nodeId = nodeId
-    for (const { entry } of history) {
-      const version = versionIn(entry)
-      const { whole } = version
-      if (whole.instead === null) this.#authors.set(idOf(whole), whole.author)
-      else if (lastWrite(version) === whole)
-        this.#authors.set(idOf(whole), { ...whole.author, by: entry.by, via: entry.via })
-    }
+    this.#extension = extension
+    this.#writes = writes
+    this.#breaks = breaks
     this.#hasLostEdit = history.some((each) => {
       if (!isLostDelivery(each) || each.keptAt! < mistake.since) return false
       const { whole } = versionIn(each.entry)
       const isSelected =
-        this.#isInPeriod(whole) &&
+        isInPeriod(this.#mistake, whole) &&
         (mistake.by === undefined || isExactlyBy(whole.author, mistake.by))
       return whole.stamp <= mistake.until && !isSelected
     })
     this.#stampsInGaps = stampsInGaps(history)
     const seen = history.filter((each) => !isLostDelivery(each))
     const { entry: oldest } = seen[0]!
-    if (isCreation(versionIn(oldest).whole))
+    if (!isTrimmed && isCreation(versionIn(oldest).whole))
       seen.unshift({ entry: tombstone(oldest.path, 0n, ''), isOverruled: false })
     this.#versions = seen.map(({ entry }) => versionIn(entry))
     this.#current = this.#versions.at(-1)!
@@ -104,10 +109,15 @@ class Planning {
   plan(): RevertPlan {
     const { whole: standing } = this.#current
     const whole = this.#isMistake(standing) ? this.#wholeOver(standing) : undefined
-    const isLeft = this.#caveats.has('created-and-edited')
     const isObjectThen = whole ? isObject(whole.data) : standing.instead === undefined
-    const fields = isObjectThen && !isLeft ? this.#fields() : []
-    const replaced = [...(whole ? [whole] : []), ...fields].map(({ over }) => over)
+    const fields = isObjectThen && !this.#isSpared ? this.#fields() : []
+    let replaced = [...(whole ? [whole] : []), ...fields].map(({ over }) => over)
+    // The versions from before a pause of the history are not those that the mistake has replaced.
+    if (
+      replaced.length > 0 &&
+      this.#breaks.some((each) => each.kind === 'off' && this.#hasMistakeIn(each))
+    )
+      replaced = this.#leave('no-earlier-version') ?? []
     this.#noteOthers(replaced)
     return {
       restoration: replaced.length > 0 ? { whole, fields } : undefined,
@@ -117,32 +127,30 @@ class Planning {
     }
   }
 
-  readonly #isMistake = (write: Stamped): boolean => {
-    const { by } = this.#mistake
-    if (!this.#isInPeriod(write)) return false
-    return by === undefined
-      ? !this.#isForeignCreation(write)
-      : isExactlyBy(this.#authorOf(write), by)
-  }
+  readonly #isMistake = (write: Stamped): boolean =>
+    this.#writes.isOf(this.#mistake, write) || this.#extension.ids.has(idOf(write))
 
   #hasSimilarAuthor(write: Stamped): boolean {
     const { by } = this.#mistake
-    if (by === undefined || !this.#isInPeriod(write)) return false
-    return isWrittenBy(this.#authorOf(write), by) && !this.#isMistake(write)
+    if (by === undefined || !isInPeriod(this.#mistake, write)) return false
+    return isWrittenBy(this.#writes.authorOf(write), by) && !this.#isMistake(write)
   }
 
-  #isInPeriod(write: Stamped): boolean {
-    const { since, until } = this.#mistake
-    return write.stamp > 0n && write.stamp >= since && write.stamp <= until && !isRevert(write)
+  /** True if the history may have missed an entry that was at the path when the mistake began. */
+  #mayHaveExisted(): boolean {
+    const periods = [this.#mistake, ...this.#extension.periods]
+    return this.#breaks.some((each) => {
+      if (each.kind === 'new-store') return this.#hasMistakeIn(each)
+      return periods.some(
+        ({ since }) => since < each.until && (each.kind === 'off' || since >= each.from),
+      )
+    })
   }
 
-  /** An entry that another node or a device has created in that time may well be a real sale. */
-  #isForeignCreation(write: Stamped): boolean {
-    return isWhole(write) && isCreation(write) && write.author.origin !== this.#nodeId
-  }
-
-  #authorOf(write: Stamped): Signature | undefined {
-    return isWhole(write) ? this.#authors.get(idOf(write)) : write.author
+  #hasMistakeIn({ from, until }: HistoryBreak): boolean {
+    return this.#writes.all.some(
+      ({ write }) => write.stamp >= from && write.stamp < until && this.#isMistake(write),
+    )
   }
 
   #wholeOver(over: Whole): Restoration['whole'] {
@@ -153,7 +161,9 @@ class Planning {
       const data = this.#timeline.valueBefore(over.stamp)?.value
       return data === undefined ? this.#leave('no-earlier-version') : { over, created, data }
     }
-    if (instead === null && over.instead === null) return this.#leave('created-and-deleted')
+    if (instead === null && this.#mayHaveExisted()) return this.#spare('no-earlier-version')
+    if (instead === null && over.instead === null)
+      return isRevert(over) ? undefined : this.#leave('created-and-deleted')
     const isEdit = (write?: Stamped) => write && write.stamp > before.stamp && !isRevert(write)
     const isEdited = this.#versions.some(({ members }) =>
       [...members.values()].some(
@@ -161,7 +171,7 @@ class Planning {
           isEdit(added) || (isEdit(assignment) && !this.#isMistake(assignment!)),
       ),
     )
-    return isEdited ? this.#leave('created-and-edited') : { over, created, data: instead }
+    return isEdited ? this.#spare('created-and-edited') : { over, created, data: instead }
   }
 
   #fields(): Restoration['fields'] {
@@ -180,11 +190,17 @@ class Planning {
   #noteOthers(replaced: readonly Stamped[]): void {
     const current = this.#current
     const isRight = (write: Stamped) => !this.#isMistake(write) && !isRevert(write)
-    const wholes = replaced.length > 0 ? this.#versions.map(({ whole }) => whole) : [current.whole]
-    for (const whole of wholes.filter((each) => this.#isInPeriod(each))) {
-      if (this.#mistake.by !== undefined && !this.#authorOf(whole)) this.#leave('author-unknown')
-      if (this.#mistake.by === undefined && !this.#isMistake(whole))
-        this.#leave('created-elsewhere')
+    // A revert copies an earlier whole write, which may be one of the period.
+    const wholes =
+      replaced.length > 0 || isRevert(current.whole)
+        ? this.#versions.map(({ whole }) => whole)
+        : [current.whole]
+    for (const period of [this.#mistake, ...(replaced.length > 0 ? this.#extension.periods : [])]) {
+      for (const whole of wholes.filter((each) => isInPeriod(period, each))) {
+        if (period.by !== undefined && !this.#writes.authorOf(whole)) this.#leave('author-unknown')
+        if (period.by === undefined && !this.#writes.isOf(period, whole))
+          this.#leave('created-elsewhere')
+      }
     }
     for (const { whole, members } of this.#versions) {
       const writes = [...members].flatMap(([key, { assignment }]) =>
@@ -193,43 +209,34 @@ class Planning {
       for (const [write, standing] of [[whole, current.whole] as const, ...writes]) {
         if (this.#hasSimilarAuthor(write)) this.#leave('similar-author')
         if (!this.#isMistake(write)) continue
-        this.#isAffected = true
-        if (isRight(standing) && standing.stamp > write.stamp) this.#leave('written-again')
+        if (this.#writes.isOf(this.#mistake, write)) {
+          this.#isAffected = true
+          if (isRight(standing) && standing.stamp > write.stamp) this.#leave('written-again')
+        } else if (isRevert(write) || this.#hasValidRevert(write)) continue
         if (replaced.length > 0 && this.#stampsInGaps.has(write.stamp)) this.#leave('history-gap')
         // A peer sends only its latest version, so this history may lack the one just before the mistake.
-        const { origin, via = origin } = this.#authorOf(write) ?? write.author
-        if (replaced.length > 0 && via !== this.#nodeId) this.#leave('made-elsewhere')
+        const { origin, via = origin } = this.#writes.authorOf(write) ?? write.author
+        if (replaced.length > 0 && via !== this.#writes.nodeId) this.#leave('made-elsewhere')
       }
     }
     if (replaced.length > 0 && this.#hasLostEdit) this.#leave('offline-edit-lost')
+  }
+
+  #hasValidRevert(write: Stamped): boolean {
+    return this.#writes.all.some(
+      (other) => isRevertOf(other.write, write) && !this.#isMistake(other.write),
+    )
+  }
+
+  #spare(caveat: Caveat): undefined {
+    this.#isSpared = true
+    return this.#leave(caveat)
   }
 
   #leave(caveat: Caveat): undefined {
     this.#caveats.add(caveat)
     return undefined
   }
-}
-
-/** Case counts, since tokens and subjects of JWTs that differ only in case are different authors. */
-function isExactlyBy(author: Signature | undefined, name: string): boolean {
-  return author?.by?.normalize() === name.normalize()
-}
-
-/** True for a device's write that lost. Its kept version looks like a whole write, even if it was a patch. */
-function isLostDelivery({ entry, isOverruled }: SeenVersion): boolean {
-  return isOverruled && entry.members === undefined && entry.via !== undefined
-}
-
-function isWhole(write: Stamped): write is Whole {
-  return 'created' in write
-}
-
-function isCreation({ created, stamp, instead }: Whole): boolean {
-  return instead !== null && created === stamp
-}
-
-function idOf({ stamp, author }: Stamped): string {
-  return `${stamp} ${author.origin}`
 }
 
 /**

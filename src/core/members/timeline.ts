@@ -63,7 +63,11 @@ export class Timeline {
         ...[...members.values()].flatMap((each) => each.assignment ?? []),
       ])
       .filter(isRevert)
-    const distinct = [...new Map(reverts.map((revert) => [revert.stamp, revert])).values()]
+    const distinct = [
+      ...new Map(
+        reverts.map((revert) => [`${revert.stamp} ${revert.author.origin}`, revert]),
+      ).values(),
+    ]
     this.#isMistake = (write) =>
       isMistake(write) || distinct.some((each) => isRevertOf(each, write))
     for (const key of [

@@ -2,7 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { wholeStamp } from '../../core/members/members.ts'
-import { matches } from '../../core/path.ts'
+import { intersect, matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { keyJson, PATH } from '../../core/query/key.ts'
 import { isOwnTime } from '../../core/query/member.ts'
@@ -28,6 +28,9 @@ interface Claim {
 
 /** The unique values that one atomic batch has reserved so far, by path. They replace those in the index. */
 type Call = Map<string, readonly Claim[]>
+
+/** The claims of a path whose stored values other writes of the batch may have taken. */
+const VACATED: readonly Claim[] = []
 
 /** The state of one write during its check against unique constraints. `held` is the entry being overwritten. */
 interface Decision {
@@ -92,13 +95,24 @@ export class UniqueMembers implements Uniqueness {
         if (index.isUsable && !index.isHeld(member, key, isOther) && !this.#isClaimed(claim))
           continue
         // Duplicates that came from other nodes can still be edited.
-        if (key === before?.(member)) continue
+        const isGivenAway = call.get(path) === VACATED && this.#isClaimed(claim)
+        if (key === before?.(member) && !isGivenAway) continue
         if (!index.isUsable) throw skerryError('INDEX_UNAVAILABLE', pattern, index.state)
         throw skerryError('VALUE_TAKEN', pattern, member)
       }
     }
     decision.path = path
     this.#setClaims(call, path, claims)
+  }
+
+  vacate(paths: readonly string[]): void {
+    for (const path of paths) this.#setClaims(this.#deciding!.call, path, VACATED)
+  }
+
+  overlaps(pattern: string): boolean {
+    return this.#unique.some(
+      ({ definition }) => intersect(definition.pattern, pattern) !== undefined,
+    )
   }
 
   valuesIn(path: string, data: string): [string, string, string][] {

@@ -46,6 +46,7 @@ export const schemas = {
       }),
     ),
     alreadyReverted: whole,
+    onlyReverts: whole,
     evicted: listOf(text),
     unrecovered: listOf(text),
     unconfirmed: listOf(text),

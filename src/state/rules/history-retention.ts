@@ -1,6 +1,6 @@
 import { NS_PER_MS } from '../../core/env.ts'
 import { isGlob, matches } from '../../core/path.ts'
-import type { HistoryPolicy } from '../../store/archive/policy.ts'
+import type { HistoryPolicy, HistoryRules } from '../../store/archive/policy.ts'
 import type { Filters } from './filters.ts'
 import { bySpecificity, rulesOf, RuleMatcher } from './rule.ts'
 
@@ -19,6 +19,7 @@ export class HistoryRetention implements HistoryPolicy {
   readonly #limits: RuleMatcher
   readonly #ttls: RuleMatcher
   readonly keepsSome: boolean
+  readonly rules: HistoryRules
 
   /**
    * @throws SKERRY_OPTION_INVALID if a filter is invalid
@@ -32,6 +33,9 @@ export class HistoryRetention implements HistoryPolicy {
     }
     this.#globs = counts.filter(({ pattern }) => isGlob(pattern))
     this.keepsSome = counts.some(({ versions }) => versions > 0)
+    this.rules = [...counts.filter(({ pattern }) => !isGlob(pattern)), ...this.#globs].map(
+      ({ pattern, versions }) => [pattern, versions > 0],
+    )
     const rules = rulesOf(filters)
     this.#limits = new RuleMatcher('limit', rules)
     this.#ttls = new RuleMatcher('ttlMs', rules)

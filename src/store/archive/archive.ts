@@ -1,10 +1,19 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
-import { returnedWrite } from '../../core/members/members.ts'
+import { type HistoryBreak, returnedWrite } from '../../core/members/members.ts'
 import { literalPrefix, matches } from '../../core/path.ts'
 import type { TimeSlice } from '../../core/time-slice.ts'
 import type { EngineOp } from '../engine.ts'
 import { conflictsOf } from './conflict.ts'
+import {
+  breaksAt,
+  type Coverage,
+  COVERAGE_KEY,
+  coverageOp,
+  unpackCoverage,
+  withFloor,
+  withLoss,
+} from './coverage.ts'
 import { type StoredVersion, visible } from '../stored-version.ts'
 import { KIND, nameInKey, prefixRange } from '../layout.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
@@ -30,6 +39,7 @@ interface ArchiveStore extends Omit<ArchiveParts, 'policy'> {
 
 interface ArchiveGroup {
   readonly history: HistoryChange[]
+  readonly metadata: ReadonlyMap<string, EngineOp>
   keep(op: EngineOp): void
   afterwards(callback: () => void): void
   held(path: string): StoredVersion | undefined
@@ -120,11 +130,30 @@ export class Archive {
     return undefined
   }
 
+  breaks(): (path: string) => HistoryBreak[] {
+    const stored = this.#parts.engine.get(COVERAGE_KEY)
+    const coverage = stored && unpackCoverage(stored)
+    return (path) => breaksAt(coverage, path)
+  }
+
+  /** Records that the versions under a pattern from a time until now may be lost. */
+  recordLoss(group: ArchiveGroup, pattern: string, from: bigint): void {
+    this.#updateCoverage(group, (coverage) => withLoss(coverage, pattern, from, this.#parts.time()))
+  }
+
+  #updateCoverage(group: ArchiveGroup, update: (coverage: Coverage) => Coverage): void {
+    const stored = group.metadata.get(COVERAGE_KEY)?.value ?? this.#parts.engine.get(COVERAGE_KEY)
+    if (stored !== undefined) group.keep(coverageOp(update(unpackCoverage(stored))))
+  }
+
   /** Clears the history of a path or glob; resolves to the number of paths. */
   async clear(pattern: string, submit: Submit): Promise<number> {
     let count = 0
     for await (const paths of this.#paths(pattern)) {
-      await submit((group) => paths.forEach((path) => group.history.push({ does: 'clear', path })))
+      await submit((group) => {
+        if (count === 0) this.recordLoss(group, pattern, 0n)
+        for (const path of paths) group.history.push({ does: 'clear', path })
+      })
       count += paths.length
     }
     return count
@@ -138,6 +167,9 @@ export class Archive {
     if (!this.active) return
     for (let keys = await this.#due(expired); keys.length > 0; keys = await this.#due(expired)) {
       await submit((group) => {
+        this.#updateCoverage(group, (coverage) =>
+          withFloor(coverage, stampOfGone(keys.at(-1)!) + 1n),
+        )
         for (const key of keys) {
           const path = pathOfGone(key)
           group.keep({ key })

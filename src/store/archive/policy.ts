@@ -1,4 +1,9 @@
+/** Says which paths keep a history. The first matching pattern applies. */
+export type HistoryRules = readonly (readonly [pattern: string, isKept: boolean])[]
+
 export interface HistoryPolicy {
+  /** Lets the store record since when each path has a history. Without it, a revert deletes nothing. */
+  readonly rules?: HistoryRules
   /** False if no path keeps a history. */
   readonly keepsSome: boolean
   /** Returns how many earlier versions of the path to keep. */

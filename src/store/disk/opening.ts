@@ -4,6 +4,8 @@ import { type Env, randomId } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isMergedOrigin } from '../../core/members/members.ts'
 import { EVERYTHING } from '../../core/path.ts'
+import { COVERAGE_KEY, coverageAtStart } from '../archive/coverage.ts'
+import type { HistoryPolicy } from '../archive/policy.ts'
 import { newIdentity, packIdentity, startRun, unpackIdentity } from '../epochs/identity.ts'
 import { Horizons } from '../tombstones/horizons.ts'
 import { PeerLedger } from '../epochs/peer-ledger.ts'
@@ -17,7 +19,7 @@ export type Opened = Awaited<ReturnType<typeof openStore>>
 export async function openStore(
   engine: StoreEngine,
   env: Env,
-  { nodeId }: { readonly nodeId?: string },
+  { nodeId, history }: { readonly nodeId?: string; readonly history?: HistoryPolicy },
 ) {
   if (nodeId !== undefined && !NODE_ID.test(nodeId)) {
     throw skerryError('OPTION_INVALID', 'id', nodeId, 'use 1 to 64 of A-Z a-z 0-9 _ . -')
@@ -47,7 +49,12 @@ export async function openStore(
   const named = { ...before, nodeId: nodeId ?? before.nodeId }
   // A server that joins others must not end the run that their links are in.
   const identity = known && engine.sharing ? named : startRun(env, named, seq + 1)
+  // A tool such as `restore` opens the store without a policy, and changes no entry.
+  const coverage = history
+    ? coverageAtStart(engine.get(COVERAGE_KEY), history.rules ?? [], env.now(), seq === 0)
+    : []
   await engine.write([
+    ...coverage,
     { key: FORMAT_KEY, value: pack(FORMAT) },
     { key: IDENTITY_KEY, value: packIdentity(identity) },
     { key: CLOCK_KEY, value: packClock({ seq, mark, purgedSeq }) },

@@ -79,6 +79,25 @@ test('paths that it can not restore are named, the others are restored, and the 
   expect([code, await held()]).toEqual([1, { lamp: LAMP, rug: LAMP, pan: { name: 'Pot' } }])
 })
 
+test('a period that holds only a revert is explained, and the advice brings the entries back', async () => {
+  const { node, state, command, held } = await office()
+  await state.patch(PATH, { price: 11 })
+  await state.set('stock/vase', LAMP)
+  const [right, since] = [await held(), await moment(node)]
+  await run(command())
+  const { code, stderr } = await run(command('--since', since))
+  expect([code, stderr]).toEqual([
+    1,
+    expect.stringMatching(/^At 2 paths, the period holds only a revert.*--restore/),
+  ])
+  const { stdout } = await run(['history', 'stock/*', '--since', since, '--url', node.url])
+  for (const path of new Set(stdout.match(/stock\/\w+/g))) {
+    const { version } = (await state.history(path)).versions[1]!
+    await run(['history', path, '--restore', version, '--url', node.url])
+  }
+  expect(await held()).toEqual(right)
+})
+
 test('it needs the rights to write and delete, and the history says who reverted and when', async () => {
   const tokenFile = await tokenFileOf({
     boss: [{ verbs: ['read', 'write', 'delete', 'admin'] }],

@@ -1,0 +1,116 @@
+import { stampOf } from '../entry.ts'
+import { versionIn } from './entries.ts'
+import { assignmentsIn } from './reading.ts'
+import type { Signature } from './rule/tally.ts'
+import { isRevert, lastWrite, type Stamped, type Whole } from './rule/writes.ts'
+import type { SeenVersion } from './timeline.ts'
+
+// Lists the writes in the history of one path, and selects those of a mistake.
+
+/** The writes to take back: those between two stamps, both included. Additions and reverts are never among them. */
+export interface Mistake {
+  readonly since: bigint
+  readonly until: bigint
+  /** Only the writes of this user. Default: of anybody. */
+  readonly by?: string | undefined
+}
+
+export interface PastVersion extends SeenVersion {
+  /** When it entered the history; undefined for the current version. */
+  readonly keptAt?: bigint | undefined
+  /** Set if the history may lack versions between this one and that timestamp. */
+  readonly gapUntil?: bigint | undefined
+}
+
+/** A period of which a history may lack versions. */
+export interface HistoryBreak {
+  /**
+   * - `off`: the path kept no history.
+   * - `unknown`: the versions were cleared, lost in a restore, or are older than the record of breaks.
+   * - `new-store`: the store did not exist yet.
+   */
+  readonly kind: 'off' | 'unknown' | 'new-store'
+  readonly from: bigint
+  readonly until: bigint
+}
+
+export interface PathHistory {
+  /** Oldest first; the last is the current one. */
+  readonly versions: readonly PastVersion[]
+  /** True if there were older ones. */
+  readonly isTrimmed: boolean
+  readonly breaks: readonly HistoryBreak[]
+}
+
+export interface SeenWrite {
+  readonly write: Stamped
+  /** When this node got the write, by the time at which it archived the previous version; 0 for the oldest. */
+  readonly arrivedAt: bigint
+  /** The timestamp of the first version that has the write. For a revert, that is when it ran. */
+  readonly storedAt: bigint
+}
+
+export class PathWrites {
+  readonly nodeId: string
+  readonly all: SeenWrite[] = []
+  /** The authors of whole writes. A version with later changes has only their origins. */
+  readonly #authors = new Map<string, Signature>()
+
+  constructor({ versions }: PathHistory, nodeId: string) {
+    this.nodeId = nodeId
+    const seen = new Set<string>()
+    let replacedAt = 0n
+    for (const past of versions) {
+      const { entry, keptAt = 0n } = past
+      const version = versionIn(entry)
+      const { whole } = version
+      if (whole.instead === null) this.#authors.set(idOf(whole), whole.author)
+      else if (lastWrite(version) === whole)
+        this.#authors.set(idOf(whole), { ...whole.author, by: entry.by, via: entry.via })
+      if (isLostDelivery(past)) continue
+      for (const write of assignmentsIn(entry)) {
+        if (!seen.has(idOf(write)))
+          this.all.push({ write, arrivedAt: replacedAt, storedAt: stampOf(entry) })
+        seen.add(idOf(write))
+      }
+      replacedAt = keptAt
+    }
+  }
+
+  authorOf(write: Stamped): Signature | undefined {
+    return isWhole(write) ? this.#authors.get(idOf(write)) : write.author
+  }
+
+  isOf(mistake: Mistake, write: Stamped): boolean {
+    if (!isInPeriod(mistake, write)) return false
+    if (mistake.by !== undefined) return isExactlyBy(this.authorOf(write), mistake.by)
+    // An entry that another node or a device has created in that time may well be a real sale.
+    return !(isWhole(write) && isCreation(write) && write.author.origin !== this.nodeId)
+  }
+}
+
+export function isInPeriod({ since, until }: Mistake, write: Stamped): boolean {
+  return write.stamp > 0n && write.stamp >= since && write.stamp <= until && !isRevert(write)
+}
+
+/** Case counts, since tokens and subjects of JWTs that differ only in case are different authors. */
+export function isExactlyBy(author: Signature | undefined, name: string): boolean {
+  return author?.by?.normalize() === name.normalize()
+}
+
+/** True for a device's write that lost. Its kept version looks like a whole write, even if it was a patch. */
+export function isLostDelivery({ entry, isOverruled }: SeenVersion): boolean {
+  return isOverruled && entry.members === undefined && entry.via !== undefined
+}
+
+function isWhole(write: Stamped): write is Whole {
+  return 'created' in write
+}
+
+export function isCreation({ created, stamp, instead }: Whole): boolean {
+  return instead !== null && created === stamp
+}
+
+export function idOf({ stamp, author }: Stamped): string {
+  return `${stamp} ${author.origin}`
+}

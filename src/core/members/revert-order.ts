@@ -1,0 +1,192 @@
+import { stampOf } from '../entry.ts'
+import { versionIn } from './entries.ts'
+import { planMistake, type RevertPlan } from './mistake.ts'
+import {
+  idOf,
+  isCreation,
+  isExactlyBy,
+  isInPeriod,
+  type Mistake,
+  type PathHistory,
+  PathWrites,
+  type SeenWrite,
+} from './path-history.ts'
+import { assignmentsIn } from './reading.ts'
+import { type Restoration, restored } from './restoration.ts'
+import { isSame } from './rule/changes.ts'
+import { isRevert, isRevertOf, isWrite } from './rule/writes.ts'
+
+// Makes reverts in any order end as one revert of all their periods. A plan never returns to a write of a period that
+// was reverted before, and works out again each revert that may have copied the values of a mistake.
+
+/** A revert that this node has run. */
+export interface RevertRun extends Mistake {
+  readonly beganAt: bigint
+  readonly endedAt: bigint
+}
+
+interface RevertOptions {
+  readonly nodeId: string
+  /** The earlier reverts of this path, oldest first. */
+  readonly runs: readonly RevertRun[]
+  /** True to finish what those have left, even if the mistake has not touched the path. */
+  readonly finishesRuns: boolean
+}
+
+export function planRevert(
+  history: PathHistory,
+  mistake: Mistake,
+  { nodeId, runs, finishesRuns }: RevertOptions,
+): RevertPlan {
+  const writes = new PathWrites(history, nodeId)
+  const alone = planMistake(history, writes, mistake)
+  const reverts = writes.all
+    .filter(({ write }) => isRevert(write))
+    .filter(({ write }, _, all) => !all.some((other) => isRevertOf(other.write, write)))
+  const context = { history, writes, mistake, runs, reverts }
+  const plan = alone.isAffected || finishesRuns ? combinedPlan(alone, context) : alone
+  return mayHideMistake(plan, context) ? withDoubt(plan) : plan
+}
+
+/** True if a revert wrote to the path during the period. */
+export function hasRevertIn(
+  history: PathHistory,
+  { since, until, by }: Mistake,
+  nodeId: string,
+): boolean {
+  return new PathWrites(history, nodeId).all.some(
+    ({ write, storedAt }) =>
+      isRevert(write) &&
+      storedAt >= since &&
+      storedAt <= until &&
+      (by === undefined || isExactlyBy(write.author, by)),
+  )
+}
+
+/** Returns the data that a restoration leaves, before any write filter; null for a delete. */
+export function dataAfter(
+  { versions }: PathHistory,
+  restoration: Restoration | undefined,
+): string | null {
+  const { entry } = versions.at(-1)!
+  if (restoration === undefined) return entry.data
+  const { whole, object } = restored(versionIn(entry), restoration, {})
+  return whole.instead === undefined ? object : whole.instead
+}
+
+interface Context {
+  readonly history: PathHistory
+  readonly writes: PathWrites
+  readonly mistake: Mistake
+  readonly runs: readonly RevertRun[]
+  /** The reverts in the history that no later revert has corrected. */
+  readonly reverts: readonly SeenWrite[]
+}
+
+function combinedPlan(
+  alone: RevertPlan,
+  { history, writes, mistake, runs, reverts }: Context,
+): RevertPlan {
+  const mistakes = writes.all.flatMap(({ write, arrivedAt }) => {
+    // A write that arrived after a run was never shown to its operator, and may be right.
+    const run = runs.find((each) => arrivedAt <= each.endedAt && writes.isOf(each, write))
+    return run || writes.isOf(mistake, write) ? { write, run } : []
+  })
+  const periods = runs.filter((run) =>
+    writes.all.some(({ write, arrivedAt }) => arrivedAt <= run.endedAt && isInPeriod(run, write)),
+  )
+  if (reverts.length + periods.length === 0) return alone
+  const mistakesBefore = (revert: SeenWrite) =>
+    mistakes.filter(
+      ({ write }) => write.stamp < revert.write.stamp && !isRevertOf(revert.write, write),
+    )
+  const isRecorded = ({ write, storedAt }: SeenWrite) =>
+    write.author.via === writes.nodeId &&
+    runs.some(({ beganAt, endedAt }) => storedAt >= beganAt && storedAt <= endedAt)
+  const outdated = reverts.filter(
+    (revert) =>
+      isRecorded(revert) &&
+      mistakesBefore(revert).some(({ run }) => !run || run.beganAt > revert.storedAt),
+  )
+  const planWithout = (reworked: readonly SeenWrite[]) => {
+    const ids = new Set([...mistakes, ...reworked].map(({ write }) => idOf(write)))
+    return planMistake(history, writes, mistake, { ids, periods })
+  }
+  // A revert that ran beneath a later mistake has left no version without that, so prefer the versions before it.
+  const overlaid = reverts.filter(
+    (revert) =>
+      isRecorded(revert) &&
+      mistakes.some(
+        ({ write, run }) =>
+          write.stamp < revert.storedAt && (!run || run.beganAt > revert.storedAt),
+      ),
+  )
+  let plan = planWithout([...outdated, ...overlaid])
+  if (isIncomplete(plan) && overlaid.length > 0) plan = planWithout(outdated)
+  if (isIncomplete(plan)) {
+    const lacksVersion = plan.caveats.includes('no-earlier-version') && !isIncomplete(alone)
+    return lacksVersion || alone.restoration || outdated.length > 0 ? withDoubt(alone) : alone
+  }
+  if (onlyRepeatsReverts(history, plan.restoration)) plan = { ...plan, restoration: undefined }
+
+  // The period of an unrecorded revert is unknown, so working it out again could bring its mistake back.
+  const unrecorded = reverts.filter(
+    (revert) => !isRecorded(revert) && mistakesBefore(revert).length > 0,
+  )
+  if (unrecorded.length === 0) return plan
+  const check = planWithout([...outdated, ...unrecorded])
+  return !isIncomplete(check) && endAlike(history, plan.restoration, check.restoration)
+    ? plan
+    : withDoubt(plan)
+}
+
+/** True if a revert may have copied a write of the period that the history no longer has. */
+function mayHideMistake(
+  { restoration }: RevertPlan,
+  { history, mistake, runs, reverts }: Context,
+): boolean {
+  if (reverts.length === 0) return false
+  const { since, until, by } = mistake
+  const { versions, isTrimmed } = history
+  if (
+    versions.some(({ entry, isOverruled }) => stampOf(entry) < since && !(isOverruled && isTrimmed))
+  )
+    return false
+  if (!isTrimmed && isCreation(versionIn(versions[0]!.entry).whole)) return false
+  const standing = assignmentsIn(versions.at(-1)!.entry)
+  return reverts.some(({ write, storedAt }) => {
+    const isUsed = restoration !== undefined || standing.some((each) => isWrite(each, write))
+    const covers = (run: RevertRun) =>
+      run.beganAt <= storedAt &&
+      run.since <= since &&
+      (run.until >= until || run.until >= write.stamp) &&
+      (run.by === undefined || run.by === by)
+    return isUsed && write.stamp > since && !runs.some(covers)
+  })
+}
+
+function isIncomplete({ caveats }: RevertPlan): boolean {
+  return caveats.includes('no-earlier-version') || caveats.includes('created-and-edited')
+}
+
+function onlyRepeatsReverts(history: PathHistory, restoration: Restoration | undefined): boolean {
+  if (restoration === undefined) return false
+  const { whole, fields } = restoration
+  return (
+    [...(whole ? [whole] : []), ...fields].every(({ over }) => isRevert(over)) &&
+    endAlike(history, restoration, undefined)
+  )
+}
+
+function endAlike(
+  history: PathHistory,
+  a: Restoration | undefined,
+  b: Restoration | undefined,
+): boolean {
+  const [one, other] = [a, b].map((each) => dataAfter(history, each) ?? undefined)
+  return isSame(one, other, one)
+}
+
+function withDoubt(plan: RevertPlan): RevertPlan {
+  return { ...plan, caveats: [...new Set([...plan.caveats, 'other-revert' as const])] }
+}

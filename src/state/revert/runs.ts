@@ -1,0 +1,64 @@
+import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
+import type { RevertRun } from '../../core/members/members.ts'
+import { stampKey } from '../../store/layout.ts'
+import type { StateOptions } from '../options.ts'
+
+// Stores the periods that this node has reverted. A revert leaves no trace at a path whose mistake is overwritten, so a
+// revert of that later write would otherwise bring the mistake back.
+
+const PREFIX = 'reverted/'
+const MAX_RUNS = 1000
+
+export interface StoredRun extends RevertRun {
+  readonly pattern: string
+  /** The last path of an unfinished run; undefined once it has done all. */
+  readonly upTo: string | undefined
+  /** True if a write was refused. A later revert may free the unique value that it needs. */
+  readonly hasRefusals: boolean
+}
+
+/** Reads the runs, oldest first. */
+export async function loadRuns(store: StateOptions['store']): Promise<StoredRun[]> {
+  return ((await store.notes?.(PREFIX)) ?? []).map(({ value }) => {
+    const [pattern, since, until, by, beganAt, endedAt, upTo, hasRefusals] = readTuple(
+      unpack(value),
+      'revert',
+    )
+    return {
+      pattern: readText(pattern, 'pattern'),
+      since: readStamp(since, 'time'),
+      until: readStamp(until, 'time'),
+      by: by === null ? undefined : readText(by, 'author'),
+      beganAt: readStamp(beganAt, 'time'),
+      endedAt: readStamp(endedAt, 'time'),
+      upTo: upTo === null ? undefined : readText(upTo, 'path'),
+      hasRefusals: hasRefusals === true,
+    }
+  })
+}
+
+/** Saves a run, or its further progress, and drops the oldest of `stored` beyond the limit. */
+export async function saveRun(
+  store: StateOptions['store'],
+  run: StoredRun,
+  stored: readonly StoredRun[],
+): Promise<void> {
+  const { pattern, since, until, by = null, beganAt, endedAt, upTo = null } = run
+  const clamped = (time: bigint) => (time < 0n ? 0n : time > endedAt ? endedAt : time)
+  const value = pack([
+    pattern,
+    clamped(since),
+    clamped(until),
+    by,
+    beganAt,
+    endedAt,
+    upTo,
+    run.hasRefusals,
+  ])
+  const dropped = stored.slice(0, 1 - MAX_RUNS).map((old) => ({ name: nameOf(old) }))
+  await store.saveNotes?.([...dropped, { name: nameOf(run), value }], 'any server')
+}
+
+function nameOf({ beganAt }: StoredRun): string {
+  return PREFIX + stampKey(beganAt)
+}

@@ -1,0 +1,205 @@
+import { expect, test, vi } from 'vitest'
+import type { Mistake } from '../../src/core/members/members.ts'
+import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
+import { State } from '../../src/state/state.ts'
+import { COVERAGE_KEY } from '../../src/store/archive/coverage.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
+import { meet, PATH, shop } from '../members/shop.ts'
+
+const history = { 'stock/*': 20 }
+const unique = { 'stock/*': ['code', 'name'] }
+const LEFT = { outcome: 'left', caveats: ['no-earlier-version'] }
+
+async function revert({ state }: { state: State }, mistake: Mistake, isDryRun = false) {
+  return (await state.parts.reverter.page({ pattern: 'stock/*', mistake, isDryRun })).paths
+}
+
+/** Runs the steps a second apart, and returns their period. */
+async function during(env: VirtualEnv, ...steps: (() => Promise<unknown>)[]): Promise<Mistake> {
+  const since = (env.advance(1000), env.now())
+  for (const step of steps) {
+    await step()
+    env.advance(1000)
+  }
+  return { since, until: env.now() - 1n }
+}
+
+async function office(options: Parameters<typeof shop>[2] = {}) {
+  const env = new VirtualEnv()
+  const node = await shop('office', env, { history, ...options })
+  const put = (id: string, data: object | null) => () =>
+    data ? node.state.set(`stock/${id}`, JSON.stringify(data)) : node.state.delete(`stock/${id}`)
+  const all = async () =>
+    Object.fromEntries(
+      (await node.store.list('stock/*')).entries.map(({ path, data }) => [
+        path.slice(6),
+        JSON.parse(data!) as unknown,
+      ]),
+    )
+  /** Commits an edit between the plan of the next revert and its write. */
+  const overtake = (edit: () => Promise<unknown>) => {
+    const write = node.store.write.bind(node.store)
+    vi.spyOn(node.store, 'write').mockImplementationOnce((writes) =>
+      edit().then(() => write(writes)),
+    )
+  }
+  return { env, node, put, all, overtake }
+}
+
+test('a revert does not delete an entry that is edited while it runs', async () => {
+  const { env, node, put, all, overtake } = await office()
+  const mistake = await during(env, put('lamp', { cents: 1 }), put('rug', { cents: 1 }))
+  overtake(() => node.patch('{"name":"Lamp"}'))
+  expect(await revert(node, mistake)).toMatchObject([
+    { outcome: 'refused' },
+    { outcome: 'deleted' },
+  ])
+  expect(await all()).toEqual({ lamp: { cents: 1, name: 'Lamp' } })
+})
+
+test('the copy of an entry stays if another unique value keeps the original from coming back', async () => {
+  const { env, node, put, all } = await office({ unique })
+  await during(env, put('x', { code: 1, name: 'Lamp' }), put('y', { code: 2 }))
+  const mistake = await during(env, put('*', null), put('a', { code: 1 }), put('b', { code: 2 }))
+  await during(env, put('z', { name: 'Lamp' }))
+  expect(await revert(node, mistake)).toMatchObject([
+    { path: 'stock/a', outcome: 'refused', error: expect.stringContaining('stock/x') as string },
+    { path: 'stock/x', outcome: 'refused', error: expect.stringContaining("'name'") as string },
+    { outcome: 'deleted' },
+    { outcome: 'undeleted' },
+  ])
+  expect(await all()).toEqual({ a: { code: 1 }, y: { code: 2 }, z: { name: 'Lamp' } })
+})
+
+test('the copy of an entry stays if the history is too short for the original', async () => {
+  const { env, node, put, all } = await office({ unique, history: { 'stock/*': 1 } })
+  await during(env, put('x', { code: 1 }))
+  const mistake = await during(
+    env,
+    put('x', { code: 1, cents: 1 }),
+    put('x', null),
+    put('a', { code: 1 }),
+  )
+  expect(await revert(node, mistake)).toMatchObject([{ outcome: 'refused' }, LEFT])
+  expect(await all()).toEqual({ a: { code: 1 } })
+})
+
+test.each(['set', 'patch'] as const)(
+  'a %s during the revert of a swap leaves no duplicate',
+  async (op) => {
+    const { env, node, put, all, overtake } = await office({ unique })
+    await during(env, put('a', { code: 1 }), put('lamp', { code: 2 }))
+    const mistake = await during(env, put('a', {}), put('lamp', { code: 1 }), put('a', { code: 2 }))
+    overtake(() => node[op]('{"code":1}'))
+    expect(await revert(node, mistake)).toMatchObject([
+      { outcome: 'refused' },
+      { outcome: 'refused' },
+    ])
+    expect(await all()).toEqual({ a: { code: 2 }, lamp: { code: 1 } })
+  },
+)
+
+test('a revert of another node is never overwritten, and is listed if it has copied the mistake', async () => {
+  const { env, node, put } = await office()
+  const north = await shop('north', env, { history })
+  const price = (cents: number) =>
+    during(env, put('lamp', { cents }), async () => north.take(await node.entry()))
+  const [, first, second] = [await price(10), await price(1), await price(2)]
+  await revert(north, second)
+  await meet(node, north)
+  expect(await revert(node, second)).toEqual([])
+  expect(await revert(node, first)).toMatchObject([{ outcome: 'left', caveats: ['other-revert'] }])
+  await revert(north, first)
+  expect(await meet(node, north)).toBe('{"cents":10}')
+  expect(await revert(node, first)).toEqual([])
+})
+
+test('a later revert keeps a write of a reverted period that had not arrived by then, and ignores dry runs', async () => {
+  const { env, node, put } = await office()
+  const north = await shop('north', env, { history })
+  await north.take(await node.set('{"cents":10}'))
+  const first = await during(env, put('rug', {}), () => north.patch('{"cents":11}'))
+  await revert(node, first)
+  await during(env, () => meet(node, north))
+  await revert(node, first, true)
+  await revert(node, await during(env, put('lamp', { cents: 1 })))
+  expect(node.data()).toBe('{"cents":11}')
+})
+
+/** A node that can start again with another history. */
+async function restartable(counts: Record<string, number>) {
+  const [env, engine] = [new VirtualEnv(), new MemoryEngine()]
+  const open = async (kept: Record<string, number>) => {
+    const store = await LocalStore.open(engine, env, {
+      nodeId: 'office',
+      history: new HistoryRetention(kept, {}),
+    })
+    return { store, state: new State({ store, env }) }
+  }
+  const node = await open(counts)
+  const restart = async (kept: Record<string, number>) => Object.assign(node, await open(kept))
+  return { env, engine, node, restart }
+}
+
+test.each([
+  'off',
+  'turned on later',
+  'paused',
+  'excluded',
+  'unrecorded',
+  'cleared',
+  'trimmed',
+  'expired',
+])('an entry that was deleted and written again stays if its history is %s', async (how) => {
+  const isOff = ['off', 'turned on later', 'unrecorded'].includes(how)
+  const { env, engine, node, restart } = await restartable(isOff ? {} : { 'stock/*': 1 })
+  await node.state.set(PATH, '1')
+  if (how === 'paused') await restart({})
+  if (how === 'excluded') await restart({ ...history, [PATH]: 0 })
+  const mistake = await during(env, async () => {
+    await node.state.delete(PATH)
+    env.advance(1000)
+    if (how === 'expired')
+      await node.store.collect({ waitFor: [], expired: env.now(), keys: ['**'], linked: true })
+    await node.state.set(PATH, '2')
+    if (how === 'trimmed') await node.state.set(PATH, '3')
+  })
+  if (how === 'cleared') await node.store.clearHistory(PATH)
+  if (how === 'unrecorded') {
+    // Release 0.4.0 keeps a history, but not the time of its beginning.
+    await restart(history)
+    await engine.write([{ key: COVERAGE_KEY }])
+  }
+  if (how !== 'off') await restart(history)
+  expect(await revert(node, mistake)).toMatchObject([LEFT])
+
+  await restart(history)
+  const later = await during(env, () => node.state.set('stock/typo', '1'))
+  await restart({ '**': 5 })
+  expect(await revert(node, later)).toMatchObject([{ path: 'stock/typo', outcome: 'deleted' }])
+})
+
+test('a revert does not return to a version from before a pause of the history', async () => {
+  const { env, node, restart } = await restartable(history)
+  for (const data of ['1', '2']) await node.state.set(PATH, data)
+  await during(env, () => restart({}))
+  expect(await revert(node, await during(env, () => node.state.set(PATH, '3')))).toMatchObject([
+    LEFT,
+  ])
+})
+
+test.each(['a new machine', 'a restored node'])(
+  '%s deletes no entry of a period that it has missed',
+  async (which) => {
+    const { env, node, put } = await office()
+    const restored = await shop('office', env, { history })
+    await during(env, put('lamp', { cents: 1 }))
+    const mistake = await during(env, put('lamp', null), put('lamp', { cents: 2 }))
+    await restored.store.renewEpoch()
+    const next = which === 'a new machine' ? await shop('office', env, { history }) : restored
+    await next.take(await node.entry())
+    expect(await revert(next, mistake)).toMatchObject([LEFT])
+  },
+)
