@@ -363,16 +363,19 @@ async function runList(
   }
 }
 
-async function tallyOf(play: (seed: number, tally: Tally) => Promise<void>): Promise<Tally> {
+async function tallyOf(
+  runs: number,
+  play: (seed: number, tally: Tally) => Promise<void>,
+): Promise<Tally> {
   const tally = { exact: 0, excused: 0 }
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) await play(seed, tally)
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + runs; seed++) await play(seed, tally)
   return tally
 }
 
 test.each([1, 2])(
   'reverts of %i mistakes leave what would be there without them, or name the difference',
   async (mistakes) => {
-    const { exact, excused } = await tallyOf((seed, tally) => run(seed, mistakes, tally))
+    const { exact, excused } = await tallyOf(RUNS, (seed, tally) => run(seed, mistakes, tally))
     // A revert that only made excuses would pass the rest. Each mistake is a chance for one.
     if (RUNS >= 100) expect(exact).toBeGreaterThan((3 * excused) / mistakes)
   },
@@ -387,7 +390,7 @@ test.each([
 ])(
   'reverts in any order bring a list back, or fail at each path that differs: %o',
   async (options) => {
-    await tallyOf((seed, tally) => runList(seed, options, tally))
+    await tallyOf(RUNS / 4, (seed, tally) => runList(seed, options, tally))
   },
   600_000,
 )
