@@ -119,7 +119,7 @@ describe('in simulated time', () => {
 
   test.each<[string, Respond]>([
     ['status 502', ({ size }) => (size > 0 ? new Response('', { status: 502 }) : keeping(0))],
-    ['Error: reset', ({ size }) => (size > 0 ? Promise.reject(new Error('reset')) : keeping(0))],
+    ['failed: reset', ({ size }) => (size > 0 ? Promise.reject(new Error('reset')) : keeping(0))],
     ['keeps nothing beyond byte 0', () => keeping(0)],
     ['keeps nothing beyond byte 0', ({ at }) => keeping(at === 0 ? 50 : 0)],
     ['request to http://node got no answer', silence],
