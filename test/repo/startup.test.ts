@@ -64,7 +64,15 @@ test('a command that asks a node never loads one', () => {
 
 test('a node loads what only some nodes need when it turns out to be one of them', () => {
   const { files, packages } = reached('src/cli/serve/service.ts', loadedWith)
-  const rare = ['ajv', 'ajv/dist/2020.js', 'ajv-formats', 'ioredis', 'jose', '@fastify/rate-limit']
+  const rare = [
+    'ajv',
+    'ajv/dist/2020.js',
+    'ajv-formats',
+    'ioredis',
+    'jose',
+    'undici',
+    '@fastify/rate-limit',
+  ]
   expect(packages.filter((name) => rare.includes(name))).toEqual([])
   expect(files.filter((path) => /^src\/(events|features\/redis\/store)\//.test(path))).toEqual([
     'src/events/plugin.ts',
@@ -77,7 +85,7 @@ test.each(['index', 'cluster', 'events', 'client'])(
   'importing %s loads no package that only some programs need',
   (door) => {
     const { packages } = reached(`src/${door}.ts`, loadedWith)
-    const rare = /^(ajv|ioredis|jose|pg|prom-client|classic-level)/
+    const rare = /^(ajv|ioredis|jose|undici|pg|prom-client|classic-level)/
     expect(packages.filter((name) => rare.test(name))).toEqual([])
   },
 )

@@ -1,9 +1,10 @@
 import { once } from 'node:events'
+// The client of node:http takes over twice the CPU time for a request, and would limit the measured rates.
+import { Pool } from 'undici'
 import { WebSocket } from 'ws'
 import { addressAt } from '../../core/address.ts'
 import { skerryError } from '../../core/errors.ts'
 import { reasonOf } from '../../core/reason.ts'
-import { Agents, send, textWithin } from '../../runtime/http.ts'
 
 /** The number of concurrent requests in a measurement. */
 export const CONNECTIONS = 64
@@ -19,8 +20,6 @@ const PATHS = 1024
 const WARMUP = 0.25
 
 const TIMEOUT_MS = 30_000
-
-const MAX_ERROR_BYTES = 64 * 1024
 
 /** Matches one delivered change in a WebSocket message, from Skerry or from the baseline server. */
 const CHANGE = /"path":"\/\d+\/data"/g
@@ -45,7 +44,7 @@ export class Load {
   readonly #headers: Readonly<Record<string, string>>
   readonly #seconds: number
   readonly #stopped: AbortSignal
-  readonly #agents = new Agents({ maxSockets: CONNECTIONS })
+  readonly #pool: Pool
   /** The URL path above all entries, with the prefix of a proxy. */
   readonly #base: string
 
@@ -56,6 +55,8 @@ export class Load {
     const { url, token, path } = target
     this.#base = new URL(addressAt(url, path)).pathname
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
+    const limits = { headersTimeout: TIMEOUT_MS, bodyTimeout: TIMEOUT_MS }
+    this.#pool = new Pool(new URL(url).origin, { ...limits, connections: CONNECTIONS })
   }
 
   writes(): Promise<Figures> {
@@ -92,23 +93,17 @@ export class Load {
   /** @throws SKERRY_BENCH_FAILED if the answer is an error, SKERRY_NODE_UNREACHABLE if there is none */
   async ask(method: 'GET' | 'POST' | 'DELETE', path: string, body?: string): Promise<void> {
     const { url } = this.#target
-    let refusal: string
-    try {
-      const answer = await send({
-        url: new URL(`${this.#base}/${path}`, url),
-        method,
-        body,
-        headers: this.#headers,
-        agents: this.#agents,
-        silenceMs: TIMEOUT_MS,
+    const answer = await this.#pool
+      .request({
+        ...{ method, path: `${this.#base}/${path}`, headers: this.#headers },
+        ...(body !== undefined && { body }),
       })
-      if (answer.statusCode! < 300) return void (await once(answer.resume(), 'end'))
-      const text = (await textWithin(answer, MAX_ERROR_BYTES)) ?? ''
-      refusal = `${url} answered ${answer.statusCode}: ${text.slice(0, 200)}`
-    } catch (error) {
-      throw skerryError('NODE_UNREACHABLE', url, reasonOf(error))
-    }
-    throw skerryError('BENCH_FAILED', refusal)
+      .catch((error: Error) => {
+        throw skerryError('NODE_UNREACHABLE', url, reasonOf(error))
+      })
+    const text = await answer.body.text()
+    if (answer.statusCode < 300) return
+    throw skerryError('BENCH_FAILED', `${url} answered ${answer.statusCode}: ${text.slice(0, 200)}`)
   }
 
   /** Deletes the written entries, then closes. */
@@ -121,7 +116,7 @@ export class Load {
   }
 
   async close(): Promise<void> {
-    this.#agents.destroy()
+    await this.#pool.close()
   }
 
   /**
