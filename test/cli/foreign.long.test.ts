@@ -54,6 +54,8 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['history', 'a', '--clear'],
   ['history', '--since', '1h'],
   ['forget', 'north'],
+  ['refused'],
+  ['refused', '--dismiss', 'a'],
   ['retire', 'north'],
   ['recover', '--from', 'north'],
   ['revert', 'a/*', '--since', '1h', '--yes'],

@@ -154,9 +154,12 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     for (const [name, ways] of Object.entries(allowed)) {
       for (const [way, answer, isStored] of await outcomes(node, name)) {
         const isAllowed = ways.test(way) && !UNCONDITIONAL.test(way)
+        // These two may delete other entries at this path, and can't see this one.
+        const isOverruled = /^(stranger|large) deliver: .*delete$/.test(`${name} ${way}`)
+        const refusal = isOverruled ? 'overruled' : 'SKERRY_FORBIDDEN'
         expect
-          .soft([codeIn(answer), isStored], `${name}, ${way}`)
-          .toEqual(isAllowed ? [undefined, true] : ['SKERRY_FORBIDDEN', false])
+          .soft([codeIn(answer) ?? /overruled/.exec(answer)?.[0], isStored], `${name}, ${way}`)
+          .toEqual(isAllowed ? [undefined, true] : [refusal, false])
       }
     }
   })
