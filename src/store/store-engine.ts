@@ -89,6 +89,11 @@ export interface StoreEngine extends Engine {
   lengthOf?(path: string, least?: number): number
   /** Tells the size of a record in bytes without reading it; 0 if there is none. */
   sizeOf?(key: string): number
+  /**
+   * Lists the keys and stored checksums of the first `limit` records from `from` to `last`, each joined by commas. It
+   * is much faster than a scan, but notices no damage. Undefined if there is no record, or a long one.
+   */
+  checksums?(from: string, last: string, limit: number): { keys: string; sums: string } | undefined
   /** Returns a function that builds the path-hash index, if that is missing. No write may run during the build. */
   indexingByHash?(hash: Hash): ((slice: TimeSlice) => Promise<void>) | undefined
   /**

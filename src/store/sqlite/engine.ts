@@ -23,12 +23,18 @@ import type { Connection, Row } from './driver.ts'
 import { RecoveringEngine } from './recovery.ts'
 import { heldOf, valueOf } from './rows.ts'
 import { type Chunks, Cursor } from './snapshots.ts'
-import { collections, rowsBy, SELECT } from './walks.ts'
+import { collections, recordsInBatches, rowsBy, SELECT } from './walks.ts'
 
 /** Size limit of a chunk of scan results: characters for entries, bytes for metadata. */
 const CHUNK_SIZE = 256 * 1024
 
+/** The `limit` of a scan from which reading ahead pays. */
+const LONG_PAGE = 500
+
 const AT_PATH = `${SELECT} WHERE depth = ? AND path = ?`
+
+/** The column `sum` follows the value, so SQLite would have to read all pages of a long record to reach it. */
+const SHORT_SUM = 'iif(length(value) <= 16384, sum, NULL)'
 
 /** The SQLite storage engine. Implements reads, which run on the main thread; the base class does the writes. */
 export class SqliteEngine extends RecoveringEngine implements StoreEngine {
@@ -59,6 +65,19 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
     try {
       const sql = 'SELECT length(value) FROM records WHERE key = ?'
       return this.session.snapshots.forRead().number(sql, key)
+    } catch (error) {
+      throw this.readFailed(error)
+    }
+  }
+
+  checksums(from: string, last: string, limit: number): { keys: string; sums: string } | undefined {
+    try {
+      const [above, first] = lowerBound(from)
+      const sql = `SELECT group_concat(key), group_concat(short) FROM (
+        SELECT key, ${SHORT_SUM} AS short FROM records WHERE key ${above} ? AND key <= ? ORDER BY key LIMIT ?
+      ) HAVING count(*) > 0 AND count(short) = count(*)`
+      const row = this.session.snapshots.forRead().get(sql, first, last, BigInt(limit))
+      return row && { keys: String(row[0]), sums: String(row[1]) }
     } catch (error) {
       throw this.readFailed(error)
     }
@@ -102,13 +121,17 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   }
 
   scan(range: EngineRange): AsyncIterable<readonly EngineItem[]> {
-    const { from, to, reverse, damaged } = range
-    // A driver may end a text at its first NUL.
-    const [above, first] = from.endsWith('\0') ? ['>', from.slice(0, -1)] : ['>=', from]
+    const { from, to, reverse, damaged, limit = 0 } = range
+    const [above, first] = lowerBound(from)
     const [below, last] = to.endsWith('\0') ? ['<=', to.slice(0, -1)] : ['<', to]
-    const sql = `SELECT key, value, sum FROM records WHERE key ${above} ? AND key ${below} ?
+    const keys = `key ${above} ? AND key ${below} ?`
+    const sql = `SELECT key, value, sum FROM records WHERE ${keys}
       ORDER BY key ${reverse === true ? 'DESC' : 'ASC'}`
-    const rows = this.session.snapshots.current.rows(sql, first, last)
+    const { current } = this.session.snapshots
+    const rows =
+      limit >= LONG_PAGE && reverse !== true
+        ? recordsInBatches(current, keys, [first, last])
+        : current.rows(sql, first, last)
     const size = ([key, value]: EngineItem) => key.length + value.length
     return this.#cursor(chunksOf(rows, (row) => this.#item(row, damaged), size, range))
   }
@@ -155,6 +178,11 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
     this.#onDamage(key)
     reader?.(key)
   }
+}
+
+/** A driver may end a text at its first NUL. */
+function lowerBound(from: string): [operator: string, key: string] {
+  return from.endsWith('\0') ? ['>', from.slice(0, -1)] : ['>=', from]
 }
 
 /** Decodes rows and yields them in chunks, skipping damaged rows. `rows` can end a chunk by yielding undefined. */

@@ -154,13 +154,27 @@ function textAfterAll(prefix: string): string | undefined {
   return head + String.fromCodePoint(next === 0xd800 ? 0xe000 : next)
 }
 
-/** Reads the rows of a range of paths through the SQL function {@link collect}, twice as fast as by a result set. */
-function* inBatches(connection: Connection, range: string, values: Row): Generator<Row, void> {
+function inBatches(connection: Connection, range: string, values: Row): Generator<Row, void> {
+  const sql = `SELECT 1 FROM versions INDEXED BY paths WHERE ${range} AND collect(${HELD}) ORDER BY path`
+  return collected(connection, sql, values)
+}
+
+/** Reads the columns `key, value, sum` of a range of records in key order. It reads up to a batch ahead. */
+export function recordsInBatches(
+  connection: Connection,
+  range: string,
+  values: Row,
+): Generator<Row, void> {
+  const sql = `SELECT 1 FROM records INDEXED BY keys WHERE ${range} AND collect(key, value, sum) ORDER BY key`
+  return collected(connection, sql, values)
+}
+
+/** Yields the rows that a query passes to the SQL function {@link collect}, twice as fast as by a result set. */
+function* collected(connection: Connection, sql: string, values: Row): Generator<Row, void> {
   if (!collecting.has(connection)) {
     connection.database.function('collect', { varargs: true, useBigIntArguments: true }, collect)
     collecting.add(connection)
   }
-  const sql = `SELECT 1 FROM versions INDEXED BY paths WHERE ${range} AND collect(${HELD}) ORDER BY path`
   const batches = connection.rows(sql, ...values)
   try {
     for (let isDone = false; !isDone;) {
@@ -178,7 +192,8 @@ let batch = { rows: [] as Row[], characters: 0 }
 
 /** A user-defined SQL function that adds a row to the current batch. Returns 1 once the batch is full, else 0. */
 function collect(...row: Row): number {
-  const data = row[4]
+  // The value of a record, or the data of a version.
+  const data = row.length === 3 ? row[1] : row[4]
   if (typeof data === 'string' || data instanceof Uint8Array) batch.characters += data.length
   return Number(batch.rows.push(row) === BATCH.rows || batch.characters > BATCH.characters)
 }
