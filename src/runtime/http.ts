@@ -35,6 +35,8 @@ export interface HttpCall {
   readonly silenceMs?: number | undefined
   /** The time in which a new connection must be accepted. Default: no limit. */
   readonly connectMs?: number | undefined
+  /** Called with the request once it is sent. */
+  readonly onRequest?: (request: http.ClientRequest) => void
 }
 
 /** Keep-alive connection pools. */
@@ -106,6 +108,7 @@ function sendBy(
       reject(error)
     })
     request.once('response', resolve).end(body)
+    call.onRequest?.(request)
   })
 }
 
@@ -154,14 +157,24 @@ export async function exchange(
   call: HttpCall & { readonly timeoutMs: number; readonly maxBytes: number },
 ): Promise<Reply> {
   const { timeoutMs, maxBytes } = call
-  const signal = AbortSignal.timeout(timeoutMs)
+  // A plain timer costs much less than `AbortSignal.timeout`, which creates its error even after a success.
+  let timer: NodeJS.Timeout | undefined
+  let isLate = false
+  const onRequest = (request: http.ClientRequest) => {
+    timer = setTimeout(() => {
+      isLate = true
+      giveUp(request, 'the node is silent')
+    }, timeoutMs)
+  }
   const type = call.body !== undefined && { 'content-type': 'application/json' }
   try {
-    const answer = await send({ ...call, signal, headers: { ...call.headers, ...type } })
+    const answer = await send({ ...call, onRequest, headers: { ...call.headers, ...type } })
     const body = await textWithin(answer, maxBytes)
     if (body === undefined) throw skerryError('BODY_TOO_LARGE', maxBytes)
     return { status: answer.statusCode ?? 0, body, node: nodeOf(answer) }
   } catch (error) {
-    throw signal.aborted ? skerryError('EVENTS_SILENT', timeoutMs) : error
+    throw isLate ? skerryError('EVENTS_SILENT', timeoutMs) : error
+  } finally {
+    clearTimeout(timer)
   }
 }

@@ -60,6 +60,8 @@ interface Queue {
   readonly peer: Peer
   readonly waiting: Waiting[]
   requests: number
+  /** The number of replicas in those requests. */
+  sending: number
 }
 
 /** Sends replicas between Skerry nodes over HTTP, batching queued replicas. */
@@ -90,12 +92,12 @@ export class HttpTransport implements PeerTransport {
     const name = nameOf(peer)
     this.#admit(name, replica.text.length)
     let queue = this.#queues.get(name)
-    if (!queue) this.#queues.set(name, (queue = { peer, waiting: [], requests: 0 }))
-    const { waiting } = queue
+    if (!queue) this.#queues.set(name, (queue = { peer, waiting: [], requests: 0, sending: 0 }))
+    const { waiting, sending } = queue
     return new Promise((resolve, reject) => {
       waiting.push({ replica, resolve, reject })
-      // Wait a microtask, to batch the replicas queued in the same turn.
-      if (waiting.length === 1) queueMicrotask(() => this.#flush(name))
+      // Wait until the event loop has read all sockets, so that concurrent puts share a request.
+      if (waiting.length === Math.max(1, sending)) setImmediate(() => this.#flush(name))
     })
   }
 
@@ -117,7 +119,7 @@ export class HttpTransport implements PeerTransport {
   }
 
   async range(peer: Peer, range: ReplicaRange): Promise<ReplicaPage> {
-    const { from, below, limit, digests, subject, most, summarize, since } = range
+    const { from, below, limit, digests, subject, most, summarize, since, unless } = range
     const query = new URLSearchParams({ from, limit: String(limit) })
     if (below !== undefined) query.set('below', below)
     if (digests) query.set('digests', '1')
@@ -125,6 +127,7 @@ export class HttpTransport implements PeerTransport {
     if (most !== undefined) query.set('most', String(most))
     if (summarize !== undefined) query.set('summarize', summarize)
     if (since !== undefined) query.set('since', since)
+    if (unless !== undefined) query.set('unless', unless)
     const { status, body } = await this.#ask(peer, 'GET', `${PATH}?${query.toString()}`)
     return readPage(JSON.parse(bodyOf(status, body)))
   }
@@ -152,6 +155,8 @@ export class HttpTransport implements PeerTransport {
   #flush(name: string): void {
     const queue = this.#queues.get(name)
     while (queue && queue.waiting.length > 0 && queue.requests < MAX_REQUESTS) {
+      // A request costs far more than a replica in it, so a small batch waits for a larger one that is under way.
+      if (queue.waiting.length < queue.sending) return
       let characters = 0
       let size = 0
       while (size < MAX_BATCH && size < queue.waiting.length && characters < MAX_BATCH_CHARACTERS) {
@@ -159,8 +164,10 @@ export class HttpTransport implements PeerTransport {
       }
       const batch = queue.waiting.splice(0, size)
       queue.requests++
+      queue.sending += size
       void this.#send(queue.peer, batch).finally(() => {
         queue.requests--
+        queue.sending -= size
         if (queue.waiting.length > 0) this.#flush(name)
         else if (queue.requests === 0) this.#queues.delete(name)
       })

@@ -268,6 +268,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     if (summary) return { rows: [], more: false, summary, ...about }
     const changed = since === undefined ? '' : this.#marks.lowestSince(since)
     const from = [range.from, start, changed].reduce((a, b) => (a > b ? a : b))
+    if (this.#isSameRange(range)) return { rows: [], more: false, ...about }
     const found = await this.#find({ ...range, from, below, limit: limit + 1 })
     const page = found
       .slice(0, limit)
@@ -275,6 +276,21 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     const rows = digests ? page.map(([key, text]): ReplicaRow => [key, this.#env.hash(text)]) : page
     const more = found.length > limit || charactersOf(found) > PAGE_CHARACTERS
     return { rows, more, ...about }
+  }
+
+  digestOf(rows: readonly ReplicaRow[]): string | undefined {
+    const keys = rows.map(([key]) => key)
+    const stored = this.#records.checksums(EVENTS + keys[0], EVENTS + keys.at(-1), keys.length)
+    // Hash the keys that were really read, so that no peer leaves out an event that is damaged here.
+    return stored && this.#env.hash(this.#records.joinKeys(EVENTS, keys) + stored.sums)
+  }
+
+  #isSameRange({ from, below, limit, unless }: ReplicaRange): boolean {
+    if (unless === undefined || !below?.endsWith('\0')) return false
+    const stored = this.#records.checksums(EVENTS + from, EVENTS + below.slice(0, -1), limit + 1)
+    // A list that the limit has cut off says nothing about the rest of the range.
+    if (!stored?.keys.endsWith(below.slice(0, -1))) return false
+    return this.#env.hash(stored.keys + stored.sums) === unless
   }
 
   /**

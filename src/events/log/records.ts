@@ -41,7 +41,7 @@ export const PAGE_CHARACTERS = 1 << 20
  * ASCII.
  */
 export class Records {
-  readonly #engine: Engine & Pick<StoreEngine, 'sizeOf'>
+  readonly #engine: Engine & Pick<StoreEngine, 'sizeOf' | 'checksums'>
   readonly #prefix: string
   /** The latest uncommitted change of each record. */
   readonly #staged = new Map<string, RecordChange>()
@@ -76,6 +76,16 @@ export class Records {
   latestSizeOf(key: string): number {
     const staged = this.#staged.get(key)
     return staged ? (staged.value?.length ?? 0) : this.sizeOf(key)
+  }
+
+  /** See `StoreEngine.checksums`. The keys are those of the engine. */
+  checksums(from: string, last: string, limit: number) {
+    return this.#engine.checksums?.(this.#prefix + from, this.#prefix + last, limit)
+  }
+
+  /** Joins keys that follow `folder` as {@link checksums} does. */
+  joinKeys(folder: string, keys: readonly string[]): string {
+    return this.#prefix + folder + keys.join(`,${this.#prefix}${folder}`)
   }
 
   /** Reads committed records in key order. */

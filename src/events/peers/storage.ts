@@ -49,6 +49,8 @@ export interface ReplicaRange {
    * already had at that mark.
    */
   readonly since?: string | undefined
+  /** The digest of the reader's own events in this range. A node with exactly those may answer with no rows. */
+  readonly unless?: string | undefined
 }
 
 /** The number and digest of a node's events whose keys have a prefix. The digest is empty while it is unknown. */
@@ -130,6 +132,8 @@ export interface ReplicaStore {
   /** The size of a replica in bytes, found without reading it; 0 if there is none. */
   sizeOf?(key: string): number
   rangeReplicas(range: ReplicaRange): Promise<ReplicaPage>
+  /** Computes `unless` for the rows of a page of this store; undefined if that would not be cheap. */
+  digestOf?(rows: readonly ReplicaRow[]): string | undefined
 }
 
 export interface DroppingStore extends ReplicaStore {

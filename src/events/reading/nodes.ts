@@ -90,6 +90,7 @@ export class Nodes {
     const local: WalkSource = {
       id: this.localId,
       range: (range) => this.#store.rangeReplicas(range),
+      digestOf: (rows) => this.#store.digestOf?.(rows),
     }
     const { list } = this.#peers
     return {

@@ -6,6 +6,7 @@ import { planRepair } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import { PAGE_CHARACTERS } from '../log/records.ts'
 import { isStandIn, type ReplicaPage, standInFor } from '../peers/storage.ts'
+import { walkByDigests } from './digest-walk.ts'
 import { walk, type WalkedRow, type WalkOptions } from './walk.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { PeerBook } from '../peers/peers.ts'
@@ -222,7 +223,9 @@ export class Reader {
     }
     for (const id of down) unreachable(id)
     const range = { from, below: to, limit: this.#host.options.pageRows, subject }
-    for await (const batch of walk(sources, {
+    const isFullyReplicated = this.#host.peers.size < this.#host.options.replicationFactor
+    const usesDigests = isFullyReplicated && sources.length > 1 && subject === undefined && !marks
+    for await (const batch of (usesDigests ? walkByDigests : walk)(sources, {
       ...range,
       most: PAGE_CHARACTERS,
       unreachable,

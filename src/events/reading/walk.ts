@@ -4,6 +4,8 @@ import type { ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
 export interface WalkSource {
   readonly id: string
   range(range: ReplicaRange): Promise<ReplicaPage>
+  /** See `ReplicaStore.digestOf`. Only the local node has it. */
+  digestOf?(rows: readonly ReplicaRow[]): string | undefined
 }
 
 export interface Held {
@@ -133,9 +135,18 @@ class Cursor {
   }
 
   async #fetch(): Promise<ReplicaPage | undefined> {
-    const { below, limit, digests, subject, most, marks } = this.#options
+    const { below, limit, digests, subject, most, marks, unless } = this.#options
     const since = marks && (marks.get(this.id) ?? '')
-    const range: ReplicaRange = { from: this.#from, below, limit, digests, subject, most, since }
+    const range: ReplicaRange = {
+      from: this.#from,
+      below,
+      limit,
+      digests,
+      subject,
+      most,
+      since,
+      unless,
+    }
     let failure: unknown
     for (let attempt = 0; attempt < PAGE_ATTEMPTS; attempt++) {
       try {
@@ -153,10 +164,11 @@ class Cursor {
 
 /** Rejects a page that is out of order or out of range, or is empty but announces more rows. */
 function assertPage({ rows, more }: ReplicaPage, { from, below }: ReplicaRange): void {
-  let least = from
+  let previous: string | undefined
   for (const [key] of rows) {
-    if (key < least || (below !== undefined && key >= below)) throw new Error(`'${key}' is astray`)
-    least = `${key}\0`
+    const isEarly = previous === undefined ? key < from : key <= previous
+    if (isEarly || (below !== undefined && key >= below)) throw new Error(`'${key}' is astray`)
+    previous = key
   }
   if (more && rows.length === 0) throw new Error('an empty page can not be followed by more')
 }

@@ -146,10 +146,19 @@ function replicaRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesOp
     },
   )
   app.get<{ Querystring: Query }>('/replicas', async (request, reply) => {
-    const { from = '', below, digests, subject, summarize, since } = request.query
+    const { from = '', below, digests, subject, summarize, since, unless } = request.query
     const asked = Math.floor(Number(request.query['limit']))
     const limit = asked > 0 ? Math.min(asked, MAX_PAGE_ROWS) : MAX_PAGE_ROWS
-    const range = { from, below, limit, digests: digests === '1', subject, summarize, since }
+    const range = {
+      from,
+      below,
+      limit,
+      digests: digests === '1',
+      subject,
+      summarize,
+      since,
+      unless,
+    }
     const most = Number(request.query['most'])
     return paged(reply, async () => {
       const page = await log.rangeReplicas(range)

@@ -1,0 +1,73 @@
+import { join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import {
+  createCoordinator,
+  openEngine,
+  openEventLog,
+  type PeerTransport,
+} from '../../src/events.ts'
+import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { openDatabase } from '../../src/store/sqlite/driver.ts'
+import { DATABASE } from '../../src/store/sqlite/schema.ts'
+import { scratchDir } from '../cli/command.ts'
+import { VirtualEnv } from './sim/env.ts'
+import { all } from './trio.ts'
+
+const numbers = (length: number) => Array.from({ length }, (_, n) => n)
+
+/** A reader and its peer, both on SQLite, with pages of four events. */
+async function pair(own: readonly number[], others: readonly number[]) {
+  const env = new VirtualEnv()
+  const key = (n: number) => keyAt(wallMs(env) + n)
+  const open = async (events: readonly number[]) => {
+    const dir = scratchDir()
+    const engine = await openEngine(dir)
+    onTestFinished(() => engine.close())
+    const log = await openEventLog(engine, { env })
+    await Promise.all(events.map((n) => log.put(key(n), n)))
+    return { dir, log }
+  }
+  const [local, peer] = [await open(own), await open(others)]
+  const fetched: string[] = []
+  const range = vi.fn<PeerTransport['range']>(async (_, asked) => {
+    const page = await peer.log.rangeReplicas(asked)
+    fetched.push(...page.rows.map(([, text]) => text))
+    return page
+  })
+  const transport = { range, put: vi.fn(), get: vi.fn() }
+  const reader = createCoordinator(local.log, { env, transport, replicationFactor: 2, pageRows: 4 })
+  reader.addPeer({ id: 'b' })
+  const scan = async (options = {}) => (await all(reader.scan(options))).map(({ event }) => event)
+  return { key, local, peer, reader, range, fetched, scan }
+}
+
+test('a peer with the same events sends only the last page, and one that fails is asked no more', async () => {
+  const { scan, fetched, range } = await pair(numbers(13), numbers(13))
+  expect([await scan(), fetched]).toEqual([numbers(13), ['12']])
+  range.mockClear().mockRejectedValue(new Error('away'))
+  expect(await scan()).toEqual(numbers(13))
+  expect(range).toHaveBeenCalledTimes(2)
+  await expect(scan({ maxUnreachable: 0 })).rejects.toThrow("don't answer: b")
+})
+
+test('a scan has each event once, wherever either node has gaps', async () => {
+  const own = numbers(90).filter((n) => n % 11 !== 0 && (n < 60 || n > 70))
+  const others = numbers(90).filter((n) => n % 13 !== 5 || !own.includes(n))
+  const { scan, key } = await pair(own, others)
+  for (const from of numbers(12)) {
+    expect(await scan({ from: key(from), to: key(89) })).toEqual(numbers(89).slice(from))
+  }
+})
+
+test('damaged events come from the peer, and different ones are reported', async () => {
+  const common = numbers(24).filter((n) => n !== 17)
+  const { scan, key, local, peer, reader } = await pair(common, common)
+  await Promise.all([local.log.put(key(17), 17), peer.log.put(key(17), 99)])
+  const database = openDatabase(join(local.dir, DATABASE))
+  for (const n of [0, 6]) {
+    database.exec(`UPDATE records SET value = x'00' WHERE key = 'events/log/${key(n)}'`)
+  }
+  database.close()
+  expect(await scan()).toEqual(numbers(24))
+  expect(reader.status().conflicts).toBe(1)
+})
