@@ -18,6 +18,7 @@ import { catchUp } from './table/catch-up.ts'
 import { backingUp, exporting, importing } from './table/copies.ts'
 import { besideCouchDb } from './table/couchdb.ts'
 import { csvImport } from './table/csv.ts'
+import { eventLog } from './table/event-log.ts'
 import { firstSync } from './table/first-sync.ts'
 import { globDelete } from './table/glob-delete.ts'
 import { idle } from './table/idle.ts'
@@ -40,6 +41,7 @@ const PROGRAMS = ['redis-server', 'etcd', 'nats-server', 'pocketbase']
 const QUESTIONS = {
   till,
   besideCouchDb,
+  eventLog,
   socketWrites,
   storeWrites,
   posts,
@@ -99,7 +101,8 @@ const found = { machine: machine(), seconds, missing, rows: rows.map(rowJson) }
 writeFileSync(new URL('../bench.json', import.meta.url), `${JSON.stringify(found, null, 2)}\n`)
 if (failures.length === 0 && flags.write) {
   for (const section of sections) {
-    const leftOut = section.name === 'table' ? missingOfTable : missingOfComparisons
+    const events = missing.filter((program) => program === 'nats-server')
+    const leftOut = { table: missingOfTable, events }[section.name] ?? missingOfComparisons
     await writeSection(section, footnoteOf(leftOut))
   }
 }

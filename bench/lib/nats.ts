@@ -13,6 +13,7 @@ const CLUSTER_MS = 30_000
 /** Some NATS servers with a bucket of keys and values that each of them has, and syncs at each write. */
 export interface NatsServers {
   readonly ports: readonly number[]
+  readonly pids: readonly number[]
   stop(): Promise<void>
 }
 
@@ -38,7 +39,7 @@ export async function startNats(replicas: number): Promise<NatsServers> {
   const stop = async (): Promise<void> => {
     await Promise.all(servers.map((server) => server.stop()))
   }
-  return { ports, stop }
+  return { ports, pids: servers.map(({ pid }) => pid), stop }
 }
 
 function configuration(of: { n: number; port: number; dir: string; routes: readonly number[] }) {
@@ -53,18 +54,18 @@ function configuration(of: { n: number; port: number; dir: string; routes: reado
   ].join('\n')
 }
 
-/** As much of the protocol of NATS as a bucket takes. */
+/** As much of the protocol of NATS as a bucket and a stream take. */
 export class NatsClient {
   readonly #socket: Socket
   readonly #waiting = new Map<string, (text: string) => void>()
-  #watcher: (text: string) => void = () => undefined
+  #watcher: (text: string, reply?: string) => void = () => undefined
   #pending = ''
   #lastId = 0
 
   constructor(socket: Socket) {
     this.#socket = socket
     socket.setEncoding('latin1').on('data', (text: string) => this.#read(text))
-    socket.write('CONNECT {"verbose":false,"headers":false}\r\nSUB inbox.* 1\r\n')
+    socket.write('CONNECT {"verbose":false,"headers":false}\r\nSUB inbox.* 1\r\nSUB watched 2\r\n')
   }
 
   static async connect(port: number): Promise<NatsClient> {
@@ -78,14 +79,19 @@ export class NatsClient {
       ...{ name: STREAM, subjects: [`$KV.${BUCKET}.>`], num_replicas: replicas },
       ...{ storage: 'file', max_msgs_per_subject: 1, discard: 'new', allow_rollup_hdrs: true },
     }
+    await this.makeStream(config)
+  }
+
+  /** Returns the index of the server that leads the stream. */
+  async makeStream(config: { readonly name: string }): Promise<number> {
     const deadline = performance.now() + CLUSTER_MS
     for (;;) {
-      const asked = this.#ask(`$JS.API.STREAM.CREATE.${STREAM}`, JSON.stringify(config))
+      const asked = this.#ask(`$JS.API.STREAM.CREATE.${config.name}`, JSON.stringify(config))
       // Before there is a leader, nobody answers.
       const late = new Promise<string>((resolve) => setTimeout(resolve, 1000, '"error"'))
       const answer = await Promise.race([asked, late])
-      if (!answer.includes('"error"')) return
-      if (performance.now() > deadline) throw new Error(`NATS makes no bucket: ${answer}`)
+      if (!answer.includes('"error"')) return Number(/"leader":"n(\d+)"/.exec(answer)?.[1] ?? 0)
+      if (performance.now() > deadline) throw new Error(`NATS makes no stream: ${answer}`)
       await new Promise((resolve) => setTimeout(resolve, 200))
     }
   }
@@ -93,7 +99,6 @@ export class NatsClient {
   /** Calls the listener with each value that is put from now on. */
   async watch(listener: (value: string) => void): Promise<void> {
     this.#watcher = listener
-    this.#socket.write('SUB watched 2\r\n')
     const config = {
       ...{ deliver_subject: 'watched', deliver_policy: 'new', ack_policy: 'none' },
       ...{ mem_storage: true, num_replicas: 1 },
@@ -104,7 +109,29 @@ export class NatsClient {
   }
 
   async put(key: string, value: string): Promise<void> {
-    const answer = await this.#ask(`$KV.${BUCKET}.${key.replace('/', '.')}`, value)
+    await this.request(`$KV.${BUCKET}.${key.replace('/', '.')}`, value)
+  }
+
+  /** Fetches messages from a pull consumer, and returns the subjects that acknowledge them. */
+  pull(stream: string, consumer: string, batch: number): Promise<string[]> {
+    return new Promise((resolve) => {
+      const replies: string[] = []
+      this.#watcher = (_text, reply) => {
+        if (reply !== undefined && replies.push(reply) === batch) resolve(replies)
+      }
+      this.#publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`, 'watched', `${batch}`)
+    })
+  }
+
+  /** Calls `send`, and sends all requests of this tick in one write. */
+  together<T>(send: () => T): T {
+    this.#socket.cork()
+    process.nextTick(() => this.#socket.uncork())
+    return send()
+  }
+
+  async request(subject: string, text: string): Promise<void> {
+    const answer = await this.#ask(subject, text)
     if (answer.includes('"error"')) throw new Error(answer)
   }
 
@@ -114,8 +141,12 @@ export class NatsClient {
 
   #ask(subject: string, text: string): Promise<string> {
     const inbox = `inbox.${++this.#lastId}`
-    this.#socket.write(`PUB ${subject} ${inbox} ${text.length}\r\n${text}\r\n`)
+    this.#publish(subject, inbox, text)
     return new Promise((resolve) => this.#waiting.set(inbox, resolve))
+  }
+
+  #publish(subject: string, reply: string, text: string): void {
+    this.#socket.write(`PUB ${subject} ${reply} ${text.length}\r\n${text}\r\n`)
   }
 
   #read(text: string): void {
@@ -129,7 +160,7 @@ export class NatsClient {
       if (words[0] === 'MSG') {
         const length = Number(words.at(-1))
         if (this.#pending.length < next + length + 2) break
-        this.#take(words[1]!, words[2]!, this.#pending.slice(next, next + length))
+        this.#take(words, this.#pending.slice(next, next + length))
         at = next + length + 2
       } else {
         if (words[0] === 'PING') this.#socket.write('PONG\r\n')
@@ -139,8 +170,8 @@ export class NatsClient {
     this.#pending = this.#pending.slice(at)
   }
 
-  #take(subject: string, subscription: string, text: string): void {
-    if (subscription === '2') return this.#watcher(text)
+  #take([, subject = '', subscription, ...rest]: readonly string[], text: string): void {
+    if (subscription === '2') return this.#watcher(text, rest.at(-2) || undefined)
     this.#waiting.get(subject)?.(text)
     this.#waiting.delete(subject)
   }

@@ -72,7 +72,7 @@ export function figure(value: number): string {
   return value >= 100 ? Math.round(value).toLocaleString('en') : value.toPrecision(3)
 }
 
-/** Puts a section into the manual. The README gets the comparisons too, and the headlines of the rest. */
+/** Puts a section into the manual. The README gets two of the comparisons too, and the headlines of the rest. */
 export async function writeSection(
   { name, rows, table }: Section,
   footnote: string,
@@ -81,7 +81,7 @@ export async function writeSection(
     rows.flatMap(({ question, headline }) => (headline ? [[question, `- ${headline}`]] : [])),
   )
   await place('docs/performance.md', name, `${table}\n\n${footnote}`)
-  if (name !== 'table') await place('README.md', name, table)
+  if (name === 'till' || name === 'couchdb') await place('README.md', name, table)
   if (headlines.size > 0) await place('README.md', 'figures', [...headlines.values()].join('\n'))
 }
 

@@ -1,0 +1,137 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { CoordinatorStatus } from '../../src/events.ts'
+import { Agents, exchange } from '../../src/runtime/http.ts'
+import { elapsed } from './load.ts'
+import { NatsClient, startNats } from './nats.ts'
+import { freePort } from './program.ts'
+
+export const BATCH = 500
+const REPLICAS = 3
+const PATIENCE_MS = 120_000
+
+/** A log on three servers, which answer a put once two of them have synced it. */
+export interface ReplicatedLog {
+  readonly pids: readonly number[]
+  put(event: string): Promise<unknown>
+  putMany(events: readonly string[]): Promise<unknown>
+  /** Reads the whole log, which has `count` events. */
+  read(count: number): Promise<unknown>
+  /** Has a new consumer take the first `count` events, and save its progress for each event or for each batch. */
+  consume(count: number, inBatches: boolean): Promise<unknown>
+  stop(): Promise<void>
+}
+
+/** Plain JavaScript, so that no loader runs in the measured processes. */
+const NODE_PROGRAM = `
+  import { createServer } from '${new URL('../../dist/src/index.js', import.meta.url).href}'
+  const node = await createServer(JSON.parse(process.argv[1]))
+  process.on('disconnect', () => process.exit())
+  process.on('message', ({ name, count, inBatches }) => {
+    const take = (events) => {
+      count -= inBatches ? events.length : 1
+      if (count <= 0) consumer.close().then(() => process.send('done'))
+    }
+    const consumer = node.events[inBatches ? 'consumeBatches' : 'consume'](name, take, { from: '' })
+  })
+  await node.listen()
+  process.send('listening')`
+
+export async function skerryLog(): Promise<ReplicatedLog> {
+  const dir = mkdtempSync(join(tmpdir(), 'skerry-bench-'))
+  const ports = await Promise.all(Array.from({ length: REPLICAS }, freePort))
+  const urls = ports.map((port) => `http://127.0.0.1:${port}`)
+  const timeouts = { replicaTimeoutMs: 20_000, putTimeoutMs: 30_000, closeGraceMs: 40_000 }
+  const nodes = ports.map((port, n) => {
+    const options = {
+      ...{ port, data: join(dir, `${n}`), cluster: n === 0 ? {} : { registry: urls[0] } },
+      events: { replicationFactor: REPLICAS, ...timeouts },
+    }
+    const args = ['--input-type=module', '-e', NODE_PROGRAM, JSON.stringify(options)]
+    return spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+  })
+  const inTime = () => ({ signal: AbortSignal.timeout(PATIENCE_MS) })
+  await Promise.all(nodes.map((node) => once(node, 'message', inTime())))
+  const agents = new Agents()
+  const ask = async (method: string, path: string, body?: string, at = urls[0]) => {
+    const url = new URL(`/_skerry/events${path}`, at)
+    const reply = await exchange({
+      url,
+      method,
+      body,
+      agents,
+      timeoutMs: PATIENCE_MS,
+      maxBytes: 1e9,
+    })
+    if (reply.status >= 300) throw new Error(reply.body)
+    return reply.body
+  }
+  for (const url of urls) {
+    for (const { signal } = inTime(); ; await elapsed(200)) {
+      const status = JSON.parse(await ask('GET', '/status', undefined, url)) as CoordinatorStatus
+      if (status.peers === REPLICAS - 1 && !status.refilling) break
+      signal.throwIfAborted()
+    }
+  }
+  let consumers = 0
+  return {
+    pids: nodes.map(({ pid }) => pid!),
+    put: (event) => ask('POST', '', event),
+    putMany: (events) => ask('POST', '/batch', events.map((one) => `{"event":${one}}`).join('\n')),
+    async read(count) {
+      const found = (await ask('GET', '')).split('\n').length - 1
+      if (found !== count) throw new Error(`the scan has ${found} of ${count} events`)
+    },
+    consume(count, inBatches) {
+      nodes[0]!.send({ name: `c${++consumers}`, count, inBatches })
+      return once(nodes[0]!, 'message', inTime())
+    },
+    async stop() {
+      agents.destroy()
+      for (const node of nodes) if (node.kill('SIGKILL')) await once(node, 'exit')
+      rmSync(dir, { recursive: true })
+    },
+  }
+}
+
+export async function natsLog(): Promise<ReplicatedLog> {
+  const servers = await startNats(REPLICAS)
+  const first = await NatsClient.connect(servers.ports[0]!)
+  const stream = { name: 'log', subjects: ['log'], num_replicas: REPLICAS, storage: 'file' }
+  const client = await NatsClient.connect(servers.ports[await first.makeStream(stream)]!)
+  first.close()
+  const request = (subject: string, text: string) =>
+    client.together(() => client.request(subject, text))
+  let consumers = 0
+  const pull = async (count: number, policy: 'none' | 'explicit' | 'all') => {
+    const name = `c${++consumers}`
+    const kept =
+      policy === 'none'
+        ? { num_replicas: 1, mem_storage: true }
+        : { durable_name: name, ack_wait: PATIENCE_MS * 1e6 }
+    const config = { name, ack_policy: policy, ...kept }
+    await request(
+      `$JS.API.CONSUMER.CREATE.log.${name}`,
+      JSON.stringify({ stream_name: 'log', config }),
+    )
+    for (let left = count; left > 0; left -= BATCH) {
+      const replies = await client.pull('log', name, Math.min(BATCH, left))
+      const due = { none: [], explicit: replies, all: replies.slice(-1) }[policy]
+      await Promise.all(due.map((reply) => request(reply, '+ACK')))
+    }
+  }
+  return {
+    pids: servers.pids,
+    put: (event) => request('log', event),
+    putMany: (events) => Promise.all(events.map((event) => request('log', event))),
+    read: (count) => pull(count, 'none'),
+    consume: (count, inBatches) => pull(count, inBatches ? 'all' : 'explicit'),
+    async stop() {
+      client.close()
+      await servers.stop()
+    },
+  }
+}
