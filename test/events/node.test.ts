@@ -51,11 +51,11 @@ describe('the events of a node', () => {
         await runningNode(),
       ]
       onTestFinished(() => node.close())
-      const timeout = vi.spyOn(AbortSignal, 'timeout')
+      const timeout = vi.spyOn(globalThis, 'setTimeout')
       onTestFinished(() => timeout.mockRestore())
       node.coordinator.addPeer({ id: 'b', url: peer.url })
       await Promise.allSettled([node.coordinator.getText(key)])
-      expect(timeout).toHaveBeenCalledWith(ms)
+      expect(timeout).toHaveBeenCalledWith(expect.any(Function), ms)
     },
   )
 
