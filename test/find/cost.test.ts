@@ -8,7 +8,7 @@ import { queryOf } from '../../src/state/reads/range.ts'
 const many = <T>(length: number, make: (n: number) => T) =>
   Array.from({ length }, (_, n) => make(n))
 const meets = (data: unknown, where: object) =>
-  queryOf({ where } as never).meets(fieldsOf({ path: 'a', data: JSON.stringify(data) }))
+  queryOf({ where }).meets(fieldsOf({ path: 'a', data: JSON.stringify(data) }))
 
 const lines = many(20, (n) => ({ at: `2026-01-${10 + n}T00:00Z` }))
 
@@ -95,7 +95,7 @@ test.each([{ $or: [{ n: 1 }, { n: { gt: 0 } }] }, { tags: { hasAny: ['a', 'b'] }
     const rows = new Rows(['n', 'tags'], [])
     const entry = { created: 1n, updated: 0n, origin: 'a', data: '{"n":1,"tags":["a","b"]}' }
     rows.apply(['a/1', 'a/2'].map((path) => ({ path, row: rows.rowOf({ path, ...entry }) })))
-    const steps = Array.from(rows.candidates(queryOf({ where } as never)).rows, (row) => row?.path)
+    const steps = Array.from(rows.candidates(queryOf({ where })).rows, (row) => row?.path)
     expect(steps).toEqual(['a/1', 'a/2', undefined, undefined])
   },
 )

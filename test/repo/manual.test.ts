@@ -64,7 +64,7 @@ test('the package holds each file that one of its documents links to', () => {
     'README.md',
     'LICENSE',
     'package.json',
-    ...files.map((path) => path.split('/')[0]),
+    ...files.map((path) => path.split('/')[0]!),
   ]
   const isPacked = (path: string) => packed.includes(path.split(/[/#]/)[0]!)
   const links = [...pages].flatMap(([path, page]) => (isPacked(path) ? page.links : []))
