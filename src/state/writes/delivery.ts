@@ -229,7 +229,7 @@ function deliveriesOf(
     amounts,
     isFiltered,
     mayBeEvicted,
-    isVoid,
+    isVoid: write.isStrict ? undefined : isVoid,
     decide: guard(decide),
     authorize: authorize && guard(authorize),
     admit: admit && guard(admit),

@@ -260,3 +260,16 @@ test.each(['deleted', 'reassigned'])(
     await back.erase()
   },
 )
+
+test('an entry that was deleted while its creation was refused does not come back', async () => {
+  const { node, state, limit } = await office()
+  const device = tablet({ token })
+  await device.visit(node)
+  const away = await device.start()
+  await away.set('visits/a', { carer: 'bob' })
+  await away.delete('visits/a')
+  await device.visit(node)
+  await limit({ carer: { exists: true } })
+  await expect.poll(async () => (await device.visit(node)).sync.state.refused).toEqual([])
+  expect(await state.keys('visits/*')).toEqual([])
+})

@@ -186,3 +186,29 @@ test("erase({ unsent: true }) erases the caller's data, and another user's write
     (await fetch(`${node.url}/_skerry/files/sales/1?file=${photo.$file}`, { headers })).text()
   await expect.poll(download).toBe('dent')
 })
+
+test('deletes wait for their author if the next user may not see the entries', async () => {
+  const rights = [
+    { verbs: ['read', 'write', 'delete'], paths: ['visits/*'], where: { carer: '{sub}' } },
+  ]
+  const [ada, bob] = [{ token: jwtOf('ada') }, { token: jwtOf('bob') }]
+  const node = await nodeWith([
+    { name: 'ada', ...ada, rights },
+    { name: 'bob', ...bob, rights },
+  ])
+  for (const id of [1, 2]) await node.state.set(`visits/${id}`, { carer: 'ada' })
+  const shared = tablet({ device: true })
+  await shared.visit(node, ada)
+  const away = await shared.start(undefined, ada)
+  await away.delete('visits/1')
+  await away.batch([
+    { op: 'delete', path: 'visits/2' },
+    { op: 'delete', path: 'visits/missing' },
+  ])
+  expect((await shared.visit(node, bob)).sync.state).toMatchObject({
+    refused: [{ write: { author: 'ada' } }, { write: { author: 'ada' } }],
+    overruled: [],
+  })
+  expect((await shared.visit(node, ada)).sync.state.refused).toEqual([])
+  expect(await node.state.keys('visits/*')).toEqual([])
+})

@@ -20,19 +20,35 @@ export interface Delivery {
 /**
  * Splits the pending writes into messages for the server. Each write names the timestamp of the write queued before it,
  * so that the server can tell whether it has missed one.
+ * @param principal the user who delivers them
  */
-export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Generator<Delivery> {
+export function* deliveriesOf(
+  { client: own, writes, refused }: Outgoing,
+  principal?: string,
+): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))
   const previous = new Map<string, bigint>()
+  const setPaths = new Set<string>()
   let delivery: Delivery | undefined
   let [bytes, count] = [0, 0]
   for (const write of [...held, ...writes].sort(byStamp)) {
     const { client = own, outbox = own } = write
     const after = previous.get(outbox) ?? 0n
     previous.set(outbox, write.stamp)
+    const parts = partsOf(write)
+    // An entry that the node lacks or hides may still need its delete: if only the author sees it, or if an earlier
+    // write is refused now and creates it later.
+    const isOfOther = write.author !== undefined && write.author !== principal
+    const isStrict = parts.some(
+      ({ kind, path }) => kind === 'delete' && (isOfOther || setPaths.has(path)),
+    )
+    for (const { kind, path } of parts) {
+      if (kind === 'set') setPaths.add(path)
+      else if (kind === 'delete') setPaths.delete(path)
+    }
     if (held.has(write)) continue
-    const text = writeJson(write, { outbox, after })
-    const size = [bytesIn(text), partsOf(write).length] as const
+    const text = writeJson(write, { outbox, after }, isStrict)
+    const size = [bytesIn(text), parts.length] as const
     bytes += size[0]
     count += size[1]
     if (delivery?.client !== client || count > MAX_DELIVERED || bytes > MAX_DELIVERY_BYTES) {

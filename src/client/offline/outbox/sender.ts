@@ -121,7 +121,7 @@ export class Sender {
         await this.#settle(unsupported, { results, receipts: [] }, mustSync)
         continue
       }
-      for (const delivery of deliveriesOf(outgoing)) {
+      for (const delivery of deliveriesOf(outgoing, this.#hello.principal)) {
         const { client, writes } = delivery
         // A full disk undoes settlements without an error, unless they wait for the sync.
         const id = `${client} ${writes[0]!.stamp}`
