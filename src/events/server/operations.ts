@@ -58,6 +58,8 @@ export const operations: Record<string, Operation> = {
     'subject',
     'most',
     'summarize',
+    'since',
+    'unless',
   ),
   'GET /_skerry/events/replicas/:key': look(
     'One replica; only its size if it has over `most` bytes.',
