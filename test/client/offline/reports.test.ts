@@ -114,3 +114,18 @@ test('only the status says that the entry of a refused patch was deleted', async
   expect(said).toContain('a patch of a deleted entry at visits/2')
   expect(said).not.toMatch(/permission|FORBIDDEN/)
 })
+
+test('a restore brings a report back, until its device connects again', async () => {
+  const node = await office({ memory: false, data: scratchDir() })
+  const { device, client } = await withRefusal(node)
+  await expect.poll(() => node.store.notes('refused/')).toHaveLength(1)
+  const [backup, data] = [`${scratchDir()}/backup`, scratchDir()]
+  expect(await skerry(node, 'backup', backup)).toMatchObject({ code: 0 })
+  await client.sync.dismiss()
+  await node.close()
+  expect(await run(['restore', backup, '--data', data])).toMatchObject({ code: 0 })
+  const restored = await office({ memory: false, data })
+  expect(reportsAt(restored)()).toEqual(['ada 1'])
+  await device.visit(restored, ada)
+  await expect.poll(reportsAt(restored)).toEqual([])
+})
