@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { fieldsOf } from '../../src/core/query/fields.ts'
-import { folded, searchFor } from '../../src/core/query/texts.ts'
+import { includes } from '../../src/core/query/search.ts'
+import { folded, momentOf } from '../../src/core/query/texts.ts'
 import { Rows } from '../../src/features/indexes/rows.ts'
 import { queryOf } from '../../src/state/reads/range.ts'
 
@@ -69,7 +70,7 @@ test('a long search text is found wherever includes finds it', () => {
     fc.property(
       runs(0, 12),
       runs(2, 5),
-      (text, part) => searchFor(part)(text) === text.includes(part),
+      (text, part) => includes(text, part) === text.includes(part),
     ),
   )
 })
@@ -80,13 +81,65 @@ test('folding handles long texts, and sorts only short runs of marks', () => {
   expect(folded('\u05b1\u05b0'.repeat(30))).toBe(`${run}\u034f${run}`)
 })
 
-test('a query may not name one part of an entry over and over', () => {
-  const where = (names: string[]) =>
-    Object.fromEntries(names.map((name) => [name, { exists: false }]))
-  const nested = (levels: number) => many(levels, (n) => `a${'.a'.repeat(n)}`)
-  expect(meets({}, where([...nested(8), 'a.b', 'ab', '"ab"']))).toBe(true)
-  expect(() => meets({}, where(nested(9)))).toThrow('inside one another')
-  expect(() => meets({}, where(['a.b', '"a".b', 'a."b"']))).toThrow('the same way')
+test('all spellings of a field share one value', () => {
+  const fields = fieldsOf({ path: 'p', data: '{"a":{"b":"x"},"a.b":"y","$path":"z"}' })
+  const same = ['a.b', '"a".b', 'a."b"', '"\\u0061".b']
+  const where = Object.fromEntries(same.map((name) => [name, 'x']))
+  Object.assign(where, { '"a.b"': 'y', '"$path"': 'z', $path: 'p' })
+  expect(queryOf({ where }).meets(fields)).toBe(true)
+  expect(new Set(same.map(fields.whole!)).size).toBe(1)
+})
+
+test('fields inside one another have the same values when they are read together', () => {
+  const names = many(10, (n) => `a${'.a'.repeat(n)}`)
+  expect(meets({}, Object.fromEntries(names.map((name) => [name, { exists: false }])))).toBe(true)
+  const { object } = fc.letrec((tie) => ({
+    object: fc.record({ a: tie('value') }),
+    value: fc.oneof(
+      { maxDepth: 6, depthSize: 'max' },
+      fc.constantFrom<unknown>(1, 'x', 'Y', null, {}),
+      tie('object'),
+      fc.array(tie('value'), { maxLength: 4 }),
+    ),
+  }))
+  fc.assert(
+    fc.property(object, fc.nat(1), (data, indent) => {
+      const read = (name: string, all?: string[]) => {
+        const fields = fieldsOf({ path: 'a', data: JSON.stringify(data, null, indent) })
+        const [key, whole] = [fields(name, all), fields.whole!(name)]
+        return [key, whole.isInArray, whole.elements, whole.folded]
+      }
+      for (const name of names) expect(read(name, names)).toEqual(read(name))
+    }),
+  )
+})
+
+test.each([
+  ['contains', 'includes', ['-'.repeat(70_000)]],
+  ['startsWith', 'startsWith', many(4100, (n) => n)],
+] as const)('one pass over a large value answers each %s', (operator, method, filler) => {
+  const texts = (maxLength: number) =>
+    fc.array(fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength }), { minLength: 3 })
+  fc.assert(
+    fc.property(texts(8), texts(4), (stored, terms) => {
+      const data = JSON.stringify({ l: [{ v: [...stored, ...filler] }] })
+      const fields = fieldsOf({ path: 'a', data })
+      const $or = terms.map((term) => ({ 'l.v': { [operator]: term } }))
+      const { allClauses } = queryOf({ where: { $or } })
+      expect(allClauses.map(({ holds }) => holds(fields('l.v'), fields))).toEqual(
+        terms.map((term) => stored.some((text) => text[method](term))),
+      )
+    }),
+    { numRuns: 25 },
+  )
+})
+
+test('a time is read as Date reads it, unless its day does not exist', () => {
+  for (const day of ['0000-02-29', '0099-12-31', '1969-01-01', '2024-02-29', '9999-12-31'])
+    for (const time of [`${day}T00:00Z`, `${day}T23:59:58.25-03:30`, `${day}T01:02:03+14:00`])
+      expect(momentOf(time)).toBe(BigInt(Date.parse(time)) * 1_000_000n)
+  for (const day of ['2100-02-29', '2026-04-31', '2026-01-00', '2026-00-01', '2026-13-01'])
+    expect(momentOf(`${day}T00:00Z`)).toBeUndefined()
 })
 
 test.each([{ $or: [{ n: 1 }, { n: { gt: 0 } }] }, { tags: { hasAny: ['a', 'b'] } }])(

@@ -2,7 +2,7 @@ import { CommaList } from '../comma-list.ts'
 import type { Entry } from '../entry.ts'
 import { nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
 import { COMPOSITE, type Fields, type Key, keyJson, type WholeValue } from './key.ts'
-import { type Envelope, namesOf, ownKey } from './member.ts'
+import { canonical, type Envelope, namesOf, ownKey } from './member.ts'
 import { keyOfMember, ParsedValue, stringAt } from './whole.ts'
 
 /** The length from which searching data for a name is faster than stepping over its members. */
@@ -25,20 +25,22 @@ interface Found extends Omit<Wanted, 'names'> {
 export function fieldsOf(entry: Envelope & Pick<Entry, 'data'>): Fields {
   const found = new Map<string, Found>()
   const find = (member: string, all: readonly string[] = [member]): Found => {
-    const missing = found.size === 0 ? all : all.filter((each) => !found.has(each))
+    const isCanonical = all.every((each) => canonical(each) === each)
+    const distinct = isCanonical ? all : [...new Set(all.map(canonical))]
+    const missing = found.size === 0 ? distinct : distinct.filter((each) => !found.has(each))
     const wanted = missing.map((each) => wantedAt(namesOf(each)))
     cutOut(entry.data!, skipSpace(entry.data!, 0), wanted, 0)
     wanted.forEach(({ json, isInArray }, at) =>
       found.set(missing[at]!, { json, isInArray, key: keyOfMember(json), whole: undefined }),
     )
-    return found.get(member)!
+    return found.get(canonical(member))!
   }
   const fields: Fields = (member, all) =>
-    ownKey(entry, member) ?? (found.get(member) ?? find(member, all)).key
+    ownKey(entry, member) ?? (found.get(canonical(member)) ?? find(member, all)).key
   fields.whole = (member) => {
     const own = ownKey(entry, member)
     if (own !== undefined) return new ParsedValue(keyJson(own), false)
-    const value = found.get(member) ?? find(member)
+    const value = found.get(canonical(member)) ?? find(member)
     return (value.whole ??= new ParsedValue(value.json, value.isInArray))
   }
   return fields
@@ -71,7 +73,10 @@ export function memberJson(data: string, names: readonly string[]): string | und
   return wanted.json
 }
 
-/** Finds all wanted members in one pass over the value at `start`. Below the top level, returns where the value ends. */
+/**
+ * Finds all wanted members in one pass over the value at `start`. Below the top level, returns where the value ends.
+ * A member with other wanted ones inside gets its objects as `{}`, so that no part of the data is kept and read twice.
+ */
 function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: number): number {
   if (data[start] === '[' && depth > 0) return gather(data, start, wanted, depth)
   if (data[start] !== '{') return depth === 0 ? start : valueEnd(data, start)
@@ -87,7 +92,9 @@ function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: n
     if (met) for (const each of met) forget(each)
     const end = met ? cutOut(data, from, met, depth + 1) : valueEnd(data, from)
     if (met)
-      for (const each of met) if (each.names.length === depth + 1) each.json = data.slice(from, end)
+      for (const each of met)
+        if (each.names.length === depth + 1)
+          each.json ??= met.length > 1 && data[from] === '{' ? '{}' : data.slice(from, end)
     at = nextPart(data, end)
   }
   return at + 1
@@ -98,10 +105,13 @@ function gather(data: string, start: number, wanted: readonly Wanted[], depth: n
   const inner = wanted.filter(({ names }) => names.length > depth)
   if (inner.length === 0) return valueEnd(data, start)
   const lists = new Map<Wanted, CommaList>()
+  const outer = wanted.find(({ names }) => names.length === depth)
+  const elements = outer && new CommaList()
   let at = skipSpace(data, start + 1)
   while (at < data.length && data[at] !== ']') {
     const hasMembers = data[at] === '{' && data[skipSpace(data, at + 1)] !== '}'
     const end = hasMembers ? cutOut(data, at, inner, depth) : valueEnd(data, at)
+    elements?.add(hasMembers ? '{}' : data.slice(at, end))
     for (const each of hasMembers ? inner : []) {
       if (each.json === undefined) continue
       const list = lists.get(each) ?? lists.set(each, new CommaList()).get(each)!
@@ -112,6 +122,7 @@ function gather(data: string, start: number, wanted: readonly Wanted[], depth: n
     }
     at = Math.max(at + 1, nextPart(data, end))
   }
+  if (outer) outer.json = `[${elements!.text}]`
   for (const [each, { text }] of lists) Object.assign(each, { json: `[${text}]`, isInArray: true })
   return at + 1
 }

@@ -1,6 +1,6 @@
 import { excerpt } from '../errors/excerpt.ts'
 import { COMPOSITE, compareKeys, type Fields, type Key, PATH, rankOf } from './key.ts'
-import { isNested, isOwnTime } from './member.ts'
+import { canonical, isNested, isOwnTime } from './member.ts'
 import { MOMENT, OPERATORS } from './operators.ts'
 import type { CountOptions } from './options.ts'
 import { type Clause, isEquality, type Query } from './query.ts'
@@ -30,6 +30,8 @@ export class Hints {
   readonly #query: Query
   readonly #sum: string | undefined
   readonly #members: readonly string[]
+  /** One spelling of each member, by its canonical one. The latter is the key of `#seen`. */
+  readonly #fields: ReadonlyMap<string, string>
   readonly #seen = new Map<string, Seen>()
 
   constructor(query: Query, { groupBy, sum }: CountOptions = {}) {
@@ -38,13 +40,14 @@ export class Hints {
     const compared = query.allClauses.filter(({ operator }) => operator !== 'exists')
     const named = [...compared.map(({ member }) => member), query.options.orderBy, groupBy, sum]
     this.#members = [...new Set(named)].filter((member) => member !== undefined)
+    this.#fields = new Map(this.#members.map((member) => [canonical(member), member]))
   }
 
   /** Notes an entry that was searched, whether it matches or not. */
   see(fields: Fields): void {
-    for (const member of this.#members) {
-      this.#note(member, fields(member, this.#members))
-      for (const key of keysInArrays(fields, member) ?? []) this.#note(member, key)
+    for (const [field, member] of this.#fields) {
+      this.#note(field, fields(member, this.#members))
+      for (const key of keysInArrays(fields, member) ?? []) this.#note(field, key)
     }
   }
 
@@ -57,7 +60,7 @@ export class Hints {
       const examples = examplesOf(member)
       // An index does not show the values inside arrays.
       if (isNested(member) && examples.includes(COMPOSITE)) continue
-      for (const key of examples) this.#note(member, key)
+      for (const key of examples) this.#note(canonical(member), key)
     }
   }
 
@@ -65,8 +68,9 @@ export class Hints {
   texts(): string[] {
     // Hints would tell of entries that the caller may not read.
     if (this.#query.options.within ?? this.#query.options.anyOf) return []
-    return [...this.#seen].flatMap(([member, seen]) => {
-      const hint = this.#hintOn(member, seen)
+    return this.#members.flatMap((member) => {
+      const seen = this.#seen.get(canonical(member))
+      const hint = seen && this.#hintOn(member, seen)
       return hint === undefined ? [] : `'${excerpt(member)}' ${hint}`
     })
   }

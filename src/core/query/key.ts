@@ -33,6 +33,8 @@ export interface WholeValue {
   readonly isInArray: boolean
   /** The distinct elements; undefined unless the value is an array. */
   readonly elements: ReadonlySet<Key> | undefined
+  /** One element of each type. */
+  readonly examples: readonly Key[]
   /** True if the value is an array with one of these elements. */
   hasAny(keys: ReadonlySet<Key>): boolean
   /** The elements that decide any comparison: the lowest and the highest number, and the same of texts. */

@@ -1,5 +1,5 @@
-import { keysAt } from './fields.ts'
-import { type Fields, rankOf } from './key.ts'
+import { keysInArrays } from './fields.ts'
+import { type Fields, type Key, rankOf } from './key.ts'
 import { OPERATORS } from './operators.ts'
 import { allHold, type Clause, type Conjunction, type Query } from './query.ts'
 
@@ -20,10 +20,15 @@ function misfitAmong(clauses: Conjunction, fields: Fields): Clause | undefined {
   return clauses.find(({ member, operator, operands }) => {
     const ranks = new Set(operands.filter((operand) => operand !== null).map(rankOf))
     if (!OPERATORS[operator].isNegative || ranks.size === 0) return false
-    return keysAt(fields, member).some(
+    return examplesAt(fields, member).some(
       (key) => key !== undefined && key !== null && !ranks.has(rankOf(key)),
     )
   })
+}
+
+/** Lists a member's value, or one of each type among its values inside arrays. */
+function examplesAt(fields: Fields, member: string): readonly Key[] {
+  return keysInArrays(fields, member) ? fields.whole!(member).examples : [fields(member)]
 }
 
 /** Names the fields of the conditions that an entry meets by lacking the field, as with `ne`. */
@@ -33,5 +38,5 @@ export function negatedIn({ allClauses }: Query): Set<string> {
 }
 
 export function hasField(fields: Fields, member: string): boolean {
-  return keysAt(fields, member).some((key) => key !== undefined)
+  return examplesAt(fields, member).some((key) => key !== undefined)
 }

@@ -12,7 +12,8 @@ import {
 } from './key.ts'
 import { isNested, isOwnTime } from './member.ts'
 import type { Operators } from './options.ts'
-import { daysAround, folded, momentOf, searchFor } from './texts.ts'
+import { includes, type SearchTerms } from './search.ts'
+import { daysAround, folded, momentOf } from './texts.ts'
 
 /** Tests a member's value. An index has only keys: where the key alone can't tell, the test then passes. */
 export type Test = (key: Key, fields: Fields) => boolean
@@ -31,10 +32,14 @@ interface Operator {
   /** True if it matches what its opposite does not. Inside an array, it must then hold for each value. */
   readonly isNegative?: true
   /** Picks the values inside arrays that decide the test, so that it need not see each. Default: all. */
-  readonly deciding?: (whole: WholeValue, operands: readonly Key[]) => Iterable<Key>
+  readonly deciding?: (
+    whole: WholeValue,
+    operands: readonly Key[],
+    terms: SearchTerms,
+  ) => Iterable<Key>
   /** Returns a range with every key that passes the test. */
   readonly span: (operand: Key, member: string) => Span
-  readonly test: (operands: readonly Key[], member: string) => Test
+  readonly test: (operands: readonly Key[], member: string, terms: SearchTerms) => Test
 }
 
 /** The type of operand that is a text with a time and its offset. */
@@ -113,14 +118,17 @@ const contains: Operator = {
   // One test searches all texts of the array.
   deciding: () => [COMPOSITE],
   span: () => ['', LAST_TEXT],
-  test([operand], member) {
-    const isIn = searchFor(folded(operand as string))
+  test([operand], member, terms) {
+    const term = folded(operand as string)
+    terms.add(term)
     return (key, { whole }) => {
       if (!whole)
-        return typeof key === 'string' && (key.length >= MAX_KEY_CHARACTERS || isIn(folded(key)))
+        return (
+          typeof key === 'string' &&
+          (key.length >= MAX_KEY_CHARACTERS || includes(folded(key), term))
+        )
       const value = whole(member)
-      const text = typeof key === 'string' || value.isInArray ? value.folded : undefined
-      return text !== undefined && isIn(text)
+      return (typeof key === 'string' || value.isInArray) && terms.isIn(value, term)
     }
   },
 }
@@ -139,7 +147,9 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
   startsWith: {
     takes: ['string'],
     span: (start) => [start, (start as string) + LAST_TEXT],
-    test([start]) {
+    deciding: (whole, [start], terms) => terms.startsIn(whole, start as string),
+    test([start], _member, terms) {
+      terms.add(start as string)
       return (key) => typeof key === 'string' && key.startsWith(start as string)
     },
   },
@@ -162,25 +172,30 @@ export function looksIntoArrays(operator: keyof Operators, member: string): bool
 }
 
 /** Makes the test of a condition. Inside an array of objects, one value must pass, or with `ne` and `notIn` all. */
-export function testOf(operator: keyof Operators, operands: readonly Key[], member: string): Test {
+export function testOf(
+  operator: keyof Operators,
+  operands: readonly Key[],
+  member: string,
+  terms: SearchTerms,
+): Test {
   const { test, deciding, isNegative = false } = OPERATORS[operator]
-  const holds = test(operands, member)
+  const holds = test(operands, member, terms)
   if (!looksIntoArrays(operator, member)) return holds
   return (key, fields) => {
     if (key !== COMPOSITE) return holds(key, fields)
     const whole = fields.whole?.(member)
     if (whole === undefined) return true
     if (!whole.isInArray) return holds(key, fields)
-    for (const value of deciding?.(whole, operands) ?? whole.elements!)
+    for (const value of deciding?.(whole, operands, terms) ?? whole.elements!)
       if (holds(value, fields) !== isNegative) return !isNegative
     return isNegative
   }
 }
 
 /** Makes the test of a permission's condition. There, `ne` and `notIn` also fail for an array with an excluded element. */
-export const permissionTestOf: typeof testOf = (operator, operands, member) => {
-  const holds = testOf(operator, operands, member)
+export const permissionTestOf: typeof testOf = (operator, operands, member, terms) => {
+  const holds = testOf(operator, operands, member, terms)
   if (!OPERATORS[operator].isNegative) return holds
-  const hasExcluded = has.test(operands, member)
+  const hasExcluded = has.test(operands, member, terms)
   return (key, fields) => holds(key, fields) && !(fields.whole && hasExcluded(key, fields))
 }

@@ -1,19 +1,14 @@
 import { matches } from '../path.ts'
 import { compareKeys, type Fields, type Key, keyJson, keyOf, MAX_KEY_CHARACTERS } from './key.ts'
-import { isMember, namesOf } from './member.ts'
+import { canonical, isMember } from './member.ts'
 import { MOMENT, OPERATORS, type Test, testOf } from './operators.ts'
 import type { ListOptions, Operators } from './options.ts'
+import { SearchTerms } from './search.ts'
 import { collation, momentOf, type TextOrder } from './texts.ts'
 
 const MAX_CONDITIONS = 16
 const MAX_BRANCHES = 16
 const MAX_VALUES = 1000
-
-/** Each spelling of a field, such as `a` and `"a"`, is read by itself, and can repeat an operator within a branch. */
-const MAX_SPELLINGS = 2
-
-/** The most fields of a query that lie inside one another, as `a` and `a.b` do. Each reads the inner ones again. */
-const MAX_NESTED = 8
 
 /** The sort position of an entry in a list. It also serves as a paging cursor. */
 export interface Position {
@@ -79,8 +74,7 @@ export class Query {
     assertOptions(options, refuse)
     const { where = {}, orderBy, order, limit = Infinity, anyOf = [] } = options
     this.options = options
-    const { clauses, branches } = conditionsOf(where, refuse, makeTest)
-    assertFewOverlaps(clauses.concat(...(branches ?? [])), refuse)
+    const { clauses, branches } = conditionsOf(where, refuse, sharingTerms(makeTest))
     this.clauses = clauses
     this.branches = branches
     this.allClauses = clauses.concat(...(branches ?? []), ...anyOf.map((one) => one.allClauses))
@@ -201,20 +195,15 @@ function assertOptions(options: QueryOptions, refuse: Refuse): void {
   }
 }
 
-/** Bounds how often a query reads the same part of an entry. */
-function assertFewOverlaps(clauses: readonly Clause[], refuse: Refuse): void {
-  if (clauses.length <= MAX_SPELLINGS) return
-  // In this form and order, the fields inside a field follow it, and begin with its text.
-  const fields = [...new Set(clauses.map(({ member }) => member))]
-    .map((member) => ({ member, text: `${JSON.stringify(namesOf(member)).slice(0, -1)},` }))
-    .sort((a, b) => compareKeys(a.text, b.text))
-  let chain: string[] = []
-  for (const { member, text } of fields) {
-    chain = [...chain.filter((outer) => text.startsWith(outer)), text]
-    if (chain.filter((each) => each === text).length > MAX_SPELLINGS)
-      refuse('where', member, 'spell this field the same way each time')
-    if (chain.length > MAX_NESTED)
-      refuse('where', member, `name at most ${MAX_NESTED} fields that lie inside one another`)
+type MakeTest = (operator: keyof Operators, operands: readonly Key[], member: string) => Test
+
+/** Gives the conditions with the same operator and field one list of search terms. */
+function sharingTerms(makeTest: typeof testOf): MakeTest {
+  const terms = new Map<string, SearchTerms>()
+  return (operator, operands, member) => {
+    const name = `${operator}:${canonical(member)}`
+    if (!terms.has(name)) terms.set(name, new SearchTerms())
+    return makeTest(operator, operands, member, terms.get(name)!)
   }
 }
 
@@ -224,7 +213,7 @@ function collationIn({ collate, orderBy }: QueryOptions, refuse: Refuse): TextOr
   return collation(collate) ?? refuse('collate', collate, 'use a language such as de, or time')
 }
 
-function conditionsOf(where: unknown, refuse: Refuse, makeTest: typeof testOf) {
+function conditionsOf(where: unknown, refuse: Refuse, makeTest: MakeTest) {
   if (!isRecord(where)) refuse('where', where, 'use an object with conditions by member')
   const { $or: given, ...others } = where
   // With anything but a list, `$or` names a field of the data.
@@ -242,11 +231,7 @@ function conditionsOf(where: unknown, refuse: Refuse, makeTest: typeof testOf) {
   return { clauses: clausesOf(others, refuse, makeTest), branches }
 }
 
-function clausesOf(
-  where: Record<string, unknown>,
-  refuse: Refuse,
-  makeTest: typeof testOf,
-): Clause[] {
+function clausesOf(where: Record<string, unknown>, refuse: Refuse, makeTest: MakeTest): Clause[] {
   const clauses = Object.entries(where).flatMap(([member, given]) => {
     assertMember('where', member, refuse)
     const operators = Object.entries(isRecord(given) ? given : { eq: given })
@@ -261,7 +246,7 @@ function clauseOf(
   member: string,
   [word, given]: [string, unknown],
   refuse: Refuse,
-  makeTest: typeof testOf,
+  makeTest: MakeTest,
 ): Clause {
   const name = `where.${member}`
   if (!Object.hasOwn(OPERATORS, word)) {

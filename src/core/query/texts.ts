@@ -1,5 +1,4 @@
 /* eslint-disable no-restricted-globals -- Every time here has an offset and every collator a language, so nothing is read from the machine. */
-import { momentIn } from '../moment.ts'
 import { compareKeys, type Key } from './key.ts'
 
 /** Letters that Unicode does not split into a plain letter and an accent. */
@@ -15,7 +14,10 @@ const PLAIN: Readonly<Record<string, string>> = {
 }
 
 const ZONED =
-  /^(\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d)?)(?:\.(\d{1,9}))?(?:Z|([+-])([01]\d)(?::?([0-5]\d))?)$/i
+  /^(\d{4})-(0[1-9]|1[0-2])-(?!00)(\d\d)[T ]([01]\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?(?:\.(\d{1,9}))?(?:Z|([+-])([01]\d)(?::?([0-5]\d))?)$/i
+
+/** The length of 400 years, after which the calendar repeats. */
+const ERA_MS = 146_097 * 86_400_000
 
 /** The result of {@link foldedUnit} for each UTF-16 unit that was met. A lookup is far faster than its replacements. */
 let foldedUnits: (string | undefined)[] | undefined
@@ -25,9 +27,6 @@ const CHUNK_UNITS = 4096
 
 /** Matches the longest run of marks that is normalised together. Sorting a longer one would take quadratic time. */
 const MANY_MARKS = /\p{M}{30}(?=\p{M})/gu
-
-/** The longest text that `includes` finds in linear time in V8. */
-const MAX_NATIVE_SEARCH = 250
 
 /** Removes case and accents, and makes quotes straight and each space plain. Marks that make another letter, as in Japanese or Hindi, stay. */
 export function folded(text: string): string {
@@ -61,41 +60,19 @@ function foldedUnit(unit: string): string {
     .normalize()
 }
 
-/** Makes a test of whether a text includes `part`, which takes linear time. After: Knuth, Morris and Pratt. */
-export function searchFor(part: string): (text: string) => boolean {
-  if (part.length <= MAX_NATIVE_SEARCH) return (text) => text.includes(part)
-  const units = Uint16Array.from(part.split(''), (unit) => unit.charCodeAt(0))
-  const fallbacks = new Uint16Array(units.length + 1)
-  for (let at = 1; at < units.length; at++)
-    fallbacks[at + 1] = step(fallbacks[at]!, units[at]!, units, fallbacks)
-  return (text) => {
-    const first = text.indexOf(part.slice(0, MAX_NATIVE_SEARCH))
-    if (first === -1) return false
-    return scan(text, first, units, fallbacks)
-  }
-}
-
-function scan(text: string, from: number, units: Uint16Array, fallbacks: Uint16Array): boolean {
-  for (let at = from, matched = 0; at < text.length; at++)
-    if ((matched = step(matched, text.charCodeAt(at), units, fallbacks)) === units.length)
-      return true
-  return false
-}
-
-/** Returns how many of `units` are matched after one more unit of the text. */
-function step(matched: number, unit: number, units: Uint16Array, fallbacks: Uint16Array): number {
-  while (matched > 0 && units[matched] !== unit) matched = fallbacks[matched]!
-  return units[matched] === unit ? matched + 1 : 0
-}
-
 /** Reads an ISO time with `Z` or an offset as nanoseconds since the epoch; undefined for any other value. */
 export function momentOf(key: Key): bigint | undefined {
   const found = typeof key === 'string' ? ZONED.exec(key) : null
-  const local = found && momentIn(found[1]!)
-  if (!local) return undefined
-  const [, , fraction = '', sign = '+', hours = '00', minutes = '00'] = found
-  const milliseconds = Date.parse(`${local}${sign}${hours}:${minutes}`)
-  return BigInt(milliseconds) * 1_000_000n + BigInt(fraction.padEnd(9, '0'))
+  if (!found) return undefined
+  const part = (at: number) => Number(found[at] ?? 0)
+  // `Date.UTC` would take a year below 100 for one after 1900.
+  const year = part(1) + 400
+  const day = Date.UTC(year, part(2) - 1, part(3))
+  if (part(3) > 28 && day >= Date.UTC(year, part(2))) return undefined
+  const offset = (found[8] === '-' ? -1 : 1) * (part(9) * 60 + part(10))
+  const seconds = (part(4) * 60 + part(5) - offset) * 60 + part(6)
+  const moment = BigInt(day - ERA_MS + seconds * 1000) * 1_000_000n
+  return found[7] ? moment + BigInt(found[7].padEnd(9, '0')) : moment
 }
 
 /** Returns two texts between which a moment sorts, with whatever offset it is written. */

@@ -1,5 +1,5 @@
 import { nameIn, partsIn } from '../json.ts'
-import { type Key, keyOfJson, type WholeValue } from './key.ts'
+import { type Key, keyOfJson, rankOf, type WholeValue } from './key.ts'
 import { folded, momentOf } from './texts.ts'
 
 /** Reads the parts of a JSON value on demand, and keeps them. */
@@ -8,6 +8,7 @@ export class ParsedValue implements WholeValue {
   readonly #json: string
   #elements: Set<Key> | undefined
   #wasSearched = false
+  #examples: Key[] | undefined
   #extremes: Key[] | undefined
   #period: Key[] | undefined
   #folded: { readonly text: string | undefined } | undefined
@@ -29,6 +30,13 @@ export class ParsedValue implements WholeValue {
       known && known.size > keys.size ? [keys, known] : [known ?? elementKeys(this.#json), keys]
     for (const key of few) if (many.has(key)) return true
     return false
+  }
+
+  get examples(): readonly Key[] {
+    if (this.#examples) return this.#examples
+    const byType = new Map<number, Key>()
+    for (const key of this.elements ?? []) byType.set(rankOf(key), key)
+    return (this.#examples = [...byType.values()])
   }
 
   get extremes(): readonly Key[] {
