@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Server, ServerOptions } from '../../src/index.ts'
+import { diagnoseSync } from '../../src/sync/findings.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
 import {
   CALLED_HEADER,
@@ -49,6 +50,9 @@ test('a server without the secret, or with another one, gets no link', async () 
     await expect
       .poll(() => stranger.status().sync.waiting.map(({ lastError }) => lastError ?? ''))
       .toEqual([expect.stringMatching(/UNTRUSTED|not trusted/)])
+    await expect
+      .poll(() => diagnoseSync(stranger.status().sync).findings)
+      .toMatchObject([{ kind: 'no-rights' }])
     expect(await text(stranger, 'private')).toBeUndefined()
   }
 })

@@ -131,7 +131,8 @@ export class Wire {
     this.#lastPingMs = this.#lastAliveMs
     this.#cancelTick = this.#scheduleTick()
     const frame = (bytes: Uint8Array) => this.#receive(bytes)
-    const closed = (reason: string) => this.#end(skerryError('LINK_CLOSED', reason))
+    const closed = (reason: string, cause?: unknown) =>
+      this.#end(skerryErrorFrom(cause, 'LINK_CLOSED', reason))
     channel.listen({ frame, closed })
   }
 

@@ -1,8 +1,11 @@
 /** Receives the frames of a connection, in order. */
 export interface ChannelListener {
   frame(bytes: Uint8Array): void
-  /** Called once, when the connection has closed. No frames are delivered afterwards. */
-  closed(reason: string): void
+  /**
+   * Called once, when the connection has closed. No frames are delivered afterwards.
+   * @param cause the error for which the channel has closed itself, if any
+   */
+  closed(reason: string, cause?: unknown): void
 }
 
 /** An open connection that carries binary frames both ways. */

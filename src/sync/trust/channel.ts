@@ -86,7 +86,7 @@ export class SealedChannel implements Channel {
       if (plain !== undefined) this.#listener?.frame(plain)
     } catch (error) {
       const { code, message } = asSkerryError(error)
-      this.#ended(`${code} ${message}`)
+      this.#ended(`${code} ${message}`, error)
       this.#channel.close(code)
     }
   }
@@ -107,11 +107,11 @@ export class SealedChannel implements Channel {
     for (const frame of waiting) this.send(frame)
   }
 
-  #ended(reason: string): void {
+  #ended(reason: string, cause?: unknown): void {
     if (this.#closed) return
     this.#closed = true
     this.#waiting = []
-    this.#listener?.closed(reason)
+    this.#listener?.closed(reason, cause)
   }
 }
 
