@@ -10,6 +10,8 @@ const PREFIX = /^(\/[\w~-][\w.~-]*)+$/
 /** The channel on which Node announces each incoming connection of the process. */
 const CONNECTIONS = 'net.server.socket'
 
+const LOCALHOST = ['127.0.0.1', '::1']
+
 type Host = Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean }
 
 /** The node's own HTTP server, and whether it may be offered to other machines. */
@@ -59,8 +61,10 @@ function intercept(host: Server, prefix: string, node: Mounted): void {
 }
 
 /**
- * Calls `found` for each other server by which the same application listens on the same loopback port. Fastify makes one
- * for the second address of `localhost`, and does not expose it. So it is recognised at its first connection.
+ * Calls `found` with the server that Fastify makes for the second address of `localhost`. Fastify does not expose it, so
+ * it is recognised at its first connection.
+ * Node does not document `socket.server`, but nothing else leads to that server before it handles a request. Without it,
+ * only the first address is served, and mount.test.ts fails.
  */
 function watchForTwins(host: Server, found: (twin: Server) => void): void {
   const seen = new WeakSet([host])
@@ -68,10 +72,7 @@ function watchForTwins(host: Server, found: (twin: Server) => void): void {
     const { server } = (message as { socket: { server?: Server } }).socket
     if (!server || seen.has(server)) return
     seen.add(server)
-    const own = host.listeners('request')
-    const isSameApp = server.listeners('request').some((listener) => own.includes(listener))
-    const port = loopbackPort(server)
-    if (isSameApp && port !== undefined && port === loopbackPort(host)) found(server)
+    if (isTwin(server, host)) found(server)
   }
   const watch = (): void => {
     unsubscribe(CONNECTIONS, connected)
@@ -81,9 +82,19 @@ function watchForTwins(host: Server, found: (twin: Server) => void): void {
   watch()
 }
 
+/** True if the server has the host's port and request handler, listens for upgrades, and has no mount of its own. */
+function isTwin(server: Server, host: Server): boolean {
+  const [port, upgrades] = [loopbackPort(server), server.listeners('upgrade')]
+  if (port === undefined || port !== loopbackPort(host)) return false
+  if (upgrades.length === 0 || upgrades.includes(refuseUnclaimed)) return false
+  return server.listeners('request').some((each) => host.listeners('request').includes(each))
+}
+
 function loopbackPort(server: Server): number | undefined {
   const bound = server.address()
-  return typeof bound === 'object' && bound && isLoopback(bound.address) ? bound.port : undefined
+  return typeof bound === 'object' && bound && LOCALHOST.includes(bound.address)
+    ? bound.port
+    : undefined
 }
 
 /** All mounts of a server share this listener, so any further one is the application's. */

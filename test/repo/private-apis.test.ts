@@ -31,12 +31,22 @@ const USES = [
     sign: /\} as FastifyRequest/,
     test: 'test/server/limits.test.ts',
   },
+  {
+    // Tried with 20, 22, 24 and 26. The range stays open, since the code does without this API.
+    dependency: 'node',
+    tried: '>=20.19',
+    file: 'src/server/mount.ts',
+    sign: /socket: \{ server\?/,
+    test: 'test/server/mount.test.ts',
+  },
 ]
 
 const shipped = sources().filter((path) => path.startsWith('src/'))
 
 test.each(USES)('the private API of $dependency has one place, and tried versions', (use) => {
-  expect(packageFile().dependencies[use.dependency]).toBe(use.tried)
+  const { dependencies, engines } = packageFile()
+  const ranges: Record<string, string> = { ...dependencies, ...engines }
+  expect(ranges[use.dependency]).toBe(use.tried)
   expect(shipped.filter((path) => use.sign.test(read(path)))).toEqual([use.file])
   expect(read(use.file)).toContain(use.test.split('/').at(-1))
   expect(read(use.test)).toContain('test(')

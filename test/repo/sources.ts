@@ -36,6 +36,7 @@ export function read(path: string): string {
 export interface PackageFile {
   bin: Record<string, string>
   exports: Record<string, string | { types: string; default: string }>
+  engines: Record<string, string>
   scripts: Record<string, string>
   dependencies: Record<string, string>
   devDependencies: Record<string, string>

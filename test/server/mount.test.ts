@@ -145,7 +145,30 @@ test.for(['before', 'after'])(
       await connected(url).set('notes/1', host)
       expect(await (await fetch(`${url}/notes/1`)).json()).toMatchObject({ data: host })
     }
-    const otherPort = await listening(createHttpServer(app.server.listeners('request')[0] as never))
+    const sameApp = createHttpServer(app.server.listeners('request')[0] as never)
+    const otherPort = await listening(sameApp.on('upgrade', () => undefined))
     expect((await fetch(`${otherPort}/db/notes/1`)).status).toBe(404)
+  },
+)
+
+test.for(['no mount', 'its own mount', 'another app', 'another address'])(
+  'a node is not served by a second server on the same port with %s',
+  async (kind, context) => {
+    const [node, first] = [await runningNode(), createHttpServer((_, answer) => answer.end('app'))]
+    const second =
+      kind === 'another app'
+        ? createHttpServer((_, answer) => answer.end('other'))
+        : createHttpServer(first.listeners('request')[0] as never)
+    if (kind !== 'no mount') second.on('upgrade', () => undefined)
+    if (kind === 'its own mount') (await runningNode()).mount(second, '/db')
+    await node.state.set('notes/1', 'private')
+    node.mount(first, '/db')
+    const { port } = new URL(await listening(first))
+    const host = kind === 'another address' ? '127.0.0.2' : '[::1]'
+    onTestFinished(() => second.close().closeAllConnections())
+    await once(second.listen(Number(port), host.replace(/[[\]]/g, '')), 'listening').catch(() =>
+      context.skip(`this machine can't listen at ${host}`),
+    )
+    expect(await (await fetch(`http://${host}:${port}/db/notes/1`)).text()).not.toContain('private')
   },
 )
