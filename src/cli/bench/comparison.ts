@@ -74,7 +74,7 @@ async function compare(ours: Load, bare: Load, path: string): Promise<Comparison
 function print({ json, seconds }: BenchFlags, url: string, comparisons: Comparison[]): void {
   if (json === true) {
     const load = { connections: CONNECTIONS, subscribers: SUBSCRIBERS, writers: WRITERS }
-    writeOut(`${JSON.stringify({ url, seconds, ...load, comparisons })}\n`)
+    writeOut(`${JSON.stringify({ url, seconds, ...load, comparisons })}\n`, true)
     return
   }
   const rows = comparisons.map(({ name, ours, bare, ratio }) => [
