@@ -65,7 +65,8 @@ function Refused({ refused: { count, named } }: { refused: NonNullable<Status['r
         ))}
       </Table>
       <p>
-        They are delivered automatically once permissions, filters or schemas let them through. If a
+        They are delivered automatically once permissions, filters or schemas let them through. A
+        patch of a deleted or missing entry needs that entry back, or its user must discard it. If a
         device won’t come back, run <code>skerry refused --dismiss DEVICE</code>.
       </p>
     </Panel>
