@@ -79,7 +79,7 @@ test.each(Object.keys(HOLDERS).flatMap((holder) => [1, 2].map((last) => [holder,
     )
     await vi.advanceTimersByTimeAsync(LEASE_MS / 2)
     // A worker leaves the end of its lease for its jobs to return.
-    const heldMs = holder.includes('/work/') ? 0.9 * LEASE_MS : LEASE_MS
+    const heldMs = holder === 'src/cluster/work/lease.ts' ? 0.9 * LEASE_MS : LEASE_MS
     await vi.advanceTimersByTimeAsync(sentMs[last - 1]! + heldMs - 10 - performance.now())
     expect(holds()).toBe(true)
     await vi.advanceTimersByTimeAsync(20)
