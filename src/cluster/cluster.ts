@@ -171,6 +171,7 @@ export class Cluster extends EventStream<ClusterEvent> {
    * again.
    * @throws SKERRY_MEMBER_UNKNOWN
    * @throws SKERRY_DRAIN_IMPOSSIBLE if no other member can take over
+   * @throws SKERRY_DRAIN_CANCELLED if the member joins again before its work has moved
    */
   async drain(id: string): Promise<void> {
     await this.#change((view) => {
@@ -180,6 +181,8 @@ export class Cluster extends EventStream<ClusterEvent> {
       return member.draining ? undefined : { members: [{ ...member, draining: true }] }
     })
     while (this.#state === 'started' && (await this.#holdsLeases(id))) {
+      const hasRejoined = this.#replica.roster.members.get(id)?.draining === false
+      if (hasRejoined) throw skerryError('DRAIN_CANCELLED', id)
       await sleep(this.#parts.env, this.#parts.options.leaseMs / POLLS_PER_LEASE)
     }
     this.#assertStarted()

@@ -146,6 +146,21 @@ describe('a worker', () => {
   })
 })
 
+test('a drain fails if its member joins again, and so keeps its work', async () => {
+  const { cluster, worker, pass } = await working({ handoverTimeoutMs: 5000 })
+  worker.on('revoked', ({ waitUntil }) => waitUntil(new Promise(vi.fn())))
+  await cluster.join(at('b'))
+  await cluster.worker('b').start()
+  await pass(250)
+  const ended = vi.fn()
+  cluster.drain('a').then(ended, ended)
+  await pass(1000)
+  expect(ended).not.toHaveBeenCalled()
+  await cluster.join(at('a'))
+  await pass(1000)
+  expect(ended.mock.calls).toMatchObject([[{ code: 'SKERRY_DRAIN_CANCELLED' }]])
+})
+
 describe('a checkpoint', () => {
   const slotWithKey = new Map([[slotOf('k', 4), ['k']]])
 

@@ -19,6 +19,11 @@ export const clusterErrors = {
     message: (id: string) =>
       `nobody can take over from '${excerpt(id)}'; join another member first, or let it leave`,
   },
+  DRAIN_CANCELLED: {
+    status: 409,
+    message: (id: string) =>
+      `'${excerpt(id)}' joined again during its drain, and takes work; keep it running, or run this again`,
+  },
   CLUSTER_CLOSED: {
     status: 503,
     message: () => 'the cluster is not started or already destroyed; call start() first',
