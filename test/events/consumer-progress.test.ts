@@ -26,6 +26,24 @@ describe('the position of a consumer', () => {
     expect(handled).toEqual([1, 2])
   })
 
+  test('follows an earlier `from` until it has advanced, and repeats nothing', async () => {
+    const { coordinator, logs, key, pass } = await trio()
+    const { handled, take } = collector()
+    const run = async (from?: string) => {
+      const consumer = coordinator.consume('c', take, { from })
+      await pass()
+      await consumer.close()
+      return handled.splice(0)
+    }
+    for (const n of [0, 1, 2]) await logs.b.put(key(n), n)
+    expect(await run('2099-01-01')).toEqual([])
+    expect(await run(key(2))).toEqual([2])
+    expect(await run(key(1))).toEqual([1])
+    await pass(3 * HOUR_MS, HOUR_MS / 2)
+    expect(await run()).toEqual([])
+    expect(await run('')).toEqual([])
+  })
+
   test.each([
     ['its oldest handled key', (key: string) => ({ key: `done/c/${key}`, value: '' }), [2, 3]],
     [

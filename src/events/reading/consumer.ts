@@ -24,7 +24,7 @@ export type EventHandler = (event: StoredEvent) => unknown
 export type BatchHandler = (events: StoredEvent[]) => unknown
 
 export interface ConsumeOptions {
-  /** The first key or ISO 8601 time, inclusive. Counts only at the first start of a name. Default: the oldest event. */
+  /** The first key or ISO 8601 time, inclusive. A later value at a restart skips nothing. Default: the oldest event. */
   readonly from?: string | undefined
   /** Polling interval for new events, in milliseconds; default 1,000. */
   readonly pollMs?: number | undefined
@@ -179,6 +179,7 @@ export class Consumer {
   async #open(): Promise<void> {
     const [{ from = '' }, { countedBelow }] = [this.#options, this.#unread]
     await this.#progress.open(countedBelow < from ? countedBelow : from)
+    if (this.#options.from !== undefined) await this.#progress.extendTo(from)
     const { position, newest } = this.#progress
     if (this.#options.from === undefined && position === '' && newest === undefined) {
       this.#replayBelow = keyAt(wallMs(this.#host.env) - OVERLAP_MS)
@@ -340,14 +341,14 @@ export class Consumers {
   async forget(name: string): Promise<boolean> {
     this.#assertIdle(name)
     const { records } = this.#host
-    const { position, handled } = progressKeys(name)
+    const { start, position, handled } = progressKeys(name)
     this.#forgetting.add(name)
     try {
       const hadProgress = (await namesWithProgress(records)).has(name)
       await this.#unreadOf(name).delete()
       for await (const page of records.pages(under(handled)))
         await records.write(page.map(([key]) => ({ key })))
-      await records.write([{ key: position }])
+      await records.write([{ key: start }, { key: position }])
       return hadProgress
     } finally {
       this.#unread.delete(name)

@@ -29,9 +29,18 @@ export class Progress {
     const saved = this.#records.get(position)
     if (saved === undefined) {
       const oldest = (await this.#firstHandled(under(handled))) ?? from
-      await this.#moveTo(oldest < from ? oldest : from)
+      await this.#startAt(oldest < from ? oldest : from)
     } else this.#position = saved
     this.#newest = await this.#firstHandled({ ...under(handled), reverse: true })
+  }
+
+  /**
+   * Moves the start back to `from`, which corrects one that a wrong clock or a typo gave. Does nothing once the position
+   * has advanced, since the handled keys below it are then forgotten.
+   */
+  async extendTo(from: string): Promise<void> {
+    const isAtStart = this.#records.get(this.#keys.start) === this.#position
+    if (isAtStart && from < this.#position) await this.#startAt(from)
   }
 
   has(key: string): boolean {
@@ -52,13 +61,17 @@ export class Progress {
     const range = { from: handled, below: handled + below }
     const last = await this.#firstHandled({ ...range, reverse: true })
     if (last === undefined) return
-    if (last >= this.#position) await this.#moveTo(`${last}0`)
+    if (last >= this.#position) await this.#moveTo(`${last}0`, [{ key: this.#keys.start }])
     for await (const page of this.#records.pages(range))
       await this.#records.write(page.map(([key]) => ({ key })))
   }
 
-  async #moveTo(position: string): Promise<void> {
-    await this.#records.write([{ key: this.#keys.position, value: position }])
+  #startAt(position: string): Promise<void> {
+    return this.#moveTo(position, [{ key: this.#keys.start, value: position }])
+  }
+
+  async #moveTo(position: string, others: readonly RecordChange[]): Promise<void> {
+    await this.#records.write([{ key: this.#keys.position, value: position }, ...others])
     this.#position = position
   }
 

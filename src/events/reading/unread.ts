@@ -24,8 +24,9 @@ interface Saved {
 const PREFIX = 'unread/'
 
 /** The names of the records in which a consumer saves its progress. */
-export function progressKeys(name: string): { position: string; handled: string } {
-  return { position: `at/${segment(name)}`, handled: `done/${segment(name)}/` }
+export function progressKeys(name: string): Record<'start' | 'position' | 'handled', string> {
+  const part = segment(name)
+  return { start: `start/${part}`, position: `at/${part}`, handled: `done/${part}/` }
 }
 
 /** Yields the names of the consumers that have run on this node. */
