@@ -17,6 +17,7 @@ afterAll(() => rmSync(scratch, { recursive: true }))
 
 describe('registry: embedded, in memory', () => {
   registrySuite({
+    releasedKeys: true,
     test,
     create: async () => ({
       registry: new EmbeddedRegistry(machineEnv),
@@ -27,6 +28,7 @@ describe('registry: embedded, in memory', () => {
 
 describe('registry: embedded, on a store', () => {
   registrySuite({
+    releasedKeys: true,
     test,
     create: async () => {
       const directory = mkdtempSync(join(scratch, 'suite-'))

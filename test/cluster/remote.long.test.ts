@@ -55,6 +55,7 @@ function remote(url: string, name = 'suite'): RemoteRegistry {
 
 describe('registry: with another server', () => {
   registrySuite({
+    releasedKeys: true,
     test,
     create: async () => {
       const { url } = await servedRegistry()

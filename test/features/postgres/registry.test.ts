@@ -44,7 +44,7 @@ describe('the suite', () => {
     registry: registryOf(name),
     other: registryOf(name),
   })
-  registrySuite({ test, create })
+  registrySuite({ releasedKeys: true, test, create })
 })
 
 test('keys and checkpoints may be long, and have any character', async () => {

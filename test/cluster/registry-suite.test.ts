@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest'
+import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
+import { registrySuite, VirtualEnv } from '../../src/testing.ts'
+
+/** Creates a registry that accepts the checkpoint of a released key. */
+async function create() {
+  const registry = new EmbeddedRegistry(new VirtualEnv())
+  const save = registry.saveCheckpoint.bind(registry)
+  registry.saveCheckpoint = async (session, right, checkpoint) => {
+    await registry.addKeys(new Map([[right.slot, [checkpoint.key]]]))
+    return save(session, right, checkpoint)
+  }
+  return { registry }
+}
+
+function checkpointTest(releasedKeys?: boolean): Promise<void> {
+  const tests = new Map<string, () => Promise<void>>()
+  registrySuite({ test: (name, body) => tests.set(name, body), create, releasedKeys })
+  return [...tests].find(([name]) => name.startsWith('checkpoints'))![1]()
+}
+
+test('the suite checks released keys only on request', async () => {
+  await checkpointTest()
+  await expect(checkpointTest(true)).rejects.toMatchObject({ actual: 'done', expected: 'moved' })
+})
