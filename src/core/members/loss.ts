@@ -31,6 +31,13 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   return members.length > 0 ? { members } : undefined
 }
 
+/** True if a tombstone has lost later edits to another delete. That is no conflict, but a revert of both needs them. */
+export function losesHiddenEdits(entry: Entry, result: Entry): boolean {
+  if (entry.data !== null || result.data !== null || entry.members === undefined) return false
+  const before = versionIn(entry)
+  return before.members.size > 0 && compareWholes(before.whole, versionIn(result).whole) !== 0
+}
+
 /** Lists the members whose assignment lost to another value, from a writer that did not know it. */
 function overwritten(before: Version, after: Version): string[] {
   const keys = [...before.members].flatMap(([key, { assignment: lost }]) => {
