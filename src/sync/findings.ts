@@ -147,7 +147,7 @@ function lacksEvicted({ nodeId: node, lacksEvicted = [] }: SyncStatus): Finding[
       ? `may lack entries of ${path} that ${peer} has evicted, since its backup is older than those.`
       : `lacks entries that ${peer} has evicted, up to ${path}.`,
     advice:
-      'It has gone back to an older backup, or lost its data, and only a newer backup or its previous data directory has them, with their files. Export all entries here, start this node on that data, and import the export with --skip-deleted, or it revives deleted entries. An export has no deletes or files, so keep this directory, and repeat the deletes that were made here. Only then accept the data as it is.',
+      'It has gone back to an older backup, or lost its data, and only a newer backup or its previous data directory has them, with their files. Export all entries here, start this node on that data, and import the export with --skip-deleted, or it revives deleted entries. An export has no deletes or files, so keep this directory. Entries that were deleted since the restore come back; delete them again. Only then accept the data as it is.',
   }))
 }
 
@@ -156,7 +156,7 @@ function evictedElsewhere({ nodeId: node, evictedElsewhere = [] }: SyncStatus): 
     ...{ kind: 'lacks-evicted', urgency: 'later', node, paths: [path] },
     command: 'skerry recover --done',
     says: `lacks entries that ${peer} has evicted while it followed ${listed(leaders)}, up to ${path}. Those entries are only there.`,
-    advice: `If ${peer} has moved here, nothing is lost, and eviction goes on. If this node replaces ${listed(leaders)}, keep that data until you have copied the entries and their files here. Then accept the data as it is.`,
+    advice: `If ${peer} has moved here, nothing is lost, and it evicts again once you have run skerry forget ${leaders[0]!} at ${peer}. If this node replaces ${listed(leaders)}, keep that data until you have copied the entries and their files here. Then accept the data as it is.`,
   }))
 }
 
@@ -191,7 +191,7 @@ function eviction({ nodeId: node, eviction = [] }: SyncStatus): Finding[] {
     const about = { kind: 'evict', urgency: 'later', node, action: 'What to check' } as const
     if (obstacle !== undefined) {
       const advice =
-        'Its disk goes on filling. Eviction needs a leader of version 0.4.0 or later with a data directory, and no other node that shares the entries. Run skerry forget for one that is gone.'
+        'Its disk goes on filling. Eviction needs a leader of version 0.4.0 or later with a data directory, and no other node that shares the entries. Run skerry forget at that node for one that is gone, or is its former leader.'
       return [{ ...about, says: `evicts nothing of ${glob}: ${obstacle}.`, advice, paths: [glob] }]
     }
     if (unconfirmed === undefined) return []

@@ -125,7 +125,7 @@ test('a moved shop names its former leader and goes on evicting, and a real loss
   const backup = await south.backup()
   shop = await south.shop('shop', settings)
   await south.saysSoon(
-    /evicted while it followed north, up to sales.shop.1. Those entries are only there/,
+    /evicted while it followed north, up to sales.shop.1. Those entries are only there.*skerry\s+forget\s+north\s+at\s+shop/s,
   )
   await run(['forget', 'north', '--url', shop.url])
   await evict('sales/shop/2')
