@@ -58,6 +58,8 @@ export interface RevertRequest extends Pick<CommitOptions, 'from'> {
   /** `next` of the previous page. */
   readonly after?: string | undefined
   readonly reverter?: Author | undefined
+  /** The globs whose writes this node sends to a leader. */
+  readonly leaderKeys?: readonly string[]
 }
 
 interface ReverterParts {
@@ -235,14 +237,15 @@ export class Reverter {
   /** Reads the history of a path, and works out its revert. Returns undefined if the path has no version. */
   async #examine(
     path: string,
-    { mistake, runs: all, breaksAt, slice }: Context,
+    { mistake, runs: all, breaksAt, slice, leaderKeys = [] }: Context,
     finishesRuns: boolean,
   ) {
     if (slice.isOver) await slice.next()
     const runs = all.filter(({ pattern, upTo = path }) => path <= upTo && matches(pattern, path))
     const history = { breaks: breaksAt(path), ...(await this.#historyOf(path, mistake, runs)) }
     const current = history.versions.at(-1)?.entry
-    const options = { nodeId: this.#parts.store.nodeId, runs, finishesRuns }
+    const isSharedWithLeader = leaderKeys.some((key) => matches(key, path))
+    const options = { nodeId: this.#parts.store.nodeId, runs, finishesRuns, isSharedWithLeader }
     return current && { history, current, ...planRevert(history, mistake, options) }
   }
 

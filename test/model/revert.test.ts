@@ -181,7 +181,7 @@ function shareValue(a: Made, b: Made): boolean {
 
 /** True if the report names the path as one that is not, or not exactly, restored. */
 function isNamed({ outcome, caveats }: RevertedPath): boolean {
-  const harmless = ['written-again', 'made-elsewhere', 'created-and-deleted']
+  const harmless = ['written-again', 'made-elsewhere', 'created-and-deleted', 'several-nodes']
   return outcome === 'refused' || caveats.some((caveat) => !harmless.includes(caveat))
 }
 

@@ -1,5 +1,7 @@
 import { expect, test, vi } from 'vitest'
+import { hasFailed } from '../../src/cli/data/revert.ts'
 import type { Mistake } from '../../src/core/members/members.ts'
+import { Handovers } from '../../src/state/revert/handovers.ts'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 import { State } from '../../src/state/state.ts'
 import { COVERAGE_KEY } from '../../src/store/archive/coverage.ts'
@@ -126,6 +128,66 @@ test('a later revert keeps a write of a reverted period that had not arrived by 
   await revert(node, first, true)
   await revert(node, await during(env, put('lamp', { cents: 1 })))
   expect(node.data()).toBe('{"cents":11}')
+})
+
+test('a mistake that comes back from a disconnected node is listed when its revert runs again', async () => {
+  const { env, node, put } = await office()
+  const north = await shop('north', env, { history })
+  await north.take(await node.set('{"cents":10}'))
+  const first = await during(env, put('lamp', { cents: 1 }), () => meet(node, north))
+  const second = await during(env, () => north.set('{"cents":2}'))
+  await during(
+    env,
+    () => revert(node, first),
+    () => revert(north, second),
+    () => meet(node, north),
+  )
+  expect((await revert(node, first)).filter(hasFailed)).toMatchObject([{ path: PATH }])
+})
+
+test('an edit between two mistaken deletes comes back, even if it arrives after both', async () => {
+  const { env, node, put } = await office()
+  const [north, south] = [await shop('north', env), await shop('south', env)]
+  await node.set('{"cents":10,"left":5}')
+  for (const each of [north, south]) await each.take(await node.entry())
+  const first = await during(env, put('lamp', null))
+  await during(
+    env,
+    () => south.patch('{"cents":11}'),
+    () => south.add('{"left":-1}'),
+  )
+  await south.take(await node.entry())
+  const second = await during(env, () => north.state.delete(PATH))
+  for (const each of [north, south]) await node.take(await each.entry())
+  await during(
+    env,
+    () => revert(node, first),
+    () => revert(node, second),
+  )
+  expect(await meet(node, south)).toBe('{"cents":11,"left":4}')
+})
+
+test('entries that exchange unique values all stay if they are too large for one commit', async () => {
+  const { env, node, put } = await office({ unique })
+  const [ids, text] = [[...'abcdefghijklmnopq'], 'x'.repeat(1_000_000)]
+  const list = (shift: number) =>
+    ids.map((id, at) => put(id, { code: (at + shift) % ids.length, text }))
+  await during(env, ...list(0))
+  const mistake = await during(env, put('*', null), ...list(1))
+  const { seq } = node.store
+  expect(await revert(node, mistake)).toMatchObject([
+    { outcome: 'refused', error: expect.stringContaining('too many for one commit') as string },
+  ])
+  expect(node.store.seq).toBe(seq)
+})
+
+test('a revert that both frees and takes unique values is refused beyond 250,000', () => {
+  const [exchanging, freeing] = [new Handovers(), new Handovers()]
+  const values = Array.from({ length: 250_000 }, (_, at) => `${at}`)
+  exchanging.add('stock/a', values, ['new'], true)
+  expect(() => exchanging.add('stock/b', ['old'], [], true)).toThrow('more than 250000')
+  freeing.add('stock/a', [...values, 'old'], [], true)
+  expect(() => freeing.add('stock/b', [], ['old'], true)).toThrow('more than 250000')
 })
 
 /** A node that can start again with another history. */

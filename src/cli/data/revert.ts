@@ -41,6 +41,8 @@ const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
     'the history lacks the version before the change, or began too late to show that there was none; revert at a node that has the history, such as the leader, or use a backup',
   'other-revert':
     "this revert can't be combined with an earlier one, so a wrong value may remain; check 'skerry history PATH', and --restore the right version",
+  'several-nodes':
+    "reverts at different nodes don't add up, and one can bring back the mistake of another; check the entry, and revert all its mistakes at one node",
   'history-gap':
     "this node was restored, so the values are those of the backup, and may be outdated; compare with 'skerry history' at another node, best before you revert",
   'author-unknown': 'the history does not say who wrote it whole; try without --by',
@@ -122,7 +124,7 @@ function warnOfUnseen({ unrecovered, unconfirmed, until }: Report, since: string
     )
   if (unconfirmed.length > 0)
     writeErr(
-      `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in step. If the mistake was made there, or a node has gone back to a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
+      `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in step. If a mistake was made or reverted there, or a node has gone back to a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
     )
 }
 
@@ -169,7 +171,13 @@ function isWritten({ outcome }: RevertedPath): boolean {
 /** True if the path makes the command exit with 1. */
 export function hasFailed({ outcome, caveats }: RevertedPath): boolean {
   const isUnknown = caveats.some((caveat) =>
-    ['no-earlier-version', 'history-gap', 'author-unknown', 'other-revert'].includes(caveat),
+    [
+      'no-earlier-version',
+      'history-gap',
+      'author-unknown',
+      'other-revert',
+      'several-nodes',
+    ].includes(caveat),
   )
   return outcome === 'refused' || isUnknown
 }

@@ -35,6 +35,7 @@ export type Caveat =
   | 'made-elsewhere'
   | 'offline-edit-lost'
   | 'other-revert'
+  | 'several-nodes'
 
 export interface RevertPlan {
   /** Undefined if there is nothing to write. */
@@ -211,15 +212,23 @@ class Planning {
         if (!this.#isMistake(write)) continue
         if (this.#writes.isOf(this.#mistake, write)) {
           this.#isAffected = true
-          if (isRight(standing) && standing.stamp > write.stamp) this.#leave('written-again')
+          if (isRight(standing) && standing.stamp > write.stamp) {
+            this.#leave('written-again')
+            // Nothing is written here, so the node of the later write would revert that to this mistake.
+            if (!this.#isMadeHere(standing)) this.#leave('several-nodes')
+          }
         } else if (isRevert(write) || this.#hasValidRevert(write)) continue
         if (replaced.length > 0 && this.#stampsInGaps.has(write.stamp)) this.#leave('history-gap')
         // A peer sends only its latest version, so this history may lack the one just before the mistake.
-        const { origin, via = origin } = this.#writes.authorOf(write) ?? write.author
-        if (replaced.length > 0 && via !== this.#writes.nodeId) this.#leave('made-elsewhere')
+        if (replaced.length > 0 && !this.#isMadeHere(write)) this.#leave('made-elsewhere')
       }
     }
     if (replaced.length > 0 && this.#hasLostEdit) this.#leave('offline-edit-lost')
+  }
+
+  #isMadeHere(write: Stamped): boolean {
+    const { origin, via = origin } = this.#writes.authorOf(write) ?? write.author
+    return via === this.#writes.nodeId
   }
 
   #hasValidRevert(write: Stamped): boolean {

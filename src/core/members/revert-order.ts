@@ -1,6 +1,6 @@
 import { stampOf } from '../entry.ts'
 import { versionIn } from './entries.ts'
-import { planMistake, type RevertPlan } from './mistake.ts'
+import { type Caveat, planMistake, type RevertPlan } from './mistake.ts'
 import {
   idOf,
   isCreation,
@@ -31,12 +31,13 @@ interface RevertOptions {
   readonly runs: readonly RevertRun[]
   /** True to finish what those have left, even if the mistake has not touched the path. */
   readonly finishesRuns: boolean
+  readonly isSharedWithLeader: boolean
 }
 
 export function planRevert(
   history: PathHistory,
   mistake: Mistake,
-  { nodeId, runs, finishesRuns }: RevertOptions,
+  { nodeId, runs, finishesRuns, isSharedWithLeader }: RevertOptions,
 ): RevertPlan {
   const writes = new PathWrites(history, nodeId)
   const alone = planMistake(history, writes, mistake)
@@ -45,7 +46,18 @@ export function planRevert(
     .filter(({ write }, _, all) => !all.some((other) => isRevertOf(other.write, write)))
   const context = { history, writes, mistake, runs, reverts }
   const plan = alone.isAffected || finishesRuns ? combinedPlan(alone, context) : alone
-  return mayHideMistake(plan, context) ? withDoubt(plan) : plan
+  const checked = mayHideMistake(plan, context) ? withDoubt(plan) : plan
+  return isSharedWithLeader && dependsOnOtherNodes(plan)
+    ? withDoubt(checked, 'several-nodes')
+    : checked
+}
+
+/**
+ * True if a revert at another node may bring back this mistake, or may have covered the version that this plan returns
+ * to. One of any two nodes is a follower, so it is enough that followers report this.
+ */
+function dependsOnOtherNodes({ caveats }: RevertPlan): boolean {
+  return caveats.includes('written-again') || caveats.includes('made-elsewhere')
 }
 
 /** True if a revert wrote to the path during the period. */
@@ -187,6 +199,6 @@ function endAlike(
   return isSame(one, other, one)
 }
 
-function withDoubt(plan: RevertPlan): RevertPlan {
-  return { ...plan, caveats: [...new Set([...plan.caveats, 'other-revert' as const])] }
+function withDoubt(plan: RevertPlan, caveat: Caveat = 'other-revert'): RevertPlan {
+  return { ...plan, caveats: [...new Set([...plan.caveats, caveat])] }
 }

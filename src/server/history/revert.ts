@@ -8,7 +8,7 @@ import { OPERATORS, writerIn } from '../access/policy.ts'
 import type { NodeParts } from '../feature.ts'
 import { targetQuery } from '../http/address.ts'
 import { bodyMembers } from '../operator/body.ts'
-import { unseenPeers } from './unseen.ts'
+import { leaderKeysOf, unseenPeers } from './unseen.ts'
 import { isDryRun, sendPage } from './versions.ts'
 
 /** Adds `POST /_skerry/revert`, which `skerry revert` calls for each page of paths. */
@@ -36,8 +36,13 @@ export function revertRoute(
     // Ask before the first page, since the scan may miss writes that return during it.
     const unseen =
       after === undefined ? await unseenPeers(links, pattern) : { unrecovered: [], unconfirmed: [] }
+    const leaderKeys = await leaderKeysOf(links)
     return app.capacity.scan(reply, async () => {
-      const page = await state.parts.reverter.page({ ...asked, from: connectionOf(request) })
+      const page = await state.parts.reverter.page({
+        ...asked,
+        leaderKeys,
+        from: connectionOf(request),
+      })
       const userId = by === undefined ? undefined : tokens?.differingIdOf(by)
       const text = JSON.stringify({ ...page, ...unseen, until: textOf(end), userId })
       await app.capacity.hold(reply, text.length)

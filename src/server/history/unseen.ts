@@ -37,6 +37,15 @@ export async function unseenPeers(links: Links, pattern: string): Promise<Unseen
   return unseen
 }
 
+/** Lists the globs whose writes this node sends to a leader. */
+export async function leaderKeysOf(links: Links): Promise<string[]> {
+  const known = new KnownPeers(links.sync.context.store, [])
+  await known.load()
+  return known.all.flatMap(({ keys, follows, forgotten }) =>
+    follows === false && !forgotten ? keys : [],
+  )
+}
+
 /** Lists the reports of a follower and of the nodes that are linked behind it. */
 function reportsFrom(nodeId: string, reports: ReadonlyMap<string, NodeReport>): NodeReport[] {
   const ids = new Set([nodeId])

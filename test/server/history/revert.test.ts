@@ -5,6 +5,7 @@ import { hashPassword, type Server, type ServerOptions } from '../../../src/inde
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { runAnswering } from '../../cli/answering.ts'
 import { run } from '../../cli/in-process.ts'
+import { Office } from '../../cli/office.ts'
 import { meet, PATH, shop, type Shop, Till } from '../../members/shop.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../running.ts'
@@ -96,6 +97,35 @@ test('a period that holds only a revert is explained, and the advice brings the 
     await run(['history', path, '--restore', version, '--url', node.url])
   }
   expect(await held()).toEqual(right)
+})
+
+test('if two nodes each revert one of two overlapping mistakes, one of them fails and lists the path', async () => {
+  const leader = await Office.open({ history })
+  const nodes = [leader.server, await leader.shop('north', { history, keys: ['stock/*'] })]
+  const shared = async (path: string, price: number) => {
+    for (const { state } of nodes)
+      await expect.poll(async () => (await state.get(path))?.data).toEqual({ price })
+  }
+  const write = async (node: Server, path: string, price: number) => {
+    const since = await moment(node)
+    await node.state.set(path, { price })
+    const period = ['--since', since, '--until', await moment(node)]
+    await shared(path, price)
+    return ({ url }: Server) => run(['revert', path, ...period, '--url', url])
+  }
+  for (const [at, reverter] of nodes.entries()) {
+    for (const author of nodes) {
+      const [path, other] = [`stock/${at}-${author.store.nodeId}`, nodes[1 - at]!]
+      await write(leader.server, path, 10)
+      const revertFirst = await write(reverter, path, 1)
+      const revertSecond = await write(author, path, 2)
+      const results = [await revertFirst(reverter), await revertSecond(other)]
+      expect(results.find(({ code }) => code === 1)?.stdout, path).toMatch(/stock.*at one node/s)
+      if (at === 0 && author === reverter) expect(results[0]!.code).toBe(0)
+      await revertFirst(other)
+      await shared(path, 10)
+    }
+  }
 })
 
 test('it needs the rights to write and delete, and the history says who reverted and when', async () => {
