@@ -41,6 +41,8 @@ export interface ClusterPlan {
   readonly repairIntervalMs?: number
   readonly collectIntervalMs?: number
   readonly tombstoneTtlMs?: number
+  /** Keeps tombstones after all peers have them. */
+  readonly retention?: Pick<SyncOptions, 'keepTombstones' | 'feedKeepMs'>
   /** Globs for which the leader rejects a long-absent follower's stale entries, without asking an operator. */
   readonly leaderWins?: readonly string[]
   /** Values of at least this many characters are replicated in several messages. */
@@ -191,6 +193,7 @@ export class Cluster {
       ...(leader?.keys && { leaderKeys: leader.keys }),
       branches: branches.map(({ to, keys = [] }) => ({ url: urlOf(to), keys })),
       peers: urls,
+      ...this.plan.retention,
       ...(secrets && { secrets }),
       ...(repairIntervalMs !== undefined && { repairIntervalMs }),
       ...(collectIntervalMs !== undefined && { collectIntervalMs }),

@@ -1,3 +1,4 @@
+import { DEFAULT_FEED_KEEP_MS, DEFAULT_KEEP_TOMBSTONES } from '../store/replication.ts'
 import { DEFAULT_PARTS_FROM } from '../sync/parts/sender.ts'
 import type { ClusterPlan } from './cluster.ts'
 import { FAST_DISK } from './cluster.ts'
@@ -17,6 +18,12 @@ export const RARE_REPAIRS_MS = 600_000
  * Intervals between tombstone purges, for simulations that span hours. Frequent purges would make those slow to run.
  */
 export const RARE_COLLECTIONS_MS = [5000, 60_000]
+
+/** The defaults with which a server keeps tombstones. `Sync` alone purges them as soon as all peers have them. */
+export const DEFAULT_RETENTION = {
+  keepTombstones: DEFAULT_KEEP_TOMBSTONES,
+  feedKeepMs: DEFAULT_FEED_KEEP_MS,
+}
 
 /** Chooses random clocks, disks, network behaviour and replicated paths for a simulated cluster. */
 export function randomPlan(random: Random, topology: Topology): ClusterPlan {

@@ -1,6 +1,7 @@
+import { DEFAULT_COLLECT_INTERVAL_MS } from '../sync/collector.ts'
 import { Cluster, type ClusterPlan } from './cluster.ts'
 import { type Fault, FAULTS, Faults } from './faults.ts'
-import { randomFaults } from './plans.ts'
+import { DEFAULT_RETENTION, randomFaults } from './plans.ts'
 import type { Random } from './random.ts'
 import type { Scenario } from './scenario.ts'
 import { settle, stopAll } from './settle.ts'
@@ -55,7 +56,10 @@ export function played(scene: Scene, base: Partial<ClusterPlan> = {}): Scenario 
 
 async function play(scene: Scene, world: World, base: Partial<ClusterPlan>): Promise<void> {
   const { random } = world
-  const cluster = new Cluster(world, { ...scene.plan(random), ...base })
+  const plan = { ...scene.plan(random), ...base }
+  // A seed that draws the default interval of purges gets the other defaults too. Scenes about purging never draw it.
+  const hasDefaults = plan.collectIntervalMs === DEFAULT_COLLECT_INTERVAL_MS
+  const cluster = new Cluster(world, hasDefaults ? { retention: DEFAULT_RETENTION, ...plan } : plan)
   const faults = new Faults(
     cluster,
     randomFaults(random, scene.faults ?? FAULTS, scene.faultPausesMs),

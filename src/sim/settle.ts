@@ -58,7 +58,7 @@ export async function settle(cluster: Cluster): Promise<void> {
   await checkDigests(cluster)
   await decide(cluster)
   await checkVisible(cluster)
-  await checkCollected(cluster)
+  await (cluster.plan.retention ? checkRetained(cluster) : checkCollected(cluster))
   await checkChangelogs(cluster)
   await checkQuiet(cluster)
   await world.run(0)
@@ -99,6 +99,16 @@ async function decide(cluster: Cluster): Promise<void> {
     await converge(cluster)
   }
   world.fail('withheld', 'what operators decide on is withheld again and again')
+}
+
+/** Checks that tombstones outlast the purges. A run makes too few, and is too short, for any to be due. */
+async function checkRetained({ world, nodes, plan }: Cluster): Promise<void> {
+  await world.run(2 * COLLECTION_LIMIT_MS)
+  // An earlier release may not know these options.
+  for (const node of nodes.filter((_, at) => plan.build?.(at) === undefined)) {
+    const purged = node.status?.collection.collected
+    if (purged) world.fail('collection', `${node.name} purged ${purged} tombstones too early`)
+  }
 }
 
 /** Checks that all tombstones are purged once every node has them, and that none comes back. */

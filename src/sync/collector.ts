@@ -8,7 +8,7 @@ import type { SyncContext } from './link/context.ts'
 import { DEFAULT_TOMBSTONE_TTL_MS, type SyncOptions } from './options.ts'
 import { horizonOf } from './tombstones/stale-peer.ts'
 
-const DEFAULT_INTERVAL_MS = 60_000
+export const DEFAULT_COLLECT_INTERVAL_MS = 60_000
 
 /** The shortest interval, however briefly tombstones wait for followers. */
 const MIN_INTERVAL_MS = 500
@@ -54,7 +54,7 @@ export class Collector {
 
   start(): void {
     if (this.#stopped) return
-    const { env, collectIntervalMs = DEFAULT_INTERVAL_MS } = this.#options
+    const { env, collectIntervalMs = DEFAULT_COLLECT_INTERVAL_MS } = this.#options
     const neededMs = Math.max(MIN_INTERVAL_MS, this.#retention.intervalMs)
     const delayMs = Math.min(collectIntervalMs, neededMs) * (0.5 + env.random())
     this.#cancelTimer = env.setTimer(delayMs, () => void this.#round())

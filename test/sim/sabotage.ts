@@ -368,6 +368,14 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
     plan: { open: canaries['tombstones never go']! },
     rule: 'collection',
   },
+  'I13: tombstones go before their retention ends': {
+    scene: star,
+    plan: {
+      collectIntervalMs: 60_000,
+      sync: (options) => ({ ...options, keepTombstones: 0, feedKeepMs: 0 }),
+    },
+    rule: 'collection',
+  },
   'I15: changes go back to where they came from': {
     scene: star,
     plan: { open: feedWithoutSender },
