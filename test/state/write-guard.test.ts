@@ -41,6 +41,7 @@ test.each<[string, Right[], object]>([
   ['a pushed own entry', [OWN], push({ carer: 'ada' })],
   ['a delete of an own entry', [OWN], remove('own')],
   ['a new entry at a permitted path', [{ ...OWN, where: { $path: 'new' } }], set('new', {})],
+  ['a push to a permitted path', [{ ...OWN, where: { $path: { ne: '*' } } }], push({})],
   ['a patch of listed fields', [STATUS], patch('own', { status: 'done', reports: { ada: 1 } })],
   ['a patch within a listed field', [STATUS], patch('own', { status: { code: 1 } })],
   ['the first field of a missing object', [STATUS], patch('open', { reports: { ada: 1 } })],
@@ -118,6 +119,12 @@ test.each<[string, Right[], object]>([
   expect(store.seq).toBe(seq)
 })
 
+test('a refusal names the missing permission', async () => {
+  const { write } = await visits()
+  await expect(write(remove('other'), ada(OWN))).rejects.toThrow("'delete'")
+  await expect(write(set('other', {}), ada(OWN))).rejects.toThrow("'write'")
+})
+
 test('a refused caller without a token is asked for one', async () => {
   const { write } = await visits()
   const anonymous = new Holder('', [OPEN], { anonymous: true })
@@ -145,4 +152,16 @@ test.each([
   const shown = (isRetry: boolean) =>
     WriteGuard.redacted({ entry, isRetry } as never, by).entry!.data
   expect([shown(false), shown(true)]).toEqual([entry.data, isReadable ? entry.data : null])
+})
+
+test.each<[string, Right[], string, boolean, boolean]>([
+  ['a missing entry', [OWN], 'new', true, true],
+  ['a hidden entry', [OWN], 'other', true, true],
+  ['an entry that a read filter hides', [OWN, { verbs: ['read'] }], 'other', false, true],
+  ["another user's readable entry", [OWN, { verbs: ['read'] }], 'other', true, false],
+  ['an own entry that its user may not read', [{ ...OWN, verbs: ['delete'] }], 'own', true, false],
+])('a queued delete takes %s for absent or not', async (...[, rights, path, isShown, isAbsent]) => {
+  const { store } = await visits()
+  const guard = WriteGuard.of({ ...remove(path), by: ada(...rights) })!
+  expect(guard.isAbsent(await store.newest(path), () => isShown)).toBe(isAbsent)
 })

@@ -110,3 +110,10 @@ test('withheld versions are listed in pages by path', async () => {
     ['ä'],
   ])
 })
+
+test('a tombstone stays while a consumer of the feed may need it', async () => {
+  const { store } = await scene()
+  await merge(store, version('a', 1, null))
+  expect(await store.collect({ ...NOBODY, keptAfter: store.seq - 1 })).toBe(0)
+  expect(await store.collect({ ...NOBODY, keptAfter: store.seq })).toBe(1)
+})

@@ -18,8 +18,8 @@ export interface Shops {
 }
 
 /** A disk that outlives its node. */
-export function disk(): MemoryEngine {
-  return Object.assign(new MemoryEngine(), { durable: true })
+export function disk(engine = new MemoryEngine()): MemoryEngine {
+  return Object.assign(engine, { durable: true })
 }
 
 export async function openShops(options: Partial<SyncOptions> = {}): Promise<Shops> {

@@ -36,7 +36,8 @@ export class LoopChannel implements Channel {
     if (this.#closed) return
     this.#network.carried(frame)
     if (this.#closed) return
-    setImmediate(() => this.#other!.#receive(frame))
+    const delivered = this.#network.rewrite(frame)
+    setImmediate(() => this.#other!.#receive(delivered))
   }
 
   close(reason: string): void {
@@ -67,6 +68,8 @@ export class Loop implements Transport {
   #isCut = false
   /** Sees each frame that is sent. */
   watcher: ((frame: Uint8Array) => void) | undefined
+  /** Replaces each frame on its way. */
+  rewrite = (frame: Uint8Array): Uint8Array => frame
 
   get bytes(): number {
     return this.#bytes

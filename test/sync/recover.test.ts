@@ -206,6 +206,13 @@ test('an office that began empty says so across restarts until that is accepted,
   expect([kindsAt(chain.office), chain.office.sync.peers.length]).toEqual([[], 2])
 })
 
+test('an office that keeps its data in memory does not report an empty start', async () => {
+  const chain = await Chain.open()
+  await chain.startOffice(new MemoryEngine())
+  expect(chain.office.sync.peers).toMatchObject([{ linked: true }])
+  expect(kindsAt(chain.office)).not.toContain('began-empty')
+})
+
 test('an office that is back on its own disk, or on a backup, does not report an empty start', async () => {
   const chain = new Chain()
   const durable = (engine: MemoryEngine) => Object.assign(engine, { durable: true })
@@ -269,3 +276,27 @@ test.each([
     expect((await shop.store.read('prices/lamp'))?.data).toBe(stays ? '2' : '1')
   },
 )
+
+test('a recovery reports no change for a newer version with the same data', async () => {
+  const chain = await Chain.open()
+  const backup = chain.office.engine.copy()
+  for (const cents of [2, 1]) await put(chain.office, 'prices/lamp', cents)
+  await chain.loop.settled()
+  await chain.startOffice(await restored(backup))
+  expect((await chain.office.sync.recover({ from: 'shop' })).changes).toEqual([])
+  const [office, shop] = [chain.office.store, chain.shop.store]
+  expect(await office.newest('prices/lamp')).toEqual(await shop.newest('prices/lamp'))
+})
+
+test('a recovery fails and merges nothing if its link ends while it fetches files', async () => {
+  const chain = await afterRestore()
+  const fetch = () => chain.shop.sync.stop().then(() => chain.loop.settled())
+  const nothing = () => Promise.resolve()
+  const recoverFiles = () => ({ fetch, finish: () => Promise.resolve([]) })
+  chain.office.sync.use({ opened: nothing, receive: nothing, recoverFiles })
+  await expect(chain.office.sync.recover({ from: 'shop' })).rejects.toMatchObject({
+    code: 'SKERRY_LINK_CLOSED',
+  })
+  await chain.loop.settled()
+  expect(await chain.shown(chain.office)).toEqual(BACKED_UP)
+})

@@ -5,8 +5,10 @@ import { NS_PER_MS } from '../../../src/core/env.ts'
 import { Authentication } from '../../../src/server/tokens/authentication.ts'
 import { Holder } from '../../../src/server/tokens/rights.ts'
 import { Sessions } from '../../../src/server/tokens/sessions.ts'
+import { Tokens } from '../../../src/server/tokens/tokens.ts'
 import { EVERYONE } from '../../../src/server/access/access.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
+import { outcomeOf } from '../../state/scene.ts'
 import { directory } from '../directory.ts'
 
 const { privateKey, publicKey } = await generateKeyPair('ES256')
@@ -41,6 +43,46 @@ describe('tokens', () => {
     new SignJWT({ sub: 'bob', iss: 'issuer', aud: 'skerry', exp: 1_767_229_200, ...claims })
       .setProtectedHeader({ alg: 'ES256' })
       .sign(privateKey)
+
+  const own = { ...reading('visits/*')[0], where: { carer: '{sub}' } }
+  test.each([
+    ['the same permissions', {}, 'ok'],
+    ['wider permissions', { skerry: reading('**') }, 'ok'],
+    ['a permission less', { skerry: [own] }, 'UNAUTHENTICATED'],
+    [
+      'another condition',
+      { skerry: [...reading('a'), { ...own, where: { a: 1 } }] },
+      'UNAUTHENTICATED',
+    ],
+    ['another user', { sub: 'eve', skerry: reading('**') }, 'UNAUTHENTICATED'],
+    ['other nodes', { skerry_nodes: ['shop'] }, 'UNAUTHENTICATED'],
+  ])('renew a session or are refused, with %s', async (_, change, outcome) => {
+    const { all } = await opened({ tokens: [] })
+    const claims = { skerry: [...reading('a'), own] }
+    const principal = await all.principalOf(bearer(await signed(claims)))
+    const next = await signed({ ...claims, ...change })
+    expect(await outcomeOf(() => all.follow({ principal, end: vi.fn() }).renew(next))).toBe(outcome)
+  })
+
+  test('of an issuer are refused if a permission or the place is invalid', async () => {
+    const { all } = await opened({ tokens: [] })
+    // Ignoring the misspelt `paths` would grant everything.
+    for (const claims of [{ skerry: [{ verbs: ['read'], path: 'a' }] }, { skerry_place: '*' }]) {
+      const token = await signed(claims)
+      expect(await outcomeOf(() => all.principalOf(bearer(token)))).toBe('UNAUTHENTICATED')
+    }
+  })
+
+  test('that are malformed are refused, even where no token is needed', async () => {
+    const { all } = await opened({ tokens: [ada], anonymous: reading('public') })
+    const offering = (protocols: string) => ({ headers: { 'sec-websocket-protocol': protocols } })
+    expect(await all.principalOf(offering(`json, bearer, ${ada.token}`))).toMatchObject({
+      name: 'ada',
+    })
+    expect(await all.principalOf(offering('json'))).toMatchObject({ anonymous: true })
+    expect(() => all.principalOf(offering('bearer'))).toThrow('followed by a token')
+    expect(() => all.principalOf({ headers: { authorization: 'Basic YTpi' } })).toThrow("'Bearer'")
+  })
 
   test('of an issuer add the anonymous rights to their own, and keep their end and nodes', async () => {
     const { all } = await opened({ tokens: [], anonymous: reading('public') })
@@ -152,4 +194,23 @@ test('a renewed session ends with its new token, not with the old one', () => {
   expect(end).not.toHaveBeenCalled()
   env.advance(1)
   expect(end).toHaveBeenCalledOnce()
+})
+
+test('a withdrawn token ends a session that is just beginning, and an open response', () => {
+  const env = new VirtualEnv()
+  const sessions = new Sessions(env, 0)
+  const principal = new Holder('ada', [], { isWithdrawn: () => true })
+  const [endSession, endResponse] = [vi.fn(), vi.fn()]
+  sessions.begin(principal, endSession).close()
+  sessions.include(() => [{ principal, end: endResponse }])
+  sessions.stop()
+  expect(endSession).toHaveBeenCalledOnce()
+  expect(endResponse).toHaveBeenCalledOnce()
+})
+
+test('a token that is limited to places is valid only there', () => {
+  const till = { name: 'till', token: 'till-0123456789abcdef', rights: [], at: ['north/*'] }
+  const isValidAt = (place?: string) =>
+    new Tokens({ tokens: [till] }, undefined, place).principalOf(till.token) !== undefined
+  expect(['north/depot', 'south/depot', undefined].filter(isValidAt)).toEqual(['north/depot'])
 })

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
+import { State } from '../../../src/state/state.ts'
+import { MAX_CONFIRMED } from '../../../src/sync/protocol/messages.ts'
+import { disk } from '../absence.ts'
 import { put } from '../loop.ts'
-import { disk, EvictionScene, SALES, salesAt } from './scene.ts'
+import { EvictionScene, SALES, salesAt } from './scene.ts'
 
 const WITH_FILE = { receipt: { $file: 'a'.repeat(64), size: 1, type: 'image/png' } }
 
@@ -11,7 +14,7 @@ async function evictedSinceBackup() {
   const scene = await EvictionScene.open()
   const restore = scene.backUp()
   await scene.pass(1000)
-  for (const path of ['sales/1', 'sales/2']) await put(scene.shop, path, 1)
+  for (const path of ['sales/1', 'sales/2']) await put(scene.shop, path, { cents: 1 })
   await scene.pass()
   expect(await salesAt(scene.shop)).toEqual([])
   return { scene, restore }
@@ -40,11 +43,16 @@ test('an entry that the leader has deleted stays, and one that it has corrected 
   expect([await salesAt(scene.shop), scene.eviction.unconfirmed]).toEqual([[], undefined])
 })
 
-test('a write to an evicted path is withheld at the leader, and stays at the follower', async () => {
+test('a write to an evicted path is withheld, and stays at the follower after a patch at the leader', async () => {
   const { scene } = await evictedSinceBackup()
   await put(scene.shop, 'sales/1', 0)
+  await scene.pass(1000)
+  // This version is newer than the withheld one, but is no correction of it.
+  const state = new State(scene.office)
+  await state.patch('sales/1', '{"isBooked":true}')
+  state.close()
   await scene.pass()
-  expect(await scene.office.store.newest('sales/1')).toMatchObject({ data: '1' })
+  expect((await scene.office.store.newest('sales/1'))!.data).toBe('{"cents":1,"isBooked":true}')
   expect(await scene.office.store.withheld(10)).toMatchObject([{ entry: { data: '0' } }])
   expect(await salesAt(scene.shop)).toEqual(['sales/1'])
 })
@@ -110,4 +118,41 @@ test('an entry counts as recovered only with its evicted version and its files',
     path: 'sales/0',
     lacks: 'file',
   })
+})
+
+test('the leader confirms no version that is newer than its own, or outside the link', async () => {
+  const scene = await EvictionScene.open()
+  await put(scene.office, 'wages/ada', 1)
+  for (const path of ['sales/1', 'sales/2']) await put(scene.shop, path, 1)
+  const requests = scene.intercept('confirm', ({ versions: [first] }) => ({
+    versions: [
+      { ...first!, stamp: first!.stamp + 1n },
+      { path: 'wages/ada', stamp: 1n },
+    ],
+  }))
+  await scene.pass()
+  expect(requests).not.toEqual([])
+  expect(await salesAt(scene.shop)).toEqual(['sales/1', 'sales/2'])
+})
+
+test('a request to confirm too many versions is refused', async () => {
+  const scene = await EvictionScene.open()
+  await put(scene.shop, 'sales/1', 1)
+  const requests = scene.intercept('confirm', ({ versions: [first] }) => ({
+    versions: Array.from({ length: MAX_CONFIRMED + 1 }, () => first!),
+  }))
+  await scene.pass()
+  expect(requests).not.toEqual([])
+  expect(await salesAt(scene.shop)).toEqual(['sales/1'])
+})
+
+test('a second loss is reported although the first was accepted', async () => {
+  const { scene, restore } = await evictedSinceBackup()
+  await (await restore()).sync.acceptLosses()
+  const snapshot = disk(scene.office.engine.copy())
+  await put(scene.shop, 'sales/3', 1)
+  await scene.pass()
+  await scene.start('office', { engine: snapshot })
+  await scene.pass()
+  expect(gapsOf(scene)).toMatchObject([{ peer: 'shop', path: 'sales/3' }])
 })

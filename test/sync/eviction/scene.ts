@@ -1,18 +1,16 @@
+import { decodeFrame } from '../../../src/sim/frames.ts'
 import { LocalStore } from '../../../src/store/local.ts'
-import { MemoryEngine } from '../../../src/store/memory.ts'
 import { noteRestore } from '../../../src/sync/eviction/confirmations.ts'
+import { encodeFrame } from '../../../src/sync/protocol/frame.ts'
+import type { Message } from '../../../src/sync/protocol/messages.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
+import { disk } from '../absence.ts'
 import { Loop, type LoopNode, loopNode } from '../loop.ts'
 
 export const SALES = 'sales/*'
 export const AGE_MS = 20_000
 
 type NodeOptions = NonNullable<Parameters<typeof loopNode>[2]>
-
-/** Makes an engine count as a disk, since a follower evicts only towards a durable leader. */
-export function disk(engine = new MemoryEngine()): MemoryEngine {
-  return Object.assign(engine, { durable: true })
-}
 
 export async function salesAt({ store }: LoopNode): Promise<string[]> {
   return (await store.list(SALES)).entries.map(({ path }) => path).sort()
@@ -52,6 +50,8 @@ export class EvictionScene {
     const node = await loopNode(this.loop, id, { keepTombstones: 100, ...defaults, ...options })
     this.#nodes.set(id, node)
     await this.pass(4000)
+    // A server does this before it reports its status. It loads the stored findings.
+    await node.sync.measureLag()
     return node
   }
 
@@ -75,6 +75,21 @@ export class EvictionScene {
       await noteRestore(store, ['shop'], takenMs)
       return this.start('office', { engine: disk(engine.copy()) })
     }
+  }
+
+  /** From now on, changes the messages of one kind on their way. Returns the growing list of the originals. */
+  intercept<K extends Message['kind'], M = Extract<Message, { kind: K }>>(
+    kind: K,
+    change: (message: M) => Partial<M> | void = () => undefined,
+  ): M[] {
+    const seen: M[] = []
+    this.loop.rewrite = (bytes) => {
+      const { frame, message } = decodeFrame(bytes)
+      if (message.kind !== kind) return bytes
+      seen.push(message as M)
+      return encodeFrame(frame, { ...message, ...change(message as M) })
+    }
+    return seen
   }
 
   /** By default, lets enough time pass for all present sales to be evicted. */

@@ -1,0 +1,43 @@
+import { expect, test, vi } from 'vitest'
+import { Site } from './site.ts'
+
+test('a second call joins the running decommission', async () => {
+  const site = await Site.of({ replicationFactor: 1 }, 'a1', 'a2')
+  await site.put('a1', 5)
+  const [first, second] = await Promise.all([1, 2].map(() => site.at('a1').decommission()))
+  expect(second).toBe(first)
+})
+
+test('a member that is removed during the last pass does not count as a replica', async () => {
+  const site = await Site.of({ replicationFactor: 1 }, 'a1', 'a2', 'a3')
+  const key = site.nextKey()
+  for (const id of ['a1', 'a2']) await site.log(id).put(key, 1)
+  const onProgress = ({ events }: { events: number }) => {
+    if (events > 0) site.at('a1').dropPeer({ id: 'a2' })
+  }
+  await site.at('a1').decommission({ onProgress })
+  expect(site.holders(key)).toContain('a3')
+})
+
+test('a decommission fails if a member stops answering during it', async () => {
+  const site = await Site.of({ replicationFactor: 1 }, 'a1', 'a2')
+  await site.put('a1', 5)
+  const onProgress = () => site.away.add('a2')
+  await expect(site.at('a1').decommission({ onProgress })).rejects.toThrow('no answer from a2')
+})
+
+test('a node keeps refusing events if a repeated decommission is refused', async () => {
+  const site = await Site.of({ replicationFactor: 1 }, 'a1', 'a2')
+  await site.at('a1').decommission()
+  vi.spyOn(site.log('a1'), 'setLeaving').mockImplementationOnce(
+    async () => void site.away.add('a2'),
+  )
+  await expect(site.at('a1').decommission()).rejects.toThrow('no answer from a2')
+  expect(site.log('a1').isLeaving).toBe(true)
+})
+
+test('a node that does not know all members yet is not decommissioned', async () => {
+  const site = await Site.of({ replicationFactor: 1 }, 'a1', 'a2')
+  site.at('a1').knowsPeers = false
+  await expect(site.at('a1').decommission()).rejects.toThrow('does not know the other members')
+})
