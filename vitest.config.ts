@@ -30,6 +30,8 @@ const GLOBAL_SETUP = [
 
 /** Keeps the flags that this version of Node knows. An unknown one would end each worker at its start. */
 function knownFlags(...flags: string[]): string[] {
+  // Stryker runs the tests in threads, which take no flags of V8.
+  if ('STRYKER_MUTATOR_WORKER' in process.env) return []
   const known = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' })
   return flags.filter((flag) => known.includes(`  ${flag.replace(/^--no-/, '--').split('=')[0]} `))
 }

@@ -1,0 +1,88 @@
+/**
+ * The files whose conditions refuse access or keep the last copy of some data, each group with the short tests that
+ * must notice a broken condition. `GUARDS=NAME npm run mutate` checks a group.
+ */
+export const GUARDS = {
+  writes: {
+    files: ['src/state/writes/guard.ts'],
+    tests: ['test/state/write-guard.test.ts'],
+  },
+  eviction: {
+    files: ['src/sync/eviction/*.ts', 'src/store/withheld/evicted.ts'],
+    tests: [
+      'test/sync/eviction/*.test.ts',
+      'test/sync/ack-times.test.ts',
+      'test/store/withholding.test.ts',
+      'test/cli/after-restore.test.ts',
+    ],
+  },
+  permissions: {
+    files: [
+      'src/server/tokens/{rights,conditional}.ts',
+      'src/server/access/{access,readable,redaction,policy}.ts',
+    ],
+    tests: [
+      'test/server/tokens/{rights,conditions,operators,withdrawn,expiry,file}.test.ts',
+      'test/server/access/*.test.ts',
+      'test/server/guards.test.ts',
+      'test/state/write-guard.test.ts',
+    ],
+  },
+  authentication: {
+    files: [
+      'src/server/tokens/{authentication,jwt,sessions,tokens,verified}.ts',
+      'src/server/access/{host,origin}.ts',
+    ],
+    tests: [
+      'test/server/tokens/{rights,keys,jwt,sessions,expiry,mixed,withdrawn}.test.ts',
+      'test/server/access/*.test.ts',
+      'test/server/guards.test.ts',
+      'test/features/people/revocation.test.ts',
+    ],
+  },
+  users: {
+    files: [
+      'src/features/people/server/{passwords,removals,signer}.ts',
+      'src/features/people/server/accounts/invitations.ts',
+      'src/features/people/server/admin/self-service.ts',
+    ],
+    tests: ['test/features/people/{sign-in,revocation,invitations,renewal,ids,lock}.test.ts'],
+  },
+  tombstones: {
+    files: [
+      'src/store/tombstones/*.ts',
+      'src/store/withheld/{returning,withholding}.ts',
+      'src/sync/tombstones/{handover,stale-peer}.ts',
+    ],
+    tests: [
+      'test/store/{returning,tombstones,withholding,memory}.test.ts',
+      'test/sync/{withheld,doubt,handover,absence,guards}.test.ts',
+    ],
+  },
+  recovery: {
+    files: [
+      'src/sync/recover/*.ts',
+      'src/sync/repair/{ahead,mirror,pulled}.ts',
+      'src/server/operator/recover.ts',
+    ],
+    tests: [
+      'test/sync/{recover,mirror,restored,late-answers}.test.ts',
+      'test/cli/{recover,after-restore}.test.ts',
+    ],
+  },
+  files: {
+    files: ['src/features/files/collection.ts', 'src/features/files/server/access.ts'],
+    tests: ['test/features/files/{retention,collection,rights}.test.ts'],
+  },
+  events: {
+    files: ['src/events/repair/{decommission,handoff}.ts'],
+    tests: ['test/events/{decommission*,repair,upkeep,edges}.test.ts'],
+  },
+  devices: {
+    files: [
+      'src/client/offline/replica/eviction.ts',
+      'src/client/offline/session/{storages,takeover}.ts',
+    ],
+    tests: ['test/client/offline/{eviction,erase,takeover,sign-out,stranded}.test.ts'],
+  },
+}
