@@ -33,9 +33,9 @@ const batchOf = (op: string) => (data: string) =>
 const delivery =
   (kind: string, isBatch = false): Way =>
   ({ node, caller, socket, data }) => {
-    const stamp = `"stamp":${node.store.time() + 1_000_000n}`
-    const write = `[{"kind":"${kind}","path":"${PATH}",${stamp}${dataFor(kind, data)}}]`
-    const batch = `[{"kind":"batch","outbox":"${'c'.repeat(32)}","after":0,${stamp},"data":${write}}]`
+    const common = `"stamp":${node.store.time() + 1_000_000n},"ifExists":true`
+    const write = `[{"kind":"${kind}","path":"${PATH}",${common}${dataFor(kind, data)}}]`
+    const batch = `[{"kind":"batch","outbox":"${'c'.repeat(32)}","after":0,${common},"data":${write}}]`
     return caller.tell('deliver', '', isBatch ? batch : write, socket)
   }
 

@@ -31,16 +31,16 @@ export interface Position {
   readonly after: bigint
 }
 
-/** @param isStrict true to have the delete of a missing or hidden entry refused, instead of overruled */
-export function writeJson(write: PendingWrite, position?: Position, isStrict = false): string {
+/** @param ifExists true to have the delete of a missing or hidden entry overruled, instead of refused */
+export function writeJson(write: PendingWrite, position?: Position, ifExists = false): string {
   const { kind, path, data, stamp, setBack } = write
   const parts = kind === 'batch' && partsOf(write).map((part) => writeJson(part))
   const json = parts ? `[${parts.join()}]` : JSON.stringify(data)
   const value = data === undefined ? '' : `,"data":${json}`
   const moved = setBack ? `,"setBack":${setBack}` : ''
   const placed = position ? `,"outbox":"${position.outbox}","after":${position.after}` : ''
-  const strict = isStrict ? ',"strict":true' : ''
-  return `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)}${value}${moved}${placed}${strict}}`
+  const lenient = ifExists ? ',"ifExists":true' : ''
+  return `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)}${value}${moved}${placed}${lenient}}`
 }
 
 /** A node's answer to one delivered write. A valid one has an outcome or an error. */

@@ -12,7 +12,7 @@ export const CLIENT_ID = /^[0-9a-f]{32}$/
 /** The maximum number of queued offline writes that a client may send in one request. A batch counts as one. */
 const MAX_DELIVERED = 100
 
-const MEMBERS = ['kind', 'path', 'data', 'stamp', 'setBack', 'outbox', 'after', 'strict']
+const MEMBERS = ['kind', 'path', 'data', 'stamp', 'setBack', 'outbox', 'after', 'ifExists']
 
 /** A write that a client queued locally, possibly while offline, and has now sent to this node. */
 export interface ClientWrite extends Pick<Delivery, 'place' | 'setBack'> {
@@ -24,8 +24,8 @@ export interface ClientWrite extends Pick<Delivery, 'place' | 'setBack'> {
   readonly data: string
   /** The time of the write by the client's own clock, in nanoseconds since the Unix epoch. */
   readonly stamp: bigint
-  /** True to refuse the delete of a missing or hidden entry under a row-level permission, so that the client keeps it. */
-  readonly isStrict?: boolean
+  /** True to overrule the delete of a missing or hidden entry under a row-level permission, instead of refusing it. */
+  readonly ifExists?: boolean
   readonly by?: Writer | undefined
 }
 
@@ -65,8 +65,8 @@ export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
   for (const text of texts) {
     const members = splitMembers(text)
     const place = placeIn(members)
-    const isStrict = members.get('strict') === 'true'
-    const placed = (write: ClientWrite) => Object.assign(write, { by, place, isStrict })
+    const ifExists = members.get('ifExists') === 'true'
+    const placed = (write: ClientWrite) => Object.assign(write, { by, place, ifExists })
     if (members.get('kind') !== '"batch"') {
       items.push(placed(readWrite(members)))
       continue

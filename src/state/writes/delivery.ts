@@ -229,7 +229,7 @@ function deliveriesOf(
     amounts,
     isFiltered,
     mayBeEvicted,
-    isVoid: write.isStrict ? undefined : isVoid,
+    isVoid: write.ifExists ? isVoid : undefined,
     decide: guard(decide),
     authorize: authorize && guard(authorize),
     admit: admit && guard(admit),

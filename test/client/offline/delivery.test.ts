@@ -173,8 +173,12 @@ describe('a delivery', () => {
       ...texts.map((text) => text.replace('{"kind":"delete",', '').replace('"path":"a",', '')),
     ])
     expect(sent).toEqual([
-      ['c', '"stamp":1,"outbox":"c","after":0}'],
-      ['x', '"stamp":3,"outbox":"o","after":0}', '"stamp":4,"outbox":"c","after":2}'],
+      ['c', '"stamp":1,"outbox":"c","after":0,"ifExists":true}'],
+      [
+        'x',
+        '"stamp":3,"outbox":"o","after":0,"ifExists":true}',
+        '"stamp":4,"outbox":"c","after":2,"ifExists":true}',
+      ],
     ])
   })
 })

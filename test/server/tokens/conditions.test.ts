@@ -1,10 +1,12 @@
 import { writeFile } from 'node:fs/promises'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../../src/index.ts'
 import { Holder, type Right } from '../../../src/server/tokens/rights.ts'
 import { parseTokenFile } from '../../../src/server/tokens/token-file.ts'
 import { connected } from '../../client/connected.ts'
 import { names } from '../../find/shop.ts'
+import { releasedClient } from '../../released/builds.ts'
 import { directory } from '../directory.ts'
 import { runningNode } from '../running.ts'
 
@@ -351,4 +353,14 @@ test('a queued delete is overruled for a missing or hidden entry, and refused fo
   for (const path of ['visits/pool', 'notes/absent'])
     await expect(phone.delete(path)).rejects.toMatchObject({ status: 403 })
   expect([node.store.seq, await state.history('visits/other')]).toEqual(before)
+})
+
+test("an older client's queued delete of a hidden entry stays refused", async () => {
+  const { node } = await office([{ verbs: ['delete'], paths, where: { carer: '{sub}' } }])
+  const { connect } = await releasedClient('26987e77')
+  const options = { token: TOKEN, offline: true, directory: await directory(), WebSocket }
+  const phone = connect(node.url, options)
+  onTestFinished(async () => void (await phone.close()))
+  await phone.sync.caughtUp()
+  await expect(phone.delete('visits/other')).rejects.toMatchObject({ status: 403 })
 })

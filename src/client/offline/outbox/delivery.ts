@@ -39,15 +39,15 @@ export function* deliveriesOf(
     // An entry that the node lacks or hides may still need its delete: if only the author sees it, or if an earlier
     // write is refused now and creates it later.
     const isOfOther = write.author !== undefined && write.author !== principal
-    const isStrict = parts.some(
-      ({ kind, path }) => kind === 'delete' && (isOfOther || setPaths.has(path)),
-    )
+    const deletes = parts.filter(({ kind }) => kind === 'delete')
+    const ifExists =
+      deletes.length > 0 && !isOfOther && !deletes.some(({ path }) => setPaths.has(path))
     for (const { kind, path } of parts) {
       if (kind === 'set') setPaths.add(path)
       else if (kind === 'delete') setPaths.delete(path)
     }
     if (held.has(write)) continue
-    const text = writeJson(write, { outbox, after }, isStrict)
+    const text = writeJson(write, { outbox, after }, ifExists)
     const size = [bytesIn(text), parts.length] as const
     bytes += size[0]
     count += size[1]
