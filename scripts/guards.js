@@ -72,7 +72,7 @@ export const GUARDS = {
   },
   files: {
     files: ['src/features/files/collection.ts', 'src/features/files/server/access.ts'],
-    tests: ['test/features/files/{retention,collection,rights}.test.ts'],
+    tests: ['test/features/files/{access,retention,collection,rights}.test.ts'],
   },
   events: {
     files: ['src/events/repair/{decommission,handoff}.ts'],

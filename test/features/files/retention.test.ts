@@ -58,12 +58,33 @@ test.each([
   expect(await keepsFile()).toBe(true)
 })
 
-test('a file stays while a withheld version refers to it', async () => {
-  const { store, take, keepsFile } = await nodeWith([ATTACHMENT])
-  await take(path, 1n)
-  const entry = { path, created: 2n, updated: 0n, origin: 'peer', data: REFERENCE }
-  await store.merge([entry], { peer: 'peer', evicted: [{ glob: 'visits/*', stamp: 1n }] })
-  expect([store.withheldCount, await keepsFile()]).toEqual([1, true])
+test('a file stays while a withheld version refers to it, on whichever page', async () => {
+  const { store, keepsFile } = await nodeWith([ATTACHMENT])
+  const paths = [...Array.from({ length: 110 }, (_, n) => `a/${n}`), path]
+  const stored = paths.map((at) => ({
+    path: at,
+    created: 1n,
+    updated: 0n,
+    origin: 'peer',
+    data: '1',
+  }))
+  const offered = stored.map((one) => ({
+    ...one,
+    created: 2n,
+    data: one.path === path ? REFERENCE : '2',
+  }))
+  await store.merge(stored, { peer: 'peer' })
+  await store.merge(offered, { peer: 'peer', evicted: [{ glob: '*/*', stamp: 1n }] })
+  expect([store.withheldCount, await keepsFile()]).toEqual([paths.length, true])
+})
+
+test('a claim that expires does not take the file of an upload with time left', async () => {
+  const { volume, collectAfter } = await nodeWith([
+    { ...CLAIM, idleMs: TTL_MS },
+    { ...UPLOAD, idleMs: 0 },
+  ])
+  await collectAfter(1)
+  expect(volume.list()).toEqual([file])
 })
 
 test.each<[string, Fact[], boolean]>([
