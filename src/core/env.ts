@@ -29,6 +29,8 @@ export interface Env {
   random(): number
   /** SHA-256 of the UTF-8 bytes of `text`, as 64 lower-case hex digits. */
   readonly hash: (text: string) => string
+  /** The work of scrypt for the passwords that a node sets, as in `hashPassword`. Set it in tests only. */
+  readonly passwordCost?: { readonly ln: number; readonly p: number }
 }
 
 /** A fresh random identifier of 128 bits: 32 lower-case hex digits. */

@@ -52,6 +52,7 @@ export function guarded(env: Env, failed: (error: unknown) => void): Env {
     ...(env.nextSlice && { nextSlice: env.nextSlice }),
     random: () => env.random(),
     hash: env.hash,
+    ...(env.passwordCost && { passwordCost: env.passwordCost }),
     setTimer: (delayMs, callback) =>
       env.setTimer(delayMs, () => {
         try {

@@ -61,9 +61,9 @@ export function isPinHash(hash: string): boolean {
 const NO_KEY = 'A'.repeat(43)
 
 /** The hash of a user who has yet to set a password. Release 0.3.0 accepts it, and a check takes the usual time. */
-export function unusableHash(): string {
+export function unusableHash(cost = COST): string {
   const salt = randomBytes(SALT_BYTES).toString('base64').replaceAll('=', '')
-  return `$scrypt$ln=${COST.ln},r=${BLOCK_SIZE},p=${COST.p}$${salt}$${NO_KEY}`
+  return `$scrypt$ln=${cost.ln},r=${BLOCK_SIZE},p=${cost.p}$${salt}$${NO_KEY}`
 }
 
 export function credentialOf(hash: string): 'password' | 'PIN' | 'none' {

@@ -1,8 +1,9 @@
 import { expect } from 'vitest'
 import type { InvitedUser, UserList } from '../../../src/features/people/admin-api.ts'
 import type { Env, Server, ServerOptions } from '../../../src/index.ts'
+import { machineEnv } from '../../../src/server/machine/env.ts'
 import type { PersonRecord } from '../../../src/server/tokens/schema.ts'
-import { bearer, linkToken, officeWith, passwordOf, tokenOf } from './fleet.ts'
+import { bearer, CHEAP, linkToken, officeWith, passwordOf, tokenOf } from './fleet.ts'
 
 export const TOKENS = [
   { name: 'operator', token: tokenOf('operator'), roles: ['operator'] },
@@ -58,12 +59,12 @@ export class AdminApi {
 export async function managedOffice(
   people: PersonRecord[],
   options: ServerOptions = {},
-  env?: Env,
+  env: Env = machineEnv,
 ) {
   const started = await officeWith(
     { people, tokens: TOKENS },
     { managePeople: true, ...options },
-    env,
+    { passwordCost: CHEAP, ...env },
   )
   return { ...started, api: new AdminApi(started.office) }
 }

@@ -172,7 +172,10 @@ test('history --by ignores case, and revert --by only reports an author in anoth
 test('--by with the name of a user who has another id names that id, and fails if it finds nothing', async () => {
   const rights = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
   const tokenFile = await tokenFileOf({ boss: rights })
-  const user = { password: await hashPassword('a long password'), roles: ['clerk'] }
+  const user = {
+    password: await hashPassword('a long password', { ln: 2, p: 1 }),
+    roles: ['clerk'],
+  }
   const people = [
     { ...user, name: 'ada.king', id: 'ada' },
     { ...user, name: 'ada', id: 'ada-2' },

@@ -1,6 +1,6 @@
 import { foldedName } from '../../../../core/author.ts'
 import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
-import { unusableHash } from '../../../../server/tokens/password.ts'
+import { type PasswordCost, unusableHash } from '../../../../server/tokens/password.ts'
 import { idOf, type PersonRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
 import { assertPerson } from '../../../../server/tokens/token-file.ts'
 import type { Invitation } from '../../admin-api.ts'
@@ -14,8 +14,10 @@ export class Accounts {
   file: TokenFile
   readonly #usedIds: Set<string>
   readonly #invitations: Map<string, InvitationRecord>
+  readonly #cost: PasswordCost | undefined
 
-  constructor(file: TokenFile, state: AccountState) {
+  constructor(file: TokenFile, state: AccountState, cost?: PasswordCost) {
+    this.#cost = cost
     this.file = file
     this.#usedIds = new Set([...state.usedIds, ...this.people.map(idOf)])
     this.#invitations = new Map(state.invitations?.map((record) => [record.id, record]))
@@ -54,7 +56,7 @@ export class Accounts {
   change(person: PersonRecord, fields: Partial<Omit<PersonRecord, 'id'>>): PersonRecord {
     let changed = identified({ ...person, ...fields }, idOf(person))
     // Shops have had the hash, and nothing on a stolen machine may open the office.
-    if (person.at && !changed.at) changed = { ...changed, password: unusableHash() }
+    if (person.at && !changed.at) changed = { ...changed, password: unusableHash(this.#cost) }
     this.#validate(changed, person)
     if (changed.password !== person.password) this.#invitations.delete(idOf(person))
     const people = this.people.map((each) => (each === person ? changed : each))
@@ -63,7 +65,7 @@ export class Accounts {
   }
 
   revokePassword(person: PersonRecord): PersonRecord {
-    return this.change(person, { password: unusableHash() })
+    return this.change(person, { password: unusableHash(this.#cost) })
   }
 
   unlock(person: PersonRecord): PersonRecord {

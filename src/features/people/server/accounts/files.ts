@@ -6,6 +6,7 @@ import { messageOf, SkerryError, skerryErrorFrom } from '../../../../core/errors
 import { PRIVATE_FILE } from '../../../../core/mode.ts'
 import { syncUpwards } from '../../../../runtime/fsync.ts'
 import { readSecretFile } from '../../../../server/access/secret-file.ts'
+import type { PasswordCost } from '../../../../server/tokens/password.ts'
 import { checkTokenFile, parseTokenFile } from '../../../../server/tokens/token-file.ts'
 import { Accounts } from './accounts.ts'
 import { withLock } from './lock.ts'
@@ -21,6 +22,7 @@ export async function editAccounts<T>(
   path: string,
   change: (accounts: Accounts) => T,
   warn?: (message: string) => void,
+  cost?: PasswordCost,
 ): Promise<T> {
   try {
     const target = existsSync(path) ? await realpath(path) : path
@@ -28,7 +30,7 @@ export async function editAccounts<T>(
       const original = statSync(target, { throwIfNoEntry: false })
       const file = original ? parseTokenFile(readSecretFile(target)) : { tokens: [] }
       const state = await readState(target)
-      const accounts = new Accounts(file, state)
+      const accounts = new Accounts(file, state, cost)
       const result = applyChange(path, accounts, change)
       const texts = new Map<string, string>()
       const stateText = textOf(accounts.state)

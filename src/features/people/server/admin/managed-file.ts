@@ -6,6 +6,7 @@ import { fileSignature } from '../../../../server/access/watch.ts'
 import type { NodeContext } from '../../../../server/feature.ts'
 import { warnOperator } from '../../../../server/log.ts'
 import type { Authentication } from '../../../../server/tokens/authentication.ts'
+import type { PasswordCost } from '../../../../server/tokens/password.ts'
 import type { TokenFile } from '../../../../server/tokens/schema.ts'
 import type { Accounts } from '../accounts/accounts.ts'
 import { editAccounts } from '../accounts/files.ts'
@@ -49,6 +50,10 @@ export class ManagedFile {
     return Number(this.#context.env.now() / NS_PER_MS)
   }
 
+  get passwordCost(): PasswordCost | undefined {
+    return this.#context.env.passwordCost
+  }
+
   /** The content in effect, including what a command or another server has just written. */
   async read(): Promise<TokenFile> {
     const { authentication } = this.#host
@@ -82,6 +87,7 @@ export class ManagedFile {
           return change(accounts)
         },
         (message) => warnOperator(this.#context.options.logger, {}, message),
+        this.passwordCost,
       )
       await authentication.refresh()
       await revision.sync().catch(failed)

@@ -50,7 +50,7 @@ export class SelfService {
   /** @param find repeats the proof under the lock, since it may have ended while the password was hashed */
   #set(typed: string, find: (accounts: Accounts) => PersonRecord): Promise<OwnAccount> {
     return this.#inTurn(async () => {
-      const password = await hashPassword(typed)
+      const password = await hashPassword(typed, this.#file.passwordCost)
       const { person, content } = await this.#file.edit((accounts) => ({
         person: accounts.change(find(accounts), { password }),
         content: accounts.file,

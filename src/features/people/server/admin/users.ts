@@ -39,7 +39,8 @@ export class Users {
 
   add(fields: UserFields, by: Principal): Promise<InvitedUser> {
     return this.#edit('added', by, (accounts) => {
-      const person = accounts.add({ ...asStored(fields), password: unusableHash() })
+      const password = unusableHash(this.#file.passwordCost)
+      const person = accounts.add({ ...asStored(fields), password })
       return { person, invitation: accounts.invite(person, this.#file.nowMs) }
     })
   }
