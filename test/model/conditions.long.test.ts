@@ -21,7 +21,7 @@ const where = is<Where>(
   { group: { before: LATE } },
 )
 
-/** A delete by `ne` is refused where it meets an array, as `test/find/delete.test.ts` holds. */
+/** A delete by `ne` is refused where it meets an array, as `test/core/query/delete.test.ts` holds. */
 const whereToDelete = where.map((one): Where => (one['group']?.['ne'] ? { n: { ne: 2 } } : one))
 
 const glob = is('shared/*')

@@ -6,7 +6,7 @@ import { createServer, restoreBackup, type Server } from '../../src/index.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
 import { connected } from '../client/connected.ts'
-import { HOUR_MS, SkippingClock } from '../feed/scene.ts'
+import { HOUR_MS, SkippingClock } from '../state/feed/scene.ts'
 import { freePort } from '../free-port.ts'
 import { runningNode } from '../server/running.ts'
 

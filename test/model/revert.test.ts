@@ -6,7 +6,7 @@ import { membersFault, type Mistake } from '../../src/core/members/members.ts'
 import type { RevertedPath } from '../../src/core/revert-report.ts'
 import type { WriteRequest } from '../../src/state/writes/writing.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { shop, type Shop } from '../members/shop.ts'
+import { shop, type Shop } from '../core/members/shop.ts'
 
 // Three nodes write, and now and then hand each other their versions. Somebody makes mistakes among these writes, and the
 // office reverts them. The result must be that of a plain map which gets all other writes in the order of their times.

@@ -8,7 +8,7 @@ import { COVERAGE_KEY } from '../../src/store/archive/coverage.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { meet, PATH, shop } from '../members/shop.ts'
+import { meet, PATH, shop } from '../core/members/shop.ts'
 
 const history = { 'stock/*': 20 }
 const unique = { 'stock/*': ['code', 'name'] }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { scratchDir } from '../../cli/command.ts'
 import { connected, untilOnline } from '../connected.ts'
-import { names, shop } from '../../find/shop.ts'
+import { names, shop } from '../../core/query/shop.ts'
 
 const LOW = { where: { stock: { lt: 5 } }, orderBy: 'stock' } as const
 

@@ -10,7 +10,7 @@ import { State } from '../../../src/state/state.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
-import { names } from '../../find/shop.ts'
+import { names } from '../../core/query/shop.ts'
 
 async function filled(size: number, options: Partial<StateOptions & IndexOptions> = {}) {
   const env = new ManualEnv()

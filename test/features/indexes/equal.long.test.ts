@@ -10,7 +10,7 @@ import type { Store } from '../../../src/store/store.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { RedisServer, whyNoRedis } from '../../redis-server.ts'
 import { diskPlace, memoryPlace } from '../../store/places.ts'
-import { answer, anyData, anyRange, groupsOf, isMisfit } from '../../find/oracle.ts'
+import { answer, anyData, anyRange, groupsOf, isMisfit } from '../../core/query/oracle.ts'
 
 const RUNS = Number(process.env['FIND_RUNS'] ?? 4)
 const GLOB = 'x/*/*'

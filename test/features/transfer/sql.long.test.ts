@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { readSql } from '../../../src/index.ts'
 import { run, scratchDir } from '../../cli/command.ts'
-import { shop } from '../../find/shop.ts'
+import { shop } from '../../core/query/shop.ts'
 import { linkToken, officeWith, person, shopOf, signedIn } from '../people/fleet.ts'
 
 test('a copy by VACUUM INTO has the entries but no secrets, and follows the umask', async () => {

@@ -6,7 +6,7 @@ import { VirtualEnv } from '../../../src/testing/env.ts'
 import { runAnswering } from '../../cli/answering.ts'
 import { run } from '../../cli/in-process.ts'
 import { Office } from '../../cli/office.ts'
-import { meet, PATH, shop, type Shop, Till } from '../../members/shop.ts'
+import { meet, PATH, shop, type Shop, Till } from '../../core/members/shop.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../running.ts'
 

@@ -18,7 +18,7 @@ import {
 
 // Runs the rule on versions whose ledger is encoded. There is one shortcut: pages that a step can't change stay encoded.
 // The rule does not see their rows, and so takes their amounts for a part of the assigned value. That gives the same
-// result, as `test/members/encoding.test.ts` shows.
+// result, as `test/core/members/encoding.test.ts` shows.
 
 /** A version as an entry stores it. */
 export interface Version extends Omit<PlainVersion, 'ledger'> {
