@@ -30,7 +30,7 @@ test('an upload needs a permission to write, also to each of its paths', async (
 
 test('a static node takes uploads only if some path can be written', async () => {
   const closed = await scene({ static: true })
-  const open = await scene({ static: true, filters: { 'visits/*': { write: (_, data) => data } } })
+  const open = await scene({ static: true, filters: { 'visits/*': { write: () => 1 } } })
   expect(() => assertMayUpload(closed.state, ada(OWN), [])).toThrow(/filter/)
   expect(() => assertMayUpload(open.state, ada(OWN), [])).not.toThrow()
 })
