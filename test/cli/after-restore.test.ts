@@ -74,38 +74,42 @@ test('the refusal names peers only to a monitor, and ends when the peer is forgo
   expect(await update('rug')).toMatchObject({ code: 0 })
 })
 
-test('an import lists the entries that it may revive, and --skip-deleted takes only the writes made meanwhile', async () => {
-  const [data, file] = [scratchDir(), join(scratchDir(), 'all.ndjson')]
-  const office = await Office.open({ data, keys: ['prices/*'] })
-  const purge = async (path: string) => {
-    await office.state.delete(path)
-    await office.server.store.collect({
-      waitFor: [],
-      expired: 0n,
-      keys: ['prices/*'],
-      linked: true,
-    })
-  }
-  const deleted = ['notes/unshared', 'prices/gone']
-  for (const path of [...deleted, 'prices/lamp', 'prices/later']) await office.state.set(path, 1)
-  const older = await office.backup()
-  for (const path of deleted) await purge(path)
-  await office.restore(older)
-  for (const path of ['notes/meanwhile', 'prices/lamp', 'prices/meanwhile'])
-    await office.state.set(path, 2)
-  await office.ask('export', file)
-  await office.start(data)
-  await purge('prices/later')
-  deleted.push('prices/later')
+test.each(['directory', 'backup'])(
+  'on a newer %s, an import lists the entries that it may revive, and --skip-deleted takes only the writes made meanwhile',
+  async (source) => {
+    const [data, file] = [scratchDir(), join(scratchDir(), 'all.ndjson')]
+    const office = await Office.open({ data, keys: ['prices/*'] })
+    const purge = async (path: string) => {
+      await office.state.delete(path)
+      await office.server.store.collect({
+        waitFor: [],
+        expired: 0n,
+        keys: ['prices/*'],
+        linked: true,
+      })
+    }
+    const deleted = ['notes/unshared', 'prices/gone']
+    for (const path of [...deleted, 'prices/lamp', 'prices/later']) await office.state.set(path, 1)
+    const older = await office.backup()
+    for (const path of deleted) await purge(path)
+    const newer = await office.backup()
+    await office.restore(older)
+    for (const path of ['notes/meanwhile', 'prices/lamp', 'prices/meanwhile'])
+      await office.state.set(path, 2)
+    await office.ask('export', file)
+    await (source === 'backup' ? office.restore(newer) : office.start(data))
+    await purge('prices/later')
+    deleted.push('prices/later')
 
-  const safe = await office.ask('import', file, '--skip-deleted')
-  expect([safe.code, safe.stderr.match(/(?<=left out\t).*/g)]).toEqual([0, deleted])
-  expect(await pricesAt(office.server)).toEqual({ 'prices/lamp': 2, 'prices/meanwhile': 2 })
-  expect(await office.state.keys('notes/*')).toEqual(['notes/meanwhile'])
-  const plain = await office.ask('import', file)
-  expect([plain.code, plain.stderr.match(/(?<=may be revived\t).*/g)]).toEqual([0, deleted])
-  expect(await pricesAt(office.server)).toHaveProperty('prices/gone')
-})
+    const safe = await office.ask('import', file, '--skip-deleted')
+    expect([safe.code, safe.stderr.match(/(?<=left out\t).*/g)]).toEqual([0, deleted])
+    expect(await pricesAt(office.server)).toEqual({ 'prices/lamp': 2, 'prices/meanwhile': 2 })
+    expect(await office.state.keys('notes/*')).toEqual(['notes/meanwhile'])
+    const plain = await office.ask('import', file)
+    expect([plain.code, plain.stderr.match(/(?<=may be revived\t).*/g)]).toEqual([0, deleted])
+    expect(await pricesAt(office.server)).toHaveProperty('prices/gone')
+  },
+)
 
 test('a moved shop names its former leader and goes on evicting, and a real loss is still reported', async () => {
   const [north, south] = [await Office.open({ id: 'north' }), await Office.open({ id: 'south' })]

@@ -377,7 +377,7 @@ test.each([1, 2])(
   async (mistakes) => {
     const { exact, excused } = await tallyOf(RUNS, (seed, tally) => run(seed, mistakes, tally))
     // A revert that only made excuses would pass the rest. Each mistake is a chance for one.
-    if (RUNS >= 100) expect(exact).toBeGreaterThan((3 * excused) / mistakes)
+    if (RUNS >= 100) expect(exact).toBeGreaterThan((mistakes === 1 ? 3 : 2) * excused)
   },
   600_000,
 )
