@@ -25,8 +25,14 @@ let foldedUnits: (string | undefined)[] | undefined
 /** The most units that are turned into a string by one call. */
 const CHUNK_UNITS = 4096
 
-/** Matches the longest run of marks that is normalised together. Sorting a longer one would take quadratic time. */
-const MANY_MARKS = /\p{M}{30}(?=\p{M})/gu
+/** The longest run of marks that is normalised together. Sorting a longer one would take quadratic time. */
+const MAX_MARKS = 30
+
+/** The last plane of Unicode that has combining marks ends here. */
+const MARKS_END = 0x20000
+
+/** The result of {@link isMark} for each code point that was met: 1 for true, and -1 for false. */
+let marks: Int8Array | undefined
 
 /** Removes case and accents, and makes quotes straight and each space plain. Marks that make another letter, as in Japanese or Hindi, stay. */
 export function folded(text: string): string {
@@ -43,10 +49,31 @@ export function folded(text: string): string {
     units = []
   }
   result += String.fromCharCode(...units)
-  // The grapheme joiner ends a run, as in Unicode's stream-safe format.
-  return /[\u0300-\uffff]/.test(result)
-    ? result.replace(MANY_MARKS, '$&\u034f').normalize()
-    : result
+  return /[\u0300-\uffff]/.test(result) ? withShortRuns(result).normalize() : result
+}
+
+/** Splits long runs of marks by the grapheme joiner, as in Unicode's stream-safe format. */
+function withShortRuns(text: string): string {
+  let [result, from, run] = ['', 0, 0]
+  for (let at = 0; at < text.length; at++) {
+    const point = text.codePointAt(at)!
+    run = isMark(point) ? run + 1 : 0
+    if (run > MAX_MARKS) {
+      result += `${text.slice(from, at)}\u034f`
+      from = at
+      run = 1
+    }
+    if (point > 0xffff) at++
+  }
+  return result + text.slice(from)
+}
+
+/** True if normalising sorts the character before U+0345, the last of all marks. Not every phone's engine has `\p{M}`. */
+function isMark(point: number): boolean {
+  if (point >= MARKS_END) return false
+  marks ??= new Int8Array(MARKS_END)
+  marks[point] ||= String.fromCodePoint(0x345, point).normalize('NFD')[0] === '\u0345' ? -1 : 1
+  return marks[point] === 1
 }
 
 function foldedUnit(unit: string): string {
