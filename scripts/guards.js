@@ -83,6 +83,8 @@ export const GUARDS = {
       'src/client/offline/replica/eviction.ts',
       'src/client/offline/session/{storages,takeover}.ts',
     ],
-    tests: ['test/client/offline/{eviction,erase,takeover,sign-out,stranded}.test.ts'],
+    tests: [
+      'test/client/offline/{table,storage,file-store,device,erase,takeover,sign-out,stranded}.test.ts',
+    ],
   },
 }

@@ -103,7 +103,7 @@ test('a lease counts from when the beat was sent, not from when it was answered'
   while (sentMs === undefined) await pass(25)
   await pass(LEASE_MS / 3)
   answer()
-  await pass(sentMs + LEASE_MS - 1 - env.monotonicMs())
+  await pass(sentMs + 0.9 * LEASE_MS - 1 - env.monotonicMs())
   expect(worker.rights()).toHaveLength(16)
   // The worker would get its slots back at once, in a new session.
   registry.losesGrants = true

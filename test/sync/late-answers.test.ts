@@ -120,7 +120,7 @@ test('a sealed channel holds 16 frames back until it is agreed, and ends once', 
   inner.listen.mock.calls[0]![0].frame(Uint8Array.of(0))
   inner.listen.mock.calls[0]![0].closed('again')
   expect([closed.mock.calls, inner.close.mock.calls]).toEqual([
-    [['LINK_UNTRUSTED']],
+    [['LINK_UNTRUSTED', undefined]],
     [['LINK_UNTRUSTED']],
   ])
 })
