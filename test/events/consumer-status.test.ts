@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { wallMs } from '../../src/events/log/key.ts'
+import { keyAt, wallMs } from '../../src/events/log/key.ts'
 import { diagnoseEvents } from '../../src/events/server/findings.ts'
 import { Site } from './site.ts'
 
@@ -78,6 +78,17 @@ test('a consumer learns at its start what expired while it was stopped', async (
   expect(findings(site)).toHaveLength(1)
   await site.env.advance(24 * HOUR_MS)
   expect(findings(site)).toEqual([])
+})
+
+test('expired events are counted after a start in the future was corrected', async () => {
+  const site = await Site.of({ retention: 'PT1H' }, 'a1')
+  const from = site.nextKey()
+  site.at('a1').consume('billing', vi.fn(), { ...SLOW, from: keyAt(Date.UTC(2099, 0)) })
+  await site.env.advance(1)
+  const consumer = (await site.start('a1')).consume('billing', never, { ...SLOW, from })
+  await site.put('a1', 3)
+  await site.env.advance(4 * HOUR_MS)
+  expect(consumer.status().expired?.events).toBe(3)
 })
 
 test('events that are handled after they were counted are not reported', async () => {

@@ -80,6 +80,13 @@ export class UnreadEvents {
     return this.#saved.countedBelow
   }
 
+  /** Counts from `start` on, after the consumer's start has moved back from `former`, unless counting has begun. */
+  async extendTo(start: string, former: string): Promise<void> {
+    if (start >= former || this.#saved.countedBelow !== former) return
+    this.#saved.countedBelow = start
+    await this.save()
+  }
+
   async count(expiring: Expiring): Promise<void> {
     const saved = this.#saved
     const position = this.#position
