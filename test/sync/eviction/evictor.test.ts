@@ -154,7 +154,7 @@ test('the age of an entry outlasts a restart of the follower', async () => {
   await scene.startShop()
   await scene.startShop()
   expect(await salesAt(scene.shop)).toEqual(['sales/1'])
-  await scene.pass(AGE_MS * 0.8)
+  await scene.pass(AGE_MS * 0.7)
   expect(await salesAt(scene.shop)).toEqual([])
 })
 
