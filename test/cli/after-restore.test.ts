@@ -111,6 +111,26 @@ test.each(['directory', 'backup'])(
   },
 )
 
+test('history --deleted lists the deletes that an export lacks, and fails once some are purged', async () => {
+  const office = await Office.open({ history: { 'prices/*': 5 } })
+  for (const path of ['notes/1', 'prices/back', 'prices/gone', 'prices/lamp'])
+    await office.state.set(path, 1)
+  await office.restore(await office.backup())
+  for (const key of ['notes/*', 'prices/back', 'prices/gone']) await office.state.delete(key)
+  await office.state.set('prices/back', 2)
+  const list = () => office.ask('history', '--deleted', '--since', '1h')
+  const { code, stdout } = await list()
+  expect([code, stdout.match(/^\S+/gm)]).toEqual([0, ['notes/1', 'prices/gone']])
+  await office.server.store.collect({ waitFor: [], expired: 0n, keys: ['prices/*'], linked: true })
+  expect(await list()).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('may be incomplete') as string,
+  })
+  expect((await office.ask('history', 'notes/1', '--deleted')).stderr).toContain(
+    'goes with --since',
+  )
+})
+
 test('a moved shop names its former leader and goes on evicting, and a real loss is still reported', async () => {
   const [north, south] = [await Office.open({ id: 'north' }), await Office.open({ id: 'south' })]
   const settings = { data: scratchDir(), evict: { [SALES]: '1s' } }
@@ -140,7 +160,9 @@ test('a moved shop names its former leader and goes on evicting, and a real loss
   await south.saysSoon(ALL_IS_WELL)
 
   await south.restore(backup)
-  await south.saysSoon(/has evicted, up to sales.shop.2.*--skip-deleted.*followed north/s)
+  await south.saysSoon(
+    /has evicted, up to sales.shop.2.*--deleted.*--skip-deleted.*followed north/s,
+  )
   expect((await south.ask('recover', '--done')).stderr).toContain('--done --accept-loss')
   expect((await south.ask('recover', '--from', 'shop', '--accept-loss')).stderr).toContain(
     'it goes with --done',

@@ -9,6 +9,7 @@ export interface ChangesFlags {
   readonly origin?: string
   readonly by?: string
   readonly since?: string
+  readonly deleted?: true
   readonly limit?: string
   readonly json?: true
 }
@@ -20,11 +21,11 @@ export interface ChangesFlags {
 export async function printChanges(
   remote: Remote,
   key: string | undefined,
-  { origin, by, since, limit, json }: ChangesFlags,
+  { origin, by, since, deleted, limit, json }: ChangesFlags,
   row: (version: string) => string[],
 ): Promise<void> {
-  const from =
-    since === undefined ? undefined : String(BigInt(pastTimeAt('--since', since)) * 1_000_000n)
+  const sinceMs = since === undefined ? undefined : pastTimeAt('--since', since)
+  const from = sinceMs === undefined ? undefined : String(BigInt(sinceMs) * 1_000_000n)
   const most = limitOf(limit)
   let count = 0
   let userId: string | undefined
@@ -32,7 +33,7 @@ export async function printChanges(
     const fields = jsonMembers(answer)
     if (fields.has('userId')) userId = JSON.parse(fields.get('userId')!) as string
     const page = jsonElements(fields.get('changes')!)
-    const changes = page.slice(0, most - count)
+    const changes = (deleted ? page.filter(isCurrentDelete) : page).slice(0, most - count)
     const lines = changes.map((text) => {
       const path = JSON.parse(jsonMembers(text).get('path')!) as string
       return [path, ...row(text)].join('\t')
@@ -43,6 +44,7 @@ export async function printChanges(
     count += lines.length
     if (count >= most) break
   }
+  if (deleted) await warnOfPurges(remote, sinceMs!)
   if (userId !== undefined) {
     if (count === 0) process.exitCode = 1
     return warnOfUserId(by!, userId)
@@ -50,9 +52,28 @@ export async function printChanges(
   if (count > 0 || json === true) return
   const writer = [by, origin].filter((name) => name !== undefined).join(' at ')
   const when = since === undefined ? '' : ` since ${since}`
-  writeErr(`Nothing was written${writer && ` by ${writer}`}${when}.\n`)
+  writeErr(
+    `${deleted ? 'The node lists no delete' : 'Nothing was written'}${writer && ` by ${writer}`}${when}.\n`,
+  )
   // A node knows neither removed users, nor those of other places.
   if (by !== undefined) writeErr("--by takes a user's id, which a rename does not change.\n")
+}
+
+function isCurrentDelete(change: string): boolean {
+  const fields = jsonMembers(change)
+  return fields.get('deleted') === 'true' && fields.get('kind') === '"current"'
+}
+
+async function warnOfPurges(remote: Remote, sinceMs: number): Promise<void> {
+  const { sync } = JSON.parse(await remote.text('GET', '/_skerry/status')) as {
+    sync?: { collection?: { keptSinceMs?: number } }
+  }
+  const keptSinceMs = sync?.collection?.keptSinceMs
+  if (keptSinceMs === undefined || keptSinceMs < sinceMs) return
+  writeErr(
+    `The list may be incomplete, since the node has purged tombstones up to ${new Date(keptSinceMs).toISOString()}.\n`,
+  )
+  process.exitCode = 1
 }
 
 function limitOf(text: string | undefined): number {

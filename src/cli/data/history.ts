@@ -52,6 +52,7 @@ export function addHistory(program: Command): void {
     .option('--origin <node>', 'what this node and its clients wrote, of whatever path')
     .option('--by <name>', 'the writes of this user id or token name, at any path')
     .option('--since <time>', 'what was written since, as 24h, 7d or 2026-01-31')
+    .option('--deleted', 'with --since: only the deletes of entries that are still deleted')
     .option('--limit <n>', 'at most so many versions; by default 100')
     .option('--before <place>', 'continue after a page of results')
     .option('--undo <version>', 'undo just the change that made this version')
@@ -72,6 +73,8 @@ async function history(path: string | undefined, flags: HistoryFlags): Promise<v
     if (flags[flag] === undefined || other === undefined) continue
     throw skerryError('OPTION_INVALID', `--${flag}`, flags[flag], `it does not go with --${other}`)
   }
+  if (flags.deleted && flags.since === undefined)
+    throw skerryError('OPTION_INVALID', '--deleted', true, 'it goes with --since')
   const remote = new Remote(flags)
   if ((flags.origin ?? flags.by ?? flags.since) !== undefined) {
     return printChanges(remote, path, flags, versionRow)
