@@ -6,7 +6,7 @@ export interface RevertedPath {
   readonly outcome: 'restored' | 'undeleted' | 'deleted' | 'left' | 'refused'
   /** The fields whose values have changed. */
   readonly fields: readonly string[]
-  /** The numbers that were written back. A counter among them lacks the additions that the mistake has overtaken. */
+  /** The numbers that were written back or removed. A counter among them lacks the additions that the mistake has overtaken. */
   readonly numbers: readonly string[]
   /** The counters that are known to have had such additions. */
   readonly uncertain: readonly string[]
@@ -14,6 +14,23 @@ export interface RevertedPath {
   readonly caveats: readonly (Caveat | 'stamped-now')[]
   /** Why the write was refused. */
   readonly error?: string
+}
+
+/** A path as the route sends it. If `caveats` has a substitute, `exactCaveats` has the real ones. */
+export interface SentPath extends RevertedPath {
+  readonly exactCaveats?: RevertedPath['caveats']
+}
+
+/** Replaces the caveats that a caller of 0.4.0 would take for a success with one at which it fails. */
+export function toSentPath(path: RevertedPath): SentPath {
+  const known = path.caveats.filter((each) => each !== 'other-revert' && each !== 'several-nodes')
+  if (known.length === path.caveats.length) return path
+  const caveats = [...new Set([...known, 'no-earlier-version' as const])]
+  return { ...path, caveats, exactCaveats: path.caveats }
+}
+
+export function fromSentPath({ exactCaveats, ...path }: SentPath): RevertedPath {
+  return { ...path, caveats: exactCaveats ?? path.caveats }
 }
 
 export interface RevertPage {

@@ -415,7 +415,14 @@ function reportOf(
   after: Entry,
 ): RevertedPath {
   if (after.data === null) return { ...left, outcome: 'deleted' }
-  const values = [{ key: undefined, value: whole?.data ?? undefined }, ...fields]
+  // A number that the revert removes may be a counter too, whose first addition is still on its way.
+  const replaced = new MemberTree(before?.data ?? null)
+  const values = [
+    { key: undefined, value: whole?.data ?? undefined },
+    ...fields,
+    { key: undefined, value: whole && (before?.data ?? undefined) },
+    ...fields.map(({ key }) => ({ key, value: replaced.get(key) })),
+  ]
   const numbers = [...new Set(values.flatMap(({ key, value }) => numbersIn(value, key)))].map(
     dotted,
   )

@@ -145,8 +145,7 @@ const ALL = ['add', 'add', 'add', 'add', 'patch', 'patch', 'patch', 'set', 'dele
 
 /**
  * Lists the right writes that a later mistake has overtaken, and of which the office's history can have no trace: they
- * were not delivered, or the mistake wrote the same value, so that they lost nothing. Nor is it a conflict if a patch
- * sets a counter after an addition.
+ * were not delivered, or the mistake wrote the same value, so that they lost nothing.
  */
 function overtaken(writes: readonly Made[], office: Shop): Made[] {
   const arrival = ({ arrivals }: Made) => arrivals.get(office) ?? Infinity
@@ -159,16 +158,8 @@ function overtaken(writes: readonly Made[], office: Shop): Made[] {
           (later) =>
             later.isMistake &&
             arrival(later) <= arrival(write) &&
-            (!write.isDelivered || shareValue(write, later) || resetsCounter(later, write)),
+            (!write.isDelivered || shareValue(write, later)),
         ),
-  )
-}
-
-function resetsCounter(patch: Made, addition: Made): boolean {
-  return (
-    patch.op === 'patch' &&
-    addition.op === 'add' &&
-    Object.keys(addition.data).some((name) => name in patch.data)
   )
 }
 

@@ -8,7 +8,7 @@ import { COVERAGE_KEY } from '../../src/store/archive/coverage.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { meet, PATH, shop } from '../core/members/shop.ts'
+import { meet, PATH, shop, Till } from '../core/members/shop.ts'
 
 const history = { 'stock/*': 20 }
 const unique = { 'stock/*': ['code', 'name'] }
@@ -143,6 +143,74 @@ test('a mistake that comes back from a disconnected node is listed when its reve
     () => meet(node, north),
   )
   expect((await revert(node, first)).filter(hasFailed)).toMatchObject([{ path: PATH }])
+})
+
+test.each(['set', 'patch'] as const)(
+  'the revert of a %s skips a mistake whose revert arrived beneath it',
+  async (op) => {
+    const { env, node } = await office()
+    const north = await shop('north', env, { history })
+    await north.take(await node.set('{"cents":10}'))
+    const first = await during(
+      env,
+      () => node[op]('{"cents":1}'),
+      () => meet(node, north),
+    )
+    const second = await during(env, () => north[op]('{"cents":2}'))
+    await during(
+      env,
+      () => revert(node, first),
+      () => meet(node, north),
+      () => revert(north, second),
+    )
+    expect(await meet(node, north)).toBe('{"cents":10}')
+  },
+)
+
+test.each([
+  { steps: 'sale mistake link', left: 9, fails: false },
+  { steps: 'sale link mistake sale link', left: 8, fails: false },
+  { steps: 'sale mistake sale link', left: 8, fails: true },
+  { steps: 'sale officeSale mistake link', left: 8, fails: true },
+  { steps: 'sale mistake revert link', left: 10, fails: true },
+])(
+  'a sale that crosses a patch of its counter is restored or reported: $steps',
+  async ({ steps, left, fails }) => {
+    const { env, node } = await office()
+    const north = await shop('north', env)
+    await north.take(await node.set('{"left":10}'))
+    const { since } = await during(env)
+    const actions = {
+      sale: () => north.add('{"left":-1}'),
+      officeSale: () => node.add('{"left":-2}'),
+      mistake: () => node.patch('{"left":70}'),
+      link: () => meet(node, north),
+      revert: () => revert(node, { since, until: env.now() }),
+    }
+    await during(env, ...steps.split(' ').map((step) => actions[step as keyof typeof actions]))
+    const failed = (await actions.revert()).filter(hasFailed)
+    expect(failed).toMatchObject(fails ? [{ uncertain: ['left'] }] : [])
+    expect(node.left()).toBe(left)
+  },
+)
+
+test.each(['set', 'patch'] as const)(
+  'the revert of a %s names the numbers that it removes',
+  async (op) => {
+    const { env, node } = await office()
+    await node.set('{}')
+    const mistake = await during(env, () => node[op]('{"sizes":{"m":70}}'))
+    expect(await revert(node, mistake)).toMatchObject([{ numbers: ['sizes.m'] }])
+  },
+)
+
+test('a revert fails if the sale of a device has lost to the patch', async () => {
+  const { env, node } = await office()
+  await node.set('{"left":10}')
+  const { since: stamp } = await during(env)
+  const mistake = await during(env, () => node.patch('{"left":70}'))
+  await new Till().deliver(node, [{ kind: 'add', data: '{"left":-1}', stamp }])
+  expect((await revert(node, mistake)).filter(hasFailed)).toMatchObject([{ numbers: ['left'] }])
 })
 
 test('an edit between two mistaken deletes comes back, even if it arrives after both', async () => {

@@ -2,7 +2,12 @@ import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { assertKey } from '../../core/path.ts'
-import type { RevertedPath, RevertPage, UnseenPeers } from '../../core/revert-report.ts'
+import {
+  fromSentPath,
+  type RevertedPath,
+  type RevertPage,
+  type UnseenPeers,
+} from '../../core/revert-report.ts'
 import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { endAt, pastTimeAt } from '../moment.ts'
 import { count, escapeLine, print, writeErr } from '../output.ts'
@@ -71,7 +76,7 @@ export function addRevert(program: Command): void {
     .option('--json', 'print the report as JSON')
     .addHelpText(
       'after',
-      '\nAdditions to counters are never reverted. Exits with 1 if a change could not be reverted, or none was found.',
+      '\nAdditions to counters are never reverted. Exits with 1 if a change could not be reverted, a counter may be wrong, or no change was found.',
     )
     .action(revert)
 }
@@ -154,7 +159,7 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
       throw error
     })
     page = JSON.parse(text) as RevertPage & Report
-    paths.push(...page.paths)
+    paths.push(...page.paths.map(fromSentPath))
     first ??= page
     alreadyReverted += page.alreadyReverted
     onlyReverts += page.onlyReverts ?? 0
@@ -169,7 +174,7 @@ function isWritten({ outcome }: RevertedPath): boolean {
 }
 
 /** True if the path makes the command exit with 1. */
-export function hasFailed({ outcome, caveats }: RevertedPath): boolean {
+export function hasFailed({ outcome, caveats, uncertain }: RevertedPath): boolean {
   const isUnknown = caveats.some((caveat) =>
     [
       'no-earlier-version',
@@ -177,9 +182,10 @@ export function hasFailed({ outcome, caveats }: RevertedPath): boolean {
       'author-unknown',
       'other-revert',
       'several-nodes',
+      'offline-edit-lost',
     ].includes(caveat),
   )
-  return outcome === 'refused' || isUnknown
+  return outcome === 'refused' || isUnknown || uncertain.length > 0
 }
 
 /** True if --by has selected nothing, and another spelling would have. */

@@ -5,10 +5,17 @@ import { isMergedOrigin, versionIn } from './entries.ts'
 import { NESTED } from './format-4/codec.ts'
 import { isSame } from './rule/changes.ts'
 import { intoTallies } from './rule/ledger.ts'
-import type { Signature } from './rule/tally.ts'
+import type { Signature, Tally } from './rule/tally.ts'
 import { MemberTree, namesOf } from './rule/tree.ts'
 import { withoutAdditions } from './rule/version.ts'
-import { compareWholes, countedKeys, lastAssignment, lastWrite } from './rule/writes.ts'
+import {
+  compareWholes,
+  countedKeys,
+  isRevert,
+  isWrite,
+  lastAssignment,
+  lastWrite,
+} from './rule/writes.ts'
 
 /** Describes the data that an entry's version lost when it was merged with a concurrent write. */
 export interface Loss {
@@ -36,6 +43,41 @@ export function losesHiddenEdits(entry: Entry, result: Entry): boolean {
   if (entry.data !== null || result.data !== null || entry.members === undefined) return false
   const before = versionIn(entry)
   return before.members.size > 0 && compareWholes(before.whole, versionIn(result).whole) !== 0
+}
+
+/**
+ * True if a patch in `result` has replaced an addition or a revert that this node may not have seen. That is no conflict,
+ * but a revert of the patch needs them.
+ * @param history reads the latest versions in the path's history
+ */
+export function losesUnseenWrites(
+  entry: Entry,
+  result: Entry,
+  history: () => readonly Entry[],
+): boolean {
+  if (entry.members === undefined || result.members === undefined) return false
+  const [before, after] = [versionIn(entry), versionIn(result)]
+  let versions: Version[] | undefined
+  let tallies: readonly Tally[] | undefined
+  return [...before.members].some(([key, { assignment, added }]) => {
+    const patch = lastAssignment(after, key)
+    const hasRevert = assignment !== undefined && isRevert(assignment)
+    if (!(added || hasRevert) || isWrite(lastAssignment(before, key), patch)) return false
+    versions ??= history().map(versionIn)
+    const known = versions.flatMap(({ members }) => members.get(key) ?? [])
+    if (hasRevert && !known.some((each) => isWrite(each.assignment, assignment))) return true
+    if (added === undefined || known.some((each) => isWrite(each.added, added))) return false
+    if (added.stamp <= patch.stamp) return true
+    // A version with later additions makes a revert inexact, so keep it only for an addition that is certainly new.
+    const seen = known
+      .flatMap((each) => each.added?.stamp ?? [])
+      .filter((stamp) => stamp <= patch.stamp)
+    const isNew = (stamp: bigint) => stamp <= patch.stamp && seen.every((other) => other < stamp)
+    tallies ??= intoTallies(ledgerIn(before.pages), Infinity, Infinity).tallies
+    return tallies.some(
+      ({ member, steps }) => member === key && steps.some(([stamp]) => isNew(stamp)),
+    )
+  })
 }
 
 /** Lists the members whose assignment lost to another value, from a writer that did not know it. */

@@ -2,7 +2,7 @@
 
 // Merge what a peer sent, and tell what lost.
 export { joinEntries, membersFault } from './entries.ts'
-export { losesHiddenEdits, lossOf, ownLossOf } from './loss.ts'
+export { losesHiddenEdits, losesUnseenWrites, lossOf, ownLossOf } from './loss.ts'
 
 // Write single members.
 export { checkedAmounts, type Excess, MAX_CHANGED_MEMBERS, Room } from './limits.ts'

@@ -17,7 +17,14 @@ import {
 import { assignmentsIn } from './reading.ts'
 import type { Restoration } from './restoration.ts'
 import { dotted, isObject, wayTo } from './rule/tree.ts'
-import { isRevert, isRevertOf, lastAssignment, type Stamped, type Whole } from './rule/writes.ts'
+import {
+  isRevert,
+  isRevertOf,
+  isWrite,
+  lastAssignment,
+  type Stamped,
+  type Whole,
+} from './rule/writes.ts'
 import { Timeline } from './timeline.ts'
 
 // Decides what replaces the writes of a mistake that still stand at one path.
@@ -70,6 +77,7 @@ class Planning {
   readonly #writes: PathWrites
   readonly #breaks: PathHistory['breaks']
   readonly #versions: readonly Version[]
+  readonly #overruled: readonly PastVersion[]
   readonly #current: Version
   readonly #timeline: Timeline
   readonly #caveats = new Set<Caveat>()
@@ -103,6 +111,7 @@ class Planning {
     if (!isTrimmed && isCreation(versionIn(oldest).whole))
       seen.unshift({ entry: tombstone(oldest.path, 0n, ''), isOverruled: false })
     this.#versions = seen.map(({ entry }) => versionIn(entry))
+    this.#overruled = seen.filter(({ isOverruled }) => isOverruled)
     this.#current = this.#versions.at(-1)!
     this.#timeline = new Timeline(seen, isTrimmed, this.#isMistake)
   }
@@ -120,12 +129,31 @@ class Planning {
     )
       replaced = this.#leave('no-earlier-version') ?? []
     this.#noteOthers(replaced)
+    const crossed = replaced.length > 0 ? this.#timeline.uncertain : []
     return {
       restoration: replaced.length > 0 ? { whole, fields } : undefined,
       caveats: [...this.#caveats],
       isAffected: this.#isAffected,
-      uncertain: replaced.length > 0 ? [...this.#timeline.uncertain].map(dotted) : [],
+      uncertain: [...new Set([...crossed, ...this.#lateCounters()])].map(dotted),
     }
+  }
+
+  /** Lists the counters with an addition from before the mistake that arrived only after its revert. */
+  #lateCounters(): string[] {
+    const { all } = this.#writes
+    return this.#overruled.flatMap(({ entry, keptAt }) =>
+      [...versionIn(entry).members].flatMap(([key, { added }]) => {
+        const standing = lastAssignment(this.#current, key)
+        if (added === undefined || added.stamp > standing.stamp || !isRevert(standing)) return []
+        const isLate =
+          all.some(({ write, storedAt }) => isWrite(write, standing) && storedAt < keptAt!) &&
+          all.some(({ write }) => isRevertOf(standing, write) && this.#isMistake(write))
+        const copies = this.#versions.filter(({ members }) =>
+          isWrite(members.get(key)?.added, added),
+        )
+        return isLate && copies.length === 1 ? key : []
+      }),
+    )
   }
 
   readonly #isMistake = (write: Stamped): boolean =>

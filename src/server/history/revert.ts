@@ -2,6 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import { assertKey } from '../../core/path.ts'
 import { momentOf } from '../../core/query/texts.ts'
+import { toSentPath } from '../../core/revert-report.ts'
 import { assertMay, type TokenAuthenticator } from '../access/access.ts'
 import { connectionOf } from '../access/client.ts'
 import { OPERATORS, writerIn } from '../access/policy.ts'
@@ -44,7 +45,8 @@ export function revertRoute(
         from: connectionOf(request),
       })
       const userId = by === undefined ? undefined : tokens?.differingIdOf(by)
-      const text = JSON.stringify({ ...page, ...unseen, until: textOf(end), userId })
+      const paths = page.paths.map(toSentPath)
+      const text = JSON.stringify({ ...page, paths, ...unseen, until: textOf(end), userId })
       await app.capacity.hold(reply, text.length)
       return sendPage(reply, [text])
     })

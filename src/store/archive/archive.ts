@@ -1,6 +1,12 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
-import { type HistoryBreak, returnedWrite } from '../../core/members/members.ts'
+import {
+  type HistoryBreak,
+  losesHiddenEdits,
+  losesUnseenWrites,
+  lossOf,
+  returnedWrite,
+} from '../../core/members/members.ts'
 import { literalPrefix, matches } from '../../core/path.ts'
 import type { TimeSlice } from '../../core/time-slice.ts'
 import type { EngineOp } from '../engine.ts'
@@ -28,6 +34,9 @@ import { type ArchiveParts, oldestOf, readIndex, Step } from './step.ts'
 /** The number of old versions to remove per transaction when version histories are cleared. */
 const CLEAR_BATCH = 1000
 const GONE_BATCH = 100
+
+/** The number of latest versions that are searched for the writes of a losing version. */
+const RECENT_VERSIONS = 20
 
 /** Longer than a write takes from its timestamp to its commit, and shorter than a restore. */
 const RETURN_DELAY_NS = 2000n * NS_PER_MS
@@ -68,6 +77,17 @@ export class Archive {
 
   keeps(path: string): boolean {
     return this.#parts.policy.versions(path) > 0
+  }
+
+  /** True if a peer's version belongs in the history, since the merged `winner` lacks a part of it. */
+  keepsLoser(entry: Entry, winner: Entry): boolean {
+    if (!this.keeps(entry.path)) return false
+    if (lossOf(entry, winner) || losesHiddenEdits(entry, winner)) return true
+    return losesUnseenWrites(entry, winner, () =>
+      this.page(entry.path, undefined, { limit: RECENT_VERSIONS }).versions.map(
+        (each) => each.entry,
+      ),
+    )
   }
 
   changes(old: StoredVersion, record: StoredVersion): HistoryChange[] {

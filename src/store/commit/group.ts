@@ -2,13 +2,7 @@ import { compareVersions, type Entry, sizeOf, stampOf, tombstone } from '../../c
 import { skerryError } from '../../core/errors.ts'
 import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
-import {
-  joinEntries,
-  losesHiddenEdits,
-  lossOf,
-  restampedMembers,
-  returnedWrite,
-} from '../../core/members/members.ts'
+import { joinEntries, restampedMembers, returnedWrite } from '../../core/members/members.ts'
 import { conflictsOf } from '../archive/conflict.ts'
 import { deliveredEntry, editedEntry, reassertedEntry, restoredEntry } from './edits.ts'
 import { foldOps, recountedEntry } from './folds.ts'
@@ -369,11 +363,7 @@ export class Group extends Staging {
       if (winner !== entry && order !== 0) {
         const by = this.held(path)!
         beaten.push(held && winner !== held.entry ? { entry, by, before: held } : { entry, by })
-        if (
-          this.#context.archive?.keeps(path) &&
-          (lossOf(entry, winner) || losesHiddenEdits(entry, winner))
-        )
-          this.#recordLoser(entry, by)
+        if (this.#context.archive?.keepsLoser(entry, winner)) this.#recordLoser(entry, by)
         this.#raiseFloor(entry, by)
       }
       if (this.held(path)!.visibleEntry !== undefined) aside.push(path)

@@ -128,6 +128,23 @@ test('if two nodes each revert one of two overlapping mistakes, one of them fail
   }
 })
 
+test('the route reports reverts at several nodes with a caveat at which the command of 0.4.0 fails', async () => {
+  const { node, state, command } = await office()
+  const since = await moment(node)
+  await state.set(PATH, 1)
+  const until = await moment(node)
+  const later = { ...(await node.store.read(PATH))!, updated: node.store.time(), data: '2' }
+  await node.store.merge([{ ...later, origin: 'shop' }], { peer: 'shop' })
+  const body = JSON.stringify({ key: PATH, since, until })
+  const response = await fetch(`${node.url}/_skerry/revert`, { method: 'POST', body })
+  expect(await response.json()).toMatchObject({
+    paths: [{ caveats: ['written-again', 'no-earlier-version'] }],
+  })
+  expect(JSON.parse((await run(command('--until', until, '--json'))).stdout)).toMatchObject({
+    paths: [{ caveats: ['written-again', 'several-nodes'] }],
+  })
+})
+
 test('it needs the rights to write and delete, and the history says who reverted and when', async () => {
   const tokenFile = await tokenFileOf({
     boss: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
