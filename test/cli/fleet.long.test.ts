@@ -9,7 +9,7 @@ import { read } from '../repo/sources.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'
 
-const page = read('docs/operate.md') + read('docs/in-step.md')
+const page = read('docs/operate.md') + read('docs/operate/backup.md') + read('docs/sync.md')
 
 /** The config files for shops that share everything: that of the office, and that of a shop. */
 const [officeJson, shopJson] = Array.from(

@@ -91,11 +91,11 @@ test('each page of the manual is found from the README within two clicks', () =>
 })
 
 test('the README leads to the first questions, and each of them straight to its answer', () => {
-  expect(pages.get('README.md')!.links).toContain('docs/start.md#first-questions')
-  const [, section = ''] = /^## First questions\n(.*?)^## /ms.exec(read('docs/start.md')) ?? []
-  const questions = section.split('\n').filter((line) => line.includes('? |'))
+  expect(pages.get('README.md')!.links).toContain('docs/faq.md')
+  const page = read('docs/faq.md')
+  const questions = page.split('\n').filter((line) => line.includes('? |'))
   expect(questions.length).toBeGreaterThanOrEqual(10)
-  expect(questions.filter((row) => pageOf('docs/start.md', row).links.length === 0)).toEqual([])
+  expect(questions.filter((row) => pageOf('docs/faq.md', row).links.length === 0)).toEqual([])
 })
 
 test('each guarantee has a limit, and names a test', () => {

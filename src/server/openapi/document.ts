@@ -21,7 +21,7 @@ const webSockets = {
   },
   [`/${LINK_PATH}`]: {
     summary: 'Where other nodes open their links.',
-    manual: 'docs/in-step.md',
+    manual: 'docs/sync.md',
   },
 } as const
 

@@ -113,7 +113,7 @@ const links = group('Replication', {
   },
   pullKey: {
     kind: list(pattern),
-    text: 'Shared pattern that only comes from the leader, and is read-only here. [The manual](in-step.md#one-way-replication) has the rules.',
+    text: 'Shared pattern that only comes from the leader, and is read-only here. [The manual](sync.md#one-way-replication) has the rules.',
   },
   pushKey: {
     kind: list(pattern),
@@ -121,7 +121,7 @@ const links = group('Replication', {
   },
   evict: {
     kind: ages,
-    text: 'Pushed entries to [remove from this node alone](operate/shops.md#evict-old-sales) once its leader has had them for so long, such as `sales/shop-1/*=90d`.',
+    text: 'Pushed entries to [remove from this node alone](operate/eviction.md) once its leader has had them for so long, such as `sales/shop-1/*=90d`.',
     default: {},
   },
   advertise: {
@@ -131,7 +131,7 @@ const links = group('Replication', {
   },
   maxClockDriftMs: {
     kind: whole('<ms>', 0),
-    text: "How far ahead of this node's clock a peer's timestamp may be before it is [deferred](in-step.md#clocks).",
+    text: "How far ahead of this node's clock a peer's timestamp may be before it is [deferred](sync.md#clocks).",
     default: DEFAULT_MAX_CLOCK_DRIFT_MS,
     unset: 'a minute',
   },
@@ -148,7 +148,7 @@ const links = group('Replication', {
   },
   leaderWins: {
     kind: list(pattern),
-    text: 'Path or glob where deletes of this leader hold for nodes that were [offline for long](in-step.md#let-the-leaders-deletes-win).',
+    text: 'Path or glob where deletes of this leader hold for nodes that were [offline for long](sync.md#let-the-leaders-deletes-win).',
     default: [],
   },
   metered: {
@@ -176,7 +176,7 @@ const links = group('Replication', {
       'a function',
       (given) => typeof given === 'function',
     ),
-    text: 'Called for each [conflict](in-step.md#conflict-resolution) that this node finds. Its errors are logged.',
+    text: 'Called for each [conflict](sync.md#conflict-resolution) that this node finds. Its errors are logged.',
   },
 })
 

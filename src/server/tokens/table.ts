@@ -56,7 +56,7 @@ const jwt = {
 export const tokenOptions = group('Access', {
   tokenFile: {
     kind: file,
-    text: '[Tokens](access.md), [users](people.md), and what each may do. Read again when it changes.',
+    text: '[Tokens](access.md), [users](users.md), and what each may do. Read again when it changes.',
   },
   tokenGraceMs: {
     kind: whole('<ms>', 0, 7 * DAY_MS),

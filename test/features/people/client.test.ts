@@ -31,7 +31,7 @@ async function lineTo(url: string): Promise<LinkProxy> {
 test('the program of the manual signs in, and the client is then online as that person', async () => {
   const { office } = await officeWith({ people })
   const { code } = blocks.find(
-    (block) => block.page === 'docs/people.md' && block.language === 'ts',
+    (block) => block.page === 'docs/users.md' && block.language === 'ts',
   )!
   const source = `async (connect, url, password, localStorage) => { ${code}; return { client, token, expires } }`
   const run = runInThisContext(source) as (...given: unknown[]) => Promise<{ client: Client }>

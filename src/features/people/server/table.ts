@@ -6,12 +6,12 @@ const duration = whole('<ms>', 1000, 365 * 86_400_000)
 export const peopleOptions = group('Access', {
   peopleFromLeader: {
     kind: toggle,
-    text: 'Take [users and tokens](people.md) from the leader, and keep them for when it is unreachable. Callers then need a token.',
+    text: 'Take [users and tokens](users.md) from the leader, and keep them for when it is unreachable. Callers then need a token.',
     default: false,
   },
   sessionMs: {
     kind: duration,
-    text: 'How long the token of a [sign-in](people.md#sign-in) lasts unless it is renewed, from a second to a year.',
+    text: 'How long the token of a [sign-in](users.md#sign-in) lasts unless it is renewed, from a second to a year.',
     default: 12 * 3_600_000,
     unset: 'twelve hours',
   },
@@ -22,7 +22,7 @@ export const peopleOptions = group('Access', {
   },
   managePeople: {
     kind: toggle,
-    text: 'Let administrators [manage users](people.md#the-users-page) in the dashboard and over HTTP, and users set their passwords. The node then writes its token file.',
+    text: 'Let administrators [manage users](users.md#the-users-page) in the dashboard and over HTTP, and users set their passwords. The node then writes its token file.',
     default: false,
   },
 })
