@@ -44,14 +44,16 @@ function markdownOf(table: readonly (readonly string[])[]): string {
 }
 
 function cellsOf(row: Row): string[] {
-  const { question, entries, ours, unit, peers = [], bare } = row
+  const { question, entries, ours, unit, peers = [], bare, ratiosOnly } = row
   const others = bare === undefined ? peers : [...peers, bare]
-  const beside = others.map(({ name, value }) => `${name}: ${figure(value)}`).join('; ')
+  const beside = others
+    .map(({ name, value }) => (ratiosOnly ? name : `${name}: ${figure(value)}`))
+    .join('; ')
   const ratios = others.map(({ value }) => (ours / value).toFixed(2)).join('; ')
   return [
     question,
     entries?.toLocaleString('en') ?? '',
-    `${figure(ours)} ${unit}`,
+    ratiosOnly ? '' : `${figure(ours)} ${unit}`,
     ...[beside, ratios],
   ]
 }

@@ -10,13 +10,17 @@ const ROUNDS = 7
 /** Measures durable writes by HTTP. */
 export async function* posts(): AsyncGenerator<Row> {
   const rates = await ratesOf(post, pocketBasePatch, 'PocketBase, not synced')
-  yield { question: 'durable POST, 64 connections', ...rates, goal: { bound: '≥', value: 0.6 } }
+  yield {
+    question: 'rate of durable POST, 64 connections',
+    ...rates,
+    goal: { bound: '≥', value: 0.6 },
+  }
 }
 
 /** Measures reads of single entries by HTTP. */
 export async function* gets(): AsyncGenerator<Row> {
   const rates = await ratesOf(get, pocketBaseGet, 'PocketBase')
-  yield { question: 'GET of one entry, 64 connections', ...rates }
+  yield { question: 'rate of cached GET, 64 connections', ...rates }
 }
 
 async function ratesOf(next: NextRequest, forPocketBase: NextRequest, label: string) {
@@ -26,5 +30,5 @@ async function ratesOf(next: NextRequest, forPocketBase: NextRequest, label: str
     median(rounds.map((round) => round[side]!.perSecond))
   const peers = [{ name: 'bare node:http, in memory', value: rateOf('theirs') }]
   if (hasPeer) peers.push({ name: label, value: rateOf('pocketBase') })
-  return { ours: rateOf('ours'), unit: 'requests/s', peers }
+  return { ours: rateOf('ours'), unit: 'requests/s', peers, ratiosOnly: true }
 }

@@ -24,6 +24,8 @@ export interface Row {
   readonly peers?: readonly Peer[]
   /** The least that such work takes without a node around it; the goal is not for that. */
   readonly bare?: Peer
+  /** Another section has Skerry's figure for this question, so the table shows only this row's ratios. */
+  readonly ratiosOnly?: boolean
   readonly goal?: Goal
   /** A sentence with the figure, for the README; of a question with several sizes the last one counts. */
   readonly headline?: string

@@ -15,7 +15,7 @@ export async function* memoryAtStart(): AsyncGenerator<Row> {
   const peers = isInstalled(POCKETBASE)
     ? [{ name: 'PocketBase', value: await megabytesOf(startPocketBase) }]
     : []
-  yield { question: 'memory at the start', ours, unit: 'MB', peers }
+  yield { question: 'memory at the start', ours, unit: 'MB', peers, ratiosOnly: peers.length > 0 }
 }
 
 async function megabytesOf(start: () => Promise<{ pid: number; stop(): Promise<void> }>) {
