@@ -59,7 +59,7 @@ export const NOT_RUN = [
   ['docs/start.md', 'npm init', 'installs packages; .ci/smoke takes the same steps'],
   [
     'docs/start.md',
-    'skerry new',
+    'new till',
     'installs packages; test/starters/till.long.test.ts starts the till',
   ],
   [
