@@ -39,6 +39,8 @@ export const firefox: BrowserEngine = {
       'network.connectivity-service.enabled': false,
       'datareporting.policy.dataSubmissionEnabled': false,
       'datareporting.healthreport.uploadEnabled': false,
+      // For a thumbnail, Firefox would run the page a second time, hidden and with an empty storage.
+      'browser.pagethumbnails.capturing_disabled': true,
       'browser.sessionstore.resume_from_crash': false,
       'toolkit.startup.max_resumed_crashes': -1,
     }
