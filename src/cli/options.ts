@@ -2,7 +2,7 @@ import { nodeOptions } from '../assembly/options.ts'
 import { oneOf, toggle, whole } from '../server/options/kinds.ts'
 import { type Checked, group, type Option } from '../server/options/option.ts'
 
-const output = group('Basics', {
+const output = group('General', {
   json: { kind: toggle, text: 'Print one line of JSON once the node serves.', default: false },
   logLevel: {
     kind: oneOf('<level>', ['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent']),
@@ -35,9 +35,34 @@ export const serveOptions = { ...nodeOptions, ...commandOptions }
 /** The options that flags, environment and config file have set. */
 export type Settings = Checked<typeof serveOptions>
 
+export const COMMON_GROUP = 'Common options'
+
+const COMMON_NAMES: readonly (keyof typeof serveOptions)[] = [
+  'data',
+  'memory',
+  'id',
+  'host',
+  'port',
+  'app',
+  'leader',
+  'keys',
+  'tokenFile',
+  'peerTokenFile',
+  'allowedOrigins',
+  'history',
+]
+
+/** All options in the order of the help and the manual, which begin with those that most setups need. */
+export const listedOptions: readonly (readonly [string, Option])[] = [
+  ...COMMON_NAMES.map((name) => [name, { ...serveOptions[name], group: COMMON_GROUP }] as const),
+  ...Object.entries<Option>(serveOptions).filter(([name]) =>
+    COMMON_NAMES.every((common) => common !== name),
+  ),
+]
+
 /** The options that have a flag and an environment variable, by flag name. */
 export const flags: ReadonlyMap<string, Option> = new Map(
-  Object.entries<Option>(serveOptions).flatMap(([name, option]) => {
+  listedOptions.flatMap(([name, option]) => {
     const { flag = name, kind } = option
     return flag !== false && kind.parse ? [[flag, option]] : []
   }),

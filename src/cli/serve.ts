@@ -1,17 +1,17 @@
 import { type Command, Option as Flag } from 'commander'
 import { plugins } from '../assembly/plugins.ts'
 import { defaultText, type Option } from '../server/options/option.ts'
-import { flagOf, flags } from './options.ts'
+import { COMMON_GROUP, flagOf, flags } from './options.ts'
 import { type Flags, resolveSettings } from './settings.ts'
 
 export function addServe(program: Command): void {
   const command = program
     .command('serve')
     .description('run a node')
-    .addHelpOption(new Flag('-h, --help', 'List all options').helpGroup('Basics:'))
+    .addHelpOption(new Flag('-h, --help', 'List all options').helpGroup(`${COMMON_GROUP}:`))
   for (const [name, option] of flags) command.addOption(flagFor(name, option))
   const about = 'JSON file with options by name, as in docs/config.schema.json'
-  command.addOption(new Flag('--config <file>', about).helpGroup('Basics:'))
+  command.addOption(new Flag('--config <file>', about).helpGroup(`${COMMON_GROUP}:`))
   command.action(async (given: Flags) => {
     const settings = resolveSettings(given, process.env)
     const file = given['config'] ?? process.env['SKERRY_CONFIG']

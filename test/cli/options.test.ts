@@ -9,9 +9,9 @@ import { addServe } from '../../src/cli/serve.ts'
 import { nodeOptions } from '../../src/cli/serve/service.ts'
 import { inWords } from '../../src/cli/serve/words.ts'
 import { resolveSettings } from '../../src/cli/settings.ts'
-import { serveOptions } from '../../src/cli/options.ts'
+import { flagOf, serveOptions } from '../../src/cli/options.ts'
 import { type ServerConfig, SkerryError } from '../../src/index.ts'
-import { checkOptions } from '../../src/server/options/option.ts'
+import { checkOptions, type Option } from '../../src/server/options/option.ts'
 import { packageFile, read } from '../repo/sources.ts'
 import { runningNode } from '../server/running.ts'
 import { run as runProcess, scratchDir, serve } from './command.ts'
@@ -294,6 +294,20 @@ test('the help of serve has all options, in the groups of docs/reference/options
   const namesIn = (found: Iterable<RegExpExecArray>) =>
     [...found].map(([, group, flag]) => group ?? flag)
   expect(namesIn(shown).filter((name) => name !== '--config')).toEqual(namesIn(listed))
+})
+
+test('the help of serve begins with the common flags, and lists each flag once', () => {
+  const program = new Command()
+  addServe(program)
+  const help = program.commands[0]!.helpInformation()
+  const flagsIn = (text: string) => text.match(/(?<=^ {2})--[a-z-]+/gm) ?? []
+  const first = flagsIn(help.split(/^\S[^:\n]*:$/m)[1]!)
+  expect(first).toEqual(expect.arrayContaining(['--data', '--leader', '--token-file', '--config']))
+  expect(first.length).toBeLessThan(15)
+  const expected = Object.entries<Option>(serveOptions).flatMap(([name, { flag = name, kind }]) =>
+    flag !== false && kind.parse ? [flagOf(flag)] : [],
+  )
+  expect([...flagsIn(help)].sort()).toEqual([...expected, '--config'].sort())
 })
 
 test('on a terminal the log is in words', () => {

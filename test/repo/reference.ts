@@ -2,7 +2,14 @@ import { Command } from 'commander'
 import { format, resolveConfig } from 'prettier'
 import { expect } from 'vitest'
 import { addCommands } from '../../src/cli/commands.ts'
-import { commandOptions, flagOf, flags, serveOptions, variableOf } from '../../src/cli/options.ts'
+import {
+  commandOptions,
+  flagOf,
+  flags,
+  listedOptions,
+  serveOptions,
+  variableOf,
+} from '../../src/cli/options.ts'
 import { operations as dashboard } from '../../src/features/dashboard/server/operations.ts'
 import { openapiPath } from '../../src/server/openapi/document.ts'
 import { operations as backup } from '../../src/server/backup/plugin.ts'
@@ -36,15 +43,15 @@ const options = Object.entries<Option>(serveOptions)
 const namesOf = (name: string, { flag }: Option) => (flag ? [name, flag] : [name])
 
 export function optionsPage(): string {
-  const groups = new Set(options.map(([, { group }]) => group))
+  const groups = new Set(listedOptions.map(([, { group }]) => group))
   const header = ['Flag and variable', 'In files and programs', 'Meaning', 'Default']
   return Array.from(groups, (heading) => {
-    const rows = options.filter(([, { group }]) => group === heading).map(optionRow)
+    const rows = listedOptions.filter(([, { group }]) => group === heading).map(optionRow)
     return `## ${heading}\n\n${markdownTable(header, rows)}`
   }).join('\n')
 }
 
-function optionRow([name, option]: [string, Option]): string[] {
+function optionRow([name, option]: readonly [string, Option]): string[] {
   const { placeholder = '', repeats, schema } = option.kind
   const flag = option.flag || name
   const written = `\`${`${flagOf(flag)} ${placeholder}`.trim()}\`${repeats ? ' …' : ''}`

@@ -28,7 +28,7 @@ import {
 } from './kinds.ts'
 import { group } from './option.ts'
 
-const basics = group('Basics', {
+const basics = group('General', {
   data: {
     kind: directory,
     text: 'Directory that keeps the data. It is created if missing. One node at a time can use it.',

@@ -1,7 +1,7 @@
 import { directory, toggle } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
 
-export const appOptions = group('Basics', {
+export const appOptions = group('General', {
   app: {
     kind: directory,
     text: 'Folder with your web app, served to everybody at `/`. It opens offline too. The dashboard is then at `/_skerry/dashboard/`.',
