@@ -45,7 +45,7 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/** Serves the routes of `docs/features/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
+/** Serves the routes of `docs/reference/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
 export function clusterRoutes(membership: Membership, streams: Streams, keepsEvents = false) {
   return async function cluster(app: FastifyInstance): Promise<void> {
     app.removeAllContentTypeParsers()
