@@ -274,7 +274,7 @@ describe('a node', () => {
 describe('known peers', () => {
   const peer = (nodeId: string, more: Partial<KnownPeer> = {}): KnownPeer => ({
     ...{ nodeId, epoch: 'e', keys: ['a'], receiveOnlyKeys: [], bounded: false, durable: true },
-    ...{ anyPath: true, since: 5n, forgotten: false, ...more },
+    ...{ sendOnlyKeys: [], anyPath: true, since: 5n, forgotten: false, ...more },
   })
   const open = () => LocalStore.open(new MemoryEngine(), new VirtualEnv())
 
@@ -299,6 +299,7 @@ describe('known peers', () => {
     const store = await open()
     const saved = peer('b', {
       receiveOnlyKeys: ['c'],
+      sendOnlyKeys: ['a'],
       bounded: true,
       anyPath: false,
       follows: true,

@@ -21,6 +21,8 @@ export interface KnownPeer {
   readonly keys: readonly string[]
   /** The paths and globs that this node receives from the peer but does not send to it. */
   readonly receiveOnlyKeys: readonly string[]
+  /** The part of `keys` that this node does not receive from the peer. Empty in a record of 0.4.0 or earlier. */
+  readonly sendOnlyKeys: readonly string[]
   /** True if the peer replicates only some paths with this node, since this node's token has limited rights. */
   readonly bounded: boolean
   /** False if the peer keeps data in memory only. Tombstone collection and quorums then don't wait for it. */
@@ -46,6 +48,7 @@ const PEER = record<Omit<KnownPeer, 'nodeId'>>({
   bounded: flag,
   anyPath: flag,
   follows: nullable(flag),
+  sendOnlyKeys: { ...texts, read: (keys = [], name) => texts.read(keys, name) },
 })
 
 /**
@@ -157,6 +160,7 @@ export class KnownPeers {
     await this.save({
       ...{ nodeId, epoch, durable, keys: sent, forgotten: false },
       receiveOnlyKeys: taken.filter((key) => !sent.includes(key)),
+      sendOnlyKeys: sent.filter((key) => !taken.includes(key)),
       bounded: hello.bounded === true,
       anyPath: supports(hello, 'paths'),
       follows: hello.features?.includes(FOLLOWS),
@@ -190,7 +194,13 @@ export class KnownPeers {
     const known = this.#peers.get(nodeId)
     if (known !== undefined && (known.forgotten || known.since >= since)) return false
     if (known === undefined && this.#peers.size >= MAX_KNOWN_PEERS) return false
-    const nothing = { keys: [], receiveOnlyKeys: [], bounded: false, anyPath: true }
+    const nothing = {
+      keys: [],
+      receiveOnlyKeys: [],
+      sendOnlyKeys: [],
+      bounded: false,
+      anyPath: true,
+    }
     const unknown = { nodeId, epoch: '', durable: true, ...nothing }
     await this.save({ ...(known ?? unknown), since, forgotten: true })
     return true
