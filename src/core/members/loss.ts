@@ -53,20 +53,28 @@ export function losesHiddenEdits(entry: Entry, result: Entry): boolean {
 export function losesUnseenWrites(
   entry: Entry,
   result: Entry,
-  history: () => readonly Entry[],
+  history: () => readonly { readonly entry: Entry; readonly kind: 'superseded' | 'overruled' }[],
 ): boolean {
   if (entry.members === undefined || result.members === undefined) return false
   const [before, after] = [versionIn(entry), versionIn(result)]
-  let versions: Version[] | undefined
+  let versions: (Version & { isLoser: boolean })[] | undefined
   let tallies: readonly Tally[] | undefined
   return [...before.members].some(([key, { assignment, added }]) => {
-    const patch = lastAssignment(after, key)
+    const [base, patch] = [lastAssignment(before, key), lastAssignment(after, key)]
     const hasRevert = assignment !== undefined && isRevert(assignment)
-    if (!(added || hasRevert) || isWrite(lastAssignment(before, key), patch)) return false
-    versions ??= history().map(versionIn)
+    if (!(added || hasRevert) || isWrite(base, patch)) return false
+    versions ??= history().map((kept) => ({
+      isLoser: kept.kind === 'overruled',
+      ...versionIn(kept.entry),
+    }))
     const known = versions.flatMap(({ members }) => members.get(key) ?? [])
     if (hasRevert && !known.some((each) => isWrite(each.assignment, assignment))) return true
     if (added === undefined || known.some((each) => isWrite(each.added, added))) return false
+    // Two concurrent versions already make the counter uncertain. One from every peer would fill the history.
+    const counted = versions.filter(
+      (each) => each.members.get(key)?.added && isWrite(lastAssignment(each, key), base),
+    )
+    if (counted.length > 1 && counted.some(({ isLoser }) => isLoser)) return false
     if (added.stamp <= patch.stamp) return true
     // A version with later additions makes a revert inexact, so keep it only for an addition that is certainly new.
     const seen = known

@@ -83,11 +83,8 @@ export class Archive {
   keepsLoser(entry: Entry, winner: Entry): boolean {
     if (!this.keeps(entry.path)) return false
     if (lossOf(entry, winner) || losesHiddenEdits(entry, winner)) return true
-    return losesUnseenWrites(entry, winner, () =>
-      this.page(entry.path, undefined, { limit: RECENT_VERSIONS }).versions.map(
-        (each) => each.entry,
-      ),
-    )
+    const recent = () => this.page(entry.path, undefined, { limit: RECENT_VERSIONS }).versions
+    return losesUnseenWrites(entry, winner, recent)
   }
 
   changes(old: StoredVersion, record: StoredVersion): HistoryChange[] {
