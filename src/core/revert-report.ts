@@ -12,6 +12,8 @@ export interface RevertedPath {
   readonly uncertain: readonly string[]
   /** `stamped-now`: the delete is so old that peers may have purged it, so the entry is written as a new change. */
   readonly caveats: readonly (Caveat | 'stamped-now')[]
+  /** Up to ten peers whose earlier writes the mistake may have replaced before they reached this node. Absent if none. */
+  readonly offlinePeers?: readonly string[]
   /** Why the write was refused. */
   readonly error?: string
 }
@@ -42,6 +44,21 @@ export interface RevertPage {
   /** The globs of which this node may have evicted entries of the period. Those are not among the paths. */
   readonly evicted: readonly string[]
   readonly next?: string
+}
+
+export interface WritingPeer {
+  readonly nodeId: string
+  /** The globs whose writes this node takes from the peer. */
+  readonly keys: readonly string[]
+  /** The time since which the peer, and the nodes behind it, are linked. Undefined unless they are in sync now. */
+  readonly linkedSince: bigint | undefined
+}
+
+/** Says where else the paths of a revert can be written. */
+export interface PeerWriters {
+  /** The globs whose writes this node sends to a leader. */
+  readonly leaderKeys: readonly string[]
+  readonly writers: readonly WritingPeer[]
 }
 
 /** The peers that may have writes which a revert could not see, themselves or at the nodes behind them. */

@@ -18,7 +18,7 @@ import {
   wholeStamp,
 } from '../core/members/members.ts'
 import { assertKey, intersect, isGlob, matches } from '../core/path.ts'
-import type { RevertedPath, RevertPage } from '../core/revert-report.ts'
+import type { PeerWriters, RevertedPath, RevertPage } from '../core/revert-report.ts'
 import { serial } from '../core/serial.ts'
 import { TimeSlice } from '../core/time-slice.ts'
 import type { Decide, Write, Writer as Author } from '../store/store.ts'
@@ -46,11 +46,12 @@ const MAX_GROUP_CHARACTERS = 32 * 1024 * 1024
 const PLAN_OVERHEAD = 1000
 
 const HISTORY_PAGE = 100
+const MAX_OFFLINE_PEERS = 10
 
 const OVERTAKEN = 'a later write has arrived meanwhile, or one that is dated in the future waits'
 const TAKEN_ADVICE = '. If that entry is a mistake too, revert it, and this one comes back'
 
-export interface RevertRequest extends Pick<CommitOptions, 'from'> {
+export interface RevertRequest extends Pick<CommitOptions, 'from'>, Partial<PeerWriters> {
   readonly pattern: string
   readonly mistake: Mistake
   /** Runs all checks, and writes nothing. */
@@ -58,8 +59,6 @@ export interface RevertRequest extends Pick<CommitOptions, 'from'> {
   /** `next` of the previous page. */
   readonly after?: string | undefined
   readonly reverter?: Author | undefined
-  /** The globs whose writes this node sends to a leader. */
-  readonly leaderKeys?: readonly string[]
 }
 
 interface ReverterParts {
@@ -125,23 +124,37 @@ export class Reverter {
       const beganAt = continued?.beganAt ?? now()
       const unknown = [{ kind: 'unknown', from: 0n, until: beganAt }] as const
       const breaksAt = store.historyBreaks?.() ?? (() => unknown)
-      const page = await this.#page({ runs, breaksAt, slice: new TimeSlice(env), ...request })
-      if (isDryRun) return page
+      const save = async (progress: Pick<StoredRun, 'upTo' | 'hasRefusals' | 'isInterrupted'>) => {
+        if (!isDryRun)
+          await saveRun(
+            store,
+            { pattern, beganAt, endedAt: now(), ...progress, ...mistake },
+            stored,
+          )
+      }
+      const context = { runs, breaksAt, slice: new TimeSlice(env), ...request }
+      // Save the run before its writes too: after a crash, no later revert could correct a write without its period.
+      const page = await this.#page(context, (upTo) =>
+        save({ upTo, hasRefusals: true, isInterrupted: true }),
+      )
       const hasRefusals =
         continued?.hasRefusals === true || page.paths.some(({ outcome }) => outcome === 'refused')
-      const run = { pattern, beganAt, endedAt: now(), upTo: page.next, hasRefusals, ...mistake }
-      await saveRun(store, run, stored)
+      await save({ upTo: page.next, hasRefusals, isInterrupted: false })
       return page
     })
   }
 
-  async #page(context: Context): Promise<RevertPage> {
+  async #page(
+    context: Context,
+    beforeWrites: (upTo?: string) => Promise<void>,
+  ): Promise<RevertPage> {
     const { pattern, mistake, after, isDryRun } = context
     const idAt = (path?: string) =>
       [pattern, mistake.since, mistake.until, mistake.by, isDryRun, path].join('\n')
     const groups =
       this.#pending?.id === idAt(after) ? this.#pending.groups : await this.#groups(context)
     const candidates = await this.#changedSince(context)
+    await beforeWrites(candidates[PAGE_PATHS - 1])
     const paths: RevertedPath[] = []
     const counts = { alreadyReverted: 0, onlyReverts: 0 }
     let [at, reported] = [0, 0]
@@ -237,15 +250,21 @@ export class Reverter {
   /** Reads the history of a path, and works out its revert. Returns undefined if the path has no version. */
   async #examine(
     path: string,
-    { mistake, runs: all, breaksAt, slice, leaderKeys = [] }: Context,
+    { mistake, runs: all, breaksAt, slice, leaderKeys = [], writers = [] }: Context,
     finishesRuns: boolean,
   ) {
     if (slice.isOver) await slice.next()
     const runs = all.filter(({ pattern, upTo = path }) => path <= upTo && matches(pattern, path))
     const history = { breaks: breaksAt(path), ...(await this.#historyOf(path, mistake, runs)) }
     const current = history.versions.at(-1)?.entry
-    const isSharedWithLeader = leaderKeys.some((key) => matches(key, path))
-    const options = { nodeId: this.#parts.store.nodeId, runs, finishesRuns, isSharedWithLeader }
+    const isIn = (keys: readonly string[]) => keys.some((key) => matches(key, path))
+    const options = {
+      nodeId: this.#parts.store.nodeId,
+      runs,
+      finishesRuns,
+      isSharedWithLeader: isIn(leaderKeys),
+      writers: writers.filter(({ keys }) => isIn(keys)),
+    }
     return current && { history, current, ...planRevert(history, mistake, options) }
   }
 
@@ -261,7 +280,9 @@ export class Reverter {
       const examined = await this.#examine(path, context, group.length > 1)
       if (examined === undefined) continue
       const { history, current, restoration, isAffected, caveats, uncertain } = examined
-      const isSettled = restoration === undefined && caveats.length + uncertain.length === 0
+      const offlinePeers = examined.offlinePeers.slice(0, MAX_OFFLINE_PEERS)
+      const isSettled =
+        !restoration && caveats.length + uncertain.length + offlinePeers.length === 0
       if (
         isSettled &&
         !isAffected &&
@@ -280,7 +301,8 @@ export class Reverter {
         ...(restoration?.fields ?? []).map((one) => one.value),
       ]
       const characters = values.reduce((sum, value) => sum + (value?.length ?? 0), 0)
-      const left = { path, outcome: 'left', fields: [], numbers: [], caveats, uncertain } as const
+      const doubts = { caveats, uncertain, ...(offlinePeers.length > 0 && { offlinePeers }) }
+      const left = { path, outcome: 'left', fields: [], numbers: [], ...doubts } as const
       if ((total += characters + PLAN_OVERHEAD) > MAX_GROUP_CHARACTERS && group.length > 1) {
         const error = `it exchanges unique values with ${group.length - 1} entries, too many for one commit, so all of them stay; restart the node without that unique field, and revert again`
         const refused = { ...left, outcome: 'refused', error } as const

@@ -204,6 +204,42 @@ test.each(['set', 'patch'] as const)(
   },
 )
 
+test('the sales of many shops that cross a counter reset leave the older versions in the history', async () => {
+  const { env, node } = await office({ history: { 'stock/*': 6 } })
+  const shops = await Promise.all([...'abcdefgh'].map((id) => shop(id, env)))
+  const entry = await node.set('{"cents":10,"left":50}')
+  for (const each of shops) await each.take(entry)
+  await during(env, ...shops.map((each) => () => each.add('{"left":-1}')))
+  const mistake = await during(env, () => node.patch('{"cents":1,"left":70}'))
+  for (const each of shops) await node.take(await each.add('{"left":-1}'))
+  expect(await revert(node, mistake)).toMatchObject([
+    { fields: ['cents', 'left'], uncertain: ['left'] },
+  ])
+})
+
+test.each(['set', 'patch'] as const)(
+  'a repeated revert of a %s lists an uncertain counter until it is reset',
+  async (op) => {
+    const { env, node } = await office()
+    const north = await shop('north', env)
+    await north.take(await node.set('{"cents":10,"left":50}'))
+    await during(env, ...[north, node].map((each) => () => each.add('{"left":-1}')))
+    const mistake = await during(
+      env,
+      () => node[op]('{"cents":1,"left":70}'),
+      () => meet(node, north),
+    )
+    await during(
+      env,
+      () => revert(node, mistake),
+      () => node.add('{"left":-1}'),
+    )
+    expect(await revert(node, mistake)).toMatchObject([{ outcome: 'left', uncertain: ['left'] }])
+    await node.patch('{"left":47}')
+    expect((await revert(node, mistake)).filter(hasFailed)).toEqual([])
+  },
+)
+
 test('a revert fails if the sale of a device has lost to the patch', async () => {
   const { env, node } = await office()
   await node.set('{"left":10}')
@@ -310,6 +346,28 @@ test.each([
   await restart({ '**': 5 })
   expect(await revert(node, later)).toMatchObject([{ path: 'stock/typo', outcome: 'deleted' }])
 })
+
+test.each([true, false])(
+  'reverts add up after a crash that follows the writes of one (run again: %s)',
+  async (isRepeated) => {
+    const { env, engine, node, restart } = await restartable(history)
+    const price = (cents: number) => during(env, () => node.state.set(PATH, `${cents}`))
+    const [, first, second] = [await price(10), await price(1), await price(2)]
+    const write = engine.write.bind(engine)
+    const disk = vi.spyOn(engine, 'write').mockImplementation((...args) => {
+      if (node.store.readNow(PATH)!.data === '1') throw new Error('power cut')
+      env.advance(1)
+      return write(...args)
+    })
+    await expect(revert(node, second)).rejects.toThrow()
+    disk.mockRestore()
+    await during(env, () => restart(history))
+    expect(node.store.readNow(PATH)!.data).toBe('1')
+    if (isRepeated) await during(env, () => revert(node, second))
+    expect(await revert(node, first)).toMatchObject([{ outcome: 'restored', caveats: [] }])
+    expect(node.store.readNow(PATH)!.data).toBe('10')
+  },
+)
 
 test('a revert does not return to a version from before a pause of the history', async () => {
   const { env, node, restart } = await restartable(history)

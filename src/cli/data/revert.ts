@@ -76,7 +76,7 @@ export function addRevert(program: Command): void {
     .option('--json', 'print the report as JSON')
     .addHelpText(
       'after',
-      '\nAdditions to counters are never reverted. Exits with 1 if a change could not be reverted, a counter may be wrong, or no change was found.',
+      '\nAdditions to counters are never reverted. Exits with 1 if a change could not be reverted, a value may be wrong, or no change was found.',
     )
     .action(revert)
 }
@@ -153,7 +153,7 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
     })
     const target = `/_skerry/revert${isDryRun ? '?dryRun=true' : ''}`
     const text = await remote.text('POST', target, { body, unhurried: true }).catch((error) => {
-      // The counters of those paths need their warnings, and a second run would not list them again.
+      // A second run lists only the doubtful ones among these paths.
       if (!isDryRun && paths.length > 0)
         writeErr(`${linesOf({ paths }, false).join('\n')}\nRun it again for the rest.\n`)
       throw error
@@ -174,7 +174,7 @@ function isWritten({ outcome }: RevertedPath): boolean {
 }
 
 /** True if the path makes the command exit with 1. */
-export function hasFailed({ outcome, caveats, uncertain }: RevertedPath): boolean {
+export function hasFailed({ outcome, caveats, uncertain, offlinePeers }: RevertedPath): boolean {
   const isUnknown = caveats.some((caveat) =>
     [
       'no-earlier-version',
@@ -185,7 +185,7 @@ export function hasFailed({ outcome, caveats, uncertain }: RevertedPath): boolea
       'offline-edit-lost',
     ].includes(caveat),
   )
-  return outcome === 'refused' || isUnknown || uncertain.length > 0
+  return outcome === 'refused' || isUnknown || uncertain.length > 0 || offlinePeers !== undefined
 }
 
 /** True if --by has selected nothing, and another spelling would have. */
@@ -207,7 +207,8 @@ function linesOf({ paths }: Pick<Report, 'paths'>, isDryRun: boolean): string[] 
   ].map((line) => line.split('\t').map(escapeLine).join('\t'))
 }
 
-function pathLines({ path, outcome, fields, uncertain, caveats, error }: RevertedPath): string[] {
+function pathLines(report: RevertedPath): string[] {
+  const { path, outcome, fields, uncertain, caveats, offlinePeers, error } = report
   const notes = [
     ...(error === undefined ? [] : [error]),
     ...caveats.map((caveat) => CAVEATS[caveat]),
@@ -215,6 +216,10 @@ function pathLines({ path, outcome, fields, uncertain, caveats, error }: Reverte
       (name) => `additions to the counter ${name} crossed the change; check its value`,
     ),
   ]
+  if (offlinePeers)
+    notes.push(
+      `an earlier edit, addition or revert at or behind ${offlinePeers.join(', ')} may be missing, since that link may have been down; compare with 'skerry history PATH' there, and correct the entry once it is in sync`,
+    )
   const line = [outcome, path, ...(fields.length > 0 ? [naming(fields)] : [])].join('\t')
   return [line, ...notes.map((note) => `\t${note}`)]
 }

@@ -243,20 +243,15 @@ class Planning {
           if (isRight(standing) && standing.stamp > write.stamp) {
             this.#leave('written-again')
             // Nothing is written here, so the node of the later write would revert that to this mistake.
-            if (!this.#isMadeHere(standing)) this.#leave('several-nodes')
+            if (!this.#writes.isMadeHere(standing)) this.#leave('several-nodes')
           }
         } else if (isRevert(write) || this.#hasValidRevert(write)) continue
         if (replaced.length > 0 && this.#stampsInGaps.has(write.stamp)) this.#leave('history-gap')
         // A peer sends only its latest version, so this history may lack the one just before the mistake.
-        if (replaced.length > 0 && !this.#isMadeHere(write)) this.#leave('made-elsewhere')
+        if (replaced.length > 0 && !this.#writes.isMadeHere(write)) this.#leave('made-elsewhere')
       }
     }
     if (replaced.length > 0 && this.#hasLostEdit) this.#leave('offline-edit-lost')
-  }
-
-  #isMadeHere(write: Stamped): boolean {
-    const { origin, via = origin } = this.#writes.authorOf(write) ?? write.author
-    return via === this.#writes.nodeId
   }
 
   #hasValidRevert(write: Stamped): boolean {

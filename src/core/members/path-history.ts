@@ -81,6 +81,11 @@ export class PathWrites {
     return isWhole(write) ? this.#authors.get(idOf(write)) : write.author
   }
 
+  isMadeHere(write: Stamped): boolean {
+    const { origin, via = origin } = this.authorOf(write) ?? write.author
+    return via === this.nodeId
+  }
+
   isOf(mistake: Mistake, write: Stamped): boolean {
     if (!isInPeriod(mistake, write)) return false
     if (mistake.by !== undefined) return isExactlyBy(this.authorOf(write), mistake.by)

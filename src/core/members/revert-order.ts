@@ -14,7 +14,8 @@ import {
 import { assignmentsIn } from './reading.ts'
 import { type Restoration, restored } from './restoration.ts'
 import { isSame } from './rule/changes.ts'
-import { isRevert, isRevertOf, isWrite } from './rule/writes.ts'
+import { dotted } from './rule/tree.ts'
+import { isCounter, isRevert, isRevertOf, isWrite, lastAssignment } from './rule/writes.ts'
 
 // Makes reverts in any order end as one revert of all their periods. A plan never returns to a write of a period that
 // was reverted before, and works out again each revert that may have copied the values of a mistake.
@@ -23,6 +24,8 @@ import { isRevert, isRevertOf, isWrite } from './rule/writes.ts'
 export interface RevertRun extends Mistake {
   readonly beganAt: bigint
   readonly endedAt: bigint
+  /** True if the run stopped during a page. `endedAt` is then the start of that page. */
+  readonly isInterrupted: boolean
 }
 
 interface RevertOptions {
@@ -32,14 +35,93 @@ interface RevertOptions {
   /** True to finish what those have left, even if the mistake has not touched the path. */
   readonly finishesRuns: boolean
   readonly isSharedWithLeader: boolean
+  /** The peers that may write the path. `linkedSince` is undefined for one that is not in sync now. */
+  readonly writers: readonly { readonly nodeId: string; readonly linkedSince: bigint | undefined }[]
 }
 
+/** Plans the revert of a path. A repeated run has the doubts of the first, whose report may never have been shown. */
 export function planRevert(
   history: PathHistory,
   mistake: Mistake,
-  { nodeId, runs, finishesRuns, isSharedWithLeader }: RevertOptions,
+  options: RevertOptions,
+): RevertPlan & { readonly offlinePeers: readonly string[] } {
+  const writes = new PathWrites(history, options.nodeId)
+  const plan = checkedPlan(history, writes, mistake, options)
+  const first = plan.restoration ? undefined : standingPlan(history, writes, mistake)
+  const { restoration } = first ?? plan
+  return {
+    ...plan,
+    caveats: [...new Set([...plan.caveats, ...(first?.caveats ?? [])])],
+    uncertain: [...new Set([...plan.uncertain, ...(first?.uncertain ?? [])])],
+    offlinePeers: restoration ? offlinePeersOf(history, writes, restoration, options.writers) : [],
+  }
+}
+
+/** Works out again this node's revert of the mistake, with its lasting doubts. Undefined unless the revert still stands. */
+function standingPlan(
+  history: PathHistory,
+  writes: PathWrites,
+  mistake: Mistake,
+): RevertPlan | undefined {
+  const { entry } = history.versions.at(-1)!
+  const revert = assignmentsIn(entry).find(
+    (each) =>
+      isRevert(each) &&
+      writes.all.some(({ write }) => isRevertOf(each, write) && writes.isOf(mistake, write)),
+  )
+  if (revert?.author.via !== writes.nodeId) return undefined
+  const at = history.versions.findIndex((past) =>
+    assignmentsIn(past.entry).some((each) => isWrite(each, revert)),
+  )
+  const before = { ...history, versions: history.versions.slice(0, at) }
+  if (before.versions.at(-1)?.isOverruled !== false) return undefined
+  const plan = planMistake(before, new PathWrites(before, writes.nodeId), mistake)
+  const current = versionIn(entry)
+  const reset = [...current.members.keys()]
+    .filter((key) => !isRevert(lastAssignment(current, key)))
+    .map(dotted)
+  return {
+    ...plan,
+    caveats: plan.caveats.filter((each) => each === 'history-gap' || each === 'offline-edit-lost'),
+    uncertain: plan.uncertain.filter((name) => !reset.includes(name)),
+  }
+}
+
+/**
+ * Lists the peers that may have been disconnected at the time of the mistake. A peer that gets the mistake first drops
+ * its earlier edits, additions and reverts, and never sends them.
+ */
+function offlinePeersOf(
+  { versions }: PathHistory,
+  writes: PathWrites,
+  { whole, fields }: Restoration,
+  writers: RevertOptions['writers'],
+): string[] {
+  const replaced = [...(whole ? [whole] : []), ...fields]
+  const offline = writers.filter(
+    ({ linkedSince }) =>
+      linkedSince === undefined || replaced.some(({ over }) => over.stamp < linkedSince),
+  )
+  if (offline.length === 0) return []
+  const mayHaveOtherWriters =
+    fields.length > 0 ||
+    writes.all.some(({ write }) => !isRevert(write) && !writes.isMadeHere(write)) ||
+    versions.some(({ entry }) => [...versionIn(entry).members.values()].some(isCounter))
+  // Without that sign, an absent peer is reported once for the whole revert, and here when it is back.
+  return offline
+    .filter(
+      ({ linkedSince }) =>
+        mayHaveOtherWriters || (linkedSince !== undefined && whole!.data !== null),
+    )
+    .map(({ nodeId }) => nodeId)
+}
+
+function checkedPlan(
+  history: PathHistory,
+  writes: PathWrites,
+  mistake: Mistake,
+  { runs, finishesRuns, isSharedWithLeader }: RevertOptions,
 ): RevertPlan {
-  const writes = new PathWrites(history, nodeId)
   const alone = planMistake(history, writes, mistake)
   const reverts = writes.all
     .filter(({ write }) => isRevert(write))
@@ -114,7 +196,10 @@ function combinedPlan(
     )
   const isRecorded = ({ write, storedAt }: SeenWrite) =>
     write.author.via === writes.nodeId &&
-    runs.some(({ beganAt, endedAt }) => storedAt >= beganAt && storedAt <= endedAt)
+    runs.some(
+      ({ beganAt, endedAt, isInterrupted }) =>
+        storedAt >= beganAt && (isInterrupted ? write.stamp : storedAt) <= endedAt,
+    )
   const outdated = reverts.filter(
     (revert) =>
       isRecorded(revert) &&

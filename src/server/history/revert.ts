@@ -9,7 +9,7 @@ import { OPERATORS, writerIn } from '../access/policy.ts'
 import type { NodeParts } from '../feature.ts'
 import { targetQuery } from '../http/address.ts'
 import { bodyMembers } from '../operator/body.ts'
-import { leaderKeysOf, unseenPeers } from './unseen.ts'
+import { unseenPeers } from './unseen.ts'
 import { isDryRun, sendPage } from './versions.ts'
 
 /** Adds `POST /_skerry/revert`, which `skerry revert` calls for each page of paths. */
@@ -34,14 +34,14 @@ export function revertRoute(
     if (mistake.since > end)
       throw skerryError('REQUEST_INVALID', 'the period ends before it begins')
     const asked = { pattern, mistake, after, isDryRun: isDry, reverter: writerIn(request) }
-    // Ask before the first page, since the scan may miss writes that return during it.
-    const unseen =
-      after === undefined ? await unseenPeers(links, pattern) : { unrecovered: [], unconfirmed: [] }
-    const leaderKeys = await leaderKeysOf(links)
+    // Ask only before the first page, since the writes of the revert itself put the peers behind.
+    const asksPeers = after === undefined
+    const { leaderKeys, writers, ...unseen } = await unseenPeers(links, pattern, { asksPeers })
     return app.capacity.scan(reply, async () => {
       const page = await state.parts.reverter.page({
         ...asked,
         leaderKeys,
+        writers,
         from: connectionOf(request),
       })
       const userId = by === undefined ? undefined : tokens?.differingIdOf(by)

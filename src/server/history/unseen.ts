@@ -1,6 +1,7 @@
+import { NS_PER_MS } from '../../core/env.ts'
 import type { NodeReport } from '../../core/fleet/report.ts'
 import { intersect } from '../../core/path.ts'
-import type { UnseenPeers } from '../../core/revert-report.ts'
+import type { PeerWriters, UnseenPeers, WritingPeer } from '../../core/revert-report.ts'
 import { KnownPeers } from '../../sync/peers/known.ts'
 import { isOwnEpoch } from '../../sync/protocol/epochs.ts'
 import type { Links } from '../links/links.ts'
@@ -9,8 +10,12 @@ import type { Links } from '../links/links.ts'
  * Lists the peers that may have writes under the pattern which this node lacks. A node can't know of its own rollback
  * until a peer tells it, so each peer counts that does not confirm now that it is in step.
  */
-export async function unseenPeers(links: Links, pattern: string): Promise<UnseenPeers> {
-  const inquired = await links.inquire()
+export async function unseenPeers(
+  links: Links,
+  pattern: string,
+  { asksPeers = true } = {},
+): Promise<UnseenPeers & PeerWriters> {
+  const inquired = asksPeers ? await links.inquire() : (): string[] => []
   const { fleet, context } = links.sync
   const { store, admitted } = context
   // Read the store, since another server may run the links.
@@ -20,33 +25,48 @@ export async function unseenPeers(links: Links, pattern: string): Promise<Unseen
   const reports = new Map(fleet.reports.slice(1).map((report) => [report.id, report]))
   const overlaps = (key: string) => intersect(key, pattern) !== undefined
   const unseen = { unconfirmed: [] as string[], unrecovered: [] as string[] }
-  for (const { nodeId, keys, receiveOnlyKeys, forgotten, durable, follows } of known.all) {
+  const leaderKeys: string[] = []
+  const writers: WritingPeer[] = []
+  for (const peer of known.all) {
+    const { nodeId, keys, receiveOnlyKeys, sendOnlyKeys, forgotten, durable, follows } = peer
+    if (follows === false && !forgotten) leaderKeys.push(...keys)
     const isLinked = admitted.has(nodeId)
     if (forgotten || !(durable || isLinked) || ![...keys, ...receiveOnlyKeys].some(overlaps))
       continue
     const isLate = !isLinked || late.includes(nodeId)
-    const behind = follows ? reportsFrom(nodeId, reports) : []
+    const reached = reportsFrom(nodeId, reports)
+    const behind = follows ? reached : []
+    const isUnconfirmed = isLate || behind.some(awaitsChanges)
+    writers.push({
+      nodeId,
+      keys: [...keys.filter((key) => !sendOnlyKeys.includes(key)), ...receiveOnlyKeys],
+      linkedSince: isUnconfirmed ? undefined : lastConnect(peer.since, reached, store.nodeId),
+    })
     const isAhead = keys.some(overlaps) && behind.some(keepsLostWrites)
     const missesRestore = (key: string) =>
       store.beganEmpty === false &&
       !isOwnEpoch(store, store.acknowledged(nodeId, key)?.ownEpoch ?? '')
     if (isAhead || (isLate && keys.filter(overlaps).some(missesRestore)))
       unseen.unrecovered.push(nodeId)
-    else if (isLate || behind.some(awaitsChanges)) unseen.unconfirmed.push(nodeId)
+    else if (isUnconfirmed) unseen.unconfirmed.push(nodeId)
   }
-  return unseen
+  return { ...unseen, leaderKeys, writers }
 }
 
-/** Lists the globs whose writes this node sends to a leader. */
-export async function leaderKeysOf(links: Links): Promise<string[]> {
-  const known = new KnownPeers(links.sync.context.store, [])
-  await known.load()
-  return known.all.flatMap(({ keys, follows, forgotten }) =>
-    follows === false && !forgotten ? keys : [],
-  )
+/** Returns the latest start of a link, from `since` on, in other nodes' reports; undefined if one of the links is down. */
+function lastConnect(
+  since: bigint,
+  reports: readonly NodeReport[],
+  ownId: string,
+): bigint | undefined {
+  const others = reports.flatMap(({ peers }) => peers).filter(({ id }) => id !== ownId)
+  if (others.some(({ linked, durable }) => !linked && durable)) return undefined
+  return others
+    .map(({ sinceMs = 0 }) => BigInt(Math.floor(sinceMs)) * NS_PER_MS)
+    .reduce((last, each) => (each > last ? each : last), since)
 }
 
-/** Lists the reports of a follower and of the nodes that are linked behind it. */
+/** Lists the reports of a peer and of the nodes that are linked behind it. */
 function reportsFrom(nodeId: string, reports: ReadonlyMap<string, NodeReport>): NodeReport[] {
   const ids = new Set([nodeId])
   for (const each of ids)

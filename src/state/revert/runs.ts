@@ -20,10 +20,8 @@ export interface StoredRun extends RevertRun {
 /** Reads the runs, oldest first. */
 export async function loadRuns(store: StateOptions['store']): Promise<StoredRun[]> {
   return ((await store.notes?.(PREFIX)) ?? []).map(({ value }) => {
-    const [pattern, since, until, by, beganAt, endedAt, upTo, hasRefusals] = readTuple(
-      unpack(value),
-      'revert',
-    )
+    const [pattern, since, until, by, beganAt, endedAt, upTo, hasRefusals, isInterrupted] =
+      readTuple(unpack(value), 'revert')
     return {
       pattern: readText(pattern, 'pattern'),
       since: readStamp(since, 'time'),
@@ -33,6 +31,7 @@ export async function loadRuns(store: StateOptions['store']): Promise<StoredRun[
       endedAt: readStamp(endedAt, 'time'),
       upTo: upTo === null ? undefined : readText(upTo, 'path'),
       hasRefusals: hasRefusals === true,
+      isInterrupted: isInterrupted === true,
     }
   })
 }
@@ -54,6 +53,7 @@ export async function saveRun(
     endedAt,
     upTo,
     run.hasRefusals,
+    run.isInterrupted,
   ])
   const dropped = stored.slice(0, 1 - MAX_RUNS).map((old) => ({ name: nameOf(old) }))
   await store.saveNotes?.([...dropped, { name: nameOf(run), value }], 'any server')

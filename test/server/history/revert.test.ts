@@ -4,8 +4,9 @@ import { stampOf } from '../../../src/core/entry.ts'
 import { hashPassword, type Server, type ServerOptions } from '../../../src/index.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { runAnswering } from '../../cli/answering.ts'
+import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
-import { Office } from '../../cli/office.ts'
+import { ALL_IS_WELL, Office } from '../../cli/office.ts'
 import { meet, PATH, shop, type Shop, Till } from '../../core/members/shop.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../running.ts'
@@ -126,6 +127,71 @@ test('if two nodes each revert one of two overlapping mistakes, one of them fail
       await shared(path, 10)
     }
   }
+})
+
+/** Makes a mistake at a node, and returns a function that reverts it there. */
+async function mistakeAt(node: Server, path: string, op: 'set' | 'patch', data: object) {
+  const since = await moment(node)
+  await node.state[op](path, data)
+  const period = ['--since', since, '--until', await moment(node)]
+  return () => run(['revert', path, ...period, '--url', node.url])
+}
+
+function failsFor(peer: string) {
+  return {
+    code: 1,
+    stdout: expect.stringMatching(`stock/.*\n.* at or behind ${peer} may be missing`) as string,
+  }
+}
+
+test('a revert fails where a disconnected peer may have sold or reverted before the mistake', async () => {
+  const leader = await Office.open({ history: { '**': 20 } })
+  const { server, state } = leader
+  const keys: ServerOptions['keys'] = ['stock/*', { path: 'prices/*', direction: 'pull' }]
+  const options = { id: 'north', history, data: scratchDir() }
+  let north = await leader.shop('north', { ...options, keys })
+  for (const path of [PATH, 'stock/rug', 'stock/pot', 'stock/vase', 'prices/lamp'])
+    await state.set(path, LAMP)
+  await state.add('stock/pot', { left: -1 })
+  await leader.saysSoon(ALL_IS_WELL)
+  const linked = await mistakeAt(server, 'stock/pot', 'patch', { left: 1 })
+  expect(await linked()).toMatchObject({ code: 0 })
+  const first = await mistakeAt(server, 'stock/rug', 'set', { price: 1 })
+  await leader.saysSoon(ALL_IS_WELL)
+  await north.close()
+
+  north = await leader.shop('north', { ...options, leader: undefined, keys: ['stock/*'] })
+  await north.state.add(PATH, { left: -1 })
+  const second = await mistakeAt(north, 'stock/rug', 'set', { price: 2 })
+  await first()
+  expect(await second()).toMatchObject(failsFor('office'))
+  const patched = await mistakeAt(server, PATH, 'patch', { left: 70 })
+  const counted = await mistakeAt(server, 'stock/pot', 'set', {})
+  const onlyOwn = await mistakeAt(server, 'stock/vase', 'set', {})
+  const pulled = await mistakeAt(server, 'prices/lamp', 'patch', { left: 70 })
+  const afterReturn = await mistakeAt(server, PATH, 'patch', { price: 70 })
+  for (const revert of [patched, counted]) expect(await revert()).toMatchObject(failsFor('north'))
+  for (const revert of [onlyOwn, pulled]) expect(await revert()).toMatchObject({ code: 0 })
+  await north.close()
+
+  north = await leader.shop('north', { ...options, keys })
+  await expect.poll(async () => (await pulled()).stderr).toBe('')
+  for (const revert of [afterReturn, onlyOwn])
+    expect(await revert()).toMatchObject(failsFor('north'))
+  expect((await run(['history', PATH, '--url', north.url])).stdout).toContain('99')
+  await state.patch(PATH, { left: 99 })
+  expect(await patched()).toMatchObject({ code: 0 })
+})
+
+test('a revert fails if a node behind a peer has linked only after the mistake', async () => {
+  const leader = await Office.open({ history })
+  const region = await leader.shop('region', { keys: ['stock/*'] })
+  await leader.state.set(PATH, LAMP)
+  await leader.saysSoon(ALL_IS_WELL)
+  const revert = await mistakeAt(leader.server, PATH, 'patch', { left: 70 })
+  await leader.shop('north', { leader: region.url, keys: ['stock/*'] })
+  await leader.saysSoon(/All 3 nodes are linked/)
+  expect(await revert()).toMatchObject(failsFor('region'))
 })
 
 test('the route reports reverts at several nodes with a caveat at which the command of 0.4.0 fails', async () => {
