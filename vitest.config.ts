@@ -19,6 +19,7 @@ const MANY_SEEDS = {
   SIM_RUNS: '40',
   CROWD_STEPS: '10000',
   MERGE_RUNS: '60',
+  REVERT_RUNS: '100',
   KEEPER_RUNS: '20',
 }
 

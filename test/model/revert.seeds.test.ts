@@ -12,7 +12,7 @@ import { shop, type Shop } from '../core/members/shop.ts'
 // office reverts them. The result must be that of a plain map which gets all other writes in the order of their times.
 
 const FIRST_SEED = Number(process.env['MODEL_SEED'] ?? 1)
-const RUNS = Number(process.env['MODEL_RUNS'] ?? 100)
+const RUNS = Number(process.env['REVERT_RUNS'] ?? 20)
 
 const PATHS = ['stock/a', 'stock/b', 'stock/new']
 
@@ -368,7 +368,7 @@ test.each([1, 2])(
   async (mistakes) => {
     const { exact, excused } = await tallyOf(RUNS, (seed, tally) => run(seed, mistakes, tally))
     // A revert that only made excuses would pass the rest. Each mistake is a chance for one.
-    if (RUNS >= 100) expect(exact).toBeGreaterThan((mistakes === 1 ? 3 : 2) * excused)
+    if (RUNS >= 20) expect(exact).toBeGreaterThan((mistakes === 1 ? 3 : 2) * excused)
   },
   600_000,
 )
