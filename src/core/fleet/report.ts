@@ -62,6 +62,8 @@ export interface NodeReport extends Diagnosis {
   /** The version of the web app that the node serves; see the option `app`. */
   readonly app?: string | undefined
   readonly startedMs?: number | undefined
+  /** The result of {@link allLinkedSinceMs} for the peers that were left out of this report. */
+  readonly othersLinkedMs?: number | undefined
   /** The scheme, host and port of the node's dashboard. */
   readonly url?: string | undefined
   readonly disk?: DiskReport | undefined
@@ -77,8 +79,19 @@ export function readReport(text: string): NodeReport | undefined {
   } catch {
     return undefined
   }
-  const { id, madeMs, version, app, startedMs, url, disk, peers, findings, onlyHere } =
-    membersOf(value)
+  const {
+    id,
+    madeMs,
+    version,
+    app,
+    startedMs,
+    othersLinkedMs,
+    url,
+    disk,
+    peers,
+    findings,
+    onlyHere,
+  } = membersOf(value)
   if (!isNodeId(id) || !isNumber(madeMs) || !Array.isArray(peers)) return undefined
   return {
     id,
@@ -91,6 +104,7 @@ export function readReport(text: string): NodeReport | undefined {
     peers: peers.map(membersOf).flatMap(peerIn),
     findings: listIn(findings, (finding) => findingIn(membersOf(finding))),
     onlyHere: readOnlyHere(onlyHere),
+    othersLinkedMs: numberIn(othersLinkedMs),
   }
 }
 
@@ -195,4 +209,19 @@ export interface LeaderStanding {
   readonly inStep: boolean
   /** The time of the last disconnect from the leader, in Unix ms. Absent if in sync or never connected. */
   readonly sinceMs?: number
+}
+
+/** Stands for a link that is down. JSON has no Infinity. */
+export const NOT_LINKED_MS = 8.64e15
+
+/** Returns the Unix time since which all peers in the reports, but for one, are linked; 0 if there are none. */
+export function allLinkedSinceMs(reports: readonly NodeReport[], exceptId?: string): number {
+  let lastMs = 0
+  for (const { peers, othersLinkedMs = 0 } of reports) {
+    lastMs = Math.max(lastMs, othersLinkedMs)
+    for (const { id, linked, durable, sinceMs = 0 } of peers)
+      if (id !== exceptId && (linked || durable !== false))
+        lastMs = Math.max(lastMs, linked ? sinceMs : NOT_LINKED_MS)
+  }
+  return lastMs
 }

@@ -1,5 +1,5 @@
 import { NS_PER_MS } from '../../core/env.ts'
-import type { NodeReport } from '../../core/fleet/report.ts'
+import { allLinkedSinceMs, type NodeReport, NOT_LINKED_MS } from '../../core/fleet/report.ts'
 import { intersect } from '../../core/path.ts'
 import type { PeerWriters, UnseenPeers, WritingPeer } from '../../core/revert-report.ts'
 import { KnownPeers } from '../../sync/peers/known.ts'
@@ -37,10 +37,13 @@ export async function unseenPeers(
     const reached = reportsFrom(nodeId, reports)
     const behind = follows ? reached : []
     const isUnconfirmed = isLate || behind.some(awaitsChanges)
+    const othersMs = isUnconfirmed ? NOT_LINKED_MS : allLinkedSinceMs(reached, store.nodeId)
+    const others = BigInt(Math.floor(othersMs)) * NS_PER_MS
+    const since = others > peer.since ? others : peer.since
     writers.push({
       nodeId,
       keys: [...keys.filter((key) => !sendOnlyKeys.includes(key)), ...receiveOnlyKeys],
-      linkedSince: isUnconfirmed ? undefined : lastConnect(peer.since, reached, store.nodeId),
+      linkedSince: othersMs < NOT_LINKED_MS ? since : undefined,
     })
     const isAhead = keys.some(overlaps) && behind.some(keepsLostWrites)
     const missesRestore = (key: string) =>
@@ -51,19 +54,6 @@ export async function unseenPeers(
     else if (isUnconfirmed) unseen.unconfirmed.push(nodeId)
   }
   return { ...unseen, leaderKeys, writers }
-}
-
-/** Returns the latest start of a link, from `since` on, in other nodes' reports; undefined if one of the links is down. */
-function lastConnect(
-  since: bigint,
-  reports: readonly NodeReport[],
-  ownId: string,
-): bigint | undefined {
-  const others = reports.flatMap(({ peers }) => peers).filter(({ id }) => id !== ownId)
-  if (others.some(({ linked, durable }) => !linked && durable)) return undefined
-  return others
-    .map(({ sinceMs = 0 }) => BigInt(Math.floor(sinceMs)) * NS_PER_MS)
-    .reduce((last, each) => (each > last ? each : last), since)
 }
 
 /** Lists the reports of a peer and of the nodes that are linked behind it. */

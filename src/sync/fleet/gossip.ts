@@ -1,6 +1,7 @@
 import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { type Diagnosis, summarized } from '../../core/fleet/findings.ts'
 import {
+  allLinkedSinceMs,
   MAX_REPORTED_FINDINGS,
   type NodeReport,
   type PeerReport,
@@ -229,7 +230,9 @@ export class Gossip {
     const [region, ...others] = [own, ...this.#others().map(({ report }) => report)]
       .filter((report) => !isLeader(report))
       .map((report) => ({ ...report, peers: report.peers.filter((peer) => !isLeader(peer)) }))
-    return { ...own, ...this.#diagnoseRegion(region!, others), peers: own.peers.filter(isLeader) }
+    const othersLinkedMs = allLinkedSinceMs([region!, ...others])
+    const peers = own.peers.filter(isLeader)
+    return { ...own, ...this.#diagnoseRegion(region!, others), peers, othersLinkedMs }
   }
 
   /** Sends a peer the health reports that it does not have yet. Returns their length in characters. */
@@ -254,7 +257,12 @@ export class Gossip {
     const findings = report.findings?.slice(0, MAX_REPORTED_FINDINGS)
     const own = { ...report, peers, findings }
     const region = this.#regionReport(own)
-    const body = JSON.stringify([{ ...own, madeMs: 0 }, region?.findings, region?.onlyHere])
+    const body = JSON.stringify([
+      { ...own, madeMs: 0 },
+      region?.findings,
+      region?.onlyHere,
+      region?.othersLinkedMs,
+    ])
     if (this.#lastOwnReport?.body === body) return this.#lastOwnReport.encoded
     this.#madeMs = Math.max(report.madeMs, this.#madeMs + 1)
     const dated = (one: NodeReport) => encode({ ...one, madeMs: this.#madeMs })
@@ -271,12 +279,13 @@ export class Gossip {
 }
 
 /** Leaves the other nodes out of a report. A peer with limited rights also gets no details of the findings. */
-function aboutItself(report: NodeReport, { restricted }: Link): NodeReport {
-  if (!restricted) return { ...report, peers: [] }
+function aboutItself(report: NodeReport, { restricted, peer }: Link): NodeReport {
+  const othersLinkedMs = allLinkedSinceMs([report], peer!.nodeId) || undefined
+  if (!restricted) return { ...report, peers: [], othersLinkedMs }
   const ofEachKind = new Map(report.findings?.toReversed().map((one) => [one.kind, one]))
   const findings =
     report.findings && [...ofEachKind.values()].map((one) => summarized(one, report.id))
-  return { ...report, peers: [], findings, onlyHere: undefined }
+  return { ...report, peers: [], othersLinkedMs, findings, onlyHere: undefined }
 }
 
 function encode(report: NodeReport): EncodedReport {

@@ -134,13 +134,13 @@ async function mistakeAt(node: Server, path: string, op: 'set' | 'patch', data: 
   const since = await moment(node)
   await node.state[op](path, data)
   const period = ['--since', since, '--until', await moment(node)]
-  return () => run(['revert', path, ...period, '--url', node.url])
+  return (...flags: string[]) => run(['revert', path, ...period, '--url', node.url, ...flags])
 }
 
 function failsFor(peer: string) {
   return {
     code: 1,
-    stdout: expect.stringMatching(`stock/.*\n.* at or behind ${peer} may be missing`) as string,
+    stdout: expect.stringMatching(`stock/[^]* at or behind ${peer} may be missing`) as string,
   }
 }
 
@@ -183,16 +183,36 @@ test('a revert fails where a disconnected peer may have sold or reverted before 
   expect(await patched()).toMatchObject({ code: 0 })
 })
 
-test('a revert fails if a node behind a peer has linked only after the mistake', async () => {
-  const leader = await Office.open({ history })
-  const region = await leader.shop('region', { keys: ['stock/*'] })
-  await leader.state.set(PATH, LAMP)
-  await leader.saysSoon(ALL_IS_WELL)
-  const revert = await mistakeAt(leader.server, PATH, 'patch', { left: 70 })
-  await leader.shop('north', { leader: region.url, keys: ['stock/*'] })
-  await leader.saysSoon(/All 3 nodes are linked/)
-  expect(await revert()).toMatchObject(failsFor('region'))
-})
+test.each(['full', 'limited'])(
+  'a revert fails if a node behind a peer has linked only after the mistake (%s tokens)',
+  async (kind) => {
+    const verbs = ['read', 'write', 'delete']
+    const permissions = [
+      { verbs, ...(kind === 'limited' && { paths: ['stock/*'] }) },
+      { verbs: ['admin'], ...(kind === 'limited' && { paths: ['link'] }) },
+    ]
+    const tokenFile = await tokenFileOf({
+      link: permissions,
+      boss: [{ verbs: [...verbs, 'admin'] }],
+    })
+    const leader = await Office.open({ history, tokenFile })
+    const peerTokenFile = `${scratchDir()}/link.token`
+    await writeFile(peerTokenFile, 'link-0123456789abcdef')
+    const options = { history, keys: ['stock/*'], peerTokenFile }
+    const boss = ['--token', 'boss-0123456789abcdef']
+    const region = await leader.shop('region', options)
+    await leader.state.set(PATH, LAMP)
+    await expect.poll(() => region.state.get(PATH)).toMatchObject({ data: LAMP })
+    const atLeader = await mistakeAt(leader.server, PATH, 'patch', { left: 70 })
+    const atRegion = await mistakeAt(region, PATH, 'patch', { price: 70 })
+    await expect.poll(() => atLeader(...boss)).toMatchObject({ code: 0 })
+    await expect.poll(() => atRegion()).toMatchObject({ code: 0 })
+    await leader.shop('north', { leader: region.url, keys: ['stock/*'] })
+    await expect.poll(() => atLeader(...boss)).toMatchObject({ ...failsFor('region'), stderr: '' })
+    await leader.shop('south', options)
+    await expect.poll(() => atRegion()).toMatchObject({ ...failsFor('.*office.*'), stderr: '' })
+  },
+)
 
 test('the route reports reverts at several nodes with a caveat at which the command of 0.4.0 fails', async () => {
   const { node, state, command } = await office()
