@@ -129,7 +129,7 @@ function warnOfUnseen({ unrecovered, unconfirmed, until }: Report, since: string
     )
   if (unconfirmed.length > 0)
     writeErr(
-      `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in step. If a mistake was made or reverted there, or a node has gone back to a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
+      `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in step. If these entries were changed there, or a node has gone back to a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
     )
 }
 
