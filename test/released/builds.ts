@@ -11,7 +11,7 @@ import type * as redis from '../../src/redis.ts'
 export const FIRST_RELEASES = ['2a2224f', '7deacef'] as const
 
 /** The commits that users run. */
-export const RELEASES = [...FIRST_RELEASES, 'af1b43ed', 'd35538e8', '26987e77'] as const
+export const RELEASES = [...FIRST_RELEASES, 'af1b43ed', 'd35538e8', '26987e77', 'f2f22282'] as const
 
 /** The builds lie among the packages, where they find their dependencies. */
 const folder = fileURLToPath(new URL('../../node_modules/skerry-released', import.meta.url))
@@ -19,8 +19,10 @@ const folder = fileURLToPath(new URL('../../node_modules/skerry-released', impor
 /** Unpacks the bundled builds; vitest does so before each run. */
 export default function unpackReleases(): void {
   mkdirSync(folder, { recursive: true })
-  for (const archive of ['builds.tar.gz', 'd35538e8/builds.tar.gz', '26987e77/builds.tar.gz'])
-    execFileSync('tar', ['xzf', fileURLToPath(new URL(archive, import.meta.url)), '-C', folder])
+  for (const parent of ['.', 'd35538e8', '26987e77', 'f2f22282']) {
+    const archive = fileURLToPath(new URL(`${parent}/builds.tar.gz`, import.meta.url))
+    execFileSync('tar', ['xzf', archive, '-C', folder])
+  }
 }
 
 /** Loads the main export of an earlier release. */
@@ -29,7 +31,9 @@ export async function releasedBuild(commit: (typeof RELEASES)[number] = '2a2224f
 }
 
 /** Loads `skerry/client` of a release from 0.2.0 on. */
-export async function releasedClient(commit: 'af1b43ed' | 'd35538e8' | '26987e77' = 'af1b43ed') {
+export async function releasedClient(
+  commit: 'af1b43ed' | 'd35538e8' | '26987e77' | 'f2f22282' = 'af1b43ed',
+) {
   return (await import(`${folder}/client-${commit}.mjs`)) as typeof client
 }
 
@@ -38,9 +42,9 @@ export async function releasedRedis(commit: (typeof RELEASES)[number]) {
   return (await import(`${folder}/redis-${commit}.mjs`)) as typeof redis
 }
 
-/** Loads `skerry/postgres` of 0.2.0, the first release that has it. */
-export async function releasedPostgres() {
-  return (await import(`${folder}/postgres-d35538e8.mjs`)) as typeof postgres
+/** Loads `skerry/postgres` of 0.2.0, the first release that has it, or of 0.4.0. */
+export async function releasedPostgres(commit: 'd35538e8' | 'f2f22282' = 'd35538e8') {
+  return (await import(`${folder}/postgres-${commit}.mjs`)) as typeof postgres
 }
 
 /** Loads `skerry/cluster` of 0.2.0. */

@@ -33,10 +33,10 @@ export function expected(name: string, folder = ''): Promise<string> {
   return readFile(fixture(`${folder}expected${name}`), 'utf8')
 }
 
-/** A copy of a data directory, its backup, or an offline client's storage: by default in format 4, or from 0.2.0 in format 5. */
+/** A copy of a folder that a release wrote, such as a data directory or a client's storage. By default in format 4. */
 export async function countingDirectory(
-  name: 'data' | 'backup' | 'till',
-  commit: 'af1b43ed' | 'd35538e8' = 'af1b43ed',
+  name: 'data' | 'backup' | 'till' | 'phones' | 'people' | 'fleet',
+  commit: 'af1b43ed' | 'd35538e8' | '26987e77' | 'f2f22282' = 'af1b43ed',
 ): Promise<string> {
   const parent = scratchDir()
   await promisify(execFile)('tar', ['xzf', fixture(`${commit}/${name}.tar.gz`), '-C', parent])

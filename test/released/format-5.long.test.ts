@@ -1,89 +1,52 @@
 import { once } from 'node:events'
-import { join } from 'node:path'
-import { buffer } from 'node:stream/consumers'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { connect } from '../../src/client.ts'
-import { createServer, type FileReference, restoreBackup, type Server } from '../../src/index.ts'
+import { createServer } from '../../src/index.ts'
 import { postgresStore } from '../../src/postgres.ts'
-import { scratchDir } from '../cli/command.ts'
 import { PacedEnv } from '../cluster/leases.ts'
-import { hashOfBlob, sha } from '../features/files/scene.ts'
+import { hashOfBlob } from '../features/files/scene.ts'
 import { leaseMs, timeoutMs, withPostgres } from '../features/postgres/scene.ts'
 import { sql } from '../features/postgres/server.ts'
 import { freePort } from '../free-port.ts'
 import { releasedBuild, releasedClient, releasedPostgres } from './builds.ts'
 import { countingDirectory, expected, unzipped } from './directory.ts'
+import {
+  COMMON,
+  dataAt,
+  dataIn,
+  expectFile,
+  fileIn,
+  lines,
+  listening,
+  loaded,
+  parsed,
+  repeatSale,
+  restored,
+  shopOn,
+  textOf,
+} from './stored.ts'
 
-// Opens what 0.2.0 stored, the first release with SQLite, files and PostgreSQL.
+// Opens what 0.2.0 stored, the first release with SQLite, files and PostgreSQL: as it left the data, and after
+// 0.3.0 and 0.4.0 have written on.
 
 const COMMIT = 'd35538e8'
-const COMMON = { port: 0, tombstoneTtlMs: 3_155_760_000_000, history: { 'docs/*': 10 } }
+const COMMITS = [COMMIT, 'f2f22282'] as const
+/** The expected files of 0.4.0 include the merge metadata. */
+const EXPORTS = { d35538e8: 'export', f2f22282: 'export?members=true' }
 
-const copyOf = (name: 'data' | 'backup' | 'till') => countingDirectory(name, COMMIT)
-const expectedText = (name: string) => expected(name, `${COMMIT}/`)
-const lines = (text: string) => text.split('\n').toSorted()
-const textOf = async ({ url }: Server, route: string) =>
-  (await fetch(`${url}/_skerry/${route}`)).text()
-const dataAt = async ({ state }: Server, path: string) => (await state.get(path))?.data
-
-async function restored(): Promise<string> {
-  const data = join(scratchDir(), 'data')
-  await restoreBackup(await copyOf('backup'), data)
-  return data
-}
-
-async function listening(created: Promise<Server>): Promise<Server> {
-  const node = await created
-  onTestFinished(() => node.close())
-  await node.listen()
-  return node
-}
-
-/** Starts the node with the options that its data was made with. */
-function shopOn(data: string, create = createServer, port = 0): Promise<Server> {
-  return listening(
-    create({
-      ...{ ...COMMON, port, data, id: 'shop-1' },
-      cluster: { name: 'shops', slots: 64, zone: 'harbour', region: 'north' },
-      events: { replicationFactor: 1, interval: 'P1D' },
-      index: { 'articles/*': ['barcode', 'group'] },
-      unique: { 'users/*': ['email'] },
-    }),
+test.each(
+  COMMITS.flatMap((commit) => [
+    ['directory', commit],
+    ['backup', commit],
+  ]),
+)('a %s of %s opens with all that it held', async (kind, commit) => {
+  const expectedText = (name: string) => expected(name, `${commit}/`)
+  const node = await shopOn(
+    await (kind === 'backup' ? restored(commit) : countingDirectory('data', commit)),
   )
-}
-
-interface History {
-  versions: { data?: unknown }[]
-  additions?: unknown[]
-}
-
-const parsed = (history: string) => JSON.parse(history) as History
-const dataIn = (history: string) => parsed(history).versions.map(({ data }) => data)
-
-/** Finds the one reference to a file within some data. */
-function fileIn(data: unknown): FileReference {
-  return JSON.parse(/\{"\$file"[^}]*\}/.exec(JSON.stringify(data))![0]) as FileReference
-}
-
-async function expectFile(node: Server, path: string, data?: unknown): Promise<void> {
-  const file = fileIn(data ?? (await dataAt(node, path)))
-  expect(sha(await buffer(await node.readFile(path, file))), path).toBe(file.$file)
-}
-
-/** Repeats the addition that the release has counted under the key `sale-17`. */
-async function repeatSale({ url }: Server, path: string, body: string): Promise<void> {
-  const headers = { 'content-type': 'application/add+json', 'idempotency-key': 'sale-17' }
-  expect((await fetch(`${url}/${path}`, { method: 'PATCH', headers, body })).status).toBe(200)
-}
-
-test.each([
-  ['directory', () => copyOf('data')],
-  ['backup', restored],
-])('a %s of d35538e8 opens with all that it held', async (_name, directory) => {
-  const node = await shopOn(await directory())
-  const exported = await unzipped(`${COMMIT}/expected.ndjson.gz`)
-  expect(lines(await textOf(node, 'export'))).toEqual(lines(exported))
+  const exported = await unzipped(`${commit}/expected.ndjson.gz`)
+  expect(lines(await textOf(node, EXPORTS[commit]))).toEqual(lines(exported))
   expect(await textOf(node, 'events')).toBe(await expectedText('-events.ndjson'))
 
   const history = (path: string) => textOf(node, `history/${path}`)
@@ -117,13 +80,21 @@ test.each([
     .toEqual(['feed-1', 'feed-2', 'feed-3'])
 })
 
-test.each(['this release', COMMIT])(
-  'a till of d35538e8 works offline, and delivers its writes once to a node of %s',
-  async (release) => {
+test.each([
+  ['this release', COMMIT],
+  ['this release', 'f2f22282'],
+  [COMMIT, COMMIT],
+])(
+  'a till of d35538e8 works offline, and delivers its writes once to a node of %s on the data of %s',
+  async (release, storedBy) => {
     const create = release === COMMIT ? (await releasedBuild(COMMIT)).createServer : createServer
     const port = await freePort()
     const open = async (by: typeof connect) => {
-      const options = { offline: 'till', directory: await copyOf('till'), keep: ['articles/*'] }
+      const options = {
+        offline: 'till',
+        directory: await countingDirectory('till', COMMIT),
+        keep: ['articles/*'],
+      }
       const till = by(`http://127.0.0.1:${port}`, { WebSocket, ...options })
       onTestFinished(async () => void (await till.close()))
       return till
@@ -135,7 +106,7 @@ test.each(['this release', COMMIT])(
       expect(await hashOfBlob(await first.files.get(path, file))).toBe(file.$file)
     }
 
-    const node = await shopOn(await copyOf('data'), create, port)
+    const node = await shopOn(await countingDirectory('data', storedBy), create, { port })
     for (const opened of [() => first, async () => open((await releasedClient(COMMIT)).connect)]) {
       const till = await opened()
       await expect.poll(() => till.sync.state).toMatchObject({ online: true, pending: 0 })
@@ -158,28 +129,19 @@ test.each(['this release', COMMIT])(
   },
 )
 
-describe('a PostgreSQL dump of d35538e8', () => {
+describe.each(COMMITS)('a PostgreSQL dump of %s', (commit) => {
+  const expectedText = (name: string) => expected(name, `${commit}/`)
   const postgres = withPostgres()
 
-  /** Loads the dump into a new database, and resolves to its address. */
-  async function loaded(database: string): Promise<string> {
-    const { server } = postgres
-    const url = server.url.replace(/postgres$/, database)
-    const dump = server.file('dump.sql', await unzipped(`${COMMIT}/postgres.sql.gz`))
-    await server.run('psql', `--command=CREATE DATABASE ${database}`, server.url)
-    await server.run('psql', '--single-transaction', '--set=ON_ERROR_STOP=1', '-f', dump, url)
-    return url
-  }
-
   test('opens with its store, which a server of that release goes on sharing', async () => {
-    const url = await loaded('store')
+    const url = await loaded(postgres, commit, 'store')
     const serve = (create: typeof createServer, store: typeof postgresStore) =>
       listening(create({ ...COMMON, id: 'office', store: store(url, { leaseMs, timeoutMs }) }))
-    const { createServer: createOld } = await releasedBuild(COMMIT)
-    const old = await serve(createOld, (await releasedPostgres()).postgresStore)
+    const { createServer: createOld } = await releasedBuild(commit)
+    const old = await serve(createOld, (await releasedPostgres(commit)).postgresStore)
     const node = await serve(createServer, postgresStore)
     const exported = await expectedText('-postgres.ndjson')
-    expect(lines(await textOf(node, 'export'))).toEqual(lines(exported))
+    expect(lines(await textOf(node, EXPORTS[commit]))).toEqual(lines(exported))
     expect(dataIn(await textOf(node, 'history/docs/plan'))).toHaveLength(4)
     await expectFile(node, 'reports/1')
     await repeatSale(node, 'counts/shirt', '{"sizes":{"m":-1}}')
@@ -195,7 +157,12 @@ describe('a PostgreSQL dump of d35538e8', () => {
 
   test('opens with its registry, whose jobs go on from their checkpoints', async () => {
     const cluster = new PacedEnv().cluster({
-      ...{ name: 'feeds', slots: 64, leaseMs: 4000, registry: await loaded('registry') },
+      ...{
+        name: 'feeds',
+        slots: 64,
+        leaseMs: 4000,
+        registry: await loaded(postgres, commit, 'registry'),
+      },
       probe: { fetch: () => Promise.resolve({ status: 200 }) },
     })
     onTestFinished(() => cluster.destroy())

@@ -14,6 +14,7 @@ for (const file of [
   'af1b43ed/surface.json',
   'd35538e8/surface.json',
   '26987e77/surface.json',
+  'f2f22282/surface.json',
 ]) {
   const offered = JSON.parse(read(`test/released/${file}`)) as typeof surface
   for (const [kind, names] of Object.entries(offered))

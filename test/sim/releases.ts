@@ -24,6 +24,7 @@ const EXPORTS: Readonly<Record<(typeof RELEASES)[number], string>> = {
   af1b43ed: 'export { State }',
   d35538e8: '',
   '26987e77': '',
+  f2f22282: '',
 }
 
 /** The options of the office, and of its shops that run this version. */

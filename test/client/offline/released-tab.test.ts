@@ -7,11 +7,17 @@ import { releasedClient } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { NOWHERE } from './tablet.ts'
 
-test.each(['0.3.0', 'this version'])(
-  'what a tab of %s stores offline is shown and delivered by a tab of the other, and erased by it',
-  async (writes) => {
-    const builds = [await releasedClient('26987e77'), current]
-    const [writer, sender] = writes === '0.3.0' ? builds : builds.reverse()
+test.each(
+  ['26987e77', 'f2f22282'].flatMap((old) => [
+    [old, 'this version'],
+    ['this version', old],
+  ]),
+)(
+  'what a tab of %s stores offline is shown and delivered by a tab of %s, and erased by it',
+  async (...names) => {
+    const [writer, sender] = await Promise.all(
+      names.map(async (name) => (name === 'this version' ? current : releasedClient(name))),
+    )
     const engines = new Map<string, MemoryEngine>()
     const storage = async (name: string) =>
       engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
