@@ -114,9 +114,6 @@ export const checkpointKey = (peer: string, key: string) =>
   `${KIND.checkpoint}${peer} ${escapePath(key)}`
 export const acknowledgementKey = (peer: string, key: string) =>
   `${KIND.acknowledgement}${peer} ${escapePath(key)}`
-/** The prefix of notes that no backup holds: they would give away hashes and keys, and bring back removed people. */
-export const SECRET_NOTES = 'secret/'
-
 export const noteKey = (name: string) => KIND.note + escapePath(name)
 export const horizonKey = (key: string) => KIND.horizon + escapePath(key)
 export const withheldKey = (path: string) => KIND.withheld + escapePath(path)

@@ -1,9 +1,11 @@
 import { test } from 'vitest'
 import { tokenFileSchema } from '../../src/server/tokens/schema.ts'
+import { recordRows } from './records.ts'
 import {
   commandsPage,
   configSchema,
   expectGenerated,
+  markdownTable,
   optionsPage,
   routesPage,
 } from './reference.ts'
@@ -22,3 +24,9 @@ test('the page of commands is that of the command line', async () =>
 
 test('the page of routes is that of the OpenAPI operations', () =>
   expectGenerated('docs/reference/routes.md', routesPage()))
+
+test('the table of metadata records is that of their declarations', () =>
+  expectGenerated(
+    'src/store/README.md',
+    markdownTable(['Name', 'Contents', 'Backup and restore', 'Used in'], recordRows()),
+  ))

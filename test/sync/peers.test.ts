@@ -1,5 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
+import { RECORD } from '../../src/store/records.ts'
 import { Commits, MAX_WAITING_OF_CALLER } from '../../src/sync/commits/commits.ts'
 import { LagSurvey } from '../../src/sync/peers/lag.ts'
 import { Traffic } from '../../src/sync/peers/traffic.ts'
@@ -246,8 +247,8 @@ test('a node does not report its own address as unreached, and links there once 
 
 test('a value that is set while its map loads is not replaced by the stored one', async () => {
   const { store } = (await alone()).node
-  await new DurableMap(store, 'map/', text).save('a', 'stored')
-  const map = new DurableMap(store, 'map/', text)
+  await new DurableMap(store, RECORD.trial, text).save('a', 'stored')
+  const map = new DurableMap(store, RECORD.trial, text)
   await Promise.all([map.load(), Promise.resolve(map.set('a', 'newer'))])
   expect(map.get('a')).toBe('newer')
 })

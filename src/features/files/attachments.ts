@@ -2,6 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
 import { covers, matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Annotation } from '../../store/store.ts'
 import type { Bearer, FileContext } from './context.ts'
 import { damagedName, type Fact, queriesOf } from './ledger.ts'
@@ -194,7 +195,7 @@ export class Attachments {
   /** Offers all files again if a leader is new, has lost data, or takes other keys. */
   async oweAll(leader: string, standing: string): Promise<void> {
     const { ledger, goesUp } = this.#context
-    const name = `files/leader/${leader}`
+    const name = `${RECORD.files}leader/${leader}`
     if ((await ledger.text(name)) === standing) return
     for (const kind of ['attachment', 'claim'] as const) {
       await ledger.walk(kind, (facts) =>

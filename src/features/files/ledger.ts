@@ -4,6 +4,7 @@ import type { Query, QueryOptions } from '../../core/query/query.ts'
 import { scopeOf } from '../../core/query/right.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { serial } from '../../core/serial.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Note, Store } from '../../store/store.ts'
 
 /**
@@ -62,7 +63,7 @@ export function damagedName(file: string): string {
 const OPEN: readonly Kind[] = ['claim', 'owed', 'wanted']
 
 /** A note that changes with each save. A store without it has never seen a file. */
-const REVISION = 'files/revision'
+const REVISION = `${RECORD.files}revision`
 
 /** The time after which a long job lets uploads and downloads have a turn. */
 const TURN_MS = 20
@@ -99,7 +100,7 @@ export class Ledger {
   }
 
   nameOf({ kind, file, path = '', owner = '' }: Fact): string {
-    return `files/${kind}/${file}/${this.#env.hash(`${path}\n${owner}`).slice(0, 32)}`
+    return `${RECORD.files}${kind}/${file}/${this.#env.hash(`${path}\n${owner}`).slice(0, 32)}`
   }
 
   get hasClaims(): boolean {
@@ -122,7 +123,7 @@ export class Ledger {
 
   /** Lists the facts of a kind about the files whose hashes begin with `prefix`. */
   async list(kind: Kind, prefix: string): Promise<Fact[]> {
-    const notes = await this.#store.notes(`files/${kind}/${prefix}`)
+    const notes = await this.#store.notes(`${RECORD.files}${kind}/${prefix}`)
     return notes.map(({ value }) => JSON.parse(readText(unpack(value), 'fact')) as Fact)
   }
 

@@ -1,9 +1,7 @@
 import { type Env, NS_PER_MS } from '../../core/env.ts'
-import { SECRET_NOTES } from '../../store/layout.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { notedBelow, noteOf } from './notes.ts'
-
-const NOTES = `${SECRET_NOTES}people/failures/`
 
 /** The wrong passwords in a row after which a name must wait: a second at first, and twice as long each time. */
 const FREE_FAILURES = 5
@@ -60,7 +58,7 @@ export class Guesses {
   }
 
   async load(): Promise<void> {
-    this.#people = await notedBelow<Failures>(this.#store, NOTES)
+    this.#people = await notedBelow<Failures>(this.#store, RECORD.signInFailures)
   }
 
   /** The names that are locked. @param passwordOf returns a person's present {@link guessTarget} */
@@ -93,12 +91,12 @@ export class Guesses {
     const failures = { count, lastMs: this.#nowMs(), of: this.#env.hash(password ?? '') }
     if (password === undefined) return remember(this.#unknown, this.#env.hash(name), failures)
     this.#people.set(name, failures)
-    await this.#store.saveNotes([noteOf(NOTES + name, failures)], 'any server')
+    await this.#store.saveNotes([noteOf(RECORD.signInFailures + name, failures)], 'any server')
   }
 
   async succeeded({ name }: Guess): Promise<void> {
     if (this.#people.delete(name))
-      await this.#store.saveNotes([{ name: NOTES + name }], 'any server')
+      await this.#store.saveNotes([{ name: RECORD.signInFailures + name }], 'any server')
   }
 
   #failuresOf({ name, password }: Guess): Failures | undefined {

@@ -1,14 +1,13 @@
 import { NS_PER_MS } from '../../core/env.ts'
 import { serial } from '../../core/serial.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
+import { RECORD } from '../../store/records.ts'
 import type { SyncContext } from '../../sync/link/context.ts'
 import type { Link } from '../../sync/link/link.ts'
 import { type FeatureMessage, type PeopleOffer, supports } from '../../sync/protocol/messages.ts'
 import type { SyncExtension } from '../../sync/sync.ts'
 import { notedBelow, noteOf } from './notes.ts'
 import type { Parts, Recipient } from './places.ts'
-
-const NOTES = 'people/follower/'
 
 /** A part goes in one frame, also at three bytes a character. That is room for about 25,000 people. */
 const MAX_PART_CHARACTERS = 5_000_000
@@ -85,7 +84,7 @@ export class Handout implements SyncExtension {
 
   /** The followers as last saved, by whichever server of the store has the links. */
   async savedFollowers(): Promise<FollowerList[]> {
-    return this.#describe(await notedBelow<Follower>(this.#context.store, NOTES))
+    return this.#describe(await notedBelow<Follower>(this.#context.store, RECORD.userListFollower))
   }
 
   #describe(followers: ReadonlyMap<string, Follower> = new Map()): FollowerList[] {
@@ -114,7 +113,11 @@ export class Handout implements SyncExtension {
 
   load(): Promise<Map<string, Follower>> {
     return this.#inTurn(
-      async () => (this.#followers ??= await notedBelow<Follower>(this.#context.store, NOTES)),
+      async () =>
+        (this.#followers ??= await notedBelow(
+          this.#context.store,
+          RECORD.userListFollower,
+        )),
     )
   }
 
@@ -155,7 +158,9 @@ export class Handout implements SyncExtension {
     const { admitted, store } = this.#context
     const followers = await this.load()
     const quit = [...admitted].flatMap(([node, link]) =>
-      link.open && !this.#askers.has(link) && followers.delete(node) ? { name: NOTES + node } : [],
+      link.open && !this.#askers.has(link) && followers.delete(node)
+        ? { name: RECORD.userListFollower + node }
+        : [],
     )
     if (quit.length > 0) await store.saveNotes(quit)
     await this.#save([...this.#askers.keys()])
@@ -197,7 +202,7 @@ export class Handout implements SyncExtension {
       const { nodeId } = link.peer!
       const follower = this.#followers!.get(nodeId)!
       if (this.#askers.get(link)!.wants) this.#touch(follower, link.wire.silentMs)
-      return noteOf(NOTES + nodeId, follower)
+      return noteOf(RECORD.userListFollower + nodeId, follower)
     })
     if (notes.length > 0) await this.#context.store.saveNotes(notes).catch(this.#host.failed)
   }

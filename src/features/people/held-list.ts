@@ -1,13 +1,8 @@
 import type { Env } from '../../core/env.ts'
 import { serial } from '../../core/serial.ts'
-import { SECRET_NOTES } from '../../store/layout.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { noted, noteOf } from './notes.ts'
-
-const LIST = `${SECRET_NOTES}people/list`
-
-/** A small note beside the list, which the other servers of a shared store can poll. */
-const VERSION = `${SECRET_NOTES}people/version`
 
 interface Version {
   readonly digest: string
@@ -43,9 +38,9 @@ export class HeldList {
    */
   load(): Promise<void> {
     return this.#inTurn(async () => {
-      const version = await noted<Version>(this.#store, VERSION)
+      const version = await noted<Version>(this.#store, RECORD.userListVersion)
       if (version?.digest !== this.#savedDigest) {
-        const text = version && (await noted<string>(this.#store, LIST))
+        const text = version && (await noted<string>(this.#store, RECORD.userList))
         if (text === undefined) return void (this.#savedDigest = '')
         this.#apply(text)
         this.#appliedDigest = this.#savedDigest = this.#hash(text)
@@ -60,7 +55,10 @@ export class HeldList {
       this.#apply(text)
       const digest = (this.#appliedDigest = this.#hash(text))
       this.asOfMs = asOfMs
-      await this.#store.saveNotes([noteOf(LIST, text), noteOf(VERSION, { digest, asOfMs })])
+      await this.#store.saveNotes([
+        noteOf(RECORD.userList, text),
+        noteOf(RECORD.userListVersion, { digest, asOfMs }),
+      ])
       this.#savedDigest = digest
     })
   }
@@ -70,7 +68,8 @@ export class HeldList {
     this.asOfMs = asOfMs
     return this.#inTurn(async () => {
       const { digest } = this
-      if (digest !== '') await this.#store.saveNotes([noteOf(VERSION, { digest, asOfMs })])
+      if (digest !== '')
+        await this.#store.saveNotes([noteOf(RECORD.userListVersion, { digest, asOfMs })])
     })
   }
 }

@@ -2,6 +2,7 @@ import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.
 import { untilDone } from '../../core/once.ts'
 import { stampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Change, SequencedEntry } from '../../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
 import { isForGo } from './protocol/wire.ts'
@@ -49,7 +50,7 @@ export class Activity {
 
   constructor(key: PivotKey) {
     this.#key = key
-    this.#noteName = `pivot/activity/${key.path}`
+    this.#noteName = RECORD.pivotActivity + key.path
   }
 
   /**

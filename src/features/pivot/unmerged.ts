@@ -4,6 +4,7 @@ import type { Entry } from '../../core/entry.ts'
 import { countedKeys, versionIn } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
 import { readNote } from '../../store/reading.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Change, Store } from '../../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
 
@@ -22,8 +23,6 @@ export interface UnmergedParts {
   warn(error: unknown): void
 }
 
-const NOTES = 'pivot/unmerged/'
-
 /** Warns of counts and merges under keys that travel by the pivot protocol, which carries only whole values. */
 export class Unmerged {
   readonly #parts: UnmergedParts
@@ -37,7 +36,7 @@ export class Unmerged {
 
   async open(): Promise<void> {
     for (const key of this.#parts.keys) {
-      const note = await readNote(key.store, NOTES + key.path)
+      const note = await readNote(key.store, RECORD.pivotUnmerged + key.path)
       if (note !== undefined) this.#paths.set(key, readText(unpack(note), 'path'))
     }
   }
@@ -49,7 +48,7 @@ export class Unmerged {
       const first = changes.find(({ entry }) => this.#needsMerging(key, entry))
       if (first === undefined) continue
       this.#paths.set(key, first.entry.path)
-      const note = { name: NOTES + key.path, value: pack(first.entry.path) }
+      const note = { name: RECORD.pivotUnmerged + key.path, value: pack(first.entry.path) }
       store.saveNotes([note]).catch((error: unknown) => this.#parts.warn(error))
       this.log()
     }

@@ -1,3 +1,4 @@
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { DurableMap } from '../../sync/protocol/records.ts'
 import { readReceipts, type Receipt, receiptTuples } from './receipt-codec.ts'
@@ -5,7 +6,7 @@ import { readReceipts, type Receipt, receiptTuples } from './receipt-codec.ts'
 /** The stored receipts (reports on applied settings) of this node and its peers, by node id. */
 export class Receipts extends DurableMap<readonly Receipt[]> {
   constructor(store: Store) {
-    super(store, 'applied/', { write: receiptTuples, read: readReceipts })
+    super(store, RECORD.receipts, { write: receiptTuples, read: readReceipts })
   }
 
   of(nodeId: string): readonly Receipt[] {

@@ -1,6 +1,7 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import type { SyncContext } from '../../sync/link/context.ts'
 import { DurableMap, json } from '../../sync/protocol/records.ts'
@@ -32,7 +33,7 @@ export class Trials {
     this.#store = store
     this.#env = env
     this.#receipts = receipts
-    this.#plans = new DurableMap(store, 'trial/', json())
+    this.#plans = new DurableMap(store, RECORD.trial, json())
   }
 
   load(): Promise<void> {

@@ -4,13 +4,11 @@ import type { Entry } from '../../core/entry.ts'
 import { type CancelTimer, type Env, randomId, throwLater } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Note, Store, Writer } from '../../store/store.ts'
 
 /** The most entries of an import that are merged in one commit. */
 export const PART_ENTRIES = 2000
-
-/** The name prefix of saved parts: `import <id> <number>`. Part 0 is saved last, and serves as the commit record. */
-const NOTE = 'import '
 
 /** The pause between two checks of a shared store for abandoned imports. */
 export const WATCH_MS = 30_000
@@ -65,7 +63,7 @@ export class Imports {
     if (entries.length <= PART_ENTRIES || !this.#store.available) {
       return (await this.#store.merge(entries, { peer: '', by })).changed
     }
-    const id = NOTE + randomId(this.#env)
+    const id = RECORD.importPart + randomId(this.#env)
     const parts = new Map<string, readonly Entry[]>()
     for (let at = 0; at < entries.length; at += PART_ENTRIES) {
       parts.set(`${id} ${parts.size}`, entries.slice(at, at + PART_ENTRIES))
@@ -89,11 +87,14 @@ export class Imports {
 
   async #saved(): Promise<Map<string, Parts>> {
     const all = new Map<string, Parts>()
-    await new TimeSlice(this.#env).each(await this.#store.notes(NOTE), ({ name, value }) => {
-      const id = name.slice(0, name.lastIndexOf(' '))
-      const entries = readTuple(unpack(value), 'import').map(readEntry)
-      all.set(id, (all.get(id) ?? new Map<string, readonly Entry[]>()).set(name, entries))
-    })
+    const parts = await this.#store.notes(RECORD.importPart)
+await new TimeSlice(this.#env).each(parts,
+      ({ name, value }) => {
+        const id = name.slice(0, name.lastIndexOf(' '))
+        const entries = readTuple(unpack(value), 'import').map(readEntry)
+        all.set(id, (all.get(id) ?? new Map<string, readonly Entry[]>()).set(name, entries))
+      },
+    )
     return all
   }
 

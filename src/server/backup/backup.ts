@@ -6,6 +6,7 @@ import { crc32, createGzip } from 'node:zlib'
 import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { PRIVATE_FILE } from '../../core/mode.ts'
 import { writeInSteps } from '../../runtime/large-file.ts'
+import { RECORD } from '../../store/records.ts'
 import type { BackupPart } from '../feature.ts'
 import { machineEnv } from '../machine/env.ts'
 import { backupBytes } from '../../store/disk/backup.ts'
@@ -21,7 +22,7 @@ import type { StoreEngine } from '../../store/store-engine.ts'
 import { AttachedFiles, type FaultyFile } from '../../store/backup/attached.ts'
 import { type BackupPiece, backupPieces } from '../../store/backup/reader.ts'
 import { assertVacant, directoryOf, partsOf, STORE, STORES } from '../../store/backup/directory.ts'
-import { EMPTY_START_NOTE, isReported } from '../../sync/recover/empty-start.ts'
+import { isReported } from '../../sync/recover/empty-start.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
 
 /** The contents of `backup.json`. */
@@ -226,7 +227,7 @@ class Tally {
     this.#damaged.push(...missing.map((key) => (part === STORE && pathOfHeldKey(key)) || key))
     for (const [key, value] of items) {
       if (part === STORE && key === IDENTITY_KEY) this.#identity = unpackIdentity(value)
-      if (part === STORE && key === noteKey(EMPTY_START_NOTE)) this.#beganEmpty = isReported(value)
+      if (part === STORE && key === noteKey(RECORD.emptyStart)) this.#beganEmpty = isReported(value)
       if (part === STORE) this.#files.record(key, value)
       if (part === FILES) this.#addPiece(key, value)
     }

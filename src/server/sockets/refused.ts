@@ -6,6 +6,7 @@ import { MAX_DEVICE_IDS, MAX_REPORT_TEXT, type RefusalReport } from '../../core/
 import { serial } from '../../core/serial.ts'
 import { CLIENT_ID } from '../../state/writes/client-write.ts'
 import { readNote } from '../../store/reading.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { mayConditionally, type Principal } from '../access/access.ts'
 import { greetedRights } from './devices.ts'
@@ -22,8 +23,6 @@ const MAX_STORED = 10_000
 
 /** The interval at which a server reads the reports that other servers of its store have saved. */
 const REFRESH_MS = 10_000
-
-const NOTES = 'refused/'
 
 /** The errors that a patch of a missing entry gets, depending on what its writer may read. */
 const OF_MISSING_ENTRY = /^SKERRY_(NOT_FOUND|FORBIDDEN|UNAUTHENTICATED|PATCH_INVALID)$/
@@ -140,7 +139,7 @@ export class RefusedWrites {
   }
 
   async #load(): Promise<void> {
-    const reports = (await this.#store.notes(NOTES)).map(
+    const reports = (await this.#store.notes(RECORD.refused)).map(
       ({ value }) => JSON.parse(unpack(value) as string) as RefusedOnClient,
     )
     this.#stored = new Map(reports.map((report) => [report.device!, report]))
@@ -150,7 +149,7 @@ export class RefusedWrites {
   async #save(devices: readonly string[], report?: RefusedOnClient): Promise<void> {
     const notes = []
     for (const device of devices) {
-      const name = NOTES + device
+      const name = RECORD.refused + device
       const json = device === report?.device ? JSON.stringify(report) : undefined
       // Another server of the store may have saved the last report.
       const before = await readNote(this.#store, name)

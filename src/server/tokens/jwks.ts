@@ -11,6 +11,7 @@ import { unescape } from 'node:querystring'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { exchange } from '../../runtime/http.ts'
 import { isProxyEnabled, proxyRemark } from '../../runtime/proxy.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Logger } from '../log.ts'
 import { serial } from '../../core/serial.ts'
 import { readNote } from '../../store/reading.ts'
@@ -28,9 +29,6 @@ const REFRESH_MS = 60_000
 
 /** The least time between two fetches that tokens ask for. Anybody can send a token that names an unknown key. */
 const PAUSE_MS = 1000
-
-/** The name of the store's note with the last fetched keys. */
-const NOTE = 'jwks'
 
 /** A JWKS fetched from a URL. While the URL is unreachable, the last fetched keys stay valid, also after a restart. */
 export class RemoteKeys {
@@ -81,7 +79,7 @@ export class RemoteKeys {
 
   /** Loads the keys that were last fetched from the same address, and saves later ones in the store. */
   async keepIn(store: Store): Promise<void> {
-    const note = await readNote(store, NOTE)
+    const note = await readNote(store, RECORD.jwks)
     if (note !== undefined) {
       this.#savedText = new TextDecoder().decode(note)
       const { url, jwks } = JSON.parse(this.#savedText) as { url: string; jwks: JSONWebKeySet }
@@ -144,7 +142,7 @@ export class RemoteKeys {
     const text = this.#text
     if (!this.#store || text === undefined || text === this.#savedText || this.#closed) return
     try {
-      await this.#store.saveNotes([{ name: NOTE, value: Buffer.from(text) }], 'any server')
+      await this.#store.saveNotes([{ name: RECORD.jwks, value: Buffer.from(text) }], 'any server')
       this.#savedText = text
     } catch (error) {
       this.#logger.warn({ err: error }, 'the keys of tokens were not saved for the next start')

@@ -11,6 +11,7 @@ import {
   type Stamped,
 } from '../../core/members/members.ts'
 import { assertPattern, isGlob } from '../../core/path.ts'
+import { RECORD } from '../../store/records.ts'
 import type { HistoryPage, Note } from '../../store/store.ts'
 import type { StateOptions } from '../options.ts'
 import { HistoryRetention } from '../rules/history-retention.ts'
@@ -217,7 +218,7 @@ export class HistoryReader {
   }
 
   #noteOf(path: string): string {
-    return `additions cleared ${this.#hash(path)}`
+    return RECORD.additionsCleared + this.#hash(path)
   }
 
   #isMerged(shown: Entry): boolean {

@@ -1,12 +1,12 @@
 import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
 import type { RevertRun } from '../../core/members/members.ts'
 import { stampKey } from '../../store/layout.ts'
+import { RECORD } from '../../store/records.ts'
 import type { StateOptions } from '../options.ts'
 
 // Stores the periods that this node has reverted. A revert leaves no trace at a path whose mistake is overwritten, so a
 // revert of that later write would otherwise bring the mistake back.
 
-const PREFIX = 'reverted/'
 const MAX_RUNS = 1000
 
 export interface StoredRun extends RevertRun {
@@ -19,7 +19,7 @@ export interface StoredRun extends RevertRun {
 
 /** Reads the runs, oldest first. */
 export async function loadRuns(store: StateOptions['store']): Promise<StoredRun[]> {
-  return ((await store.notes?.(PREFIX)) ?? []).map(({ value }) => {
+  return ((await store.notes?.(RECORD.reverted)) ?? []).map(({ value }) => {
     const [pattern, since, until, by, beganAt, endedAt, upTo, hasRefusals, isInterrupted] =
       readTuple(unpack(value), 'revert')
     return {
@@ -60,5 +60,5 @@ export async function saveRun(
 }
 
 function nameOf({ beganAt }: StoredRun): string {
-  return PREFIX + stampKey(beganAt)
+  return RECORD.reverted + stampKey(beganAt)
 }

@@ -3,11 +3,12 @@ import type { HistoryBreak } from '../../core/members/members.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
 import type { EngineOp } from '../engine.ts'
 import { noteKey } from '../layout.ts'
+import { RECORD } from '../records.ts'
 import type { HistoryRules } from './policy.ts'
 
 // Records when the history of each path was kept. Without that, an entry that was deleted and written again looks new.
 
-export const COVERAGE_KEY = noteKey('history coverage')
+export const COVERAGE_KEY = noteKey(RECORD.historyCoverage)
 
 /** Older breaks than these count for all paths. */
 const MAX_BREAKS = 100

@@ -3,13 +3,14 @@ import type { Entry } from '../../core/entry.ts'
 import { type EntryChange, foldIn, recountedMembers } from '../../core/members/members.ts'
 import type { EngineOp } from '../engine.ts'
 import { noteKey } from '../layout.ts'
+import { RECORD } from '../records.ts'
 import { horizonAt, idOf } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
 
 // A full ledger folds rows that are not behind the horizon yet. The node that accepted them keeps them beside the entry,
 // for a stocktake that may still arrive. Each fold is a note that never changes, and one more note lists them.
 
-const LIST_KEY = noteKey('folds')
+const LIST_KEY = noteKey(RECORD.folds)
 
 /** Bounds on the folds of all entries together. The oldest go first. */
 const MAX_FOLDS = 4096
@@ -79,5 +80,5 @@ async function readList(context: GroupContext): Promise<Listed[]> {
 }
 
 function keyOf(number: number): string {
-  return noteKey(`fold ${number}`)
+  return noteKey(RECORD.fold + number)
 }

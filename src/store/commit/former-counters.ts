@@ -3,6 +3,7 @@ import type { Entry, Hash } from '../../core/entry.ts'
 import { counterKeys, versionIn, wholeStamp } from '../../core/members/members.ts'
 import type { EngineOp } from '../engine.ts'
 import { noteKey } from '../layout.ts'
+import { RECORD } from '../records.ts'
 import type { Change, Store } from '../store.ts'
 
 // A write of a whole entry leaves no trace of its counters, but an import must not undo a stocktake that was made so.
@@ -69,5 +70,5 @@ function fieldOf({ path }: Entry, key: string): string {
 
 function slotOf(field: string, hash: Hash): { name: string; id: string } {
   const id = hash(field).slice(0, 16)
-  return { name: `counter ${id.slice(0, SLOT_DIGITS)}`, id }
+  return { name: RECORD.formerCounter + id.slice(0, SLOT_DIGITS), id }
 }

@@ -11,6 +11,7 @@ import {
 } from '../../core/members/members.ts'
 import type { Write } from '../entry-store.ts'
 import { noteKey } from '../layout.ts'
+import { RECORD } from '../records.ts'
 import { horizonAt, keyId } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
 import type { Staging } from './staging.ts'
@@ -170,7 +171,7 @@ export class IdempotencyKeys {
 }
 
 function bucketOf(id: bigint): string {
-  return noteKey(`idempotency ${id & (BUCKETS - 1n)}`)
+  return noteKey(`${RECORD.idempotency}${id & (BUCKETS - 1n)}`)
 }
 
 function packUses(uses: readonly Use[]): Uint8Array {

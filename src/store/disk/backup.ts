@@ -1,11 +1,12 @@
 import { type Packable, pack } from '../../core/codec.ts'
 import { crc32 as portableCrc32 } from '../../core/crc32.ts'
 import { EVERYTHING } from '../../core/path.ts'
+import { SECRET_PREFIX } from '../records.ts'
 import { type Crc32, withChecksum } from './checksum.ts'
 import type { Engine, EngineItem } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { itemOf } from '../items.ts'
-import { noteKey, prefixRange, SECRET_NOTES } from '../layout.ts'
+import { noteKey, prefixRange } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
 // A backup is a snapshot of an engine, in frames: a big-endian length of four bytes, a checksum, and a MessagePack tuple of
@@ -14,7 +15,7 @@ import type { StoreEngine } from '../store-engine.ts'
 
 const FRAME_BYTES = 256 * 1024
 
-const SECRET_KEYS = noteKey(SECRET_NOTES)
+const SECRET_KEYS = noteKey(SECRET_PREFIX)
 
 export const LENGTH_BYTES = 4
 

@@ -4,6 +4,7 @@ import type { HybridClock } from '../../core/hlc.ts'
 import type { Engine } from '../engine.ts'
 import type { Group } from '../commit/group.ts'
 import { noteKey } from '../layout.ts'
+import { RECORD } from '../records.ts'
 import type { Delivered, Delivery } from '../store.ts'
 import { lastStampOf, Losses, lossesKey } from './losses.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
@@ -105,13 +106,13 @@ function outboxesOf(deliveries: readonly Delivery[]): string[] {
 }
 
 function markKey(origin: string): string {
-  return noteKey(`delivered ${origin}`)
+  return noteKey(RECORD.delivered + origin)
 }
 
 function spansKey(outbox: string): string {
-  return noteKey(`settled ${outbox}`)
+  return noteKey(RECORD.settled + outbox)
 }
 
 function restampedKey(outbox: string): string {
-  return noteKey(`restamped ${outbox}`)
+  return noteKey(RECORD.restamped + outbox)
 }

@@ -2,6 +2,7 @@ import { pack, readStamp, readTuple, unpack } from '../../core/codec.ts'
 import type { Group } from '../commit/group.ts'
 import type { Engine } from '../engine.ts'
 import { noteKey } from '../layout.ts'
+import { RECORD } from '../records.ts'
 import type { Delivered, Delivery } from '../store.ts'
 
 type Outcome = Delivered['outcome']
@@ -93,5 +94,5 @@ export function outcomeOfAll(parts: readonly Delivered[]): Outcome {
 }
 
 export function lossesKey(outbox: string): string {
-  return noteKey(`lost ${outbox}`)
+  return noteKey(RECORD.lost + outbox)
 }

@@ -1,9 +1,7 @@
 import { pack, readCount, readTuple, unpack } from '../../core/codec.ts'
 import { NS_PER_MS } from '../../core/env.ts'
+import { RECORD } from '../records.ts'
 import type { Store } from '../store.ts'
-
-const FOLLOWED_NOTE = 'feed followed'
-const ARRIVALS_NOTE = 'feed arrivals'
 
 /** The number of times that the sequence number is noted while a tombstone waits: hourly for a day. */
 const STEPS = 24
@@ -17,11 +15,11 @@ type Arrival = readonly [seq: number, timeMs: number]
 /** Makes tombstones wait for followers from now on. Until then, nobody has a cursor that could miss one. */
 export async function markFollowed(store: Store): Promise<void> {
   if (!(await isFollowed(store)))
-    await store.saveNotes([{ name: FOLLOWED_NOTE, value: pack(true) }], 'any server')
+    await store.saveNotes([{ name: RECORD.feedFollowed, value: pack(true) }], 'any server')
 }
 
 async function isFollowed(store: Store): Promise<boolean> {
-  return (await store.notes(FOLLOWED_NOTE)).length > 0
+  return (await store.notes(RECORD.feedFollowed)).length > 0
 }
 
 /**
@@ -66,7 +64,9 @@ export class FeedRetention {
         past.findLastIndex((each) => this.#isOver(each)),
       ),
     )
-    await store.saveNotes([{ name: ARRIVALS_NOTE, value: pack([...needed, [store.seq, nowMs]]) }])
+    await store.saveNotes([
+      { name: RECORD.feedArrivals, value: pack([...needed, [store.seq, nowMs]]) },
+    ])
   }
 
   #isOver([, timeMs]: Arrival): boolean {
@@ -78,7 +78,7 @@ export class FeedRetention {
   }
 
   async #arrivals(): Promise<Arrival[]> {
-    const [note] = await this.#store.notes(ARRIVALS_NOTE)
+    const [note] = await this.#store.notes(RECORD.feedArrivals)
     return readTuple(note ? unpack(note.value) : [], 'arrivals').map((arrival) => {
       const [seq, timeMs] = readTuple(arrival, 'arrival')
       return [readCount(seq, 'sequence'), readCount(timeMs, 'time')]

@@ -1,13 +1,11 @@
 import { pack } from '../../core/codec.ts'
 import { untilDone } from '../../core/once.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Leadership } from '../leader/leadership.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Dialer } from '../link/dialer.ts'
 import type { Field } from '../protocol/fields.ts'
 import { DurableMap } from '../protocol/records.ts'
-
-/** The name of the stored flag that marks the first sync as complete. */
-const SYNCED = 'synced'
 
 /** Encodes the id of the node that answered at an address. Older releases stored no id, which reads as ''. */
 const FOUND_NODE: Field<string> = {
@@ -32,7 +30,7 @@ export class Addresses {
   constructor(context: SyncContext, leadership: Leadership) {
     this.#context = context
     this.#leadership = leadership
-    this.#nodesByAddress = new DurableMap(context.store, 'reached/', FOUND_NODE)
+    this.#nodesByAddress = new DurableMap(context.store, RECORD.reached, FOUND_NODE)
   }
 
   add(dialer: Dialer): void {
@@ -132,11 +130,11 @@ export class Addresses {
   async hasSynced(): Promise<boolean> {
     const { store, admitted } = this.#context
     if (this.#hasSynced || this.linked.length === 0) return true
-    if ((await store.notes(SYNCED)).length === 0) {
+    if ((await store.notes(RECORD.synced)).length === 0) {
       const follows = this.linked.some(({ leads }) => leads)
       const links = [...admitted.values()].filter(({ leads, open }) => open && (leads || !follows))
       if (!links.some(({ session }) => session!.unrepaired.length === 0)) return false
-      await store.saveNotes([{ name: SYNCED, value: pack(true) }])
+      await store.saveNotes([{ name: RECORD.synced, value: pack(true) }])
     }
     this.#hasSynced = true
     return true

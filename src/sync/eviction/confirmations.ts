@@ -5,6 +5,7 @@ import { untilDone } from '../../core/once.ts'
 import { matches } from '../../core/path.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { withheldVersions } from '../../store/reading.ts'
+import { RECORD } from '../../store/records.ts'
 import type { EvictedRange } from '../../store/replication.ts'
 import type { Store } from '../../store/store.ts'
 import type { SyncContext } from '../link/context.ts'
@@ -27,9 +28,6 @@ import {
   type NamedVersion,
 } from '../protocol/messages.ts'
 import { DurableMap, readDecodedNote } from '../protocol/records.ts'
-
-/** The prefix of the notes that hold a backup's time, for each follower that has not linked since its restore. */
-const RESTORED = 'restored to/'
 
 /** The evidence that this node has gone back to a time before entries that a follower has evicted. */
 export interface EvictedGap {
@@ -87,7 +85,7 @@ export async function noteRestore(
   peers: readonly string[],
   takenMs: number,
 ): Promise<void> {
-  const times = new DurableMap(store, RESTORED, stamp)
+  const times = new DurableMap(store, RECORD.backupTime, stamp)
   await times.load()
   const added = peers.filter((peer) => !times.has(peer))
   if (added.length > 0) await times.write(added.map((peer) => [peer, BigInt(takenMs) * NS_PER_MS]))
@@ -104,8 +102,8 @@ export class Confirmations {
   constructor(context: SyncContext, hasFiles: (entry: Entry) => Promise<boolean>) {
     this.#context = context
     this.#hasFiles = hasFiles
-    this.#gaps = new DurableMap(context.store, 'lacks evicted/', NOTED)
-    this.#moves = new DurableMap(context.store, 'evicted elsewhere/', MOVE)
+    this.#gaps = new DurableMap(context.store, RECORD.lacksEvicted, NOTED)
+    this.#moves = new DurableMap(context.store, RECORD.evictedElsewhere, MOVE)
   }
 
   readonly load = untilDone(async () => {
@@ -156,7 +154,7 @@ export class Confirmations {
    */
   async checkRestore(peer: string, ranges: readonly EvictedRange[]): Promise<boolean> {
     const { store } = this.#context
-    const taken = await readDecodedNote(store, RESTORED + peer, stamp)
+    const taken = await readDecodedNote(store, RECORD.backupTime + peer, stamp)
     if (taken === undefined) return false
     await this.load()
     const later = ranges.find((range) => !range.isForeign && range.stamp > taken)
@@ -165,7 +163,7 @@ export class Confirmations {
       const gap = { path: later.glob, stamp: later.stamp, others: [] }
       await this.#gaps.save(peer, { ...gap, isAccepted: false, isInferred: true })
     }
-    await store.saveNotes([{ name: RESTORED + peer }])
+    await store.saveNotes([{ name: RECORD.backupTime + peer }])
     return isNew
   }
 

@@ -5,6 +5,7 @@ import { messageOf, skerryError } from '../../core/errors.ts'
 import { untilDone } from '../../core/once.ts'
 import { intersect, matches } from '../../core/path.ts'
 import { serial } from '../../core/serial.ts'
+import { RECORD } from '../../store/records.ts'
 import type { SequencedEntry } from '../../store/store.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
@@ -32,7 +33,6 @@ const MAX_RECHECK_MS = 86_400_000
 
 /** The number of evicted versions that are remembered for each glob, and named to the leader on each link. */
 const WITNESSES = 8
-const WITNESS_PREFIX = 'evicted/'
 const VERSIONS = list(evictedVersion)
 
 /** The state of eviction under one glob. */
@@ -108,8 +108,8 @@ export class LocalEvictor {
       return link !== undefined && host.isToLeader(link)
     })
     this.#rules = Array.from(host.ages, ([glob, ageMs]) => ({ glob, ageMs, evicted: 0 }))
-    this.#times = new DurableMap(context.store, 'acknowledged/', ACK_TIMES)
-    this.#witnesses = new DurableMap(context.store, WITNESS_PREFIX, VERSIONS)
+    this.#times = new DurableMap(context.store, RECORD.ackTimes, ACK_TIMES)
+    this.#witnesses = new DurableMap(context.store, RECORD.lastEvicted, VERSIONS)
     const wantedMs = Math.min(...host.ages.values()) / 20
     this.#intervalMs = Math.max(INTERVAL_MS.least, Math.min(INTERVAL_MS.most, wantedMs))
   }
@@ -313,7 +313,7 @@ export class LocalEvictor {
     // A restore first loses what the leader got last: the newest entry, or one that it had lacked until now.
     const newest = all.reduce((one, other) => (other.stamp > one.stamp ? other : one))
     const witnesses = [...new Set([newest, ...all.slice(1 - WITNESSES)])]
-    const note = { name: WITNESS_PREFIX + name, value: pack(VERSIONS.write(witnesses)) }
+    const note = { name: RECORD.lastEvicted + name, value: pack(VERSIONS.write(witnesses)) }
     const ranges = this.ranges.raise([{ glob: rule.glob, stamp: newest.stamp }])
     this.ranges.announce(link.session!)
     rule.evicted += await this.#context.store.evict!(entries, [note, ranges])

@@ -1,11 +1,10 @@
 import { untilDone } from '../../core/once.ts'
 import { pack } from '../../core/codec.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { flag, list, record, stamp, text, texts } from '../protocol/fields.ts'
 import type { Relocation } from '../protocol/messages.ts'
 import { readDecodedNote } from '../protocol/records.ts'
-
-const NOTE = 'leader'
 
 const MAX_ANNOUNCED = 8
 
@@ -49,12 +48,12 @@ export class LeaderAddresses {
   }
 
   readonly load = untilDone(async () => {
-    const saved = await readDecodedNote(this.#store, NOTE, SAVED)
+    const saved = await readDecodedNote(this.#store, RECORD.leader, SAVED)
     if (saved === undefined) return
     const isSame = JSON.stringify(saved.configured) === JSON.stringify(this.#saved.configured)
     if (isSame) this.#saved = saved
     // Delete the note, or it would apply again if the old options returned.
-    else await this.#store.saveNotes([{ name: NOTE }])
+    else await this.#store.saveNotes([{ name: RECORD.leader }])
   })
 
   get urls(): readonly string[] {
@@ -104,7 +103,7 @@ export class LeaderAddresses {
   }
 
   async #save(saved: SavedAddresses): Promise<void> {
-    await this.#store.saveNotes([{ name: NOTE, value: pack(SAVED.write(saved)) }])
+    await this.#store.saveNotes([{ name: RECORD.leader, value: pack(SAVED.write(saved)) }])
     this.#saved = saved
   }
 }

@@ -1,14 +1,11 @@
 import { untilDone } from '../../core/once.ts'
 import { pack, unpack } from '../../core/codec.ts'
 import { NS_PER_MS } from '../../core/env.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import type { KnownPeer } from '../peers/known.ts'
 import { FORMATS } from '../protocol/frame.ts'
 import type { Relocation, RelocationAnswer } from '../protocol/messages.ts'
-
-const NOTE = 'relocation'
-
-const ANSWERS = `${NOTE}/`
 
 /** A follower's response after its leader has announced a new address. */
 export interface FollowerStatus {
@@ -46,9 +43,14 @@ export class Announcement {
   }
 
   readonly load = untilDone(async () => {
-    for (const { name, value } of await this.#store.notes(NOTE)) {
-      if (name === NOTE) this.current = { kind: 'relocation', ...MOVE.read(unpack(value), name) }
-      else this.#answers.set(name.slice(ANSWERS.length), ANSWER.read(unpack(value), name))
+    for (const { name, value } of await this.#store.notes(RECORD.relocation)) {
+      if (name === RECORD.relocation)
+        this.current = { kind: 'relocation', ...MOVE.read(unpack(value), name) }
+      else
+        this.#answers.set(
+          name.slice(RECORD.relocationAnswer.length),
+          ANSWER.read(unpack(value), name),
+        )
     }
   })
 
@@ -57,8 +59,10 @@ export class Announcement {
     await this.load()
     const stamp = this.#store.time()
     const value = pack(MOVE.write({ stamp, url, node }))
-    const gone = [...this.#answers.keys()].map((id) => ({ name: `${ANSWERS}${id}` }))
-    await this.#store.saveNotes([...gone, { name: NOTE, value }])
+    const gone = [...this.#answers.keys()].map((id) => ({
+      name: `${RECORD.relocationAnswer}${id}`,
+    }))
+    await this.#store.saveNotes([...gone, { name: RECORD.relocation, value }])
     this.#answers.clear()
     this.current = { kind: 'relocation', stamp, url, node }
     return this.current
@@ -71,7 +75,7 @@ export class Announcement {
     if (stamp !== this.current?.stamp) return false
     if (before?.stamp === stamp && before.refusal === refusal) return false
     const value = pack(ANSWER.write({ stamp, refusal }))
-    await this.#store.saveNotes([{ name: `${ANSWERS}${nodeId}`, value }])
+    await this.#store.saveNotes([{ name: `${RECORD.relocationAnswer}${nodeId}`, value }])
     this.#answers.set(nodeId, { stamp, refusal })
     return true
   }

@@ -1,13 +1,13 @@
 import { pack } from '../../core/codec.ts'
 import { untilDone } from '../../core/once.ts'
 import { covers, intersect } from '../../core/path.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Note, Store } from '../../store/store.ts'
 import { cutoff, list } from '../protocol/fields.ts'
 import { type Cutoff, supports } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import { readDecodedNote } from '../protocol/records.ts'
 
-const NOTE = 'evicted up to'
 const CUTOFFS = list(cutoff)
 
 interface RangesLink extends Peering {
@@ -34,7 +34,7 @@ export class EvictedRanges {
   }
 
   readonly load = untilDone(async () => {
-    this.raise((await readDecodedNote(this.#store, NOTE, CUTOFFS)) ?? [])
+    this.raise((await readDecodedNote(this.#store, RECORD.evictedRanges, CUTOFFS)) ?? [])
   })
 
   /** Extends the ranges in memory. Returns the note to save before the entries are gone, or in the same commit. */
@@ -43,6 +43,10 @@ export class EvictedRanges {
       if (stamp > (this.#stamps.get(glob) ?? 0n)) this.#stamps.set(glob, stamp)
     return this.#note
   }
+
+  save(cutoffs: readonly Cutoff[]): Promise<void> {
+return this.#store.saveNotes([this.raise(cutoffs)])
+}
 
   /** Lists the ranges in which this node's writes go over the link to a leader. */
   sentOn({ sharing, peer }: Peering): Cutoff[] {
@@ -87,7 +91,7 @@ export class EvictedRanges {
   }
 
   get #note(): Note {
-    return { name: NOTE, value: pack(CUTOFFS.write(this.cutoffs)) }
+    return { name: RECORD.evictedRanges, value: pack(CUTOFFS.write(this.cutoffs)) }
   }
 
   get cutoffs(): Cutoff[] {

@@ -1,5 +1,6 @@
 import { untilDone } from '../../core/once.ts'
 import { intersect } from '../../core/path.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Cutoff, EvictedRange } from '../../store/replication.ts'
 import type { Store } from '../../store/store.ts'
 import { cutoff, list } from '../protocol/fields.ts'
@@ -18,7 +19,7 @@ export class FollowerRanges {
   readonly #ranges: DurableMap<readonly Cutoff[]>
 
   constructor(store: Store) {
-    this.#ranges = new DurableMap(store, 'evicted by/', list(cutoff))
+    this.#ranges = new DurableMap(store, RECORD.followerRanges, list(cutoff))
   }
 
   readonly load = untilDone(() => this.#ranges.load())

@@ -1,6 +1,7 @@
 import { pack, unpack } from '../../core/codec.ts'
 import { skerryError } from '../../core/errors.ts'
 import { readNote } from '../../store/reading.ts'
+import { RECORD } from '../../store/records.ts'
 import { isOwnEpoch } from '../protocol/epochs.ts'
 import type { Resume } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
@@ -68,5 +69,5 @@ export class PushedKeyRecovery {
 }
 
 function noteName(leader: string): string {
-  return `recovering ${leader}`
+  return RECORD.refill + leader
 }

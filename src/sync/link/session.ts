@@ -330,7 +330,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (recovering !== undefined) await recovering
     // The old entries that a new machine does not fetch are as good as evicted.
     if (this.cutoffs !== undefined && supports(this.peer, 'evict'))
-      await store.saveNotes([this.host.evictedRanges.raise(this.cutoffs)])
+      await this.host.evictedRanges.save(this.cutoffs)
     this.host.evictedRanges.announce(this)
     const mirroring = this.mirror.begin()
     if (mirroring !== undefined) await mirroring

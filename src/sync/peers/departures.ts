@@ -1,10 +1,8 @@
 import { pack } from '../../core/codec.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { nullable, record, stamp, text } from '../protocol/fields.ts'
 import { DurableMap, readDecodedNote } from '../protocol/records.ts'
-
-/** Storage key for the last time that any peer was connected. After a crash, it serves as the disconnect time. */
-const LINKED_UNTIL = 'linked-until'
 
 /** The last known state of a peer, recorded when its connection ended. */
 export interface Departure {
@@ -30,17 +28,17 @@ export class Departures extends DurableMap<Departure> {
   readonly #store: Store
 
   constructor(store: Store) {
-    super(store, 'left/', DEPARTURE)
+    super(store, RECORD.departure, DEPARTURE)
     this.#store = store
   }
 
   noteLinked(now: bigint): Promise<void> {
-    return this.#store.saveNotes([{ name: LINKED_UNTIL, value: pack([now]) }])
+    return this.#store.saveNotes([{ name: RECORD.linkedUntil, value: pack([now]) }])
   }
 
   /** Records an end time for the peer connections that were still open when this node last stopped or crashed. */
   async endAll(peers: readonly { nodeId: string; since: bigint }[]): Promise<void> {
-    const note = await readDecodedNote(this.#store, LINKED_UNTIL, record({ until: stamp }))
+    const note = await readDecodedNote(this.#store, RECORD.linkedUntil, record({ until: stamp }))
     if (note === undefined) return
     for (const { nodeId, since } of peers) {
       const ended = this.get(nodeId)?.ended

@@ -1,6 +1,7 @@
 import { untilDone } from '../../core/once.ts'
 import { skerryError } from '../../core/errors.ts'
 import { EVERYTHING, isNarrow, matches, sharedKeys } from '../../core/path.ts'
+import { RECORD } from '../../store/records.ts'
 import type { CollectionRule } from '../../store/replication.ts'
 import type { Store } from '../../store/store.ts'
 import { flag, nullable, record, stamp, text, texts } from '../protocol/fields.ts'
@@ -9,8 +10,6 @@ import { DurableMap } from '../protocol/records.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
 const MAX_KNOWN_PEERS = 1000
-
-const PREFIX = 'peer/'
 
 /** The stored record of a peer, or of any other node that an operator has removed from the fleet. */
 export interface KnownPeer {
@@ -63,9 +62,12 @@ export class KnownPeers {
   constructor(store: Store, keys: readonly string[]) {
     this.#store = store
     this.#keys = keys
-    this.#peers = new DurableMap<KnownPeer>(store, PREFIX, {
+    this.#peers = new DurableMap<KnownPeer>(store, RECORD.peer, {
       write: PEER.write,
-      read: (value, name) => ({ nodeId: name.slice(PREFIX.length), ...PEER.read(value, name) }),
+      read: (value, name) => ({
+        nodeId: name.slice(RECORD.peer.length),
+        ...PEER.read(value, name),
+      }),
     })
   }
 
@@ -73,7 +75,7 @@ export class KnownPeers {
 
   /** Looks into the store itself, since another server may have written there. */
   async isAnyStored(): Promise<boolean> {
-    return (await this.#store.notes(PREFIX)).length > 0
+    return (await this.#store.notes(RECORD.peer)).length > 0
   }
 
   get all(): readonly KnownPeer[] {

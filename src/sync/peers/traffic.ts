@@ -1,6 +1,7 @@
 import { type Entry, sizeOf } from '../../core/entry.ts'
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import type { Message } from '../protocol/messages.ts'
 import { DurableMap, json } from '../protocol/records.ts'
@@ -46,7 +47,7 @@ export class Traffic {
   readonly #unsaved = new Set<string>()
 
   constructor(store: Store, env: Env) {
-    this.#accounts = new DurableMap(store, 'traffic/', json())
+    this.#accounts = new DurableMap(store, RECORD.traffic, json())
     this.#env = env
   }
 

@@ -1,15 +1,16 @@
 import { pack, unpack } from '../../core/codec.ts'
 import { readNote } from '../../store/reading.ts'
+import type { RecordName } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { type Field, text } from './fields.ts'
 
 /** A map persisted in a store. Each value is saved as a metadata record, named by a prefix plus the map key. */
 export class DurableMap<T> extends Map<string, T> {
   readonly #store: Store
-  readonly #prefix: string
+  readonly #prefix: RecordName
   readonly #field: Field<T>
 
-  constructor(store: Store, prefix: string, field: Field<T>) {
+  constructor(store: Store, prefix: RecordName, field: Field<T>) {
     super()
     this.#store = store
     this.#prefix = prefix

@@ -1,4 +1,5 @@
 import { untilDone } from '../../core/once.ts'
+import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import type { KnownPeers } from '../peers/known.ts'
 import { stamp } from '../protocol/fields.ts'
@@ -12,7 +13,7 @@ export class AwaitedPeers {
 
   constructor(store: Store, known: KnownPeers) {
     this.#known = known
-    this.#lastLinks = new DurableMap(store, 'linked before restore/', stamp)
+    this.#lastLinks = new DurableMap(store, RECORD.linkedBeforeRestore, stamp)
   }
 
   readonly load = untilDone(() => this.#lastLinks.load())

@@ -2,11 +2,10 @@ import { NS_PER_MS } from '../../core/env.ts'
 import { pack, unpack } from '../../core/codec.ts'
 import { untilDone } from '../../core/once.ts'
 import { readNote } from '../../store/reading.ts'
+import { RECORD } from '../../store/records.ts'
 import { HIGH_WATERMARK, type Store } from '../../store/store.ts'
 import { count, flag, record, text } from '../protocol/fields.ts'
 import { FOLLOWS, type Hello } from '../protocol/messages.ts'
-
-export const EMPTY_START_NOTE = 'began empty'
 
 /** The evidence that a node has started without the data that it once had. */
 export interface BeganEmpty {
@@ -22,7 +21,7 @@ const NOTED = record<Noted>({ peer: text, noticedMs: count, isAccepted: flag })
 
 /** True if the note, as a backup has it, stands for an empty start that no operator has accepted. */
 export function isReported(note: Uint8Array): boolean {
-  return !NOTED.read(unpack(note), EMPTY_START_NOTE).isAccepted
+  return !NOTED.read(unpack(note), RECORD.emptyStart).isAccepted
 }
 
 /**
@@ -40,8 +39,8 @@ export class EmptyStart {
   }
 
   readonly load = untilDone(async () => {
-    const note = await readNote(this.#store, EMPTY_START_NOTE)
-    this.#noted = note && NOTED.read(unpack(note), EMPTY_START_NOTE)
+    const note = await readNote(this.#store, RECORD.emptyStart)
+    this.#noted = note && NOTED.read(unpack(note), RECORD.emptyStart)
   })
 
   /** Undefined unless an empty start was noticed, and not accepted since. */
@@ -73,7 +72,7 @@ export class EmptyStart {
   }
 
   async #save(noted: Noted): Promise<void> {
-    await this.#store.saveNotes([{ name: EMPTY_START_NOTE, value: pack(NOTED.write(noted)) }])
+    await this.#store.saveNotes([{ name: RECORD.emptyStart, value: pack(NOTED.write(noted)) }])
     this.#noted = noted
   }
 }

@@ -3,6 +3,7 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import { intersect, matches } from '../../core/path.ts'
+import { RECORD } from '../../store/records.ts'
 import type {
   Beaten,
   HashedEntry,
@@ -20,9 +21,6 @@ import { followsLeader, isOwnWrite, removalOf, replacementOf } from './pulled.ts
 
 /** The most paths that are remembered for a key. Once the leader has these, a repair finds the next. */
 const MAX_REMEMBERED = 10_000
-
-/** The start of the name of each mirrored key's note. */
-const NOTES = 'mirror/'
 
 export interface MirrorLink extends Peering {
   readonly handover: Handover
@@ -257,7 +255,7 @@ export class Mirror {
     const { store, peer, env } = this.#link
     if (isMirrored) this.#mirrored.add(key)
     else this.#mirrored.delete(key)
-    const name = `${NOTES}${env.hash(key).slice(0, 32)}`
+    const name = `${RECORD.mirror}${env.hash(key).slice(0, 32)}`
     await store.saveNotes([{ name, ...(isMirrored && { value: pack([key, peer.epoch]) }) }])
   }
 }
@@ -269,7 +267,7 @@ export async function endMirrors(store: Store, key: string): Promise<void> {
 }
 
 async function mirrorNotes(store: Store) {
-  return (await store.notes(NOTES)).map(({ name, value }) => {
+  return (await store.notes(RECORD.mirror)).map(({ name, value }) => {
     const [key, epoch] = unpack(value) as [string, string]
     return { name, key, epoch }
   })

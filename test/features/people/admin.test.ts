@@ -2,11 +2,11 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { createServer } from '../../../src/index.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
+import { RECORD } from '../../../src/store/records.ts'
 import { run } from '../../cli/in-process.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
 import { noteOf } from '../../../src/features/people/notes.ts'
-import { SECRET_NOTES } from '../../../src/store/layout.ts'
 import {
   admitted,
   bearer,
@@ -130,7 +130,7 @@ test.each(['API', 'command'])(
     const options = { memory: false, data: await directory() }
     const earlier = await runningNode({ id: 'depot', ...options })
     const failures = { count: 100, lastMs: 0, of: machineEnv.hash(ada.password) }
-    await earlier.store.saveNotes([noteOf(`${SECRET_NOTES}people/failures/ada`, failures)])
+    await earlier.store.saveNotes([noteOf(`${RECORD.signInFailures}ada`, failures)])
     await earlier.close()
     const { shop } = await shopOf(office, 'depot', options)
     expect((await trySignIn(shop, 'ada')).status).toBe(423)

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../../src/core/entry.ts'
 import { diagnoseSync } from '../../../src/sync/findings.ts'
+import { undeclaredIn } from '../../repo/records.ts'
 import { disk, remove } from '../absence.ts'
 import { type LoopNode, put } from '../loop.ts'
 import { OUTCOMES, type Pattern } from './outcomes.ts'
@@ -100,5 +101,6 @@ describe.each(Object.keys(OUTCOMES) as (keyof typeof OUTCOMES)[])('%s', (event) 
     const kinds = new Set(findings.map(({ kind }) => kind).filter((kind) => kind !== 'withheld'))
     expect(follower.sync.status().links).toMatchObject([{ open: true, unrepaired: [] }])
     expect([contents, ...kinds].join(', ')).toBe(OUTCOMES[event][pattern])
+    for (const { store } of nodes) expect(await undeclaredIn(store)).toEqual([])
   })
 })

@@ -7,6 +7,7 @@ import type { Links } from '../../../server/links/links.ts'
 import { withoutBrackets } from '../../../server/options/addresses.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
 import { idOf, type TokenFile } from '../../../server/tokens/schema.ts'
+import { RECORD } from '../../../store/records.ts'
 import { type FollowerList, Handout } from '../handout.ts'
 import { HeldList } from '../held-list.ts'
 import { noted, noteOf } from '../notes.ts'
@@ -21,9 +22,6 @@ const SAVE_INTERVAL_MS = 600_000
 
 /** The interval at which the servers of a shared store read the notes of the one that has the links. */
 const POLL_INTERVAL_MS = 1000
-
-/** The note with the digest of the token file of the server that has the links. */
-const FILE_NOTE = 'people/file'
 
 /** Keeps the people of a node in step with its leader, its followers, and the other servers of its store. */
 export class Lists {
@@ -145,13 +143,14 @@ export class Lists {
   /** Shared stores don't announce notes, so each server reads them. */
   async #poll(): Promise<void> {
     const { store } = this.#context
-    const differs = ((await noted<string>(store, FILE_NOTE)) ?? '') !== this.#fileDigest
+    const differs =
+      ((await noted<string>(store, RECORD.tokenFileDigest)) ?? '') !== this.#fileDigest
     const { running } = this.#links!
     this.fileDiffers = differs && !running
     if (!running) return this.load()
     await this.revision.sync()
     await this.#handout!.load()
-    if (differs) await store.saveNotes([noteOf(FILE_NOTE, this.#fileDigest)])
+    if (differs) await store.saveNotes([noteOf(RECORD.tokenFileDigest, this.#fileDigest)])
   }
 }
 

@@ -3,12 +3,10 @@ import { listed } from '../../../core/fleet/words.ts'
 import { serial } from '../../../core/serial.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import { type Logger, warnOperator } from '../../../server/log.ts'
-import { SECRET_NOTES } from '../../../store/layout.ts'
 import { feedPages } from '../../../store/reading.ts'
+import { RECORD } from '../../../store/records.ts'
 import type { Store } from '../../../store/store.ts'
 import { noted, noteOf } from '../notes.ts'
-
-const NOTE = `${SECRET_NOTES}people/ids`
 
 const MAX_REMOVED_IDS = 10_000
 
@@ -88,11 +86,11 @@ export class Removals {
   }
 
   async #known(): Promise<KnownIds> {
-    return (await noted<KnownIds>(this.#store, NOTE)) ?? { current: [], removed: [] }
+    return (await noted<KnownIds>(this.#store, RECORD.userIds)) ?? { current: [], removed: [] }
   }
 
   async #save(known: KnownIds): Promise<void> {
     const removed = known.removed.slice(-MAX_REMOVED_IDS)
-    await this.#store.saveNotes([noteOf(NOTE, { ...known, removed })], 'any server')
+    await this.#store.saveNotes([noteOf(RECORD.userIds, { ...known, removed })], 'any server')
   }
 }

@@ -1,5 +1,6 @@
 import { serial } from '../../../core/serial.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
+import { RECORD } from '../../../store/records.ts'
 import type { Store } from '../../../store/store.ts'
 import { noted, noteOf } from '../notes.ts'
 
@@ -38,7 +39,7 @@ export class Revision {
     this.#highest = Math.max(this.#highest, this.#ofFile)
     return this.#inTurn(async () => {
       // A backup may be restored under another id, with another token file.
-      const name = `people/revision/${this.#store.nodeId}`
+      const name = RECORD.tokenFileRevision + this.#store.nodeId
       const stored = (await noted<number>(this.#store, name)) ?? 0
       if (stored < this.#highest)
         return this.#store.saveNotes([noteOf(name, this.#highest)], 'any server')

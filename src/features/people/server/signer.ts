@@ -8,12 +8,10 @@ import type { NodeContext } from '../../../server/feature.ts'
 import { Holder } from '../../../server/tokens/rights.ts'
 import type { Person } from '../../../server/tokens/tokens.ts'
 import { VerifiedTokens } from '../../../server/tokens/verified.ts'
-import { SECRET_NOTES } from '../../../store/layout.ts'
+import { RECORD } from '../../../store/records.ts'
 import { noted, notedBelow, noteOf } from '../notes.ts'
 import type { People } from './people.ts'
 import type { IssuedToken } from './route.ts'
-
-const KEYS = `${SECRET_NOTES}people/key/`
 
 /** Tokens of identity providers are never signed with a shared key, so the algorithm tells the two kinds apart. */
 const ALGORITHM = 'HS256'
@@ -51,7 +49,8 @@ export class Signer {
     const { store } = this.#context
     const read = async (): Promise<void> => {
       await store.catchUp?.()
-      for (const [id, key] of await notedBelow<string>(store, KEYS)) this.#keys.set(id, key)
+      for (const [id, key] of await notedBelow<string>(store, RECORD.signingKey))
+        this.#keys.set(id, key)
     }
     return (this.#loading ??= read().finally(() => (this.#loading = undefined)))
   }
@@ -101,8 +100,8 @@ export class Signer {
   /** Saves a key that the store lacks: a new one, or one that a restore of a shared store has taken away. */
   async #save(kid: string): Promise<void> {
     const { store } = this.#context
-    if ((await noted<string>(store, KEYS + kid)) !== undefined) return
-    await store.saveNotes([noteOf(KEYS + kid, this.#keys.get(kid))], 'any server')
+    if ((await noted<string>(store, RECORD.signingKey + kid)) !== undefined) return
+    await store.saveNotes([noteOf(RECORD.signingKey + kid, this.#keys.get(kid))], 'any server')
   }
 
   #keyOf(kid: string, passwordHash: string): Uint8Array {

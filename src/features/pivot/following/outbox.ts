@@ -4,6 +4,7 @@ import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError } from '../../../core/errors.ts'
 import { isSameJson } from '../../../core/json.ts'
 import { isWaiting, wholeStamp } from '../../../core/members/members.ts'
+import { RECORD } from '../../../store/records.ts'
 import type { SequencedEntry } from '../../../store/store.ts'
 import { matches } from '../../../core/path.ts'
 import type { PivotKey } from '../protocol/keys.ts'
@@ -89,8 +90,8 @@ export class Outbox {
   constructor(host: OutboxHost, key: PivotKey) {
     this.#host = host
     this.#key = key
-    this.#notePrefix = `pivot/undeliverable/${host.leader} ${key.path} `
-    this.#cursorNote = `pivot/cursor/${host.leader} ${key.path}`
+    this.#notePrefix = `${RECORD.pivotUndeliverable}${host.leader} ${key.path} `
+    this.#cursorNote = `${RECORD.pivotCursor}${host.leader} ${key.path}`
   }
 
   async open(): Promise<void> {

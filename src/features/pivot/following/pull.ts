@@ -2,6 +2,7 @@ import { pack, readCount, readStamp, readTuple, unpack } from '../../../core/cod
 import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
 import type { Env } from '../../../core/env.ts'
 import { isSameJson } from '../../../core/json.ts'
+import { RECORD } from '../../../store/records.ts'
 import type { SequencedEntry } from '../../../store/store.ts'
 import { judgeAbsence, type PullRecord, type Verdict } from './absence.ts'
 import { mergeEntries } from '../protocol/collect.ts'
@@ -68,7 +69,7 @@ export class Puller {
   constructor(options: PullerOptions) {
     this.#options = options
     this.#resends = new Resends(options.env)
-    this.#noteName = `pivot/pull/${options.leader} ${options.key.path}`
+    this.#noteName = `${RECORD.pivotPull}${options.leader} ${options.key.path}`
   }
 
   async open(): Promise<void> {

@@ -3,6 +3,7 @@ import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
 import { type Env, NS_PER_MS } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { matches } from '../../../core/path.ts'
+import { RECORD } from '../../../store/records.ts'
 import type { Change, Note, Store } from '../../../store/store.ts'
 import { readNote } from '../../../store/reading.ts'
 
@@ -16,8 +17,6 @@ export interface RemovedEntry {
 }
 
 export type Decision = 'release' | 'drop'
-
-const PREFIX = 'pivot/removed/'
 
 const BATCH = 500
 
@@ -40,7 +39,7 @@ export class RemovedEntries {
 
   /** Loads the saved copies of deleted entries. The caller must already be passing each commit to {@link follow}. */
   async open(): Promise<void> {
-    for (const { name, value } of await this.#store.notes(PREFIX)) {
+    for (const { name, value } of await this.#store.notes(RECORD.pivotRemoved)) {
       const { entry, isWithheld } = read(value)
       if (await this.#isInEffect(entry)) this.#note(entry, isWithheld)
       else await this.#store.saveNotes([{ name }])
@@ -54,7 +53,7 @@ export class RemovedEntries {
       const stamp = this.#stamps.get(entry.path)
       if (stamp === undefined || stampOf(entry) === stamp) continue
       this.#forget(entry.path)
-      dropped.push({ name: PREFIX + entry.path })
+      dropped.push({ name: RECORD.pivotRemoved + entry.path })
     }
     // If this fails, the next prune drops the copies.
     if (dropped.length > 0) this.#store.saveNotes(dropped).catch(() => undefined)
@@ -74,9 +73,9 @@ export class RemovedEntries {
 
   async list(pattern = '**', limit = Infinity): Promise<RemovedEntry[]> {
     const found: RemovedEntry[] = []
-    for (const { name, value } of await this.#store.notes(PREFIX)) {
+    for (const { name, value } of await this.#store.notes(RECORD.pivotRemoved)) {
       if (found.length >= limit) break
-      if (!matches(pattern, name.slice(PREFIX.length))) continue
+      if (!matches(pattern, name.slice(RECORD.pivotRemoved.length))) continue
       const removed = read(value)
       if (this.#stamps.has(removed.entry.path)) found.push(removed)
     }
@@ -101,7 +100,7 @@ export class RemovedEntries {
       data?.length ?? 0,
     )
     this.#forget(path)
-    await this.#store.saveNotes([{ name: PREFIX + path }])
+    await this.#store.saveNotes([{ name: RECORD.pivotRemoved + path }])
     return written!.entry!
   }
 
@@ -126,7 +125,7 @@ export class RemovedEntries {
   async prune(): Promise<void> {
     const oldest = this.#env.now() - BigInt(this.#keepMs) * NS_PER_MS
     const dropped: Note[] = []
-    for (const { name, value } of await this.#store.notes(PREFIX)) {
+    for (const { name, value } of await this.#store.notes(RECORD.pivotRemoved)) {
       const { entry, removedAt, isWithheld } = read(value)
       if ((isWithheld || removedAt >= oldest) && this.#stamps.has(entry.path)) continue
       this.#forget(entry.path)
@@ -148,7 +147,7 @@ export class RemovedEntries {
   }
 
   async #copyAt(path: string): Promise<Entry | undefined> {
-    const note = await readNote(this.#store, PREFIX + path)
+    const note = await readNote(this.#store, RECORD.pivotRemoved + path)
     return note !== undefined && this.#stamps.has(path) ? read(note).entry : undefined
   }
 
@@ -160,7 +159,10 @@ export class RemovedEntries {
 }
 
 function noteOf(entry: Entry, at: bigint, isWithheld: boolean): Note {
-  return { name: PREFIX + entry.path, value: pack([at, entryTuple(entry), isWithheld]) }
+  return {
+    name: RECORD.pivotRemoved + entry.path,
+    value: pack([at, entryTuple(entry), isWithheld]),
+  }
 }
 
 function read(value: Uint8Array): RemovedEntry {

@@ -1,18 +1,10 @@
 import { pack, readText, readTuple, unpack } from '../../../core/codec.ts'
 import { covers } from '../../../core/path.ts'
+import { RECORD } from '../../../store/records.ts'
 import type { Change, Store } from '../../../store/store.ts'
 import { peerName } from '../protocol/address.ts'
 import { readNote } from '../../../store/reading.ts'
 import { serial } from '../../../core/serial.ts'
-
-/** Prefix of the metadata records that hold each registered follower's permissions. */
-const NOTES = 'pivot/registrar/'
-
-/**
- * The name of a stored flag that marks when this node began to record the permissions of followers. Followers
- * registered by an earlier release have no record, and keep full permissions.
- */
-const RECORDING_MARKER = 'pivot/registrars'
 
 /** Prefix of the names of peers that use the pivot protocol. */
 const PIVOT_PEER = peerName('')
@@ -46,32 +38,35 @@ export class Registrars {
    */
   async load(registered: readonly string[]): Promise<void> {
     const { store } = this.#options
-    for (const { name, value } of await store.notes(NOTES)) {
+    for (const { name, value } of await store.notes(RECORD.pivotRegistrar)) {
       const [keys] = readTuple(unpack(value), 'registrar')
       const read = keys === null ? undefined : readTuple(keys, 'keys')
       this.#rights.set(
-        name.slice(NOTES.length),
+        name.slice(RECORD.pivotRegistrar.length),
         read?.map((key) => readText(key, 'key')),
       )
     }
-    const isRecording = (await readNote(store, RECORDING_MARKER)) !== undefined
+    const isRecording = (await readNote(store, RECORD.pivotRecordsRegistrars)) !== undefined
     const unrecorded = registered.filter((path) => !this.#rights.has(path))
     // A node that leads no key grants all rights anyway, so it can safely restore records lost in a crash.
     if (isRecording && (this.#options.keys.length > 0 || unrecorded.length === 0)) return
-    const notes = unrecorded.map((path) => ({ name: NOTES + path, value: pack([null]) }))
+    const notes = unrecorded.map((path) => ({
+      name: RECORD.pivotRegistrar + path,
+      value: pack([null]),
+    }))
     for (const path of unrecorded) this.#rights.set(path, undefined)
-    await store.saveNotes([...notes, { name: RECORDING_MARKER, value: pack([1]) }])
+    await store.saveNotes([...notes, { name: RECORD.pivotRecordsRegistrars, value: pack([1]) }])
   }
 
   registered(change: Change): void {
     const { path } = change.entry
     const keys = this.#keysOf(change)
     this.#rights.set(path, keys)
-    this.#save({ name: NOTES + path, value: pack([keys ?? null]) })
+    this.#save({ name: RECORD.pivotRegistrar + path, value: pack([keys ?? null]) })
   }
 
   gone(path: string): void {
-    if (this.#rights.delete(path)) this.#save({ name: NOTES + path })
+    if (this.#rights.delete(path)) this.#save({ name: RECORD.pivotRegistrar + path })
   }
 
   /**

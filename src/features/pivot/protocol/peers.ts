@@ -1,6 +1,7 @@
 import { untilDone } from '../../../core/once.ts'
 import { pack, readStamp, readText, readTuple, unpack } from '../../../core/codec.ts'
 import { NS_PER_MS } from '../../../core/env.ts'
+import { RECORD } from '../../../store/records.ts'
 import type { CollectionRule } from '../../../store/replication.ts'
 import type { Store } from '../../../store/store.ts'
 import type { UnlinkedPeers } from '../../../sync/peers/unlinked.ts'
@@ -11,8 +12,6 @@ import { serial } from '../../../core/serial.ts'
 
 /** The maximum number of peers tracked individually. All further peers share one anonymous record. */
 export const MAX_PIVOT_PEERS = 1000
-
-const NOTES = 'pivot/peer/'
 
 /** A peer's last contact time is saved at most once in this interval. */
 const CONTACT_NS = 3_600_000n * NS_PER_MS
@@ -151,10 +150,10 @@ export class PivotPeers implements UnlinkedPeers {
   async #put(peer: PivotPeer): Promise<void> {
     const { name, keys, since, answered = [] } = peer
     const evicted = this.#evictable(name)
-    const gone = evicted === undefined ? [] : [{ name: NOTES + evicted }]
+    const gone = evicted === undefined ? [] : [{ name: RECORD.pivotPeer + evicted }]
     await this.#store.saveNotes([
       ...gone,
-      { name: NOTES + name, value: pack([keys, since, answered]) },
+      { name: RECORD.pivotPeer + name, value: pack([keys, since, answered]) },
     ])
     if (evicted !== undefined) this.#peers.delete(evicted)
     this.#peers.set(name, peer)
@@ -167,9 +166,9 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   async #load(): Promise<void> {
-    for (const { name, value } of await this.#store.notes(NOTES)) {
+    for (const { name, value } of await this.#store.notes(RECORD.pivotPeer)) {
       const [keys, since, answered = []] = readTuple(unpack(value), 'pivot peer')
-      const peer = name.slice(NOTES.length)
+      const peer = name.slice(RECORD.pivotPeer.length)
       this.#peers.set(peer, {
         name: peer,
         keys: readTuple(keys, 'keys').map((key) => readText(key, 'key')),

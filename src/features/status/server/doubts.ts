@@ -2,13 +2,11 @@ import { pack, readText, readTuple, unpack } from '../../../core/codec.ts'
 import { doubtfulCounts } from '../../../core/members/members.ts'
 import type { Logger } from '../../../server/log.ts'
 import { readNote } from '../../../store/reading.ts'
+import { RECORD } from '../../../store/records.ts'
 import type { Change, Commit, Store } from '../../../store/store.ts'
 
 /** The most entries that are listed; the most recently changed stay. */
 const MAX_NAMED = 100
-
-/** The note with the listed paths. Without it a restart would end the finding, and leave the count wrong. */
-const NOTE = 'doubts'
 
 /** A count that may be wrong, since writes to it have met beyond the horizon. A stocktake ends that. */
 export interface DoubtfulCount {
@@ -29,8 +27,8 @@ export class Doubts {
 
   /** Looks again at the entries that were listed before the last stop. */
   async load(): Promise<void> {
-    const note = await readNote(this.#store, NOTE)
-    for (const each of note ? readTuple(unpack(note), NOTE) : []) {
+    const note = await readNote(this.#store, RECORD.uncertainCounters)
+    for (const each of note ? readTuple(unpack(note), RECORD.uncertainCounters) : []) {
       const path = readText(each, 'path')
       this.#note(path, await this.#store.read(path))
     }
@@ -48,7 +46,10 @@ export class Doubts {
     for (const [path, after] of latest) isChanged = this.#note(path, after) || isChanged
     if (!isChanged) return
     this.#store
-      .saveNotes([{ name: NOTE, value: pack([...this.#named.keys()]) }], 'any server')
+      .saveNotes(
+        [{ name: RECORD.uncertainCounters, value: pack([...this.#named.keys()]) }],
+        'any server',
+      )
       .catch((err: unknown) => this.#logger.warn({ err }, 'the counts in doubt were not noted'))
   }
 

@@ -1,5 +1,6 @@
 import { pack, readText, unpack } from '../../../../core/codec.ts'
 import { turnEnd } from '../../../../runtime/event-loop.ts'
+import { RECORD } from '../../../../store/records.ts'
 import type { Note, Store } from '../../../../store/store.ts'
 
 /** The number of log records to read or write before yielding to the event loop. */
@@ -22,7 +23,7 @@ export class NoteLog<T> {
 
   constructor(store: NoteStore, name: string) {
     this.#store = store
-    this.#prefix = `journal/${name}/`
+    this.#prefix = `${RECORD.journal}${name}/`
   }
 
   get records(): ReadonlyMap<string, T> {

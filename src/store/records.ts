@@ -1,0 +1,138 @@
+// Declares every metadata record. A name that ends in a slash or a space is a prefix, followed by a key. Names are
+// stored, so they never change. `npm run docs` makes the table in README.md from the comments.
+
+/** A backup has these records, and a restore brings them back. */
+const BACKED_UP = {
+  /** The idempotency keys of recent writes, by bucket. */
+  idempotency: 'idempotency ',
+  /** The list of folds. */
+  folds: 'folds',
+  /** Additions that a full addition log has folded, kept for a late counter reset. */
+  fold: 'fold ',
+  /** Fields whose counters a full overwrite has replaced, by hash slot. */
+  formerCounter: 'counter ',
+  /** The highest timestamp that each offline client has delivered. */
+  delivered: 'delivered ',
+  /** The timestamp ranges of an outbox's completed writes. */
+  settled: 'settled ',
+  /** The first timestamps of an outbox's writes whose clock was corrected. */
+  restamped: 'restamped ',
+  /** The writes of an outbox that lost, so that a second delivery gets the same response. */
+  lost: 'lost ',
+  /** Set once the change feed has had a consumer. */
+  feedFollowed: 'feed followed',
+  /** The arrival times of changes, by which tombstones wait for consumers. */
+  feedArrivals: 'feed arrivals',
+  /** The periods in which history was kept. */
+  historyCoverage: 'history coverage',
+  /** The timestamp up to which a path's additions are hidden from its history. */
+  additionsCleared: 'additions cleared ',
+  /** The periods that this node has reverted. */
+  reverted: 'reverted/',
+
+  /** Each known or forgotten peer, with its shared patterns. */
+  peer: 'peer/',
+  /** The end of each peer's last link, with its last report. */
+  departure: 'left/',
+  /** The last time at which any peer was linked. After a crash, it serves as the disconnect time. */
+  linkedUntil: 'linked-until',
+  /** The bytes exchanged with each peer, by day. */
+  traffic: 'traffic/',
+  /** The node that last answered at each address. */
+  reached: 'reached/',
+  /** Set once the first sync is complete. */
+  synced: 'synced',
+  /** The leader's configured and announced addresses. */
+  leader: 'leader',
+  /** The new address that this node has announced. */
+  relocation: 'relocation',
+  /** Each follower's response to the announced address. */
+  relocationAnswer: 'relocation/',
+  /** The leader's epoch in which a pulled pattern is mirrored. */
+  mirror: 'mirror/',
+  /** For each leader: `true` while pushed entries are fetched back, then the epoch that has them. */
+  refill: 'recovering ',
+  /** The evidence of a start on an empty data directory, and whether an operator has accepted it. */
+  emptyStart: 'began empty',
+  /** The times at which the leader acknowledged the changes under each evicted glob. */
+  ackTimes: 'acknowledged/',
+  /** The last versions that this node has evicted under each glob. */
+  lastEvicted: 'evicted/',
+  /** The timestamp up to which this node has evicted, for each glob. */
+  evictedRanges: 'evicted up to',
+  /** The evicted ranges that each follower has announced. */
+  followerRanges: 'evicted by/',
+  /** The entries that a follower has evicted and this node lacks. */
+  lacksEvicted: 'lacks evicted/',
+  /** The entries that a follower has evicted under another leader. */
+  evictedElsewhere: 'evicted elsewhere/',
+
+  /** Each device's report of its refused writes. */
+  refused: 'refused/',
+  /** The last fetched keys of the identity provider. */
+  jwks: 'jwks',
+  /** The paths with uncertain counters, so that their finding outlasts a restart. */
+  uncertainCounters: 'doubts',
+  /** The parts of an import, by id and number. Part 0 is saved last, and commits them. */
+  importPart: 'import ',
+  /** The dashboard's incidents, conflicts and samples. */
+  journal: 'journal/',
+  /** Uploads, claims, attachments and pending transfers of files. */
+  files: 'files/',
+  /** The settings that each node has applied. */
+  receipts: 'applied/',
+  /** The trial of each setting. */
+  trial: 'trial/',
+  /** The digest of the token file of the server that runs the links. */
+  tokenFileDigest: 'people/file',
+  /** The highest revision of the token file, by node id. */
+  tokenFileRevision: 'people/revision/',
+  /** The version of the user list that each follower has. */
+  userListFollower: 'people/follower/',
+  /** Each peer on the pivot protocol. */
+  pivotPeer: 'pivot/peer/',
+  /** The permissions of the user who registered each pivot follower. */
+  pivotRegistrar: 'pivot/registrar/',
+  /** Set once registrars are recorded. Followers from before that keep full permissions. */
+  pivotRecordsRegistrars: 'pivot/registrars',
+  /** The time of the last change under each pattern. */
+  pivotActivity: 'pivot/activity/',
+  /** The first path under each pattern with a counter or merged fields. */
+  pivotUnmerged: 'pivot/unmerged/',
+  /** The state of the last pull, by leader and pattern. */
+  pivotPull: 'pivot/pull/',
+  /** The position up to which changes are sent, by leader and pattern. */
+  pivotCursor: 'pivot/cursor/',
+  /** The changes that can't be delivered to a leader. */
+  pivotUndeliverable: 'pivot/undeliverable/',
+  /** Copies of entries that were deleted because the leader no longer listed them. */
+  pivotRemoved: 'pivot/removed/',
+} as const
+
+/** A backup has these records too, and a restore adds them for the peers that it finds. */
+const ADDED_BY_RESTORE = {
+  /** The backup's time, for each pushing follower that has not linked since the restore. */
+  backupTime: 'restored to/',
+  /** The time of each peer's last link before the backup. */
+  linkedBeforeRestore: 'linked before restore/',
+} as const
+
+export const SECRET_PREFIX = 'secret/'
+
+/** No backup has these records: they would give away hashes and keys, and bring back removed users. */
+const SECRET = {
+  /** The user list from the leader. */
+  userList: 'secret/people/list',
+  /** The user list's digest and time, which the other servers of a shared store poll. */
+  userListVersion: 'secret/people/version',
+  /** The ids of current and removed users. */
+  userIds: 'secret/people/ids',
+  /** The keys that sign session tokens. */
+  signingKey: 'secret/people/key/',
+  /** The failed sign-ins of each user. */
+  signInFailures: 'secret/people/failures/',
+} as const satisfies Record<string, `${typeof SECRET_PREFIX}${string}`>
+
+export const RECORD = { ...BACKED_UP, ...ADDED_BY_RESTORE, ...SECRET }
+
+export type RecordName = (typeof RECORD)[keyof typeof RECORD]
