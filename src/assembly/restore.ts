@@ -4,6 +4,7 @@ import { chmod, readdir, readFile, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { crc32, createGunzip } from 'node:zlib'
+import { markRestored } from '../sync/recover/restore.ts'
 import { plugins } from './plugins.ts'
 import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../core/errors.ts'
 import { PRIVATE_DIRECTORY } from '../core/mode.ts'
@@ -23,7 +24,6 @@ import {
   MANIFEST_FILE,
   RECORDS_FILE,
 } from '../server/backup/backup.ts'
-import { awaitPeers, mayHaveFollowers, scheduleEvictionCheck } from '../server/backup/followers.ts'
 import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'
 import { lockDirectory } from '../store/sqlite/lock.ts'
 
@@ -110,13 +110,9 @@ async function restoreRecords(
       records += items.length
       progress(records)
     }
-    // A new epoch keeps peers from trusting their old positions in this store.
     const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
-    await store.renewEpoch()
-    await scheduleEvictionCheck(store, Date.parse(taken))
-    await awaitPeers(store)
+    const { hasFollowers } = await markRestored(store, Date.parse(taken))
     for (const plugin of plugins) await plugin.restored?.(engines)
-    const hasFollowers = await mayHaveFollowers(store)
     await store.close()
     return { hasFollowers }
   } finally {

@@ -84,13 +84,12 @@ export class Collector {
   }
 
   async #rule(): Promise<CollectionRule> {
-    const { store, known, unlinked, admitted } = this.#context
+    const { store, metadata, known, unlinked, admitted } = this.#context
     const { tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS, keepTombstones: keepNewest = 0 } =
       this.#options
     const keptAfter = await this.#retention.keptAfter()
-    await known.load()
+    await metadata.load()
     await unlinked.load()
-    await this.#addresses.load()
     const expired = store.time() - BigInt(tombstoneTtlMs) * NS_PER_MS
     const others = { waitFor: unlinked.waitFor(expired), linked: unlinked.any }
     const isOwed = (path: string, seq: number) =>

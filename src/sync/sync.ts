@@ -36,6 +36,7 @@ import { DEFAULT_PARTS_FROM } from './parts/sender.ts'
 import { type KnownPeer, KnownPeers } from './peers/known.ts'
 import { NO_UNLINKED_PEERS } from './peers/unlinked.ts'
 import type { FeatureMessage, Hello, NodeMessage } from './protocol/messages.ts'
+import { Metadata } from './protocol/records.ts'
 import { offerToOthers } from './protocol/sharing.ts'
 import type { Channel } from './protocol/transport.ts'
 import { AwaitedPeers } from './recover/awaited-peers.ts'
@@ -117,10 +118,12 @@ export class Sync {
     this.#keys.forEach(assertKey)
     const { store, env } = options
     this.#epoch = store.epoch
-    this.#known = new KnownPeers(store, this.#keys)
+    const metadata = new Metadata(store)
+    const known = new KnownPeers(store, this.#keys, metadata)
+    this.#known = known
     const emit = (event: SyncEvent) => this.#emit(event)
     const unlinked = options.unlinkedPeers ?? NO_UNLINKED_PEERS
-    const context = { store, env, known: this.#known, unlinked, admitted: this.#admitted, emit }
+    const context = { store, env, metadata, known, unlinked, admitted: this.#admitted, emit }
     this.context = context
     this.fleet = new Fleet(context, options.about, options.diagnoseRegion)
     this.fleet.onForgotten = () => Promise.all(this.#extensions.map(async (one) => one.forgot?.()))
@@ -136,8 +139,8 @@ export class Sync {
     this.#clocks = new PeerClocks(options, emit)
     this.#commits = new Commits(env, (...asked) => this.#isCommittedAt(...asked))
     this.#collector = new Collector(context, this.addresses, options)
-    this.#emptyStart = new EmptyStart(store, options.leader !== undefined)
-    this.#awaitedPeers = new AwaitedPeers(store, this.#known)
+    this.#emptyStart = new EmptyStart(context, options.leader !== undefined)
+    this.#awaitedPeers = new AwaitedPeers(context)
     this.#evictor = new LocalEvictor(context, {
       ages: options.evict ?? new Map(),
       isToLeader: (link) => {
@@ -172,7 +175,7 @@ export class Sync {
       evictor: options.evict?.size ? this.#evictor : undefined,
       maxClockDriftMs: options.maxClockDriftMs,
       evictedRanges: this.#evictor.ranges,
-      followerRanges: new FollowerRanges(store),
+      followerRanges: new FollowerRanges(this.context.metadata),
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
       measured: (link) => this.#correctClock(link),
@@ -299,7 +302,9 @@ export class Sync {
 
   /** True if this node has an address to dial, or its store has ever had a peer. Works before {@link start}. */
   async hasPeers(): Promise<boolean> {
-    return this.addresses.linked.length > 0 || (await this.#known.isAnyStored())
+    return (
+      this.addresses.linked.length > 0 || (await KnownPeers.read(this.context.store)).all.length > 0
+    )
   }
 
   /**
@@ -320,7 +325,7 @@ export class Sync {
    * @throws SKERRY_PEER_UNKNOWN
    */
   async audit(nodeId: string): Promise<Audit> {
-    await this.fleet.load()
+    await this.context.metadata.load()
     if (this.#known.get(nodeId) === undefined) throw skerryError('PEER_UNKNOWN', nodeId)
     return this.inquiries.audit(this.#admitted.get(nodeId))
   }
@@ -336,18 +341,20 @@ export class Sync {
       pulls: (path) => directions.some(([key, way]) => way === 'pull' && matches(key, path)),
     }
     return this.#oneRecoveryAtATime(async () => {
-      await this.fleet.load()
+      await this.context.metadata.load()
       return new Recovery(this.context, request, host).run()
     })
   }
 
   /** Finds an entry of the finding `lacks-evicted` that is still missing, or lacks a file. */
-  findUnrecovered(): Promise<UnrecoveredEntry | undefined> {
+  async findUnrecovered(): Promise<UnrecoveredEntry | undefined> {
+    await this.context.metadata.load()
     return this.#confirmations.findUnrecovered()
   }
 
   /** Ends the findings `began-empty` and `lacks-evicted`. Resolves to false if there were none. */
   async acceptLosses(): Promise<boolean> {
+    await this.context.metadata.load()
     const accepted = await Promise.all([this.#emptyStart.accept(), this.#confirmations.accept()])
     const wasReported = accepted.includes(true)
     this.fleet.gossip.changed()
@@ -363,11 +370,7 @@ export class Sync {
    * @throws errors from reading the store
    */
   async measureLag(): Promise<void> {
-    await this.fleet.load()
-    await this.addresses.load()
-    await this.#emptyStart.load()
-    await this.#awaitedPeers.load()
-    await this.#confirmations.load()
+    await this.context.metadata.load()
     await this.fleet.measureLag()
   }
 
@@ -390,8 +393,7 @@ export class Sync {
    * @throws SKERRY_COMMITS_TOO_MANY if the limit is reached
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
-    await this.#known.load()
-    await this.addresses.load()
+    await this.context.metadata.load()
     const free = this.#commits.reserve(asked.from?.caller)
     const before = { seq: this.#options.store.seq }
     this.#awaited.add(before)
@@ -476,6 +478,7 @@ export class Sync {
   async #recordAddress(link: Link): Promise<void> {
     const dialer = this.#links.get(link)
     const { nodeId } = link.peer!
+    await this.context.metadata.load()
     if (dialer === undefined) return this.addresses.seek(nodeId)
     const before = await this.addresses.note(dialer, nodeId)
     if (this.#known.get(nodeId) !== undefined) this.#identify(nodeId)
@@ -500,7 +503,7 @@ export class Sync {
 
   /** Accepts a peer's link and records the peer. Refuses a duplicate link, or a second process with the same id. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
-    await Promise.all([this.fleet.load(), this.#evictor.load(), this.#host.followerRanges.load()])
+    await this.#evictor.prepare()
     await this.#admission.admit(link, hello, () => this.fleet.positions.begin(hello.nodeId))
     this.#clocks.note(link)
     // Record only the shared keys, so that nothing waits for acknowledgements of others.

@@ -41,7 +41,7 @@ test('each new answer is logged once and outlives a restart, but not the next an
     const { sync } = await start(node.engine.copy())
     // Loads the stored announcement.
     await sync.leadership.opened({ open: false } as never)
-    await sync.fleet.load()
+    await sync.context.metadata.load()
     return [node.sync, sync].map((one) => one.status().relocation?.nodes[0])
   }
   await node.sync.leadership.announce('new:1').then(() => loop.settled())

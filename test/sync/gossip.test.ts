@@ -5,15 +5,18 @@ import { Gossip } from '../../src/sync/fleet/gossip.ts'
 import type { Link } from '../../src/sync/link/link.ts'
 import { KnownPeers } from '../../src/sync/peers/known.ts'
 import { NO_UNLINKED_PEERS } from '../../src/sync/peers/unlinked.ts'
+import { Metadata } from '../../src/sync/protocol/records.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
 test('one shop can not report for another', async () => {
   const env = new VirtualEnv(1)
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'office' })
-  const known = new KnownPeers(store, [])
+  const metadata = new Metadata(store)
+  const known = new KnownPeers(store, [], metadata)
   const context = {
     store,
     env,
+    metadata,
     known,
     unlinked: NO_UNLINKED_PEERS,
     admitted: new Map(),

@@ -8,6 +8,7 @@ import { Partials } from '../../src/sync/parts/partials.ts'
 import { PartReceiver } from '../../src/sync/parts/receiver.ts'
 import { type KnownPeer, KnownPeers } from '../../src/sync/peers/known.ts'
 import type { Hello, Message } from '../../src/sync/protocol/messages.ts'
+import { Metadata } from '../../src/sync/protocol/records.ts'
 import { Sharing } from '../../src/sync/protocol/sharing.ts'
 import type { Transport } from '../../src/sync/protocol/transport.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
@@ -280,7 +281,7 @@ describe('known peers', () => {
 
   test('are at most 1,000: the oldest that does not count makes room', async () => {
     const store = await open()
-    const known = new KnownPeers(store, ['a'])
+    const known = new KnownPeers(store, ['a'], new Metadata(store))
     await Promise.all(many(998, (n) => known.save(peer(`${n}`))))
     await known.save(peer('volatile', { durable: false }))
     await known.save(peer('forgotten', { forgotten: true, since: 4n }))
@@ -304,9 +305,8 @@ describe('known peers', () => {
       anyPath: false,
       follows: true,
     })
-    await new KnownPeers(store, ['a']).save(saved)
-    const known = new KnownPeers(store, ['a'])
-    await known.load()
+    await new KnownPeers(store, ['a'], new Metadata(store)).save(saved)
+    const known = await KnownPeers.read(store)
     expect([known.all, await known.tombstonesThatStay?.('c')]).toEqual([[saved], true])
     await known.forget('b', 6n)
     expect([known.counted, known.tombstonesThatStay]).toEqual([[], undefined])

@@ -33,8 +33,8 @@ describe('configured addresses', () => {
   test('count as reached if an earlier release noted them without an id', async () => {
     const { node, restart } = await alone({ peers: ['old', 'new'] })
     await node.store.saveNotes([{ name: `reached/${node.env.hash('old')}`, value: pack(true) }])
-    const { addresses } = (await restart()).sync
-    await addresses.load()
+    const { addresses, context } = (await restart()).sync
+    await context.metadata.load()
     expect([addresses.unreached, addresses.nodeAt('old')]).toEqual([['new'], undefined])
   })
 

@@ -144,7 +144,7 @@ test('the report of a forgotten node is gone for good, unless the node makes a l
   await other.say({ kind: 'reports', reports: [report('peer', nowMs(node) + 1)] })
   expect(known(node, 'peer')).toBeDefined()
   const { sync, store } = await restart()
-  await sync.fleet.load()
+  await sync.context.metadata.load()
   expect((await store.notes('left/')).map(({ name }) => name)).toEqual(['left/other'])
 })
 
@@ -178,7 +178,7 @@ test('a crash loses at most 10 minutes of the traffic count and of the time link
   await hold(1_250_000, peer)
   await join('late')
   const { sync } = await start(node.engine.copy())
-  await sync.fleet.load()
+  await sync.context.metadata.load()
   const ends = sync.peers.map(({ peer, endedMs }) => [peer, endedMs! - startMs])
   expect(Object.fromEntries(ends)).toEqual({ early: 5000, peer: 1_200_000, late: 1_255_000 })
   expect(sync.status().traffic.map(({ peer }) => peer)).toEqual(['early', 'peer'])

@@ -120,7 +120,7 @@ test('the traffic by key adds up to the bytes on the line, and outlives a restar
   expect(traffic[0]?.today.map(({ key }) => key)).toEqual(['(link)', 'prices/*', 'sales/**'])
   await line.sync('shop').stop()
   await line.start('shop')
-  await line.sync('shop').fleet.load()
+  await line.sync('shop').context.metadata.load()
   expect(line.sync('shop').status().traffic).toEqual(traffic)
 })
 

@@ -53,7 +53,7 @@ export class Rollouts implements SyncExtension {
 
   readonly #load = untilDone(async () => {
     const { known, store } = this.#context
-    await this.#fleet.load()
+    await this.#context.metadata.load()
     await this.#receipts.load((id) => id === store.nodeId || known.get(id)?.forgotten === false)
     await this.#trials.load()
   })

@@ -19,8 +19,7 @@ export async function unseenPeers(
   const { fleet, context } = links.sync
   const { store, admitted } = context
   // Read the store, since another server may run the links.
-  const known = new KnownPeers(store, [])
-  await known.load()
+  const known = await KnownPeers.read(store)
   const late = inquired()
   const reports = new Map(fleet.reports.slice(1).map((report) => [report.id, report]))
   const overlaps = (key: string) => intersect(key, pattern) !== undefined

@@ -1,5 +1,4 @@
 import { pack } from '../../core/codec.ts'
-import { untilDone } from '../../core/once.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Leadership } from '../leader/leadership.ts'
 import type { SyncContext } from '../link/context.ts'
@@ -31,6 +30,7 @@ export class Addresses {
     this.#context = context
     this.#leadership = leadership
     this.#nodesByAddress = new DurableMap(context.store, RECORD.reached, FOUND_NODE)
+    context.metadata.onLoad(() => this.#load())
   }
 
   add(dialer: Dialer): void {
@@ -50,14 +50,14 @@ export class Addresses {
     for (const dialer of this.#dialers) dialer.stop()
   }
 
-  /** Loads which node last answered at each configured address. Does nothing once that has succeeded. */
-  readonly load = untilDone(async () => {
+  /** Loads which node last answered at each configured address. */
+  async #load(): Promise<void> {
     const { addresses } = this.#leadership.leader ?? {}
     await addresses?.load()
     const urls = [...this.#dialers.flatMap((dialer) => dialer.urls), ...(addresses?.urls ?? [])]
     const configured = new Set(urls.map((url) => this.#context.env.hash(url)))
     await this.#nodesByAddress.load((hash) => configured.has(hash))
-  })
+  }
 
   /** The dialers of the configured nodes, except those that reach this node itself or a pivot HTTP server. */
   get linked(): readonly Dialer[] {
@@ -97,9 +97,8 @@ export class Addresses {
    * Redials the configured addresses that have never answered, since one of them may belong to the newly connected peer
    * `nodeId`. A quorum counts such an address as a node of its own, and so would count that peer twice.
    */
-  async seek(nodeId: string): Promise<void> {
-    if (this.#dialers.length === 0 || this.#redialedFor.has(nodeId)) return
-    await this.load()
+  seek(nodeId: string): void {
+    if (this.#redialedFor.has(nodeId)) return
     for (const dialer of this.#unreached) {
       this.#redialedFor.add(nodeId)
       dialer.hurry()
@@ -119,7 +118,6 @@ export class Addresses {
 
   /** Records which node was reached at a URL. If another node was recorded for that URL, returns that node's id. */
   async note({ url }: Dialer, nodeId: string): Promise<string | undefined> {
-    await this.load()
     const before = this.nodeAt(url)
     if (before === nodeId) return undefined
     await this.#nodesByAddress.save(this.#context.env.hash(url), nodeId)

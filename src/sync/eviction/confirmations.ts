@@ -1,13 +1,11 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { untilDone } from '../../core/once.ts'
 import { matches } from '../../core/path.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { withheldVersions } from '../../store/reading.ts'
 import { RECORD } from '../../store/records.ts'
 import type { EvictedRange } from '../../store/replication.ts'
-import type { Store } from '../../store/store.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 import {
@@ -27,7 +25,7 @@ import {
   MAX_CONFIRMED,
   type NamedVersion,
 } from '../protocol/messages.ts'
-import { DurableMap, readDecodedNote } from '../protocol/records.ts'
+import type { DurableMap } from '../protocol/records.ts'
 
 /** The evidence that this node has gone back to a time before entries that a follower has evicted. */
 export interface EvictedGap {
@@ -79,36 +77,22 @@ interface Move {
 
 const MOVE = record<Move>({ versions: list(evictedVersion), isAccepted: flag })
 
-/** Saves the backup's time in a store that was just restored, for {@link Confirmations.checkRestore}. */
-export async function noteRestore(
-  store: Store,
-  peers: readonly string[],
-  takenMs: number,
-): Promise<void> {
-  const times = new DurableMap(store, RECORD.backupTime, stamp)
-  await times.load()
-  const added = peers.filter((peer) => !times.has(peer))
-  if (added.length > 0) await times.write(added.map((peer) => [peer, BigInt(takenMs) * NS_PER_MS]))
-}
-
 /** The leader's side of eviction: confirms that it holds a follower's entries, and notices if it lacks evicted ones. */
 export class Confirmations {
   readonly #context: SyncContext
   readonly #hasFiles: (entry: Entry) => Promise<boolean>
   readonly #gaps: DurableMap<Noted>
   readonly #moves: DurableMap<Move>
+  readonly #backupTimes: DurableMap<bigint>
 
   /** @param hasFiles tells whether this node has all files that an entry refers to */
   constructor(context: SyncContext, hasFiles: (entry: Entry) => Promise<boolean>) {
     this.#context = context
     this.#hasFiles = hasFiles
-    this.#gaps = new DurableMap(context.store, RECORD.lacksEvicted, NOTED)
-    this.#moves = new DurableMap(context.store, RECORD.evictedElsewhere, MOVE)
+    this.#gaps = context.metadata.map(RECORD.lacksEvicted, NOTED)
+    this.#moves = context.metadata.map(RECORD.evictedElsewhere, MOVE)
+    this.#backupTimes = context.metadata.map(RECORD.backupTime, stamp)
   }
-
-  readonly load = untilDone(async () => {
-    await Promise.all([this.#gaps.load(), this.#moves.load()])
-  })
 
   /** Unlike gaps, these don't stop eviction, since no remedy replaces this node's data. */
   get elsewhere(): EvictedElsewhere[] {
@@ -131,7 +115,6 @@ export class Confirmations {
   async confirm(link: Link, { id, versions }: Confirm): Promise<void> {
     const { store, env } = this.#context
     assertFew(versions)
-    await this.load()
     // The remedy for a gap replaces this data. And further evictions would displace the versions that reveal the gap.
     if (this.gaps.length > 0) return void link.wire.send({ kind: 'confirmed', id, held: [] })
     await store.catchUp?.()
@@ -153,17 +136,15 @@ export class Confirmations {
    * enough: a new machine names no versions, and an import may have brought back just those. Resolves to true for a gap.
    */
   async checkRestore(peer: string, ranges: readonly EvictedRange[]): Promise<boolean> {
-    const { store } = this.#context
-    const taken = await readDecodedNote(store, RECORD.backupTime + peer, stamp)
+    const taken = this.#backupTimes.get(peer)
     if (taken === undefined) return false
-    await this.load()
     const later = ranges.find((range) => !range.isForeign && range.stamp > taken)
     const isNew = later !== undefined && this.#gaps.get(peer)?.isAccepted !== false
     if (isNew) {
       const gap = { path: later.glob, stamp: later.stamp, others: [] }
       await this.#gaps.save(peer, { ...gap, isAccepted: false, isInferred: true })
     }
-    await store.saveNotes([{ name: RECORD.backupTime + peer }])
+    await this.#backupTimes.remove(peer)
     return isNew
   }
 
@@ -171,7 +152,6 @@ export class Confirmations {
   async check(link: Link, { versions }: Evicted): Promise<boolean> {
     const { nodeId: peer } = link.peer!
     assertFew(versions)
-    await this.load()
     const lost: EvictedVersion[] = []
     for (const version of versions.filter(({ path }) => link.session!.sharing.takes(path))) {
       // A tombstone shows that the entry was here, and was deleted on purpose.
@@ -192,7 +172,6 @@ export class Confirmations {
 
   /** Looks for proof that a gap is still open. Of the evicted entries that are missing, it knows only the last few. */
   async findUnrecovered(): Promise<UnrecoveredEntry | undefined> {
-    await this.load()
     for (const [peer, gap] of this.#gaps) {
       if (gap.isAccepted) continue
       for (const { path, stamp } of versionsOf(gap)) {
@@ -208,7 +187,6 @@ export class Confirmations {
   /** Finds a pushed entry, up to the newest evicted one, that lacks a file. An import brings entries back without theirs. */
   async #findWithoutFile(peer: string, newest: NamedVersion): Promise<string | undefined> {
     const { store, known, env } = this.#context
-    await known.load()
     let found: string | undefined
     const check = async (entry: Entry): Promise<void> => {
       if (found === undefined && stampOf(entry) <= newest.stamp && !(await this.#hasFiles(entry)))
@@ -223,7 +201,6 @@ export class Confirmations {
 
   /** Accepts the gaps that are known so far. Resolves to false if there were none. */
   async accept(): Promise<boolean> {
-    await this.load()
     const open = [...this.#gaps].filter(([, { isAccepted }]) => !isAccepted)
     for (const [peer, gap] of open) await this.#gaps.save(peer, { ...gap, isAccepted: true })
     const moves = [...this.#moves].filter(([, { isAccepted }]) => !isAccepted)

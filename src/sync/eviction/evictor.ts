@@ -1,4 +1,3 @@
-import { pack } from '../../core/codec.ts'
 import { stampOf } from '../../core/entry.ts'
 import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
@@ -20,7 +19,7 @@ import {
   type NamedVersion,
   supports,
 } from '../protocol/messages.ts'
-import { DurableMap } from '../protocol/records.ts'
+import { type DurableMap } from '../protocol/records.ts'
 import { ACK_TIMES, type AckTimes, lowered, sampled, settledUpTo } from './ack-times.ts'
 import { EvictedRanges } from '../link/evicted-ranges.ts'
 
@@ -33,7 +32,6 @@ const MAX_RECHECK_MS = 86_400_000
 
 /** The number of evicted versions that are remembered for each glob, and named to the leader on each link. */
 const WITNESSES = 8
-const VERSIONS = list(evictedVersion)
 
 /** The state of eviction under one glob. */
 export interface EvictionStatus {
@@ -103,21 +101,22 @@ export class LocalEvictor {
   constructor(context: SyncContext, host: EvictorHost) {
     this.#context = context
     this.#host = host
-    this.ranges = new EvictedRanges(context.store, (nodeId) => {
+    this.ranges = new EvictedRanges(context.store, context.metadata, (nodeId) => {
       const link = context.admitted.get(nodeId)
       return link !== undefined && host.isToLeader(link)
     })
     this.#rules = Array.from(host.ages, ([glob, ageMs]) => ({ glob, ageMs, evicted: 0 }))
-    this.#times = new DurableMap(context.store, RECORD.ackTimes, ACK_TIMES)
-    this.#witnesses = new DurableMap(context.store, RECORD.lastEvicted, VERSIONS)
+    this.#times = context.metadata.map(RECORD.ackTimes, ACK_TIMES)
+    this.#witnesses = context.metadata.map(RECORD.lastEvicted, list(evictedVersion))
     const wantedMs = Math.min(...host.ages.values()) / 20
     this.#intervalMs = Math.max(INTERVAL_MS.least, Math.min(INTERVAL_MS.most, wantedMs))
   }
 
-  readonly load = untilDone(async () => {
+  /** Updates the stored records before the first link. */
+  readonly prepare = untilDone(async () => {
     // Times from before a pause in eviction would miss the entries that were sent again meanwhile.
-    await this.#times.load((name) => this.#rules.some((rule) => this.#nameOf(rule) === name))
-    await Promise.all([this.#witnesses.load(), this.ranges.load()])
+    for (const name of this.#times.keys())
+      if (!this.#rules.some((rule) => this.#nameOf(rule) === name)) await this.#times.remove(name)
     await this.#inferLeaders()
   })
 
@@ -125,7 +124,6 @@ export class LocalEvictor {
   async #inferLeaders(): Promise<void> {
     const { known } = this.#context
     for (const [name, versions] of this.#witnesses) {
-      await known.load()
       const inferred = versions.map((version) => {
         const peers = known.all.filter(({ keys }) => keys.some((key) => matches(key, version.path)))
         return version.leader === undefined && peers.length === 1
@@ -165,7 +163,7 @@ export class LocalEvictor {
     this.#cancelTimer()
   }
 
-  /** Lets a leader check that it still has what was evicted. Call {@link load} first. */
+  /** Lets a leader check that it still has what was evicted. */
   async opened(link: Link): Promise<void> {
     if (!this.#host.isToLeader(link)) return
     const { sharing, peer } = link.session!
@@ -313,7 +311,7 @@ export class LocalEvictor {
     // A restore first loses what the leader got last: the newest entry, or one that it had lacked until now.
     const newest = all.reduce((one, other) => (other.stamp > one.stamp ? other : one))
     const witnesses = [...new Set([newest, ...all.slice(1 - WITNESSES)])]
-    const note = { name: RECORD.lastEvicted + name, value: pack(VERSIONS.write(witnesses)) }
+    const note = this.#witnesses.encode(name, witnesses)
     const ranges = this.ranges.raise([{ glob: rule.glob, stamp: newest.stamp }])
     this.ranges.announce(link.session!)
     rule.evicted += await this.#context.store.evict!(entries, [note, ranges])

@@ -1,4 +1,3 @@
-import { untilDone } from '../../core/once.ts'
 import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { NODE_ID } from '../../core/entry.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
@@ -56,11 +55,11 @@ export class Fleet {
     this.traffic = new Traffic(store, env)
     this.#departures = new Departures(store)
     this.gossip = new Gossip(context, about, () => this.#peers, region)
+    context.metadata.onLoad(() => this.#load())
   }
 
-  readonly load = untilDone(async () => {
+  async #load(): Promise<void> {
     const { known } = this.#context
-    await known.load()
     if (this.#isReporting) await this.traffic.load()
     await this.#departures.load((nodeId) => known.get(nodeId)?.forgotten === false)
     const peers = known.all.filter(({ forgotten }) => !forgotten)
@@ -69,7 +68,7 @@ export class Fleet {
       const report = text === undefined ? undefined : readReport(text)
       if (report !== undefined) this.gossip.keep({ report, text: text! })
     }
-  })
+  }
 
   start(): void {
     this.gossip.start()
@@ -200,9 +199,9 @@ export class Fleet {
    * @throws SKERRY_PEER_UNKNOWN, SKERRY_PEER_LINKED
    */
   async forget(nodeId: string): Promise<void> {
-    const { store, known, unlinked, admitted } = this.#context
+    const { store, metadata, known, unlinked, admitted } = this.#context
     if (await unlinked.drop(nodeId)) return
-    await known.load()
+    await metadata.load()
     if (admitted.has(nodeId)) throw skerryError('PEER_LINKED', nodeId)
     const peer = known.get(nodeId)
     if (peer === undefined && this.gossip.textOf(nodeId) === undefined) {

@@ -84,8 +84,7 @@ export class LeaderAddresses {
   }
 
   /** True if this node has not yet saved the given announcement of its leader's new address. */
-  async isNew({ stamp }: Relocation): Promise<boolean> {
-    await this.load()
+  isNew({ stamp }: Relocation): boolean {
     return stamp !== this.#saved.stamp
   }
 

@@ -1,11 +1,12 @@
-import { untilDone } from '../../core/once.ts'
-import { pack, unpack } from '../../core/codec.ts'
+import { pack } from '../../core/codec.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
+import type { SyncContext } from '../link/context.ts'
 import type { KnownPeer } from '../peers/known.ts'
 import { FORMATS } from '../protocol/frame.ts'
 import type { Relocation, RelocationAnswer } from '../protocol/messages.ts'
+import type { DurableMap } from '../protocol/records.ts'
 
 /** A follower's response after its leader has announced a new address. */
 export interface FollowerStatus {
@@ -36,32 +37,21 @@ const ANSWER = FORMATS['relocation-answer'].body
 export class Announcement {
   readonly #store: Store
   current: Relocation | undefined
-  readonly #answers = new Map<string, Omit<RelocationAnswer, 'kind'>>()
+  readonly #answers: DurableMap<Omit<RelocationAnswer, 'kind'>>
 
-  constructor(store: Store) {
+  constructor({ store, metadata }: SyncContext) {
     this.#store = store
+    this.#answers = metadata.map(RECORD.relocationAnswer, ANSWER)
+    metadata.single(RECORD.relocation, MOVE, (move) => {
+      this.current = { kind: 'relocation', ...move }
+    })
   }
-
-  readonly load = untilDone(async () => {
-    for (const { name, value } of await this.#store.notes(RECORD.relocation)) {
-      if (name === RECORD.relocation)
-        this.current = { kind: 'relocation', ...MOVE.read(unpack(value), name) }
-      else
-        this.#answers.set(
-          name.slice(RECORD.relocationAnswer.length),
-          ANSWER.read(unpack(value), name),
-        )
-    }
-  })
 
   /** Saves this leader's announcement of its new address. An undefined `url` withdraws the last announcement. */
   async announce(url: string | undefined, node: string): Promise<Relocation> {
-    await this.load()
     const stamp = this.#store.time()
     const value = pack(MOVE.write({ stamp, url, node }))
-    const gone = [...this.#answers.keys()].map((id) => ({
-      name: `${RECORD.relocationAnswer}${id}`,
-    }))
+    const gone = [...this.#answers.keys()].map((id) => this.#answers.encode(id, undefined))
     await this.#store.saveNotes([...gone, { name: RECORD.relocation, value }])
     this.#answers.clear()
     this.current = { kind: 'relocation', stamp, url, node }
@@ -70,13 +60,10 @@ export class Announcement {
 
   /** Records a follower's reply to the leader's new address. Returns false for an outdated or repeated reply. */
   async note(nodeId: string, { stamp, refusal }: RelocationAnswer): Promise<boolean> {
-    await this.load()
     const before = this.#answers.get(nodeId)
     if (stamp !== this.current?.stamp) return false
     if (before?.stamp === stamp && before.refusal === refusal) return false
-    const value = pack(ANSWER.write({ stamp, refusal }))
-    await this.#store.saveNotes([{ name: `${RECORD.relocationAnswer}${nodeId}`, value }])
-    this.#answers.set(nodeId, { stamp, refusal })
+    await this.#answers.save(nodeId, { stamp, refusal })
     return true
   }
 

@@ -31,7 +31,7 @@ export class Leadership {
   constructor(context: SyncContext, trust: LeaderTrust) {
     this.#context = context
     this.#trust = trust
-    this.#announcement = new Announcement(context.store)
+    this.#announcement = new Announcement(context)
   }
 
   /** Registers the dialer that connects to this node's leader. `dialer.urls` must be the configured addresses. */
@@ -55,11 +55,12 @@ export class Leadership {
     if (!NODE_ID.test(node)) {
       throw skerryError('OPTION_INVALID', 'node', node, 'use 1 to 64 of A-Z a-z 0-9 _ . -')
     }
+    await this.#context.metadata.load()
     await this.#publish(url, node)
   }
 
   async withdraw(): Promise<void> {
-    await this.#announcement.load()
+    await this.#context.metadata.load()
     if (this.#announcement.current?.url === undefined) return
     await this.#publish(undefined, this.#context.store.nodeId)
   }
@@ -92,7 +93,6 @@ export class Leadership {
   }
 
   async opened(link: Link): Promise<void> {
-    await this.#announcement.load()
     this.#sendAnnouncement(link)
   }
 
@@ -125,7 +125,7 @@ export class Leadership {
     const why = refusalOf(url, dialer.url, addresses.named, this.#trust)
     const error = why === undefined ? undefined : skerryError('RELOCATION_REFUSED', why)
     const refusal = error && `${error.code}: ${error.message}`
-    if (stamp !== this.#refusedStamp && (await addresses.isNew(message))) {
+    if (stamp !== this.#refusedStamp && addresses.isNew(message)) {
       if (refusal === undefined) {
         await addresses.take(message, dialer.url)
         dialer.readdress(addresses.urls)

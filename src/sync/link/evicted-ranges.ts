@@ -1,12 +1,11 @@
 import { pack } from '../../core/codec.ts'
-import { untilDone } from '../../core/once.ts'
 import { covers, intersect } from '../../core/path.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Note, Store } from '../../store/store.ts'
 import { cutoff, list } from '../protocol/fields.ts'
 import { type Cutoff, supports } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
-import { readDecodedNote } from '../protocol/records.ts'
+import type { Metadata } from '../protocol/records.ts'
 
 const CUTOFFS = list(cutoff)
 
@@ -28,14 +27,11 @@ export class EvictedRanges {
   /** The ranges whose entries a link has brought back, with this node's sequence number at that moment. */
   readonly #returned = new WeakMap<RangesLink, { globs: readonly string[]; seq: number }>()
 
-  constructor(store: Store, isLeader: (nodeId: string) => boolean) {
+  constructor(store: Store, metadata: Metadata, isLeader: (nodeId: string) => boolean) {
     this.#isLeader = isLeader
     this.#store = store
+    metadata.single(RECORD.evictedRanges, CUTOFFS, (cutoffs) => this.raise(cutoffs))
   }
-
-  readonly load = untilDone(async () => {
-    this.raise((await readDecodedNote(this.#store, RECORD.evictedRanges, CUTOFFS)) ?? [])
-  })
 
   /** Extends the ranges in memory. Returns the note to save before the entries are gone, or in the same commit. */
   raise(cutoffs: readonly Cutoff[]): Note {
@@ -45,8 +41,8 @@ export class EvictedRanges {
   }
 
   save(cutoffs: readonly Cutoff[]): Promise<void> {
-return this.#store.saveNotes([this.raise(cutoffs)])
-}
+    return this.#store.saveNotes([this.raise(cutoffs)])
+  }
 
   /** Lists the ranges in which this node's writes go over the link to a leader. */
   sentOn({ sharing, peer }: Peering): Cutoff[] {

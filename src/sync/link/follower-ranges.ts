@@ -1,12 +1,10 @@
-import { untilDone } from '../../core/once.ts'
 import { intersect } from '../../core/path.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Cutoff, EvictedRange } from '../../store/replication.ts'
-import type { Store } from '../../store/store.ts'
 import { cutoff, list } from '../protocol/fields.ts'
 import { supports } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
-import { DurableMap } from '../protocol/records.ts'
+import type { DurableMap, Metadata } from '../protocol/records.ts'
 
 /** Limit on the ranges that are saved for one follower. */
 const MAX_RANGES = 500
@@ -18,18 +16,16 @@ const MAX_RANGES = 500
 export class FollowerRanges {
   readonly #ranges: DurableMap<readonly Cutoff[]>
 
-  constructor(store: Store) {
-    this.#ranges = new DurableMap(store, RECORD.followerRanges, list(cutoff))
+  constructor(metadata: Metadata) {
+    this.#ranges = metadata.map(RECORD.followerRanges, list(cutoff))
   }
-
-  readonly load = untilDone(() => this.#ranges.load())
 
   /** Saves what a follower has announced, as far as it may write there. */
   save({ peer, sharing }: Peering, cutoffs: readonly Cutoff[]): Promise<void> {
     return this.#ranges.save(peer.nodeId, within(sharing.taken, cutoffs).slice(0, MAX_RANGES))
   }
 
-  /** Lists the ranges that a peer only pushes, and won't announce itself. Call {@link load} first. */
+  /** Lists the ranges that a peer only pushes, and won't announce itself. */
   unannouncedOn({ peer, sharing }: Peering): EvictedRange[] {
     const pushed = sharing.taken.filter((key) => !sharing.sent.includes(key))
     return [...this.#ranges].flatMap(([nodeId, cutoffs]) => {

@@ -1,4 +1,3 @@
-import { untilDone } from '../../core/once.ts'
 import { skerryError } from '../../core/errors.ts'
 import { EVERYTHING, isNarrow, matches, sharedKeys } from '../../core/path.ts'
 import { RECORD } from '../../store/records.ts'
@@ -6,7 +5,7 @@ import type { CollectionRule } from '../../store/replication.ts'
 import type { Store } from '../../store/store.ts'
 import { flag, nullable, record, stamp, text, texts } from '../protocol/fields.ts'
 import { FOLLOWS, type Forget, type Hello, supports } from '../protocol/messages.ts'
-import { DurableMap } from '../protocol/records.ts'
+import { type DurableMap, Metadata } from '../protocol/records.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
 const MAX_KNOWN_PEERS = 1000
@@ -59,10 +58,10 @@ export class KnownPeers {
   readonly #keys: readonly string[]
   readonly #peers: DurableMap<KnownPeer>
 
-  constructor(store: Store, keys: readonly string[]) {
+  constructor(store: Store, keys: readonly string[], metadata: Metadata) {
     this.#store = store
     this.#keys = keys
-    this.#peers = new DurableMap<KnownPeer>(store, RECORD.peer, {
+    this.#peers = metadata.map<KnownPeer>(RECORD.peer, {
       write: PEER.write,
       read: (value, name) => ({
         nodeId: name.slice(RECORD.peer.length),
@@ -71,11 +70,12 @@ export class KnownPeers {
     })
   }
 
-  readonly load = untilDone(() => this.#peers.load())
-
-  /** Looks into the store itself, since another server may have written there. */
-  async isAnyStored(): Promise<boolean> {
-    return (await this.#store.notes(RECORD.peer)).length > 0
+  /** Reads the peers from a store whose node is stopped, or whose links another server may run. */
+  static async read(store: Store): Promise<KnownPeers> {
+    const metadata = new Metadata(store)
+    const known = new KnownPeers(store, [], metadata)
+    await metadata.load()
+    return known
   }
 
   get all(): readonly KnownPeer[] {

@@ -1,8 +1,46 @@
 import { pack, unpack } from '../../core/codec.ts'
+import { untilDone } from '../../core/once.ts'
 import { readNote } from '../../store/reading.ts'
 import type { RecordName } from '../../store/records.ts'
-import type { Store } from '../../store/store.ts'
+import type { Note, Store } from '../../store/store.ts'
 import { type Field, text } from './fields.ts'
+
+/**
+ * Loads the metadata records that replication keeps in memory. Links, tombstone collection and operators' requests wait
+ * for {@link load}, and fail with it, so an unreadable record never counts as absent. Nothing loads before its first
+ * use, since another server of a shared store may write the records until this one takes over.
+ */
+export class Metadata {
+  readonly #store: Store
+  readonly #steps: (() => Promise<void>)[] = []
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  readonly load = untilDone(async () => {
+    for (const step of this.#steps) await step()
+  })
+
+  /** Adds a step to {@link load}, after those so far. */
+  onLoad(step: () => Promise<void>): void {
+    this.#steps.push(untilDone(step))
+  }
+
+  map<T>(prefix: RecordName, field: Field<T>): DurableMap<T> {
+    const map = new DurableMap(this.#store, prefix, field)
+    this.onLoad(() => map.load())
+    return map
+  }
+
+  /** Passes a single record to `take` once it is loaded, if the store has it. */
+  single<T>(name: RecordName, field: Field<T>, take: (value: T) => unknown): void {
+    this.onLoad(async () => {
+      const value = await readDecodedNote(this.#store, name, field)
+      if (value !== undefined) take(value)
+    })
+  }
+}
 
 /** A map persisted in a store. Each value is saved as a metadata record, named by a prefix plus the map key. */
 export class DurableMap<T> extends Map<string, T> {
@@ -35,13 +73,19 @@ export class DurableMap<T> extends Map<string, T> {
     this.set(key, value)
   }
 
+  async remove(key: string): Promise<void> {
+    await this.write([[key, undefined]])
+    this.delete(key)
+  }
+
   /** Persists values in one transaction, without updating the in-memory map. An undefined value deletes its key. */
   write(changes: readonly (readonly [key: string, value: T | undefined])[]): Promise<void> {
-    const notes = changes.map(([key, value]) => ({
-      name: this.#prefix + key,
-      ...(value !== undefined && { value: pack(this.#field.write(value)) }),
-    }))
-    return this.#store.saveNotes(notes)
+    return this.#store.saveNotes(changes.map(([key, value]) => this.encode(key, value)))
+  }
+
+  encode(key: string, value: T | undefined): Note {
+    const name = this.#prefix + key
+    return value === undefined ? { name } : { name, value: pack(this.#field.write(value)) }
   }
 }
 

@@ -1,9 +1,8 @@
 import { NS_PER_MS } from '../../core/env.ts'
 import { pack, unpack } from '../../core/codec.ts'
-import { untilDone } from '../../core/once.ts'
-import { readNote } from '../../store/reading.ts'
 import { RECORD } from '../../store/records.ts'
 import { HIGH_WATERMARK, type Store } from '../../store/store.ts'
+import type { SyncContext } from '../link/context.ts'
 import { count, flag, record, text } from '../protocol/fields.ts'
 import { FOLLOWS, type Hello } from '../protocol/messages.ts'
 
@@ -33,15 +32,11 @@ export class EmptyStart {
   readonly #hasLeader: boolean
   #noted: Noted | undefined
 
-  constructor(store: Store, hasLeader: boolean) {
+  constructor({ store, metadata }: SyncContext, hasLeader: boolean) {
     this.#store = store
     this.#hasLeader = hasLeader
+    metadata.single(RECORD.emptyStart, NOTED, (noted) => (this.#noted = noted))
   }
-
-  readonly load = untilDone(async () => {
-    const note = await readNote(this.#store, RECORD.emptyStart)
-    this.#noted = note && NOTED.read(unpack(note), RECORD.emptyStart)
-  })
 
   /** Undefined unless an empty start was noticed, and not accepted since. */
   get status(): BeganEmpty | undefined {
@@ -57,7 +52,6 @@ export class EmptyStart {
     if (this.#hasLeader || !store.durable || store.beganEmpty === false) return false
     // A node that is back on its own disk has met the follower before.
     if (!features?.includes(FOLLOWS) || store.checkpoint(peer, HIGH_WATERMARK)) return false
-    await this.load()
     if (this.#noted !== undefined) return false
     await this.#save({ peer, noticedMs: Number(store.time() / NS_PER_MS), isAccepted: false })
     return true
@@ -65,7 +59,6 @@ export class EmptyStart {
 
   /** Accepts the data as it is, also for followers that link later. Resolves to false if there was nothing to accept. */
   async accept(): Promise<boolean> {
-    await this.load()
     if (this.#noted?.isAccepted !== false) return false
     await this.#save({ ...this.#noted, isAccepted: true })
     return true

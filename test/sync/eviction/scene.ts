@@ -1,8 +1,8 @@
 import { decodeFrame } from '../../../src/sim/frames.ts'
 import { LocalStore } from '../../../src/store/local.ts'
-import { noteRestore } from '../../../src/sync/eviction/confirmations.ts'
 import { encodeFrame } from '../../../src/sync/protocol/frame.ts'
 import type { Message } from '../../../src/sync/protocol/messages.ts'
+import { markRestored } from '../../../src/sync/recover/restore.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { disk } from '../absence.ts'
 import { Loop, type LoopNode, loopNode } from '../loop.ts'
@@ -71,8 +71,7 @@ export class EvictionScene {
     const takenMs = Number(this.office.env.now() / 1_000_000n)
     return async () => {
       const store = await LocalStore.open(engine, this.#newEnv())
-      await store.renewEpoch()
-      await noteRestore(store, ['shop'], takenMs)
+      await markRestored(store, takenMs)
       return this.start('office', { engine: disk(engine.copy()) })
     }
   }
