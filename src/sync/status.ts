@@ -1,7 +1,5 @@
 import { EVERYTHING } from '../core/path.ts'
 import type { CollectionStatus } from './collector.ts'
-import type { EvictedElsewhere, EvictedGap } from './eviction/confirmations.ts'
-import type { EvictionStatus, UnprotectedRange } from './eviction/evictor.ts'
 import type { CloneStatus } from './fleet/admission.ts'
 import type { RelocationStatus } from './leader/announcement.ts'
 import type { LeaderStatus } from './leader/leadership.ts'
@@ -12,9 +10,9 @@ import type { CountedEntries } from './peers/stranded.ts'
 import type { PeerTraffic } from './peers/traffic.ts'
 import type { OversizedEntry } from './protocol/carrier.ts'
 import { supports } from './protocol/messages.ts'
-import type { BeganEmpty } from './recover/empty-start.ts'
 import type { RefusedEntry } from './repair/intake.ts'
 import type { RepairProgress } from './repair/repairs.ts'
+import type { RetentionStatus } from './retention/status.ts'
 import type { WithheldFromPeer } from './tombstones/withheld-counts.ts'
 
 export interface LinkStatus {
@@ -111,7 +109,7 @@ export interface PeerStatus {
   readonly lateMs: number
 }
 
-export interface SyncStatus {
+export interface SyncStatus extends RetentionStatus {
   readonly nodeId: string
   readonly epoch: string
   readonly run: string
@@ -126,18 +124,6 @@ export interface SyncStatus {
   /** The new address that this node has announced to its followers, if any. */
   readonly relocation: RelocationStatus | undefined
   readonly collection: CollectionStatus
-  /** Present from the moment at which this node is found to have started without its data, until `recover --done`. */
-  readonly beganEmpty?: BeganEmpty
-  /** The globs of the option `evict`. Absent without it. */
-  readonly eviction?: readonly EvictionStatus[]
-  /** The evicted entries that a leader before 0.4.0 does not protect. Absent if there are none. */
-  readonly unprotected?: readonly UnprotectedRange[]
-  /** The followers that have evicted entries which this node lacks, until `recover --done`. Absent if there are none. */
-  readonly lacksEvicted?: readonly EvictedGap[]
-  /** The followers that have evicted entries under another leader, until `recover --done`. Absent if there are none. */
-  readonly evictedElsewhere?: readonly EvictedElsewhere[]
-  /** The peers that have not linked since `skerry restore`. Absent if there are none. */
-  readonly awaitedAfterRestore?: readonly string[]
   /** Number of entry versions held back for an operator's review, since they might resurrect deleted entries. */
   readonly withheld: number
   /** Node ids claimed by several processes, as from a copied data directory. Only one of them is linked. */

@@ -1,12 +1,10 @@
 import type { CommitAsked, CommitPlace } from '../core/commitment.ts'
-import type { Entry } from '../core/entry.ts'
 import { NS_PER_MS } from '../core/env.ts'
 import { type SkerryError, skerryError } from '../core/errors.ts'
-import { filesIn } from '../core/file.ts'
 import type { Audit } from '../core/fleet/findings.ts'
 import type { RecoveryReport } from '../core/fleet/recovery.ts'
 import { readReport } from '../core/fleet/report.ts'
-import { assertKey, EVERYTHING, matches } from '../core/path.ts'
+import { assertKey, EVERYTHING } from '../core/path.ts'
 import { serial } from '../core/serial.ts'
 import { Addresses } from './addresses/addresses.ts'
 import { type DialedNode, dialedNodes } from './addresses/dialed.ts'
@@ -14,15 +12,16 @@ import { PeerClocks } from './clocks.ts'
 import { Collector } from './collector.ts'
 import { commitGroups, Commits } from './commits/commits.ts'
 import type { SyncEvent } from './event.ts'
-import { Confirmations, type UnrecoveredEntry } from './eviction/confirmations.ts'
+import { Confirmations } from './eviction/confirmations.ts'
 import { LocalEvictor } from './eviction/evictor.ts'
-import { FollowerRanges } from './link/follower-ranges.ts'
+import { FollowerRanges } from './eviction/follower-ranges.ts'
 import { Admission } from './fleet/admission.ts'
 import { Fleet } from './fleet/fleet.ts'
 import { Inquiries } from './fleet/inquiries.ts'
 import { Leadership } from './leader/leadership.ts'
 import type { SyncContext } from './link/context.ts'
 import { Dialer } from './link/dialer.ts'
+import type { SyncExtension } from './link/extension.ts'
 import { Link, type LinkHost, type TokenHolder } from './link/link.ts'
 import { PushedKeyRecovery } from './link/recovery.ts'
 import { LONGEST_METERED_SILENCE_MS } from './link/wire.ts'
@@ -35,18 +34,14 @@ import { Partials } from './parts/partials.ts'
 import { DEFAULT_PARTS_FROM } from './parts/sender.ts'
 import { type KnownPeer, KnownPeers } from './peers/known.ts'
 import { NO_UNLINKED_PEERS } from './peers/unlinked.ts'
-import type { FeatureMessage, Hello, NodeMessage } from './protocol/messages.ts'
+import type { Hello, NodeMessage } from './protocol/messages.ts'
 import { Metadata } from './protocol/records.ts'
 import { offerToOthers } from './protocol/sharing.ts'
 import type { Channel } from './protocol/transport.ts'
-import { AwaitedPeers } from './recover/awaited-peers.ts'
 import { EmptyStart } from './recover/empty-start.ts'
-import {
-  type FileRecovery,
-  Recovery,
-  type RecoveryHost,
-  type RecoveryRequest,
-} from './recover/recovery.ts'
+import { Recovery, type RecoveryRequest } from './recover/recovery.ts'
+import { awaitedPeers } from './recover/restore.ts'
+import type { UnrecoveredEntry } from './retention/status.ts'
 import {
   linkStatus,
   type PeerStatus,
@@ -57,21 +52,6 @@ import {
 import { Waker } from './stream/waker.ts'
 import { WithheldCounts } from './tombstones/withheld-counts.ts'
 import { SealedChannel } from './trust/channel.ts'
-
-/** A feature that exchanges its own messages over the links. A rejection of either method closes the link. */
-export interface SyncExtension {
-  /** Called when the handshake of a link is complete. */
-  opened(link: Link): Promise<void>
-  /** Handles a peer's non-replication message. That peer's later messages wait until the promise settles. */
-  receive(link: Link, message: FeatureMessage): Promise<void>
-  ended?(link: Link): void
-  /** Called once a node is forgotten. */
-  forgot?(): Promise<void>
-  /** Tells whether this node has all files that an entry refers to. Without it, it has none. */
-  readonly hasFiles?: (entry: Entry) => Promise<boolean>
-  /** Begins to fetch the files of a recovery over the link. */
-  readonly recoverFiles?: (link: Link) => FileRecovery
-}
 
 /**
  * Replicates a store with its leader and peers. It dials the configured nodes and accepts links from others, keeping
@@ -96,12 +76,7 @@ export class Sync {
   readonly #known: KnownPeers
   readonly #collector: Collector
   readonly #commits: Commits
-  readonly #emptyStart: EmptyStart
-  readonly #awaitedPeers: AwaitedPeers
-  readonly #evictor: LocalEvictor
-  readonly #confirmations: Confirmations
   readonly #oneRecoveryAtATime = serial()
-  readonly #oneGapCheckAtATime = serial()
   /** The store's sequence number before each write that may wait for other nodes, oldest first. */
   readonly #awaited = new Set<{ readonly seq: number }>()
   readonly #admission: Admission
@@ -123,10 +98,18 @@ export class Sync {
     this.#known = known
     const emit = (event: SyncEvent) => this.#emit(event)
     const unlinked = options.unlinkedPeers ?? NO_UNLINKED_PEERS
-    const context = { store, env, metadata, known, unlinked, admitted: this.#admitted, emit }
+    const context: SyncContext = {
+      ...{ store, env, metadata, known, unlinked, emit },
+      admitted: this.#admitted,
+      extensions: this.#extensions,
+      changed: () => this.fleet.gossip.changed(),
+      isToLeader: (link) => {
+        const dialer = this.#links.get(link)
+        return dialer !== undefined && !options.peers?.includes(dialer.url)
+      },
+    }
     this.context = context
     this.fleet = new Fleet(context, options.about, options.diagnoseRegion)
-    this.fleet.onForgotten = () => Promise.all(this.#extensions.map(async (one) => one.forgot?.()))
     this.inquiries = new Inquiries(context, {
       report: (link) => this.fleet.countStranded(link).then(() => this.fleet.gossip.flush(link)),
       reportOf: (nodeId) => readReport(this.fleet.gossip.textOf(nodeId) ?? ''),
@@ -139,20 +122,11 @@ export class Sync {
     this.#clocks = new PeerClocks(options, emit)
     this.#commits = new Commits(env, (...asked) => this.#isCommittedAt(...asked))
     this.#collector = new Collector(context, this.addresses, options)
-    this.#emptyStart = new EmptyStart(context, options.leader !== undefined)
-    this.#awaitedPeers = new AwaitedPeers(context)
-    this.#evictor = new LocalEvictor(context, {
-      ages: options.evict ?? new Map(),
-      isToLeader: (link) => {
-        const dialer = this.#links.get(link)
-        return dialer !== undefined && !options.peers?.includes(dialer.url)
-      },
-      changed: () => this.fleet.gossip.changed(),
-    })
-    this.#confirmations = new Confirmations(context, async (entry) => {
-      const { hasFiles } = this.#extensions.find((one) => one.hasFiles) ?? {}
-      return hasFiles?.(entry) ?? filesIn(entry.data).length === 0
-    })
+    this.use(new EmptyStart(context, options.leader !== undefined))
+    this.use(new LocalEvictor(context, options.evict))
+    this.use(new FollowerRanges(metadata))
+    this.use(new Confirmations(context))
+    this.use(awaitedPeers(context))
     this.#host = this.#linkHost()
     for (const node of dialedNodes(options, this.#keys)) this.#addDialer(node)
   }
@@ -172,10 +146,8 @@ export class Sync {
         follows: leads,
         isRemote,
       }),
-      evictor: options.evict?.size ? this.#evictor : undefined,
+      extensions: this.#extensions,
       maxClockDriftMs: options.maxClockDriftMs,
-      evictedRanges: this.#evictor.ranges,
-      followerRanges: new FollowerRanges(this.context.metadata),
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
       measured: (link) => this.#correctClock(link),
@@ -183,9 +155,6 @@ export class Sync {
         this.#commits.progressed(nodeId)
         const link = this.#admitted.get(nodeId)
         if (link !== undefined) this.inquiries.progressed(link)
-      },
-      metAsSuccessor: async (peer) => {
-        if (await this.#emptyStart.met(peer)) emit({ type: 'began-empty', peer: peer.nodeId })
       },
       awaitedAfter: () => this.#awaited.values().next().value?.seq ?? Infinity,
       conflict: ({ winner, loser, members }) => {
@@ -227,7 +196,7 @@ export class Sync {
     })
     this.addresses.start()
     this.#collector.start()
-    this.#evictor.start()
+    for (const one of this.#extensions) one.start?.()
     this.fleet.start()
   }
 
@@ -258,23 +227,16 @@ export class Sync {
         return { url, peer: this.addresses.nodeAt(url), leads, failures, lastError, lastErrorCode }
       })
     const { nodeId, epoch, run, seq, withheldCount } = store
-    const beganEmpty = this.#emptyStart.status
-    const awaitedAfterRestore = this.#awaitedPeers.ids
-    const evictedElsewhere = this.#confirmations.elsewhere
-    const { unprotected } = this.#evictor
-    const [eviction, lacksEvicted] = [this.#evictor.status, this.#confirmations.gaps]
+    const retention = this.#extensions
+      .flatMap((one) => Object.entries(one.retention?.() ?? {}))
+      .filter(([, value]) => !Array.isArray(value) || value.length > 0)
     return {
       ...{ nodeId, epoch, run, seq, keys: this.#keys, links, waiting },
       peers: this.peers,
       traffic: this.fleet.traffic.status,
       ...this.leadership.status,
       collection: this.#collector.status,
-      ...(beganEmpty && { beganEmpty }),
-      ...(eviction.length > 0 && { eviction }),
-      ...(unprotected.length > 0 && { unprotected }),
-      ...(lacksEvicted.length > 0 && { lacksEvicted }),
-      ...(evictedElsewhere.length > 0 && { evictedElsewhere }),
-      ...(awaitedAfterRestore.length > 0 && { awaitedAfterRestore }),
+      ...Object.fromEntries(retention),
       withheld: withheldCount,
       clones: this.#admission.clones,
       conflicts: this.#conflicts,
@@ -335,30 +297,24 @@ export class Sync {
    * @throws SKERRY_PEER_UNKNOWN, SKERRY_RECOVERY_UNAVAILABLE, SKERRY_LINK_CLOSED
    */
   recover(request: RecoveryRequest): Promise<RecoveryReport> {
-    const directions = [...(this.#options.directions ?? [])]
-    const host: RecoveryHost = {
-      files: (link) => this.#extensions.find((one) => one.recoverFiles)?.recoverFiles!(link),
-      pulls: (path) => directions.some(([key, way]) => way === 'pull' && matches(key, path)),
-    }
     return this.#oneRecoveryAtATime(async () => {
       await this.context.metadata.load()
-      return new Recovery(this.context, request, host).run()
+      return new Recovery(this.context, request, this.#options.directions).run()
     })
   }
 
-  /** Finds an entry of the finding `lacks-evicted` that is still missing, or lacks a file. */
+  /** Finds an entry of a reported loss that is still missing, or lacks a file. */
   async findUnrecovered(): Promise<UnrecoveredEntry | undefined> {
     await this.context.metadata.load()
-    return this.#confirmations.findUnrecovered()
+    return this.#extensions.find((one) => one.findUnrecovered)?.findUnrecovered!()
   }
 
-  /** Ends the findings `began-empty` and `lacks-evicted`. Resolves to false if there were none. */
+  /** Ends the findings that report lost data. Resolves to false if there were none. */
   async acceptLosses(): Promise<boolean> {
     await this.context.metadata.load()
-    const accepted = await Promise.all([this.#emptyStart.accept(), this.#confirmations.accept()])
-    const wasReported = accepted.includes(true)
+    const accepted = await Promise.all(this.#extensions.map(async (one) => one.acceptLosses?.()))
     this.fleet.gossip.changed()
-    return wasReported
+    return accepted.includes(true)
   }
 
   get repairs(): RepairStatus[] {
@@ -421,7 +377,7 @@ export class Sync {
     this.#unwatch()
     this.addresses.stop()
     this.#collector.stop()
-    this.#evictor.stop()
+    for (const one of this.#extensions) one.stop?.()
     this.#commits.stop()
     const noted = this.fleet.stop()
     await Promise.all([noted, ...[...this.#links.keys()].map((link) => link.stop())])
@@ -445,21 +401,14 @@ export class Sync {
       this.inquiries.receive(link, message)
     else if (message.kind === 'relocation' || message.kind === 'relocation-answer')
       this.leadership.receive(link, message).catch(link.close)
-    else if (message.kind === 'confirm') return this.#confirmations.confirm(link, message)
-    else if (message.kind === 'confirmed') this.#evictor.confirmed(link, message)
-    else if (message.kind === 'evicted')
-      return this.#checkEvicted(() => this.#confirmations.check(link, message))
-    else return Promise.all(this.#extensions.map((one) => one.receive(link, message))).then()
-  }
-
-  async #checkEvicted(revealsGap: () => Promise<boolean>): Promise<void> {
-    if (await this.#oneGapCheckAtATime(revealsGap)) this.fleet.gossip.changed()
+    else
+      return Promise.all(this.#extensions.map(async (one) => one.receive?.(link, message))).then()
   }
 
   #addDialer({ urls, leads, offer }: DialedNode): void {
-    const recovery = new PushedKeyRecovery(offer, this.#options.directions)
+    const refill = new PushedKeyRecovery(offer, this.#options.directions)
     const link = (channel: Channel, dialer: Dialer) => {
-      const origin = { dialed: true, leads, offer: recovery.offer, recovery }
+      const origin = { dialed: true, leads, offer: refill.offer, refill }
       const made = new Link(this.#host, this.#sealed(channel, true), origin)
       this.#links.set(made, dialer)
       return made
@@ -503,7 +452,7 @@ export class Sync {
 
   /** Accepts a peer's link and records the peer. Refuses a duplicate link, or a second process with the same id. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
-    await this.#evictor.prepare()
+    for (const one of this.#extensions) await one.prepare?.()
     await this.#admission.admit(link, hello, () => this.fleet.positions.begin(hello.nodeId))
     this.#clocks.note(link)
     // Record only the shared keys, so that nothing waits for acknowledgements of others.
@@ -543,12 +492,9 @@ export class Sync {
     this.fleet.gossip.changed()
     const nodes = this.#known.forgotten
     if (nodes.length > 0) link.wire.send({ kind: 'forget', nodes })
-    for (const part of [this.#evictor, this.leadership, ...this.#extensions])
-      part.opened(link).catch(link.close)
-    const { keys, evictedByPeer } = link.session!
-    this.#checkEvicted(() => this.#confirmations.checkRestore(peer, evictedByPeer)).catch(
-      link.close,
-    )
+    this.leadership.sendAnnouncement(link)
+    for (const one of this.#extensions) one.opened?.(link).catch(link.close)
+    const { keys } = link.session!
     const clockOffsetMs = link.clockOffsetMs ?? 0
     this.#emit({ type: 'linked', peer, url: dialer?.url, keys, clockOffsetMs })
   }
@@ -556,7 +502,7 @@ export class Sync {
   #ended(link: Link, error: SkerryError): void {
     const dialer = this.#links.get(link)
     this.#links.delete(link)
-    for (const part of [this.#evictor, ...this.#extensions]) part.ended?.(link)
+    for (const one of this.#extensions) one.ended?.(link)
     const nodeId = link.peer?.nodeId
     if (nodeId !== undefined) this.#admission.awaitMerges(nodeId, link)
     if (nodeId !== undefined && this.#admitted.get(nodeId) === link) {

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { evictionScenario } from '../../src/sim/eviction.ts'
 import { Confirmations } from '../../src/sync/eviction/confirmations.ts'
 import { LocalEvictor } from '../../src/sync/eviction/evictor.ts'
-import { EvictedRanges } from '../../src/sync/link/evicted-ranges.ts'
+import { EvictedRanges } from '../../src/sync/eviction/evicted-ranges.ts'
 import { expectFoundOut, failures } from './seeds.ts'
 
 test("in a year of sales with outages, a shop's data stays flat after day 90, and the office has every sale", async () => {
@@ -23,7 +23,7 @@ test('a leader that confirms what it has deleted: found out', () =>
   ))
 
 test('a leader that does not look for evicted entries: found out', () =>
-  foundOut(vi.spyOn(Confirmations.prototype, 'check').mockResolvedValue(false)))
+  foundOut(vi.spyOn(Confirmations.prototype, 'check').mockResolvedValue()))
 
 test('entries that keep their age when they are sent again: found out', () =>
   foundOut(vi.spyOn(LocalEvictor.prototype, 'resending').mockResolvedValue()))

@@ -39,8 +39,6 @@ test('each new answer is logged once and outlives a restart, but not the next an
   const peer = await linked(FOLLOWER)
   const states = async () => {
     const { sync } = await start(node.engine.copy())
-    // Loads the stored announcement.
-    await sync.leadership.opened({ open: false } as never)
     await sync.context.metadata.load()
     return [node.sync, sync].map((one) => one.status().relocation?.nodes[0])
   }

@@ -21,7 +21,7 @@ const small = {
   first: [],
   waker: new Waker(),
   doubted: [],
-  evictedByPeer: [],
+  extensions: [],
   repairs: { open: new Set<string>() },
   carrier: new EntryCarrier({ partsFrom: Infinity, upload: () => undefined }, { parts: true }),
 }

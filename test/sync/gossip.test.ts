@@ -20,6 +20,9 @@ test('one shop can not report for another', async () => {
     known,
     unlinked: NO_UNLINKED_PEERS,
     admitted: new Map(),
+    extensions: [],
+    changed: () => undefined,
+    isToLeader: () => false,
     emit: () => undefined,
   }
   const gossip = new Gossip(

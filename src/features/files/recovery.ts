@@ -2,7 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
 import { matches } from '../../core/path.ts'
 import { serial } from '../../core/serial.ts'
-import type { FileRecovery } from '../../sync/recover/recovery.ts'
+import type { FileRecovery } from '../../sync/link/extension.ts'
 import { isReferred } from './collection.ts'
 import type { Exchange, ExchangeContext } from './exchange.ts'
 

@@ -3,9 +3,9 @@ import { serial } from '../../core/serial.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { RECORD } from '../../store/records.ts'
 import type { SyncContext } from '../../sync/link/context.ts'
+import type { SyncExtension } from '../../sync/link/extension.ts'
 import type { Link } from '../../sync/link/link.ts'
 import { type FeatureMessage, type PeopleOffer, supports } from '../../sync/protocol/messages.ts'
-import type { SyncExtension } from '../../sync/sync.ts'
 import { notedBelow, noteOf } from './notes.ts'
 import type { Parts, Recipient } from './places.ts'
 
@@ -114,14 +114,9 @@ export class Handout implements SyncExtension {
   load(): Promise<Map<string, Follower>> {
     return this.#inTurn(
       async () =>
-        (this.#followers ??= await notedBelow(
-          this.#context.store,
-          RECORD.userListFollower,
-        )),
+        (this.#followers ??= await notedBelow(this.#context.store, RECORD.userListFollower)),
     )
   }
-
-  async opened(): Promise<void> {}
 
   async receive(link: Link, message: FeatureMessage): Promise<void> {
     if (message.kind !== 'people-held') return

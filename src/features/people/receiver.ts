@@ -1,8 +1,9 @@
 import { NS_PER_MS } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import type { SyncExtension } from '../../sync/link/extension.ts'
 import type { Link } from '../../sync/link/link.ts'
 import { type FeatureMessage, type PeopleOffer, supports } from '../../sync/protocol/messages.ts'
-import type { Sync, SyncExtension } from '../../sync/sync.ts'
+import type { Sync } from '../../sync/sync.ts'
 import type { HeldList } from './held-list.ts'
 
 export interface ReceiverHost {

@@ -9,9 +9,10 @@ import { TimeSlice } from '../../core/time-slice.ts'
 import type { Commit, SequencedEntry } from '../../store/store.ts'
 import type { Fleet } from '../../sync/fleet/fleet.ts'
 import type { SyncContext } from '../../sync/link/context.ts'
+import type { SyncExtension } from '../../sync/link/extension.ts'
 import type { Link } from '../../sync/link/link.ts'
 import { FOLLOWS, type FeatureMessage } from '../../sync/protocol/messages.ts'
-import type { Sync, SyncExtension } from '../../sync/sync.ts'
+import type { Sync } from '../../sync/sync.ts'
 import {
   MAX_RECEIPTS,
   readReceipts,

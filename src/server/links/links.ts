@@ -4,9 +4,10 @@ import type { Audit, Diagnosis } from '../../core/fleet/findings.ts'
 import type { Store } from '../../store/store.ts'
 import { diagnoseSync } from '../../sync/findings.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
+import type { SyncExtension } from '../../sync/link/extension.ts'
 import type { Link, TokenHolder } from '../../sync/link/link.ts'
 import type { Channel } from '../../sync/protocol/transport.ts'
-import type { Sync, SyncExtension } from '../../sync/sync.ts'
+import type { Sync } from '../../sync/sync.ts'
 import type { LinkPacer } from './pacer.ts'
 
 /** Upper limit on the count of future-dated versions that the node's status reports. */
@@ -47,11 +48,7 @@ export class Links {
     this.#sync = make()
     if (pacer === undefined) return
     const ended = (link: Link) => this.#turns.get(link)?.()
-    this.extend(() => ({
-      ended,
-      opened: async (link) => ended(link),
-      receive: async () => undefined,
-    }))
+    this.extend(() => ({ ended, opened: async (link) => ended(link) }))
   }
 
   get running(): boolean {

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
-import type { UnrecoveredEntry } from '../../sync/eviction/confirmations.ts'
+import type { UnrecoveredEntry } from '../../sync/retention/status.ts'
 import { assertMay } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
 import type { Links } from '../links/links.ts'

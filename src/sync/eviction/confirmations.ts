@@ -1,12 +1,15 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { filesIn } from '../../core/file.ts'
 import { matches } from '../../core/path.ts'
+import { serial } from '../../core/serial.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { withheldVersions } from '../../store/reading.ts'
 import { RECORD } from '../../store/records.ts'
 import type { EvictedRange } from '../../store/replication.ts'
 import type { SyncContext } from '../link/context.ts'
+import type { SyncExtension } from '../link/extension.ts'
 import type { Link } from '../link/link.ts'
 import {
   evictedVersion,
@@ -22,37 +25,18 @@ import {
   type Confirm,
   type Evicted,
   type EvictedVersion,
+  type FeatureMessage,
   MAX_CONFIRMED,
   type NamedVersion,
 } from '../protocol/messages.ts'
+import { evictedByPeer } from '../protocol/peering.ts'
 import type { DurableMap } from '../protocol/records.ts'
-
-/** The evidence that this node has gone back to a time before entries that a follower has evicted. */
-export interface EvictedGap {
-  readonly peer: string
-  /** The newest such entry that the follower has named. */
-  readonly path: string
-  /** When that was written, in Unix milliseconds. */
-  readonly writtenMs: number
-  /** True if only the backup's time shows the gap. `path` is then a glob. */
-  readonly isInferred?: true
-}
-
-/** Entries that this node lacks because a follower has evicted them under other leaders, as before a move. */
-export interface EvictedElsewhere {
-  readonly peer: string
-  /** The newest such entry that the follower has named. */
-  readonly path: string
-  /** The ids of the leaders that confirmed the evictions. */
-  readonly leaders: readonly string[]
-}
-
-/** An evicted entry that this node has not got back, or has got back without its files. */
-export interface UnrecoveredEntry {
-  readonly peer: string
-  readonly path: string
-  readonly lacks: 'entry' | 'file'
-}
+import type {
+  EvictedElsewhere,
+  EvictedGap,
+  RetentionStatus,
+  UnrecoveredEntry,
+} from '../retention/status.ts'
 
 interface Noted extends NamedVersion {
   readonly isAccepted: boolean
@@ -78,20 +62,32 @@ interface Move {
 const MOVE = record<Move>({ versions: list(evictedVersion), isAccepted: flag })
 
 /** The leader's side of eviction: confirms that it holds a follower's entries, and notices if it lacks evicted ones. */
-export class Confirmations {
+export class Confirmations implements SyncExtension {
   readonly #context: SyncContext
-  readonly #hasFiles: (entry: Entry) => Promise<boolean>
+  readonly #oneCheckAtATime = serial()
   readonly #gaps: DurableMap<Noted>
   readonly #moves: DurableMap<Move>
   readonly #backupTimes: DurableMap<bigint>
 
-  /** @param hasFiles tells whether this node has all files that an entry refers to */
-  constructor(context: SyncContext, hasFiles: (entry: Entry) => Promise<boolean>) {
+  constructor(context: SyncContext) {
     this.#context = context
-    this.#hasFiles = hasFiles
     this.#gaps = context.metadata.map(RECORD.lacksEvicted, NOTED)
     this.#moves = context.metadata.map(RECORD.evictedElsewhere, MOVE)
     this.#backupTimes = context.metadata.map(RECORD.backupTime, stamp)
+  }
+
+  opened({ session }: Link): Promise<void> {
+    const ranges = evictedByPeer(session!)
+    return this.#oneCheckAtATime(() => this.#checkRestore(session!.peer.nodeId, ranges))
+  }
+
+  async receive(link: Link, message: FeatureMessage): Promise<void> {
+    if (message.kind === 'confirm') await this.confirm(link, message)
+    if (message.kind === 'evicted') await this.#oneCheckAtATime(() => this.check(link, message))
+  }
+
+  retention(): RetentionStatus {
+    return { lacksEvicted: this.gaps, evictedElsewhere: this.elsewhere }
   }
 
   /** Unlike gaps, these don't stop eviction, since no remedy replaces this node's data. */
@@ -133,11 +129,11 @@ export class Confirmations {
 
   /**
    * Compares the first ranges that a follower announces after a restore with the backup's time. {@link check} is not
-   * enough: a new machine names no versions, and an import may have brought back just those. Resolves to true for a gap.
+   * enough: a new machine names no versions, and an import may have brought back just those.
    */
-  async checkRestore(peer: string, ranges: readonly EvictedRange[]): Promise<boolean> {
+  async #checkRestore(peer: string, ranges: readonly EvictedRange[]): Promise<void> {
     const taken = this.#backupTimes.get(peer)
-    if (taken === undefined) return false
+    if (taken === undefined) return
     const later = ranges.find((range) => !range.isForeign && range.stamp > taken)
     const isNew = later !== undefined && this.#gaps.get(peer)?.isAccepted !== false
     if (isNew) {
@@ -145,11 +141,11 @@ export class Confirmations {
       await this.#gaps.save(peer, { ...gap, isAccepted: false, isInferred: true })
     }
     await this.#backupTimes.remove(peer)
-    return isNew
+    if (isNew) this.#context.changed()
   }
 
-  /** Looks for the last versions that a follower has evicted. Resolves to true if that reveals a new gap. */
-  async check(link: Link, { versions }: Evicted): Promise<boolean> {
+  /** Looks for the last versions that a follower has evicted. */
+  async check(link: Link, { versions }: Evicted): Promise<void> {
     const { nodeId: peer } = link.peer!
     assertFew(versions)
     const lost: EvictedVersion[] = []
@@ -167,7 +163,7 @@ export class Confirmations {
     const foreign = lost.filter((version) => !own.includes(version))
     const isMove = hasOthers(foreign, [...known, ...(this.#moves.get(peer)?.versions ?? [])])
     if (isMove) await this.#moves.save(peer, { versions: foreign, isAccepted: false })
-    return isGap || isMove
+    if (isGap || isMove) this.#context.changed()
   }
 
   /** Looks for proof that a gap is still open. Of the evicted entries that are missing, it knows only the last few. */
@@ -200,12 +196,17 @@ export class Confirmations {
   }
 
   /** Accepts the gaps that are known so far. Resolves to false if there were none. */
-  async accept(): Promise<boolean> {
+  async acceptLosses(): Promise<boolean> {
     const open = [...this.#gaps].filter(([, { isAccepted }]) => !isAccepted)
     for (const [peer, gap] of open) await this.#gaps.save(peer, { ...gap, isAccepted: true })
     const moves = [...this.#moves].filter(([, { isAccepted }]) => !isAccepted)
     for (const [peer, move] of moves) await this.#moves.save(peer, { ...move, isAccepted: true })
     return open.length + moves.length > 0
+  }
+
+  async #hasFiles(entry: Entry): Promise<boolean> {
+    const { hasFiles } = this.#context.extensions.find((one) => one.hasFiles) ?? {}
+    return hasFiles?.(entry) ?? filesIn(entry.data).length === 0
   }
 
   /** Reads this node's version of a path, if that is the named one or a later one. */

@@ -6,22 +6,27 @@ import { intersect, matches } from '../../core/path.ts'
 import { serial } from '../../core/serial.ts'
 import { RECORD } from '../../store/records.ts'
 import type { SequencedEntry } from '../../store/store.ts'
+import { isCutOff } from '../../store/withheld/evicted.ts'
 import type { SyncContext } from '../link/context.ts'
+import type { SyncExtension } from '../link/extension.ts'
 import type { Link } from '../link/link.ts'
+import type { Session } from '../link/session.ts'
 import type { CountedEntries } from '../peers/stranded.ts'
 import { savedAckOf } from '../protocol/epochs.ts'
 import { evictedVersion, list } from '../protocol/fields.ts'
 import {
-  type Confirmed,
   type Cutoff,
   type EvictedVersion,
+  type FeatureMessage,
   MAX_CONFIRMED,
   type NamedVersion,
   supports,
 } from '../protocol/messages.ts'
+import type { SessionExtension } from '../protocol/peering.ts'
 import { type DurableMap } from '../protocol/records.ts'
+import type { RetentionStatus, UnprotectedRange } from '../retention/status.ts'
 import { ACK_TIMES, type AckTimes, lowered, sampled, settledUpTo } from './ack-times.ts'
-import { EvictedRanges } from '../link/evicted-ranges.ts'
+import { EvictedRanges } from './evicted-ranges.ts'
 
 /** The pause between two rounds: a twentieth of the shortest age, within these limits. */
 const INTERVAL_MS = { least: 500, most: 600_000 }
@@ -32,26 +37,6 @@ const MAX_RECHECK_MS = 86_400_000
 
 /** The number of evicted versions that are remembered for each glob, and named to the leader on each link. */
 const WITNESSES = 8
-
-/** The state of eviction under one glob. */
-export interface EvictionStatus {
-  readonly glob: string
-  readonly ageMs: number
-  /** The number of entries evicted since the start. */
-  readonly evicted: number
-  /** The old entries that stay, since the leader lacks them or their files. Absent if there are none. */
-  readonly unconfirmed?: CountedEntries | undefined
-  /** The reason why nothing is evicted, if it is more than a missing link. */
-  readonly obstacle?: string | undefined
-}
-
-/** Evicted entries whose leader has gone back to a release before 0.4.0. */
-export interface UnprotectedRange {
-  readonly peer: string
-  readonly glob: string
-  /** When the newest of them was written, in Unix milliseconds. */
-  readonly writtenMs: number
-}
 
 interface Rule {
   readonly glob: string
@@ -72,22 +57,13 @@ interface Pass {
   unconfirmed?: CountedEntries
 }
 
-interface EvictorHost {
-  /** The age after which entries are evicted, by glob. */
-  readonly ages: ReadonlyMap<string, number>
-  isToLeader(link: Link): boolean
-  /** Called when the findings may have changed. */
-  changed(): void
-}
-
 /**
  * Removes old entries of pushed keys from this node alone. An acknowledgement outlives a delete or a restore at the
  * leader, so it only tells the age. Each entry goes only after the leader has just confirmed that it holds it.
  */
-export class LocalEvictor {
-  readonly ranges: EvictedRanges
+export class LocalEvictor implements SyncExtension {
+  readonly #ranges: EvictedRanges
   readonly #context: SyncContext
-  readonly #host: EvictorHost
   readonly #rules: Rule[]
   readonly #times: DurableMap<AckTimes>
   readonly #witnesses: DurableMap<readonly EvictedVersion[]>
@@ -98,17 +74,14 @@ export class LocalEvictor {
   #cancelTimer: CancelTimer = () => undefined
   #isStopped = false
 
-  constructor(context: SyncContext, host: EvictorHost) {
+  /** @param ages the age after which entries are evicted, by glob */
+  constructor(context: SyncContext, ages: ReadonlyMap<string, number> = new Map()) {
     this.#context = context
-    this.#host = host
-    this.ranges = new EvictedRanges(context.store, context.metadata, (nodeId) => {
-      const link = context.admitted.get(nodeId)
-      return link !== undefined && host.isToLeader(link)
-    })
-    this.#rules = Array.from(host.ages, ([glob, ageMs]) => ({ glob, ageMs, evicted: 0 }))
+    this.#ranges = new EvictedRanges(context)
+    this.#rules = Array.from(ages, ([glob, ageMs]) => ({ glob, ageMs, evicted: 0 }))
     this.#times = context.metadata.map(RECORD.ackTimes, ACK_TIMES)
     this.#witnesses = context.metadata.map(RECORD.lastEvicted, list(evictedVersion))
-    const wantedMs = Math.min(...host.ages.values()) / 20
+    const wantedMs = Math.min(...ages.values()) / 20
     this.#intervalMs = Math.max(INTERVAL_MS.least, Math.min(INTERVAL_MS.most, wantedMs))
   }
 
@@ -135,15 +108,30 @@ export class LocalEvictor {
     }
   }
 
-  get status(): EvictionStatus[] {
-    return this.#rules.map(({ glob, ageMs, evicted, unconfirmed, obstacle }) => {
+  retention(): RetentionStatus {
+    const eviction = this.#rules.map(({ glob, ageMs, evicted, unconfirmed, obstacle }) => {
       return { glob, ageMs, evicted, unconfirmed, obstacle }
     })
+    return { eviction, unprotected: this.unprotected }
+  }
+
+  attach(session: Session): SessionExtension {
+    const rules = this.#rules
+    const unwanted = session.isRefilling && rules.length > 0 ? this.cutoffs : undefined
+    return {
+      ...this.#ranges.attach(session, unwanted),
+      // The hash tree of a pushed pattern with evicted entries always differs from the leader's.
+      skipsRepair: (key) =>
+        !session.sharing.taken.includes(key) && rules.some(({ glob }) => intersect(glob, key)),
+      ...(rules.length > 0 && { resending: (entries) => this.resending(entries) }),
+      mayBeEvicted: (entry) => isCutOff(entry, [...this.cutoffs, ...this.#ranges.cutoffs]),
+      evicts: (path) => rules.some(({ glob }) => matches(glob, path)),
+    }
   }
 
   get unprotected(): UnprotectedRange[] {
     return [...this.#context.admitted].flatMap(([peer, { session }]) => {
-      const ranges = session && !supports(session.peer, 'evict') ? this.ranges.sentOn(session) : []
+      const ranges = session && !supports(session.peer, 'evict') ? this.#ranges.sentOn(session) : []
       return ranges.map(({ glob, stamp }) => ({ peer, glob, writtenMs: Number(stamp / NS_PER_MS) }))
     })
   }
@@ -165,7 +153,7 @@ export class LocalEvictor {
 
   /** Lets a leader check that it still has what was evicted. */
   async opened(link: Link): Promise<void> {
-    if (!this.#host.isToLeader(link)) return
+    if (!this.#context.isToLeader(link)) return
     const { sharing, peer } = link.session!
     if (this.unprotected.some((range) => range.peer === peer.nodeId))
       this.#context.emit({ type: 'evicted-unprotected', peer: peer.nodeId })
@@ -195,10 +183,11 @@ export class LocalEvictor {
     }
   }
 
-  confirmed(link: Link, { id, held }: Confirmed): void {
-    if (this.#asked?.link !== link || this.#asked.id !== id)
+  async receive(link: Link, message: FeatureMessage): Promise<void> {
+    if (message.kind !== 'confirmed') return
+    if (this.#asked?.link !== link || this.#asked.id !== message.id)
       throw skerryError('LINK_PROTOCOL', 'an answer nobody asked for')
-    this.#asked.settle(held)
+    this.#asked.settle(message.held)
   }
 
   ended(link: Link): void {
@@ -216,14 +205,14 @@ export class LocalEvictor {
         rule.obstacle = `its last try failed: ${messageOf(error)}`
       }
     }
-    if (findings() !== before) this.#host.changed()
+    if (findings() !== before) this.#context.changed()
     this.start()
   }
 
   async #visit(rule: Rule): Promise<void> {
     const { admitted, env } = this.#context
     const link = [...admitted.values()].find(
-      (each) => each.open && this.#host.isToLeader(each) && keysOf(each, rule).length > 0,
+      (each) => each.open && this.#context.isToLeader(each) && keysOf(each, rule).length > 0,
     )
     if (link === undefined) return
     const acknowledged = Math.min(
@@ -312,8 +301,8 @@ export class LocalEvictor {
     const newest = all.reduce((one, other) => (other.stamp > one.stamp ? other : one))
     const witnesses = [...new Set([newest, ...all.slice(1 - WITNESSES)])]
     const note = this.#witnesses.encode(name, witnesses)
-    const ranges = this.ranges.raise([{ glob: rule.glob, stamp: newest.stamp }])
-    this.ranges.announce(link.session!)
+    const ranges = this.#ranges.raise([{ glob: rule.glob, stamp: newest.stamp }])
+    this.#ranges.announce(link.session!)
     rule.evicted += await this.#context.store.evict!(entries, [note, ranges])
     this.#witnesses.set(name, witnesses)
   }

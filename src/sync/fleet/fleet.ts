@@ -35,8 +35,6 @@ export class Fleet {
   readonly traffic: Traffic
   readonly gossip: Gossip
   readonly positions: ReplicationPositions
-  /** Called once a node is forgotten, here or on the word of a peer. */
-  onForgotten = (): Promise<unknown> => Promise.resolve()
   readonly #context: SyncContext
   /** False if this node neither sends nor keeps the health reports of nodes. */
   readonly #isReporting: boolean
@@ -231,7 +229,7 @@ export class Fleet {
       if (link.open) link.wire.send({ kind: 'forget', nodes: [[nodeId, since]] })
     }
     this.gossip.changed()
-    await this.onForgotten()
+    await Promise.all(this.#context.extensions.map(async (one) => one.forgot?.()))
   }
 
   #scheduleSave(): void {

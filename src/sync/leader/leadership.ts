@@ -92,10 +92,6 @@ export class Leadership {
     throw skerryError('LEADER_UNEXPECTED', url, nodeId, expected)
   }
 
-  async opened(link: Link): Promise<void> {
-    this.#sendAnnouncement(link)
-  }
-
   receive(link: Link, message: Relocation | RelocationAnswer): Promise<void> {
     return message.kind === 'relocation'
       ? this.#follow(link, message)
@@ -104,10 +100,10 @@ export class Leadership {
 
   async #publish(url: string | undefined, node: string): Promise<void> {
     await this.#announcement.announce(url, node)
-    for (const link of this.#context.admitted.values()) this.#sendAnnouncement(link)
+    for (const link of this.#context.admitted.values()) this.sendAnnouncement(link)
   }
 
-  #sendAnnouncement(link: Link): void {
+  sendAnnouncement(link: Link): void {
     const { current } = this.#announcement
     const { known } = this.#context
     if (current === undefined || !link.open) return

@@ -4,6 +4,7 @@ import type { SyncEvent } from '../event.ts'
 import type { KnownPeers } from '../peers/known.ts'
 import type { UnlinkedPeers } from '../peers/unlinked.ts'
 import type { Metadata } from '../protocol/records.ts'
+import type { SyncExtension } from './extension.ts'
 import type { Link } from './link.ts'
 
 /** The state that all parts of a node's replication share. */
@@ -16,4 +17,9 @@ export interface SyncContext {
   /** The current connection to each peer, by the peer's node id. */
   readonly admitted: Map<string, Link>
   readonly emit: (event: SyncEvent) => void
+  readonly extensions: readonly SyncExtension[]
+  /** Signals that this node's findings may have changed. */
+  changed(): void
+  /** True if the peer leads this node, or one of its patterns. */
+  isToLeader(link: Link): boolean
 }

@@ -7,6 +7,7 @@ import type { Traffic } from '../peers/traffic.ts'
 import { FORMATS } from '../protocol/frame.ts'
 import { checkGreeting, greeting } from '../protocol/greeting.ts'
 import { type Hello, isNodeMessage, type Message, type NodeMessage } from '../protocol/messages.ts'
+import type { Refill } from '../protocol/peering.ts'
 import {
   bothWays,
   type Offer,
@@ -18,7 +19,6 @@ import {
 } from '../protocol/sharing.ts'
 import { type LinkPreferences, termsOf } from '../protocol/settings.ts'
 import type { Channel } from '../protocol/transport.ts'
-import type { PushedKeyRecovery } from './recovery.ts'
 import { Session, type SessionHost } from './session.ts'
 import { Wire, type WireHost } from './wire.ts'
 
@@ -69,7 +69,7 @@ export interface LinkOrigin extends TokenHolder {
   /** True if the peer is this node's leader. Default false. */
   readonly leads?: boolean
   readonly offer: Offer
-  readonly recovery?: PushedKeyRecovery | undefined
+  readonly refill?: Refill | undefined
 }
 
 /** A connection with one peer. Does the handshake, then passes messages to a {@link Session}, one at a time. */
@@ -88,7 +88,7 @@ export class Link {
   readonly #host: LinkHost
   readonly #clock: PeerClock
   readonly #token: TokenHolder
-  readonly #recovery: PushedKeyRecovery | undefined
+  readonly #refill: Refill | undefined
   #offer: Offer
   readonly #queue: { message: Message; bytes: number }[] = []
   readonly #cancelHandshake: CancelTimer
@@ -107,7 +107,7 @@ export class Link {
     this.leads = leads
     this.#token = origin
     this.#offer = offer
-    this.#recovery = origin.recovery
+    this.#refill = origin.refill
     const { env, store } = host
     this.epoch = store.epoch
     this.#clock = new PeerClock({ env, leads, time: () => store.time() })
@@ -232,7 +232,7 @@ export class Link {
     this.#countTraffic('received', this.wire.bytesReceived)
     this.session = new Session(this.#host, this.wire, {
       ...{ peer: hello, sharing, dialed: this.dialed, leads: this.leads },
-      recovery: this.#recovery,
+      refill: this.#refill,
       forgotten: known?.forgotten === true,
       opened: () => {
         this.#cancelHandshake()

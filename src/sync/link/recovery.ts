@@ -4,7 +4,7 @@ import { readNote } from '../../store/reading.ts'
 import { RECORD } from '../../store/records.ts'
 import { isOwnEpoch } from '../protocol/epochs.ts'
 import type { Resume } from '../protocol/messages.ts'
-import type { Peering } from '../protocol/peering.ts'
+import type { Peering, Refill, SessionExtension } from '../protocol/peering.ts'
 import type { Directions, Offer } from '../protocol/sharing.ts'
 
 /**
@@ -15,7 +15,7 @@ import type { Directions, Offer } from '../protocol/sharing.ts'
  * A note holds `true` while that runs, and then the epoch that has the keys back. So a leader that is restored later,
  * and remembers an older epoch of this node, does not start it again.
  */
-export class PushedKeyRecovery {
+export class PushedKeyRecovery implements Refill {
   readonly #usual: Offer
   readonly #pushed: readonly string[]
   #isTaking = false
@@ -36,16 +36,17 @@ export class PushedKeyRecovery {
     return this.#isTaking ? { ...usual, takes: [...usual.takes, ...this.#pushed] } : usual
   }
 
-  /**
-   * Checks whether the leader knows this node with other data. Returns undefined if that does not matter.
-   * @throws SKERRY_LINK_CLOSED if so
-   */
-  begin(link: Peering, resume: Resume): Promise<void> | undefined {
-    return this.#pushed.length === 0 || this.#isTaking ? undefined : this.#begin(link, resume)
+  attach(link: Peering): SessionExtension {
+    return {
+      beforeStream: (resume) => this.#begin(link, resume),
+      allRepaired: () => this.#end(link),
+    }
   }
 
+  /** @throws SKERRY_LINK_CLOSED to begin the refill, if the leader saw this node with an earlier data directory */
   async #begin({ store, peer }: Peering, { isSuccessor }: Resume): Promise<void> {
-    const name = noteName(peer.nodeId)
+    if (this.#pushed.length === 0 || this.#isTaking) return
+    const name = RECORD.refill + peer.nodeId
     const note = await readNote(store, name)
     const noted = note && (unpack(note) as true | string)
     if (noted !== true) {
@@ -56,18 +57,11 @@ export class PushedKeyRecovery {
     throw skerryError('LINK_CLOSED', 'this node links again, to get its pushed keys back')
   }
 
-  /**
-   * Notes that all shared keys are in step.
-   * @throws SKERRY_LINK_CLOSED if that ends the recovery
-   */
-  async end({ store, peer }: Peering): Promise<void> {
+  /** @throws SKERRY_LINK_CLOSED to end a refill, now that all shared patterns are in sync */
+  async #end({ store, peer }: Peering): Promise<void> {
     if (!this.#isTaking) return
-    await store.saveNotes([{ name: noteName(peer.nodeId), value: pack(store.epoch) }])
+    await store.saveNotes([{ name: RECORD.refill + peer.nodeId, value: pack(store.epoch) }])
     this.#isTaking = false
     throw skerryError('LINK_CLOSED', 'this node has its pushed keys back, and links again')
   }
-}
-
-function noteName(leader: string): string {
-  return RECORD.refill + leader
 }

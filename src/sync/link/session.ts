@@ -2,8 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { inFormat4 } from '../../core/members/members.ts'
-import { intersect, matches } from '../../core/path.ts'
-import type { EvictedRange } from '../../store/replication.ts'
+import { matches } from '../../core/path.ts'
 import type { Merged, SequencedEntry, Store } from '../../store/store.ts'
 import type { SyncEvent } from '../event.ts'
 import { EntryCarrier } from '../protocol/carrier.ts'
@@ -12,7 +11,6 @@ import { WINDOW_BYTES } from '../protocol/greeting.ts'
 import type {
   Ack,
   Changes,
-  Cutoff,
   Hello,
   HorizonRaised,
   Message,
@@ -21,11 +19,11 @@ import type {
   Stream,
 } from '../protocol/messages.ts'
 import { supports } from '../protocol/messages.ts'
+import type { Refill, SessionExtension } from '../protocol/peering.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 import { Intake, type IntakeHost, type IntakeLink } from '../repair/intake.ts'
 import { Mirror } from '../repair/mirror.ts'
 import { Repairs, type RepairsLink } from '../repair/repairs.ts'
-import type { RepairLink } from '../repair/target.ts'
 import { Arrival } from '../stream/arrival.ts'
 import { HiddenChanges } from '../stream/hidden.ts'
 import { Incoming } from '../stream/incoming.ts'
@@ -33,10 +31,7 @@ import { type HasSeen, Outgoing, type OutgoingLink } from '../stream/outgoing.ts
 import { omittedIn, TailSender } from '../stream/tails.ts'
 import type { Waker } from '../stream/waker.ts'
 import { Handover } from '../tombstones/handover.ts'
-import type { EvictedRanges } from './evicted-ranges.ts'
-import type { FollowerRanges } from './follower-ranges.ts'
 import { NOTHING_WITHHELD, type WithheldCounts } from '../tombstones/withheld-counts.ts'
-import type { PushedKeyRecovery } from './recovery.ts'
 import type { Wire } from './wire.ts'
 
 /** Anti-entropy repair runs this many times less often on connections that are billed by the byte. */
@@ -50,16 +45,9 @@ export interface SessionHost extends IntakeHost {
   readonly repairIntervalMs: number
   readonly maxClockDriftMs: number | undefined
   readonly withheldCounts: WithheldCounts
-  /** Absent if the node evicts nothing. */
-  readonly evictor?:
-    (Pick<RepairLink, 'resending'> & { readonly cutoffs: readonly Cutoff[] }) | undefined
-  /** Present also without `evictor`, since the node may have evicted entries before. */
-  readonly evictedRanges: EvictedRanges
-  readonly followerRanges: FollowerRanges
+  readonly extensions: readonly { attach?(session: Session): SessionExtension }[]
   emit(event: SyncEvent): void
   acknowledged(nodeId: string): void
-  /** Called if the peer knows this node's id with other data, before any of the peer's changes are merged. */
-  metAsSuccessor(peer: Hello): Promise<void>
   /** Returns a sequence number before all writes that wait for other nodes; Infinity if none does. */
   awaitedAfter(): number
   /** Called when the store's change feed gets a new epoch id. This closes all replication connections. */
@@ -76,7 +64,7 @@ export interface Handshake {
   readonly leads: boolean
   /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
-  readonly recovery?: PushedKeyRecovery | undefined
+  readonly refill?: Refill | undefined
   /** Called once the streams of changes to and from the peer have both started. */
   opened(): void
 }
@@ -104,8 +92,9 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly repairs: Repairs
   /** The peer's latest report of the writes from this node that it quarantined, as they might undo a delete. */
   unaccepted = NOTHING_WITHHELD
-  evictedByPeer: readonly EvictedRange[]
-  readonly cutoffs: readonly Cutoff[] | undefined
+  /** True if this link fetches pushed entries back from the leader. */
+  readonly isRefilling: boolean
+  readonly extensions: readonly SessionExtension[]
   /** The count and sample paths of the peer's writes in quarantine on this node, as last reported to the peer. */
   #withheld = NOTHING_WITHHELD
   readonly #handshake: Handshake
@@ -132,8 +121,9 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.ownEpoch = host.store.epoch
     this.sharing = sharing
     this.keys = sharing.keys
-    this.cutoffs = handshake.recovery?.isTaking ? host.evictor?.cutoffs : undefined
-    this.evictedByPeer = host.followerRanges.unannouncedOn(this)
+    this.isRefilling = handshake.refill?.isTaking === true
+    const extensions = [handshake.refill, ...host.extensions]
+    this.extensions = extensions.flatMap((one) => one?.attach?.(this) ?? [])
     this.first = wire.terms.first
     this.carrier = new EntryCarrier(wire.uploads, peer)
     this.handover = new Handover(this.store, this.keys)
@@ -175,17 +165,6 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   /** True once the outgoing and the incoming stream of changes have both started. */
   get open(): boolean {
     return this.#outgoing !== undefined && this.#incoming !== undefined
-  }
-
-  /** Leaves out the pushed keys with evicted entries, whose hash trees always differ from the leader's. */
-  get comparedKeys(): readonly string[] {
-    const evicted = this.host.evictor?.cutoffs ?? []
-    const isEvicted = (key: string) => evicted.some(({ glob }) => intersect(glob, key))
-    return this.keys.filter((key) => this.sharing.taken.includes(key) || !isEvicted(key))
-  }
-
-  resending(entries: readonly SequencedEntry[]): Promise<void> | undefined {
-    return this.host.evictor?.resending(entries)
   }
 
   get unrepaired(): readonly string[] {
@@ -236,9 +215,6 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       case 'withheld':
         this.unaccepted = { count: message.count, named: message.named }
         return this.host.emit({ type: 'unaccepted', peer: this.peer.nodeId, count: message.count })
-      case 'evicted-up-to':
-        this.evictedByPeer = [...message.cutoffs, ...this.host.followerRanges.unannouncedOn(this)]
-        return this.host.followerRanges.save(this, message.cutoffs)
       case 'progress':
         this.repairs.progress = {
           key: this.#keyOf(message),
@@ -279,7 +255,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
 
   /** Called when the peer may have come further than before. */
   advanced(): void {
-    this.host.evictedRanges.advanced(this)
+    for (const one of this.extensions) one.advanced?.()
     this.host.acknowledged(this.peer.nodeId)
   }
 
@@ -325,15 +301,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       await store.renewEpoch()
       return this.host.renewed()
     }
-    if (resume.isSuccessor) await this.host.metAsSuccessor(this.peer)
-    const recovering = this.#handshake.recovery?.begin(this, resume)
-    if (recovering !== undefined) await recovering
-    // The old entries that a new machine does not fetch are as good as evicted.
-    if (this.cutoffs !== undefined && supports(this.peer, 'evict'))
-      await this.host.evictedRanges.save(this.cutoffs)
-    this.host.evictedRanges.announce(this)
-    const mirroring = this.mirror.begin()
-    if (mirroring !== undefined) await mirroring
+    for (const one of this.extensions) await one.beforeStream?.(resume)
+    await this.mirror.begin()
     const arrival = new Arrival(this, resume, this.#handshake.forgotten)
     await arrival.lowerAcknowledgements()
     const { keys } = arrival
@@ -373,11 +342,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.#handshake.opened()
     this.advanced()
     const factor = this.wire.terms.metered ? METERED_REPAIR_FACTOR : 1
-    const due = [
-      ...this.repairs.open,
-      ...this.mirror.due,
-      ...this.host.evictedRanges.returningKeys(this),
-    ]
+    const wanted = this.extensions.flatMap((one) => one.dueKeys?.() ?? [])
+    const due = [...this.repairs.open, ...this.mirror.due, ...wanted]
     if (this.dialed) this.repairs.drive(this.host.repairIntervalMs * factor, due)
   }
 
@@ -456,11 +422,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   async repaired(key: string): Promise<void> {
     if (this.repairs.open.has(key)) await this.#adoptHorizon(key)
     else await this.#incoming?.repaired(key)
-    this.host.evictedRanges.repaired(this, key)
-  }
-
-  allRepaired(): Promise<void> | undefined {
-    return this.#handshake.recovery?.end(this)
+    for (const one of this.extensions) one.repaired?.(key)
   }
 
   /** Handles the peer's notice that it has purged tombstones that this node may never have received. */

@@ -474,8 +474,10 @@ export interface EvictedUpTo {
   readonly cutoffs: readonly Cutoff[]
 }
 
-/** A message that a feature handles. */
-export type FeatureMessage = ReceiptList | FileMessage | PeopleHeld | PeopleOffer
+/** A message that an extension handles. */
+export type FeatureMessage = ReceiptList | FileMessage | PeopleHeld | PeopleOffer | EvictionMessage
+
+type EvictionMessage = Confirm | Confirmed | Evicted | EvictedUpTo
 
 export interface Deflated {
   readonly kind: 'deflated'
@@ -491,16 +493,7 @@ export interface Bye {
 
 /** A message handled by the node itself, rather than by the replication session of one connection. */
 export type NodeMessage =
-  | Forget
-  | Reports
-  | Relocation
-  | RelocationAnswer
-  | Inquiry
-  | InquiryAnswer
-  | Confirm
-  | Confirmed
-  | Evicted
-  | FeatureMessage
+  Forget | Reports | Relocation | RelocationAnswer | Inquiry | InquiryAnswer | FeatureMessage
 
 const NODE_KINDS: ReadonlySet<Message['kind']> = new Set<NodeMessage['kind']>([
   'forget',
@@ -516,6 +509,7 @@ const NODE_KINDS: ReadonlySet<Message['kind']> = new Set<NodeMessage['kind']>([
   'confirm',
   'confirmed',
   'evicted',
+  'evicted-up-to',
 ])
 
 export function isNodeMessage(message: Message): message is NodeMessage {
@@ -551,4 +545,3 @@ export type Message =
   | LongerTail
   | Recover
   | Recovered
-  | EvictedUpTo

@@ -6,14 +6,17 @@ import {
   type RecoveryReport,
 } from '../../core/fleet/recovery.ts'
 import { counterKeys, joinEntries, versionIn } from '../../core/members/members.ts'
+import { matches } from '../../core/path.ts'
 import { versionOf } from '../../store/commit/outcome.ts'
 import { authorName } from '../../store/entry-store.ts'
 import { MAX_PAGE_CHARACTERS, type MergeSource, type Writer } from '../../store/store.ts'
 import { decideInCommit } from '../../store/withheld/withholding.ts'
 import type { SyncContext } from '../link/context.ts'
+import type { FileRecovery } from '../link/extension.ts'
 import type { Link } from '../link/link.ts'
 import type { Session } from '../link/session.ts'
 import { type Entries, supports } from '../protocol/messages.ts'
+import type { Directions } from '../protocol/sharing.ts'
 import { fetchAhead } from '../repair/ahead.ts'
 import { endMirrors } from '../repair/mirror.ts'
 import { horizonOf } from '../tombstones/stale-peer.ts'
@@ -30,21 +33,6 @@ export interface RecoveryRequest {
   readonly authorize?: (key: string) => void
 }
 
-/** Fetches the files of one recovery from the follower. */
-export interface FileRecovery {
-  /** Fetches the files that these entries refer to, as far as the follower has them. */
-  fetch(entries: readonly Entry[]): Promise<void>
-  /** Asks for the files under these keys that are missing from before. Resolves to the paths that still lack one. */
-  finish(keys: readonly string[]): Promise<string[]>
-}
-
-export interface RecoveryHost {
-  /** Begins to fetch files over the link. Returns undefined if this node keeps none. */
-  files(link: Link): FileRecovery | undefined
-  /** True if this node pulls the path itself, as a region does. */
-  pulls(path: string): boolean
-}
-
 /** A follower's version that has something which this node lacks. */
 interface Offered {
   readonly entry: Entry
@@ -59,7 +47,8 @@ interface Offered {
 export class Recovery {
   readonly #context: SyncContext
   readonly #request: RecoveryRequest
-  readonly #host: RecoveryHost
+  /** The patterns that this node pulls itself, as a region does. */
+  readonly #pulled: readonly string[]
   readonly #link: Link
   readonly #session: Session
   readonly #files: FileRecovery | undefined
@@ -68,7 +57,7 @@ export class Recovery {
   readonly #resetCounters: string[] = []
 
   /** @throws SKERRY_PEER_UNKNOWN, SKERRY_RECOVERY_UNAVAILABLE */
-  constructor(context: SyncContext, request: RecoveryRequest, host: RecoveryHost) {
+  constructor(context: SyncContext, request: RecoveryRequest, directions: Directions = new Map()) {
     const { from, dryRun, drop } = request
     const link = context.admitted.get(from)
     if (context.known.get(from) === undefined) throw skerryError('PEER_UNKNOWN', from)
@@ -81,10 +70,11 @@ export class Recovery {
     }
     this.#context = context
     this.#request = request
-    this.#host = host
+    this.#pulled = [...directions.keys()].filter((key) => directions.get(key) === 'pull')
     this.#link = link
     this.#session = link.session!
-    this.#files = dryRun || drop ? undefined : host.files(link)
+    const { recoverFiles } = context.extensions.find((one) => one.recoverFiles) ?? {}
+    this.#files = dryRun || drop ? undefined : recoverFiles?.(link)
   }
 
   /** @throws SKERRY_LINK_CLOSED if the link ends meanwhile */
@@ -153,7 +143,8 @@ export class Recovery {
 
   #sourceOf(entries: readonly Entry[]): MergeSource {
     // Whether an entry was deleted on purpose is decided where the key is written.
-    const paths = entries.map(({ path }) => path).filter((path) => !this.#host.pulls(path))
+    const isPulled = (path: string) => this.#pulled.some((key) => matches(key, path))
+    const paths = entries.map(({ path }) => path).filter((path) => !isPulled(path))
     return { peer: this.#request.from, doubted: new Set(paths), repair: true }
   }
 

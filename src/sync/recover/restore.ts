@@ -1,6 +1,8 @@
 import { NS_PER_MS } from '../../core/env.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
+import type { SyncContext } from '../link/context.ts'
+import type { SyncExtension } from '../link/extension.ts'
 import { KnownPeers } from '../peers/known.ts'
 import { stamp } from '../protocol/fields.ts'
 import { DurableMap } from '../protocol/records.ts'
@@ -26,4 +28,12 @@ export async function markRestored(
   const lastLinks = new DurableMap(store, RECORD.linkedBeforeRestore, stamp)
   await lastLinks.write(known.counted.map(({ nodeId, since }) => [nodeId, since]))
   return { hasFollowers: followers.some(({ forgotten }) => !forgotten) }
+}
+
+/** Reports the peers that have not linked since this node was restored. Only they can show what the backup lacks. */
+export function awaitedPeers({ known, metadata }: SyncContext): SyncExtension {
+  const lastLinks = metadata.map(RECORD.linkedBeforeRestore, stamp)
+  // A new link changes a peer's `since`.
+  const away = () => known.counted.filter(({ nodeId, since }) => lastLinks.get(nodeId) === since)
+  return { retention: () => ({ awaitedAfterRestore: away().map(({ nodeId }) => nodeId) }) }
 }

@@ -4,14 +4,13 @@ import { skerryError } from '../../core/errors.ts'
 import { membersFault, wholeOrigin } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, StoredConflict } from '../../store/store.ts'
-import { isCutOff } from '../../store/withheld/evicted.ts'
 import {
   decideReturn,
   type ReturnDecision,
   type ReturnFacts,
 } from '../../store/withheld/returning.ts'
-import type { Changes, Cutoff, RepairEntries } from '../protocol/messages.ts'
-import type { Peering } from '../protocol/peering.ts'
+import type { Changes, RepairEntries } from '../protocol/messages.ts'
+import { evictedByPeer, type Peering } from '../protocol/peering.ts'
 import type { Incoming } from '../stream/incoming.ts'
 import type { HasSeen } from '../stream/outgoing.ts'
 import type { Handover } from '../tombstones/handover.ts'
@@ -28,9 +27,6 @@ export interface RefusedEntry {
 export interface IntakeHost {
   /** The paths and globs under which an entry that the leader has deleted goes from a stale peer too. */
   readonly leaderWins: readonly string[]
-  /** Absent if the node evicts nothing. */
-  readonly evictor?: { readonly cutoffs: readonly Cutoff[] } | undefined
-  readonly evictedRanges: { readonly cutoffs: readonly Cutoff[] }
   isKnownPeer(nodeId: string): boolean
   /** Called when a merge finds concurrent writes to a path. */
   conflict(conflict: StoredConflict): void
@@ -120,7 +116,7 @@ export class Intake {
       repair: true,
       doubted,
       deleted,
-      evicted: this.#link.evictedByPeer,
+      evicted: evictedByPeer(this.#link),
     })
     this.#merges.add(merge)
     const merged = await merge
@@ -174,12 +170,11 @@ export class Intake {
     key: string,
     facts: Pick<ReturnFacts, 'isPulled' | 'isUnacknowledged' | 'wasHere'>,
   ): ReturnDecision {
-    const { peer, leads, handover, host } = this.#link
+    const { peer, leads, handover, host, extensions } = this.#link
     const origin = wholeOrigin(entry)
-    const due = host.evictor?.cutoffs ?? []
-    const evicting = due.some(({ glob }) => matches(glob, entry.path))
+    const evicting = extensions.some((one) => one.evicts?.(entry.path))
     return decideReturn({
-      mayBeEvicted: isCutOff(entry, [...due, ...host.evictedRanges.cutoffs]),
+      mayBeEvicted: extensions.some((one) => one.mayBeEvicted?.(entry)),
       isSenderStale: true,
       isSenderRewound: handover.staleKeys.of(key) === 'rewound',
       isSenderLeader: leads,

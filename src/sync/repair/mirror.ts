@@ -85,12 +85,9 @@ export class Mirror {
   }
 
   /** Decides which keys are mirrored. Call it before the leader's stream starts. */
-  begin(): Promise<void> | undefined {
-    return this.#link.sharing.followsAny ? this.#begin() : undefined
-  }
-
-  async #begin(): Promise<void> {
+  async begin(): Promise<void> {
     const { store, peer, sharing } = this.#link
+    if (!sharing.followsAny) return
     this.#seqAtStart = store.seq
     const epochs = new Map<string, string>()
     for (const { key, epoch } of await mirrorNotes(store)) {

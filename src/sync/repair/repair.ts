@@ -51,7 +51,8 @@ export class Repair {
 
   /** Copies the peer's entries of a key that is empty here. Comparing hash trees then finds the changes meanwhile. */
   async #copy(digest: Digest): Promise<void> {
-    const [{ key, index }, { cutoffs }] = [this.#target, this.#link]
+    const { key, index } = this.#target
+    const cutoffs = this.#link.extensions.find((one) => one.unwanted)?.unwanted
     if (!supports(this.#link.peer, 'copy')) return
     // Counting may take the peer a full scan, so don't wait for it.
     let total = 0
@@ -78,7 +79,8 @@ export class Repair {
   /** Exchanges the differing versions in a range of hashes, page by page. */
   async #exchange(digest: Digest, { from, to }: HashRange): Promise<void> {
     const link = this.#link
-    const [{ key, paths, index }, { cutoffs }] = [this.#target, link]
+    const { key, paths, index } = this.#target
+    const cutoffs = link.extensions.find((one) => one.unwanted)?.unwanted
     let next = from
     while (next < to) {
       const page = await hashedPage(link, paths, next, to)

@@ -28,14 +28,10 @@ export interface RepairProgress {
 export interface RepairsLink extends RepairLink {
   /** True if this node opened the connection, and so drives the repairs. */
   readonly dialed: boolean
-  /** The keys that are compared periodically. */
-  readonly comparedKeys: readonly string[]
   /** Called once this node and the peer hold the same versions under the replicated path or glob `key`. */
   repaired(key: string): Promise<void>
   /** Called after each repair, once its key no longer counts as unrepaired. */
   advanced(): void
-  /** Called on the node that dialed, after each round of repairs. */
-  allRepaired(): Promise<void> | undefined
   /** The connection to the peer, used to send reports on the progress of an anti-entropy repair. */
   readonly wire: { send(message: ProgressReport): number }
 }
@@ -83,16 +79,17 @@ export class Repairs implements RepairDriver {
     intervalMs: number,
     keys: readonly string[] = [...this.open, ...this.#link.mirror.due],
   ): void {
-    const { env, comparedKeys, mirror, fail } = this.#link
+    const { env, sharing, extensions, mirror, fail } = this.#link
+    const compared = sharing.keys.filter((key) => !extensions.some((one) => one.skipsRepair?.(key)))
     this.#restingMs = undefined
     this.#repairAll(keys)
-      .then(() => {
+      .then(async () => {
         if (this.#closed) return
         if (mirror.due.size > 0) return this.drive(intervalMs)
         const delayMs = intervalMs * (0.5 + env.random())
-        this.#cancelTimer = env.setTimer(delayMs, () => this.drive(intervalMs, comparedKeys))
+        this.#cancelTimer = env.setTimer(delayMs, () => this.drive(intervalMs, compared))
         this.#restingMs = intervalMs
-        return this.#link.allRepaired()
+        for (const one of extensions) await one.allRepaired?.()
       })
       .catch(fail)
   }

@@ -2,7 +2,7 @@ import { wholeOrigin } from '../../core/members/members.ts'
 import { intersect } from '../../core/path.ts'
 import type { SequencedEntry } from '../../store/store.ts'
 import { hasAcknowledged } from '../protocol/epochs.ts'
-import type { Cutoff, RepairEntries } from '../protocol/messages.ts'
+import type { RepairEntries } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import type { IsSettled } from './items.ts'
 import type { Mirror } from './mirror.ts'
@@ -11,10 +11,6 @@ export const MAX_PAGE_ENTRIES = 1000
 
 export interface RepairLink extends Peering {
   readonly mirror: Mirror
-  /** The old entries that this node does not want back from its leader. */
-  readonly cutoffs: readonly Cutoff[] | undefined
-  /** Called before a repair sends entries. */
-  resending(entries: readonly SequencedEntry[]): Promise<void> | undefined
   merge(received: RepairEntries, key: string): Promise<void>
   /** Finds which entries the peer has stored before. Returns their indexes in `found`, or undefined if unknown. */
   had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>
@@ -63,8 +59,7 @@ export async function repairEntries(
     const isOwn = wholeOrigin(entry) === store.nodeId || (from === '' && !entry.members)
     return isOwn && !store.wasAcknowledged(entry.path, seq) ? [index] : []
   })
-  const resending = link.resending(found)
-  if (resending) await resending
+  for (const one of link.extensions) if (one.resending) await one.resending(found)
   const entries = found.map(({ entry }) => entry)
   return { entries, fresh, seq: store.seq, had: await link.had(found, key) }
 }

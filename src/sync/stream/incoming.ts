@@ -1,7 +1,7 @@
 import type { Entry } from '../../core/entry.ts'
 import { type Checkpoint, HIGH_WATERMARK, type Merged } from '../../store/store.ts'
 import type { Changes } from '../protocol/messages.ts'
-import type { Peering } from '../protocol/peering.ts'
+import { evictedByPeer, type Peering } from '../protocol/peering.ts'
 import { TailReceiver } from './tails.ts'
 
 /**
@@ -92,7 +92,8 @@ export class Incoming {
     const doubted = new Set(checks.flatMap((paths) => paths()))
     const checkpoints = this.#checkpoints(upTo)
     // Save the checkpoint before acknowledging: a checkpoint below an acknowledgement means a rollback.
-    const { store, peer, evictedByPeer: evicted } = this.#link
+    const { store, peer } = this.#link
+    const evicted = evictedByPeer(this.#link)
     const merged =
       entries.length > 0
         ? await store.merge(entries, { peer: peer.nodeId, checkpoints, doubted, evicted })

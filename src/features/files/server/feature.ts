@@ -6,8 +6,9 @@ import type { BuiltInFeature, NodeContext, NodeParts } from '../../../server/fea
 import { warnOperator } from '../../../server/log.ts'
 import { FolderVolume, hashOf } from '../../../store/folder-volume.ts'
 import { FILES, type Volume, volumeBackup } from '../../../store/volume.ts'
+import type { SyncExtension } from '../../../sync/link/extension.ts'
 import type { Link } from '../../../sync/link/link.ts'
-import type { Sync, SyncExtension } from '../../../sync/sync.ts'
+import type { Sync } from '../../../sync/sync.ts'
 import type { FileContext } from '../context.ts'
 import { Files } from '../files.ts'
 import { auditFiles } from '../findings.ts'
@@ -21,7 +22,6 @@ const LOG_INTERVAL_MS = 10_000
 
 /** The part in the links of a node that keeps no files. */
 const REFUSING: SyncExtension = {
-  opened: async () => undefined,
   async receive({ wire }, { kind }) {
     if (kind === 'files')
       wire.send(

@@ -1,14 +1,13 @@
 import { skerryError } from '../../../core/errors.ts'
 import { nothingToReport } from '../../../core/fleet/findings.ts'
 import type { BuiltInFeature } from '../../../server/feature.ts'
-import type { SyncExtension } from '../../../sync/sync.ts'
+import type { SyncExtension } from '../../../sync/link/extension.ts'
 import { NO_LIST } from '../handout.ts'
 import { adminOperations } from './admin/operations.ts'
 import { adminRoutes } from './admin/routes.ts'
 import { operations, sessionRoutes } from './route.ts'
 
 const REFUSING: SyncExtension = {
-  opened: async () => undefined,
   async receive({ wire }, message) {
     if (message.kind === 'people-held' && message.wants)
       wire.send({ kind: 'people', digest: '', list: undefined, ageMs: undefined, fault: NO_LIST })
