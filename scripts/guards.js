@@ -51,11 +51,11 @@ export const GUARDS = {
   tombstones: {
     files: [
       'src/store/tombstones/*.ts',
-      'src/store/withheld/{returning,withholding}.ts',
+      'src/store/withheld/{decision,withholding}.ts',
       'src/sync/tombstones/{handover,stale-peer}.ts',
     ],
     tests: [
-      'test/store/{returning,tombstones,withholding,memory}.test.ts',
+      'test/store/{decision,tombstones,withholding,memory}.test.ts',
       'test/sync/{withheld,doubt,handover,absence,guards}.test.ts',
     ],
   },

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import type { LossListener } from '../../src/store/engine.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { followsLeader } from '../../src/sync/repair/pulled.ts'
+import { decide } from '../../src/store/withheld/decision.ts'
+import { AHEAD_RULES } from '../../src/sync/repair/pulled.ts'
 import { Chain, PRICES, restored } from './chain.ts'
 import { loopNode, put } from './loop.ts'
 
@@ -18,9 +19,8 @@ test.each([
   [{ isFutureDated: true, leaderHasVersion: true, isMirrored: true }, true],
 ])('a follower gives up a version that is ahead with %j: %s', (facts, givesUp) => {
   const none = { leaderHasVersion: false, isOwnWrite: false, isMirrored: false }
-  expect(followsLeader({ ...none, isFutureDated: false, mayBeDeleted: false, ...facts })).toBe(
-    givesUp,
-  )
+  const all = { ...none, isFutureDated: false, mayBeDeleted: false, ...facts }
+  expect(decide(AHEAD_RULES, all)).toBe(givesUp ? 'follow' : 'keep')
 })
 
 test.each([[['prices/stool']], [PRICES]])(

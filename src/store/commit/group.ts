@@ -22,7 +22,6 @@ import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replace
 import type { StoreStep } from '../store-engine.ts'
 import { noteKey } from '../layout.ts'
 import { Staging } from './staging.ts'
-import { replacesEvicted } from '../withheld/evicted.ts'
 import { decideInCommit, withholdingOps } from '../withheld/withholding.ts'
 
 /** Estimated memory of a record beyond its path and data, in characters. Doubled if the path keeps a history. */
@@ -373,15 +372,12 @@ export class Group extends Staging {
 
   /** Hides a peer's version that may destroy data, or repeats the delete that it would undo. False if it can merge. */
   #withhold(entry: Entry, held: StoredVersion | undefined, source: MergeSource): boolean {
-    if (held && replacesEvicted(entry, held, source, this.#context.withheld(entry.path))) {
-      this.withheld.push({ entry, peer: source.peer, replacesEvicted: true })
-      return true
-    }
-    const decision = decideInCommit({ entry, held: held?.entry, source }, this.#context, (path) =>
-      this.#horizon(path),
-    )
+    const horizon = (path: string) => this.#horizon(path)
+    const decision = decideInCommit({ entry, stored: held, source }, this.#context, horizon)
+    const { peer } = source
     if (decision === 'delete') this.#take(tombstoneOf(entry), '', held)
-    if (decision === 'withhold') this.withheld.push({ entry, peer: source.peer })
+    if (decision === 'withhold') this.withheld.push({ entry, peer })
+    if (decision === 'protect') this.withheld.push({ entry, peer, replacesEvicted: true })
     return decision !== 'merge'
   }
 

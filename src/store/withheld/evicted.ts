@@ -19,7 +19,7 @@ export function isCutOff(
  */
 export function replacesEvicted(
   offered: Entry,
-  { entry: held, from }: StoredVersion,
+  { entry: held, from }: Pick<StoredVersion, 'entry' | 'from'>,
   { peer, evicted }: MergeSource,
   kept: Withheld | undefined,
 ): boolean {

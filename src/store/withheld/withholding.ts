@@ -4,8 +4,15 @@ import type { EngineOp } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { withheldKey } from '../layout.ts'
 import type { MergeSource, Withheld } from '../store.ts'
-import { decideReturn, type ReturnDecision } from './returning.ts'
+import { COMMIT_RULES, decide, type Decision } from './decision.ts'
+import { replacesEvicted } from './evicted.ts'
 import { withheldOp } from './withheld.ts'
+
+interface Offer {
+  readonly entry: Entry
+  readonly stored: Pick<StoredVersion, 'entry' | 'from'> | undefined
+  readonly source: MergeSource
+}
 
 export interface WithholdingContext {
   readonly hash: Hash
@@ -14,20 +21,22 @@ export interface WithholdingContext {
 }
 
 /**
- * Decides on a version within its commit. `source` has what the link has decided from the sender alone.
+ * Gathers the facts about a version within its commit, and decides on it.
  * @param horizon returns the timestamp up to which tombstones of a path may have been purged
  */
 export function decideInCommit(
-  { entry, held, source }: { entry: Entry; held: Entry | undefined; source: MergeSource },
+  { entry, stored, source }: Offer,
   context: WithholdingContext,
   horizon: (path: string) => bigint,
-): ReturnDecision {
+): Decision {
   const { peer, doubted, deleted, repair } = source
   const { path } = entry
   const kept = context.withheld(path)
-  const wasHere = deleted?.has(path) === true
-  const isSenderStale = wasHere || doubted?.has(path) === true
-  if (kept === undefined && !isSenderStale) return 'merge'
+  const suspicion = deleted?.has(path) ? 'deleted' : doubted?.has(path) ? 'doubted' : 'none'
+  const replaces = stored !== undefined && replacesEvicted(entry, stored, source, kept)
+  // Nearly all versions end here, without the cost of the other facts.
+  if (kept === undefined && suspicion === 'none' && !replaces) return 'merge'
+  const held = stored?.entry
   const waits = kept !== undefined && !supersedes(held, kept, context)
   const order = waits ? compareVersions(entry, kept.entry, context.hash) : 0
   // A peer resends its version when it gets an older delete. Accept a resent version only if a live entry is stored.
@@ -35,11 +44,12 @@ export function decideInCommit(
   // An older delete may have arrived after the newer one was collected.
   const isVacant =
     held === undefined || (held.data === null && wholeStamp(held) < wholeStamp(entry))
-  return decideReturn({
+  return decide(COMMIT_RULES, {
+    replacesEvicted: replaces,
     isWithheldAlready: waits && order <= 0 && (repair === true || isRepeated),
     cannotUndoDelete: entry.data === null || !isVacant || wholeStamp(entry) > horizon(path),
     followsWithheld: order > 0 && kept!.peer === peer && entry.origin !== peer,
-    ...{ isSenderStale, leaderWins: wasHere, wasHere },
+    suspicion,
   })
 }
 

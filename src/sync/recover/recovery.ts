@@ -133,7 +133,8 @@ export class Recovery {
     if (joined.data === (held?.data ?? null)) return { entry, outcome: undefined }
     if (joined.data === null || held?.data)
       return { entry, outcome: joined.data === null ? 'deleted' : 'changed' }
-    const offer = { entry, held, source: this.#sourceOf([entry]) }
+    const stored = held && { entry: held, from: '' }
+    const offer = { entry, stored, source: this.#sourceOf([entry]) }
     const context = { hash: env.hash, withheld: () => undefined }
     const isWithheld =
       decideInCommit(offer, context, (at) => this.#horizon(at)) !== 'merge' &&

@@ -5,10 +5,11 @@ import { membersFault, wholeOrigin } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, StoredConflict } from '../../store/store.ts'
 import {
-  decideReturn,
-  type ReturnDecision,
-  type ReturnFacts,
-} from '../../store/withheld/returning.ts'
+  decide,
+  SENDER_RULES,
+  type SenderFacts,
+  type Suspicion,
+} from '../../store/withheld/decision.ts'
 import type { Changes, RepairEntries } from '../protocol/messages.ts'
 import { evictedByPeer, type Peering } from '../protocol/peering.ts'
 import type { Incoming } from '../stream/incoming.ts'
@@ -101,13 +102,13 @@ export class Intake {
     if (acceptable.length === 0) return
     const [doubted, deleted] = [new Set<string>(), new Set<string>()]
     for (const entry of handover.staleKeys.of(key) === undefined ? [] : acceptable) {
-      const decision = this.#decide(entry, key, {
+      const suspicion = this.#suspicionOf(entry, key, {
         isPulled: sharing.follows(key),
         isUnacknowledged: freshEntries.has(entry),
         wasHere: hadEntries?.has(entry),
       })
-      if (decision === 'withhold') doubted.add(entry.path)
-      if (decision === 'delete') deleted.add(entry.path)
+      if (suspicion === 'doubted') doubted.add(entry.path)
+      if (suspicion === 'deleted') deleted.add(entry.path)
     }
     const { peerHasSeen } = this.#link
     const merge = store.merge(acceptable, {
@@ -137,12 +138,12 @@ export class Intake {
     const acknowledged = new Set(heard.map((index) => entries[index]))
     const isWithheld = (entry: Entry, key: string): boolean =>
       matches(key, entry.path) &&
-      this.#decide(entry, key, {
+      this.#suspicionOf(entry, key, {
         isPulled: sharing.followsAt(entry.path),
         isUnacknowledged: wholeOrigin(entry) === peer.nodeId && !acknowledged.has(entry),
         // A resumed stream brings only entries that this node never had.
         wasHere: checkpointed.includes(key) ? false : undefined,
-      }) === 'withhold'
+      }) === 'doubted'
     return accepted
       .filter((entry) => staleKeys.some((key) => isWithheld(entry, key)))
       .map(({ path }) => path)
@@ -164,22 +165,20 @@ export class Intake {
     }
   }
 
-  /** Decides on an entry from a stale peer, in case the commit finds that it may undo a delete. */
-  #decide(
+  /** Sums up the link's facts about an entry from a stale peer, for the commit's decision. */
+  #suspicionOf(
     entry: Entry,
     key: string,
-    facts: Pick<ReturnFacts, 'isPulled' | 'isUnacknowledged' | 'wasHere'>,
-  ): ReturnDecision {
+    facts: Pick<SenderFacts, 'isPulled' | 'isUnacknowledged' | 'wasHere'>,
+  ): Suspicion {
     const { peer, leads, handover, host, extensions } = this.#link
     const origin = wholeOrigin(entry)
-    const evicting = extensions.some((one) => one.evicts?.(entry.path))
-    return decideReturn({
+    return decide(SENDER_RULES, {
       mayBeEvicted: extensions.some((one) => one.mayBeEvicted?.(entry)),
-      isSenderStale: true,
+      evictsPath: extensions.some((one) => one.evicts?.(entry.path)),
       isSenderRewound: handover.staleKeys.of(key) === 'rewound',
       isSenderLeader: leads,
-      // A younger entry may have been evicted too, by an earlier machine with a shorter age.
-      leaderWins: !evicting && host.leaderWins.some((glob) => matches(glob, entry.path)),
+      leaderWins: host.leaderWins.some((glob) => matches(glob, entry.path)),
       author: origin === peer.nodeId ? 'sender' : host.isKnownPeer(origin) ? 'peer' : 'other',
       isPatched: entry.members !== undefined,
       ...facts,

@@ -12,12 +12,13 @@ import type {
   Store,
   Write,
 } from '../../store/store.ts'
+import { decide } from '../../store/withheld/decision.ts'
 import type { CountedEntries } from '../peers/stranded.ts'
 import { isPeerEpoch } from '../protocol/epochs.ts'
 import type { Entries } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import type { Handover } from '../tombstones/handover.ts'
-import { followsLeader, isOwnWrite, removalOf, replacementOf } from './pulled.ts'
+import { AHEAD_RULES, isOwnWrite, removalOf, replacementOf } from './pulled.ts'
 
 /** The most paths that are remembered for a key. Once the leader has these, a repair finds the next. */
 const MAX_REMEMBERED = 10_000
@@ -207,13 +208,14 @@ export class Mirror {
     const { store, handover, host } = this.#link
     const { maxClockDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS } = host
     const stamp = stampOf(held.entry)
-    return followsLeader({
+    const outcome = decide(AHEAD_RULES, {
       leaderHasVersion,
       isOwnWrite: isOwnWrite(held, store.nodeId),
       isMirrored: this.#mirrored.has(key),
       isFutureDated: stamp > store.time() + BigInt(maxClockDriftMs) * NS_PER_MS,
       mayBeDeleted: stamp <= handover.peerHorizon(key),
     })
+    return outcome === 'follow'
   }
 
   async #keep(path: string): Promise<void> {

@@ -2,29 +2,32 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import { stampOrigin, wholeOrigin } from '../../core/members/members.ts'
 import type { SequencedEntry, Write } from '../../store/store.ts'
 import { JOINED } from '../../store/stored-version.ts'
+import type { Rules } from '../../store/withheld/decision.ts'
 
 // A follower's version of a pulled path is ahead if the leader has an older one, or none. The leader may have deleted
 // it, or lost it. In doubt it stays, since it may be the last copy.
 
 export interface AheadFacts {
   readonly leaderHasVersion: boolean
-  /** The follower wrote this version itself, for example before the key was pulled. */
   readonly isOwnWrite: boolean
-  /** The leader had all of the key at some time, and has reported no loss since. */
   readonly isMirrored: boolean
-  /** The version is dated in the future. A leader that has corrected its clock has stamped it anew. */
   readonly isFutureDated: boolean
-  /** The leader has purged a tombstone under the key that is at least as new as the version. */
   readonly mayBeDeleted: boolean
 }
 
-/** True if the follower gives up a version that is ahead, and takes the leader's or deletes its own. */
-export function followsLeader(facts: AheadFacts): boolean {
-  const { leaderHasVersion, isOwnWrite, isMirrored, isFutureDated, mayBeDeleted } = facts
-  if (leaderHasVersion && isOwnWrite) return true
-  // Being mirrored is not enough: a machine that is rolled back with its memory may not notice it.
-  return isMirrored && (isFutureDated || (!leaderHasVersion && mayBeDeleted))
-}
+/** With `follow`, the follower gives its version up, and takes the leader's or deletes its own. */
+export const AHEAD_RULES: Rules<AheadFacts, 'follow' | 'keep'> = [
+  // The follower wrote the version itself, and the leader has another.
+  [(facts) => facts.isOwnWrite && facts.leaderHasVersion, 'follow'],
+  // The leader never had all of the pattern, or has reported a loss since.
+  [(facts) => !facts.isMirrored, 'keep'],
+  // The version is dated in the future. A leader that has corrected its clock has given it a new timestamp.
+  [(facts) => facts.isFutureDated, 'follow'],
+  // The leader lacks the path, and has purged a tombstone under the pattern that is at least as new.
+  [(facts) => !facts.leaderHasVersion && facts.mayBeDeleted, 'follow'],
+  // Otherwise. A leader that is rolled back with its memory may not notice the loss.
+  [() => true, 'keep'],
+]
 
 /** True if this node wrote the stored version, or the whole write on which later patches of others lie. */
 export function isOwnWrite(
