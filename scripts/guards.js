@@ -8,10 +8,10 @@ export const GUARDS = {
     tests: ['test/state/write-guard.test.ts'],
   },
   eviction: {
-    files: ['src/sync/eviction/*.ts', 'src/store/withheld/evicted.ts'],
+    files: ['src/sync/retention/eviction/*.ts', 'src/store/withheld/evicted.ts'],
     tests: [
-      'test/sync/eviction/*.test.ts',
-      'test/sync/ack-times.test.ts',
+      'test/sync/retention/eviction/*.test.ts',
+      'test/sync/retention/combinations.test.ts',
       'test/store/withholding.test.ts',
       'test/cli/after-restore.test.ts',
     ],
@@ -52,21 +52,24 @@ export const GUARDS = {
     files: [
       'src/store/tombstones/*.ts',
       'src/store/withheld/{decision,withholding}.ts',
-      'src/sync/tombstones/{handover,stale-peer}.ts',
+      'src/sync/retention/tombstones/{handover,stale-peer}.ts',
     ],
     tests: [
       'test/store/{decision,tombstones,withholding,memory}.test.ts',
-      'test/sync/{withheld,doubt,handover,absence,guards}.test.ts',
+      'test/sync/retention/tombstones/*.test.ts',
+      'test/sync/guards.test.ts',
     ],
   },
   recovery: {
     files: [
-      'src/sync/recover/*.ts',
-      'src/sync/repair/{ahead,mirror,pulled}.ts',
+      'src/sync/retention/{recovery,mirror}/*.ts',
+      'src/sync/repair/ahead.ts',
       'src/server/operator/recover.ts',
     ],
     tests: [
-      'test/sync/{recover,mirror,restored,late-answers}.test.ts',
+      'test/sync/retention/{recovery,mirror}/*.test.ts',
+      'test/sync/retention/combinations.test.ts',
+      'test/sync/late-answers.test.ts',
       'test/cli/{recover,after-restore}.test.ts',
     ],
   },

@@ -4,7 +4,6 @@ import { chmod, readdir, readFile, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { crc32, createGunzip } from 'node:zlib'
-import { markRestored } from '../sync/recover/restore.ts'
 import { plugins } from './plugins.ts'
 import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../core/errors.ts'
 import { PRIVATE_DIRECTORY } from '../core/mode.ts'
@@ -22,6 +21,7 @@ import {
   type BackupManifest,
   type BackupProgress,
   MANIFEST_FILE,
+  markRestored,
   RECORDS_FILE,
 } from '../server/backup/backup.ts'
 import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'

@@ -1,4 +1,4 @@
-import { DEFAULT_COLLECT_INTERVAL_MS } from '../sync/collector.ts'
+import { DEFAULT_COLLECT_INTERVAL_MS } from '../sync/retention/collector.ts'
 import { Cluster, type ClusterPlan } from './cluster.ts'
 import { type Fault, FAULTS, Faults } from './faults.ts'
 import { DEFAULT_RETENTION, randomFaults } from './plans.ts'

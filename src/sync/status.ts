@@ -1,5 +1,5 @@
 import { EVERYTHING } from '../core/path.ts'
-import type { CollectionStatus } from './collector.ts'
+import type { CollectionStatus } from './retention/collector.ts'
 import type { CloneStatus } from './fleet/admission.ts'
 import type { RelocationStatus } from './leader/announcement.ts'
 import type { LeaderStatus } from './leader/leadership.ts'
@@ -13,7 +13,7 @@ import { supports } from './protocol/messages.ts'
 import type { RefusedEntry } from './repair/intake.ts'
 import type { RepairProgress } from './repair/repairs.ts'
 import type { RetentionStatus } from './retention/status.ts'
-import type { WithheldFromPeer } from './tombstones/withheld-counts.ts'
+import type { WithheldFromPeer } from './retention/tombstones/withheld-counts.ts'
 
 export interface LinkStatus {
   /** The peer's node id; undefined until its handshake message arrives. */

@@ -9,12 +9,8 @@ import { serial } from '../core/serial.ts'
 import { Addresses } from './addresses/addresses.ts'
 import { type DialedNode, dialedNodes } from './addresses/dialed.ts'
 import { PeerClocks } from './clocks.ts'
-import { Collector } from './collector.ts'
 import { commitGroups, Commits } from './commits/commits.ts'
 import type { SyncEvent } from './event.ts'
-import { Confirmations } from './eviction/confirmations.ts'
-import { LocalEvictor } from './eviction/evictor.ts'
-import { FollowerRanges } from './eviction/follower-ranges.ts'
 import { Admission } from './fleet/admission.ts'
 import { Fleet } from './fleet/fleet.ts'
 import { Inquiries } from './fleet/inquiries.ts'
@@ -23,7 +19,6 @@ import type { SyncContext } from './link/context.ts'
 import { Dialer } from './link/dialer.ts'
 import type { SyncExtension } from './link/extension.ts'
 import { Link, type LinkHost, type TokenHolder } from './link/link.ts'
-import { PushedKeyRecovery } from './link/recovery.ts'
 import { LONGEST_METERED_SILENCE_MS } from './link/wire.ts'
 import {
   DEFAULT_REPAIR_INTERVAL_MS,
@@ -38,10 +33,16 @@ import type { Hello, NodeMessage } from './protocol/messages.ts'
 import { Metadata } from './protocol/records.ts'
 import { offerToOthers } from './protocol/sharing.ts'
 import type { Channel } from './protocol/transport.ts'
-import { EmptyStart } from './recover/empty-start.ts'
-import { Recovery, type RecoveryRequest } from './recover/recovery.ts'
-import { awaitedPeers } from './recover/restore.ts'
+import { Collector } from './retention/collector.ts'
+import { Confirmations } from './retention/eviction/confirmations.ts'
+import { LocalEvictor } from './retention/eviction/evictor.ts'
+import { FollowerRanges } from './retention/eviction/follower-ranges.ts'
+import { EmptyStart } from './retention/recovery/empty-start.ts'
+import { Recovery, type RecoveryRequest } from './retention/recovery/recovery.ts'
+import { PushedEntryRefill } from './retention/recovery/refill.ts'
+import { awaitedPeers } from './retention/recovery/restore.ts'
 import type { UnrecoveredEntry } from './retention/status.ts'
+import { WithheldCounts } from './retention/tombstones/withheld-counts.ts'
 import {
   linkStatus,
   type PeerStatus,
@@ -50,7 +51,6 @@ import {
   type SyncStatus,
 } from './status.ts'
 import { Waker } from './stream/waker.ts'
-import { WithheldCounts } from './tombstones/withheld-counts.ts'
 import { SealedChannel } from './trust/channel.ts'
 
 /**
@@ -406,7 +406,7 @@ export class Sync {
   }
 
   #addDialer({ urls, leads, offer }: DialedNode): void {
-    const refill = new PushedKeyRecovery(offer, this.#options.directions)
+    const refill = new PushedEntryRefill(offer, this.#options.directions)
     const link = (channel: Channel, dialer: Dialer) => {
       const origin = { dialed: true, leads, offer: refill.offer, refill }
       const made = new Link(this.#host, this.#sealed(channel, true), origin)

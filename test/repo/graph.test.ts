@@ -49,6 +49,9 @@ test('folders import each other in one direction, also by way of the files besid
 
 /** `src/store/feed/changelog.ts` → `src/store/feed`, and `src/store/store.ts` as it is. */
 function folderOrFile(path: string): string {
+  // Some folders of retention lie below the link, and others above it.
+  const mechanism = /^src\/sync\/retention\/[^/]+/.exec(path)?.[0]
+  if (mechanism !== undefined) return mechanism
   return /^src\/(?:features\/|(?!features\/))[^/]+\/[^/]+(?=\/)/.exec(path)?.[0] ?? path
 }
 

@@ -9,6 +9,7 @@ import {
   optionsPage,
   routesPage,
 } from './reference.ts'
+import { retentionPage } from './retention.ts'
 
 test('the page of options is that of the table', () =>
   expectGenerated('docs/reference/options.md', optionsPage()))
@@ -30,3 +31,6 @@ test('the table of metadata records is that of their declarations', () =>
     'src/store/README.md',
     markdownTable(['Name', 'Contents', 'Backup and restore', 'Used in'], recordRows()),
   ))
+
+test('the page of retention is that of the decision tables', () =>
+  expectGenerated('src/sync/retention/README.md', retentionPage()))

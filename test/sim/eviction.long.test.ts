@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { evictionScenario } from '../../src/sim/eviction.ts'
-import { Confirmations } from '../../src/sync/eviction/confirmations.ts'
-import { LocalEvictor } from '../../src/sync/eviction/evictor.ts'
-import { EvictedRanges } from '../../src/sync/eviction/evicted-ranges.ts'
+import { Confirmations } from '../../src/sync/retention/eviction/confirmations.ts'
+import { LocalEvictor } from '../../src/sync/retention/eviction/evictor.ts'
+import { EvictedRanges } from '../../src/sync/retention/eviction/evicted-ranges.ts'
 import { expectFoundOut, failures } from './seeds.ts'
 
 test("in a year of sales with outages, a shop's data stays flat after day 90, and the office has every sale", async () => {

@@ -2,7 +2,7 @@ import { test, vi, onTestFinished } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { restoresScenario } from '../../src/sim/restores/scenario.ts'
 import type { MergeSource } from '../../src/store/store.ts'
-import { Mirror } from '../../src/sync/repair/mirror.ts'
+import { Mirror } from '../../src/sync/retention/mirror/mirror.ts'
 import { replaced } from './canary.ts'
 import { expectFoundOut } from './seeds.ts'
 

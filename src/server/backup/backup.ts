@@ -22,8 +22,10 @@ import type { StoreEngine } from '../../store/store-engine.ts'
 import { AttachedFiles, type FaultyFile } from '../../store/backup/attached.ts'
 import { type BackupPiece, backupPieces } from '../../store/backup/reader.ts'
 import { assertVacant, directoryOf, partsOf, STORE, STORES } from '../../store/backup/directory.ts'
-import { isReported } from '../../sync/recover/empty-start.ts'
+import { isReported } from '../../sync/retention/recovery/empty-start.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
+
+export { markRestored } from '../../sync/retention/recovery/restore.ts'
 
 /** The contents of `backup.json`. */
 export interface BackupManifest {

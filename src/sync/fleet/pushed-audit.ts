@@ -4,7 +4,7 @@ import { counted } from '../../core/fleet/words.ts'
 import type { Session } from '../link/session.ts'
 import type { Entries } from '../protocol/messages.ts'
 import { fetchAhead } from '../repair/ahead.ts'
-import { horizonOf } from '../tombstones/stale-peer.ts'
+import { horizonOf } from '../retention/tombstones/stale-peer.ts'
 
 /** The search stops at this many entries, since each is sent whole. */
 const MAX_COUNTED = 1000

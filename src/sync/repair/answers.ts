@@ -14,7 +14,7 @@ import {
   supports,
 } from '../protocol/messages.ts'
 import { childrenOf } from './comparison.ts'
-import { isOwnWrite } from './pulled.ts'
+import { isOwnWrite } from '../retention/mirror/pulled.ts'
 import {
   hashedPage,
   repairEntries,

@@ -14,8 +14,8 @@ import type { Changes, RepairEntries } from '../protocol/messages.ts'
 import { evictedByPeer, type Peering } from '../protocol/peering.ts'
 import type { Incoming } from '../stream/incoming.ts'
 import type { HasSeen } from '../stream/outgoing.ts'
-import type { Handover } from '../tombstones/handover.ts'
-import type { Mirror } from './mirror.ts'
+import type { Handover } from '../retention/tombstones/handover.ts'
+import type { Mirror } from '../retention/mirror/mirror.ts'
 
 /** Limit on the peer's invalid entries that the status lists by path. Further ones are only counted. */
 const MAX_NAMED = 10

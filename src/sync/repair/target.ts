@@ -5,7 +5,7 @@ import { hasAcknowledged } from '../protocol/epochs.ts'
 import type { RepairEntries } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import type { IsSettled } from './items.ts'
-import type { Mirror } from './mirror.ts'
+import type { Mirror } from '../retention/mirror/mirror.ts'
 
 export const MAX_PAGE_ENTRIES = 1000
 

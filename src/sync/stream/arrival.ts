@@ -3,7 +3,7 @@ import type { Position, SequencedEntry } from '../../store/store.ts'
 import { isPeerEpoch, isOwnEpoch, savedAckOf } from '../protocol/epochs.ts'
 import { type Resume, supports } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
-import { collectedTo } from '../tombstones/stale-peer.ts'
+import { collectedTo } from '../retention/tombstones/stale-peer.ts'
 import { judgeResumption, type Resumption } from './resumption.ts'
 
 /** The size limit of entries in old releases. An old peer may drop a larger entry, yet advance its checkpoint. */

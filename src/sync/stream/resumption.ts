@@ -1,4 +1,4 @@
-import type { Staleness } from '../tombstones/stale-peer.ts'
+import type { Staleness } from '../retention/tombstones/stale-peer.ts'
 
 /** The facts that decide where replication of one path or glob resumes. Numbers are positions in this store's feed. */
 export interface ResumptionFacts {

@@ -3,7 +3,7 @@ import { type Env, NS_PER_MS } from '../../../src/core/env.ts'
 import type { Server } from '../../../src/index.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { Waiters } from '../../../src/state/feed/waiters.ts'
-import { Collector } from '../../../src/sync/collector.ts'
+import { Collector } from '../../../src/sync/retention/collector.ts'
 
 export const HOUR_MS = 3_600_000
 

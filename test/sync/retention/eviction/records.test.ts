@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest'
+import { pack } from '../../../../src/core/codec.ts'
+import { RECORD } from '../../../../src/store/records.ts'
+import { put } from '../../loop.ts'
+import { EvictionScene, salesAt } from '../scene.ts'
+
+async function evictedSale(): Promise<EvictionScene> {
+  const scene = await EvictionScene.open()
+  await put(scene.shop, 'sales/1', 1)
+  await scene.pass()
+  expect(await salesAt(scene.shop)).toEqual([])
+  return scene
+}
+
+test.each([
+  ['shop', RECORD.evictedRanges],
+  ['shop', `${RECORD.lastEvicted}0`],
+  ['office', `${RECORD.followerRanges}shop`],
+  ['office', `${RECORD.lacksEvicted}shop`],
+  ['office', `${RECORD.backupTime}shop`],
+] as const)("the %s opens no link while its record '%s' can't be decoded", async (id, name) => {
+  const scene = await evictedSale()
+  await scene[id].store.saveNotes([{ name, value: pack('garbage') }])
+  const restarted = id === 'shop' ? scene.startShop() : scene.start('office')
+  await expect(restarted).rejects.toMatchObject({ code: 'SKERRY_CODEC_INVALID' })
+  for (const path of ['sales/1', 'sales/2']) await put(scene.shop, path, 2)
+  await scene.pass(10_000)
+  expect((await scene.office.store.list('**')).entries).toMatchObject([{ data: '1' }])
+})
