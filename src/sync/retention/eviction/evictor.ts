@@ -4,6 +4,7 @@ import { messageOf, skerryError } from '../../../core/errors.ts'
 import { untilDone } from '../../../core/once.ts'
 import { intersect, matches } from '../../../core/path.ts'
 import { serial } from '../../../core/serial.ts'
+import { noteKey } from '../../../store/layout.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { SequencedEntry } from '../../../store/store.ts'
 import { isCutOff } from '../../../store/withheld/evicted.ts'
@@ -91,6 +92,10 @@ export class LocalEvictor implements SyncExtension {
     for (const name of this.#times.keys())
       if (!this.#rules.some((rule) => this.#nameOf(rule) === name)) await this.#times.remove(name)
     await this.#inferLeaders()
+    const { store } = this.#context
+    // The store skips a record with a bad checksum, so all entries that are old enough must count as evicted.
+    if (store.disk?.damage.list(Infinity).includes(noteKey(RECORD.evictedRanges)))
+      await store.saveNotes([this.#ranges.raise(this.cutoffs)])
   })
 
   /** Adds the leader to versions that were stored without one, if only one peer ever got their path. Runs before any link. */

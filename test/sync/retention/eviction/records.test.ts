@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
 import { pack } from '../../../../src/core/codec.ts'
+import type { DamageListener } from '../../../../src/store/engine.ts'
+import { noteKey } from '../../../../src/store/layout.ts'
 import { RECORD } from '../../../../src/store/records.ts'
+import { disk } from '../../absence.ts'
 import { put } from '../../loop.ts'
 import { EvictionScene, salesAt } from '../scene.ts'
 
@@ -26,4 +29,17 @@ test.each([
   for (const path of ['sales/1', 'sales/2']) await put(scene.shop, path, 2)
   await scene.pass(10_000)
   expect((await scene.office.store.list('**')).entries).toMatchObject([{ data: '1' }])
+})
+
+test('evicted entries stay protected if the record of their range has a bad checksum', async () => {
+  const scene = await evictedSale()
+  // An engine skips such a record, and reports its key.
+  await scene.shop.store.saveNotes([{ name: RECORD.evictedRanges }])
+  const watchDamage = (found: DamageListener) => found(noteKey(RECORD.evictedRanges))
+  await scene.startShop({ engine: Object.assign(disk(scene.shop.engine.copy()), { watchDamage }) })
+  await scene.pass(10_000)
+  await put(scene.shop, 'sales/1', 2)
+  await scene.pass(2000)
+  expect((await scene.office.store.read('sales/1'))?.data).toBe('1')
+  expect(scene.office.store.withheldCount).toBe(1)
 })
