@@ -246,7 +246,7 @@ describe('a node that drives a repair', () => {
     }
     const sharing = { follows: () => false }
     await new Repair(
-      { store, sharing, merge, env: {}, first: [], peer: {}, ...link } as never,
+      { store, sharing, merge, extensions: [], env: {}, first: [], peer: {}, ...link } as never,
       { request, progressed: () => undefined } as never,
       { key: 'a', paths: 'a', index: 0 },
       'all',
