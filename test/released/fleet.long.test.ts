@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { createServer, restoreBackup } from '../../src/index.ts'
+import { createServer, restoreBackup, type Server } from '../../src/index.ts'
 import { run } from '../cli/in-process.ts'
 import { statusWith, trySignIn } from '../features/people/fleet.ts'
 import { freePort } from '../free-port.ts'
@@ -17,9 +17,10 @@ const BUILDS = {
   '0.4.0': (await releasedBuild('f2f22282')).createServer,
 }
 
-const ask = ({ url }, ...args) => run([...args, `--url=${url}`, `--token=${OPERATOR}`])
+const ask = ({ url }: Server, ...args: string[]) =>
+  run([...args, `--url=${url}`, `--token=${OPERATOR}`])
 
-function request({ url }, token, route, body) {
+function request({ url }: Server, token: string, route: string, body?: object) {
   const [method, path] = route.split(' ')
   const headers = {
     ...(token && { authorization: `Bearer ${token}` }),
@@ -28,20 +29,20 @@ function request({ url }, token, route, body) {
   return fetch(`${url}/${path}`, { method, headers, body: JSON.stringify(body) })
 }
 
-async function tokenOf(node, name, password = `fake-password-of-${name}`) {
-  return (await (await trySignIn(node, name, password)).json()).token
+async function tokenOf(node: Server, name: string, password = `fake-password-of-${name}`) {
+  return ((await (await trySignIn(node, name, password)).json()) as { token: string }).token
 }
 
 async function fleet() {
   const [folder, port] = [await countingDirectory('fleet', 'f2f22282'), await freePort()]
-  const startOffice = (create, options = {}) =>
+  const startOffice = (create: typeof createServer, options = {}) =>
     listening(
       create({
         ...{ ...COMMON, port, id: 'office', data: `${folder}/office`, history: { 'prices/*': 10 } },
         ...{ tokenFile: `${folder}/tokens.json`, managePeople: true, ...options },
       }),
     )
-  const startShop = (create) =>
+  const startShop = (create: typeof createServer) =>
     listening(
       create({
         ...{
@@ -62,12 +63,12 @@ async function fleet() {
   return { folder, startOffice, startShop }
 }
 
-async function expectExport(node, token, name) {
+async function expectExport(node: Server, token: string, name: string) {
   const exported = await (await request(node, token, 'GET _skerry/export?members=true')).text()
   expect(lines(exported)).toEqual(lines(await expected(`-${name}.ndjson`, 'f2f22282/')))
 }
 
-function reportsSoon(office, kind) {
+function reportsSoon(office: Server, kind: string) {
   return expect
     .poll(async () => (await ask(office, 'status', '--json')).stdout)
     .toContain(`"${kind}"`)
@@ -95,8 +96,10 @@ test('a disconnected shop of 0.4.0 keeps its entries, users and conditional perm
   const shop = await (await fleet()).startShop(createServer)
   await expectExport(shop, TILL, 'shop')
   const ada = await tokenOf(shop, 'ada.king', 'fake-password-of-ada')
-  const visitsOf = async (token) =>
-    (await (await request(shop, token, 'GET visits/*')).json()).map(({ index }) => index).toSorted()
+  const visitsOf = async (token: string) =>
+    ((await (await request(shop, token, 'GET visits/*')).json()) as { index: string }[])
+      .map(({ index }) => index)
+      .toSorted()
   expect(await visitsOf(ada)).toEqual(['1', '2'])
   expect(await visitsOf(await tokenOf(shop, 'sam'))).toEqual(['4'])
   expect((await request(shop, ada, 'PATCH visits/1', { status: 'done' })).status).toBe(200)
@@ -107,7 +110,7 @@ describe.each([
   ['this release', 'this release'],
   ['this release', '0.4.0'],
   ['0.4.0', 'this release'],
-])('on the data of 0.4.0, an office of %s with a shop of %s', (officeBuild, shopBuild) => {
+] as const)('on the data of 0.4.0, an office of %s with a shop of %s', (officeBuild, shopBuild) => {
   test('finishes a pending recovery, syncs both ways, and protects the evicted sales', async () => {
     const { startOffice, startShop } = await fleet()
     const office = await startOffice(BUILDS[officeBuild])
@@ -142,7 +145,7 @@ describe.each([
     await reportsSoon(office, 'lacks-evicted')
     expect(await ask(office, 'recover', '--done')).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('evicted'),
+      stderr: expect.stringContaining('evicted') as string,
     })
   })
 })

@@ -36,10 +36,13 @@ const COMMITS = [COMMIT, 'f2f22282'] as const
 const EXPORTS = { d35538e8: 'export', f2f22282: 'export?members=true' }
 
 test.each(
-  COMMITS.flatMap((commit) => [
-    ['directory', commit],
-    ['backup', commit],
-  ]),
+  COMMITS.flatMap(
+    (commit) =>
+      [
+        ['directory', commit],
+        ['backup', commit],
+      ] as const,
+  ),
 )('a %s of %s opens with all that it held', async (kind, commit) => {
   const expectedText = (name: string) => expected(name, `${commit}/`)
   const node = await shopOn(
@@ -84,7 +87,7 @@ test.each([
   ['this release', COMMIT],
   ['this release', 'f2f22282'],
   [COMMIT, COMMIT],
-])(
+] as const)(
   'a till of d35538e8 works offline, and delivers its writes once to a node of %s on the data of %s',
   async (release, storedBy) => {
     const create = release === COMMIT ? (await releasedBuild(COMMIT)).createServer : createServer

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { connect, sqliteStorage } from '../../src/client.ts'
-import { createServer } from '../../src/index.ts'
+import { type Client, connect, sqliteStorage } from '../../src/client.ts'
+import { createServer, type Server } from '../../src/index.ts'
 import { postgresStore } from '../../src/postgres.ts'
 import { run } from '../cli/in-process.ts'
 import { sqlDatabase } from '../client/offline/sql-database.ts'
@@ -29,13 +29,30 @@ import {
 
 const COMMIT = 'f2f22282'
 
-const fixture = (name) =>
-  JSON.parse(readFileSync(new URL(`${COMMIT}/${name}.json`, import.meta.url), 'utf8'))
+interface Requests {
+  keyed: {
+    key: string
+    method: string
+    path: string
+    body?: object
+    status: number
+    index?: string
+  }[]
+  cursor: string
+  revert: { since: string; until: string }
+}
+
+const fixture = <T>(name: string) =>
+  JSON.parse(readFileSync(new URL(`${COMMIT}/${name}.json`, import.meta.url), 'utf8')) as T
 const storedNode = async (create = createdBackThen, options = {}) =>
   shopOn(await countingDirectory('data', COMMIT), create, options)
 
 /** Repeats the requests that the release has answered, and expects none to take effect again. */
-async function expectRequestsRemembered(node, { keyed, cursor, revert }, coffees) {
+async function expectRequestsRemembered(
+  node: Server,
+  { keyed, cursor, revert }: Requests,
+  coffees: number,
+) {
   const before = await textOf(node, 'export')
   await repeatSale(node, 'counts/coffee', '{"left":-1,"cash":0.1}')
   expect(await dataAt(node, 'counts/coffee')).toMatchObject({ left: coffees })
@@ -51,8 +68,8 @@ async function expectRequestsRemembered(node, { keyed, cursor, revert }, coffees
     if (index) expect(await answer.json()).toMatchObject({ index })
   }
 
-  const { changes } = JSON.parse(await textOf(node, `feed/orders/*?after=${cursor}`))
-  expect(changes.map(({ path }) => path)).toEqual(['orders/4', 'orders/1', 'orders/2'])
+  const feed: unknown = JSON.parse(await textOf(node, `feed/orders/*?after=${cursor}`))
+  expect(feed).toMatchObject({ changes: [4, 1, 2].map((n) => ({ path: `orders/${n}` })) })
 
   const period = [`--since=${revert.since}`, `--until=${revert.until}`]
   const { stdout } = await run([
@@ -74,7 +91,7 @@ test('a directory of 0.4.0 keeps its idempotency keys, feed cursors, reverts and
   const history = await expected('-history-price.json', `${COMMIT}/`)
   expect(dataIn(await textOf(node, 'history/docs/price-1'))).toEqual(dataIn(history))
   const { headers } = await fetch(`${node.url}/_skerry/files/reports/named`)
-  expect(decodeURIComponent(headers.get('content-disposition'))).toContain('Zoë’s prices.csv')
+  expect(decodeURIComponent(headers.get('content-disposition')!)).toContain('Zoë’s prices.csv')
 })
 
 describe('a PostgreSQL dump of 0.4.0', () => {
@@ -89,34 +106,39 @@ describe('a PostgreSQL dump of 0.4.0', () => {
 
 test('a consumer of 0.4.0 resumes, and the event digests are those of that release', async () => {
   const node = await storedNode()
-  const handled = []
+  const handled: unknown[] = []
   node.events.consume('billing', ({ event }) => void handled.push(event))
   await expect.poll(() => handled).toEqual([{ bill: 3 }, { bill: 4 }, { bill: 5 }])
-  for (const [prefix, summary] of Object.entries(fixture('expected-digests'))) {
-    const read = async () => JSON.parse(await textOf(node, `events/replicas?summarize=${prefix}`))
+  for (const [prefix, summary] of Object.entries(
+    fixture<Record<string, string[]>>('expected-digests'),
+  )) {
+    const read = async () =>
+      JSON.parse(await textOf(node, `events/replicas?summarize=${prefix}`)) as {
+        summary?: string[]
+      }
     await expect.poll(async () => (await read()).summary?.toSorted()).toEqual(summary.toSorted())
   }
 })
 
-function opened(by, port, options) {
+function opened(by: typeof connect, port: number, options: object) {
   const client = by(`http://127.0.0.1:${port}`, { WebSocket, ...options })
   onTestFinished(async () => void (await client.close()))
   return client
 }
 
-async function expectStoredFile(client, path) {
-  const file = fileIn((await client.get(path)).data)
+async function expectStoredFile(client: Client, path: string) {
+  const file = fileIn((await client.get(path))?.data)
   expect(await hashOfBlob(await client.files.get(path, file))).toBe(file.$file)
 }
 
-async function delivered({ sync }) {
+async function delivered({ sync }: Client) {
   await sync.caughtUp()
   await expect.poll(() => sync.state.files.unsent).toBe(0)
 }
 
 test('a till of 0.3.0 works offline, and delivers its writes once', async () => {
   const port = await freePort()
-  const open = async (by) =>
+  const open = async (by: typeof connect) =>
     opened(by, port, {
       offline: 'till',
       keep: ['menu/*'],
@@ -151,7 +173,10 @@ test.each([
   'a phone of 0.4.0 with the storage %s works offline, and delivers once to a node of %s',
   async (kind, release) => {
     const port = await freePort()
-    const open = async (build) => {
+    const open = async (build: {
+      connect: typeof connect
+      sqliteStorage: typeof sqliteStorage
+    }) => {
       const folder = await countingDirectory('phones', COMMIT)
       const database = sqlDatabase(`${folder}/phone.sqlite`)
       onTestFinished(() => database.close())
@@ -163,10 +188,10 @@ test.each([
           : { directory: `${folder}/directory` }),
       })
     }
-    const openJobs = async (phone) => {
+    const openJobs = async (phone: Client) => {
       const jobs = await phone.list('jobs/*', { where: { open: true } })
       expect(jobs.complete).toBe(true)
-      return jobs.map(({ index }) => Number(index)).toSorted()
+      return jobs.map(({ index }) => Number(index)).toSorted((a, b) => a - b)
     }
     const first = await open({ connect, sqliteStorage })
     expect(await openJobs(first)).toEqual([1, 2, 3, 4])

@@ -5,6 +5,7 @@ import { createServer, type FileReference, restoreBackup, type Server } from '..
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { scratchDir } from '../cli/command.ts'
 import { sha } from '../features/files/scene.ts'
+import type { withPostgres } from '../features/postgres/scene.ts'
 import { countingDirectory, unzipped } from './directory.ts'
 
 // Starts nodes on the data that releases stored, and reads from them.
@@ -19,7 +20,7 @@ export const textOf = async ({ url }: Server, route: string) =>
   (await fetch(`${url}/_skerry/${route}`)).text()
 export const dataAt = async ({ state }: Server, path: string) => (await state.get(path))?.data
 
-export async function restored(commit): Promise<string> {
+export async function restored(commit: 'd35538e8' | 'f2f22282'): Promise<string> {
   const data = join(scratchDir(), 'data')
   await restoreBackup(await countingDirectory('backup', commit), data)
   return data
@@ -70,7 +71,11 @@ export async function repeatSale({ url }: Server, path: string, body: string): P
 }
 
 /** Loads a release's PostgreSQL dump into a new database, and resolves to its address. */
-export async function loaded({ server }, commit: string, database: string): Promise<string> {
+export async function loaded(
+  { server }: ReturnType<typeof withPostgres>,
+  commit: string,
+  database: string,
+): Promise<string> {
   const url = server.url.replace(/postgres$/, database)
   const dump = server.file('dump.sql', await unzipped(`${commit}/postgres.sql.gz`))
   await server.run('psql', `--command=CREATE DATABASE ${database}`, server.url)
@@ -79,6 +84,6 @@ export async function loaded({ server }, commit: string, database: string): Prom
 }
 
 /** Like `createServer`, with a clock that starts just after 0.4.0 wrote its fixtures. Keys and invitations expire. */
-export function createdBackThen(options): Promise<Server> {
+export function createdBackThen(options?: Parameters<typeof createServer>[0]): Promise<Server> {
   return createServer(options, { ...machineEnv, now: () => machineEnv.now() - ELAPSED_NS })
 }

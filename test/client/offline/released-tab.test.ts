@@ -8,10 +8,13 @@ import { runningNode } from '../../server/running.ts'
 import { NOWHERE } from './tablet.ts'
 
 test.each(
-  ['26987e77', 'f2f22282'].flatMap((old) => [
-    [old, 'this version'],
-    ['this version', old],
-  ]),
+  (['26987e77', 'f2f22282'] as const).flatMap(
+    (old) =>
+      [
+        [old, 'this version'],
+        ['this version', old],
+      ] as const,
+  ),
 )(
   'what a tab of %s stores offline is shown and delivered by a tab of %s, and erased by it',
   async (...names) => {

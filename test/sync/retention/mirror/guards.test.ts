@@ -1,10 +1,21 @@
 import { expect, test } from 'vitest'
+import type { Entry } from '../../../../src/core/entry.ts'
 import { LocalStore } from '../../../../src/store/local.ts'
 import { MemoryEngine } from '../../../../src/store/memory.ts'
+import type { Write } from '../../../../src/store/store.ts'
 import { JOINED } from '../../../../src/store/stored-version.ts'
+import type { Entries } from '../../../../src/sync/protocol/messages.ts'
 import { Sharing } from '../../../../src/sync/protocol/sharing.ts'
-import { endMirrors, Mirror } from '../../../../src/sync/retention/mirror/mirror.ts'
-import { isOwnWrite, removalOf, replacementOf } from '../../../../src/sync/retention/mirror/pulled.ts'
+import {
+  endMirrors,
+  Mirror,
+  type MirrorLink,
+} from '../../../../src/sync/retention/mirror/mirror.ts'
+import {
+  isOwnWrite,
+  removalOf,
+  replacementOf,
+} from '../../../../src/sync/retention/mirror/pulled.ts'
 import { VirtualEnv } from '../../../../src/testing/env.ts'
 
 // Plays the orders of repairs, streams and recoveries that two linked nodes meet only by chance.
@@ -19,25 +30,27 @@ async function pulledLamp() {
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'shop' })
   const shop = {
     store,
-    async link(epoch = 'first', previousEpochs = [], follows = [PRICES, MENUS]) {
+    mirror: undefined as unknown as Mirror,
+    async link(epoch = 'first', previousEpochs: string[] = [], follows = [PRICES, MENUS]) {
       const keys = [PRICES, MENUS, NOTES]
       const offer = { sends: keys, takes: keys, follows: [] }
       shop.mirror = new Mirror({
         ...{ store, env, host: {}, handover: { peerHorizon: () => 9n } },
         peer: { nodeId: 'office', epoch, previousEpochs },
         sharing: new Sharing({ ...offer, follows }, offer),
-      })
+      } as unknown as MirrorLink)
       await shop.mirror.begin()
       return [...shop.mirror.due].sort()
     },
-    repair: (steps = () => undefined, isWhole = true) => shop.mirror.during(PRICES, isWhole, steps),
+    repair: (steps?: () => unknown, isWhole = true) =>
+      shop.mirror.during(PRICES, isWhole, async () => void (await steps?.())),
     /** Reports the office's answer on the lamp. By default, the office lacks it. */
-    compare: async (answer = { lacking: [1] }) =>
-      shop.mirror.compared([{ ...(await store.placed(LAMP.path)), hash: 1 }], {
+    compare: async (answer: Partial<Entries> = { lacking: ['lamp'] }) =>
+      shop.mirror.compared([{ ...(await store.placed(LAMP.path))!, hash: 'lamp' }], {
         wanted: [],
         ...answer,
-      }),
-    async stream(entry) {
+      } as Entries),
+    async stream(entry: Entry) {
       shop.mirror.streamed([entry])
       return shop.mirror.streamMerged([entry], await store.merge([entry], { peer: 'office' }))
     },
@@ -53,7 +66,9 @@ async function pulledLamp() {
   return shop
 }
 
-test.each([
+type Case = [name: string, before: (shop: Awaited<ReturnType<typeof pulledLamp>>) => unknown]
+
+test.each<Case>([
   ['a new link', (shop) => shop.link()],
   [
     'two clean changes of epoch',
@@ -76,7 +91,7 @@ test.each([
   expect(await shop.state()).toEqual({ isDue: false })
 })
 
-test.each([
+test.each<Case>([
   ['a restore of the leader', (shop) => shop.link('restored')],
   [
     'a restore and a return to the old disk',
@@ -102,8 +117,8 @@ test.each([
 })
 
 test.each([
-  ['has', { lacking: [2] }, undefined],
-  ['may have lost', { wanted: [1] }, 1],
+  ['has', { lacking: ['rug'] }, undefined],
+  ['may have lost', { wanted: ['lamp'] }, 1],
 ])('a mirror keeps an entry that its leader %s', async (_name, answer, ahead) => {
   const shop = await pulledLamp()
   await shop.repair(() => shop.compare(answer))
@@ -144,8 +159,12 @@ test.each([
 test("a shop's own write to a two-way key is not overwritten, and a repair makes no mirror of that key", async () => {
   const shop = await pulledLamp()
   await shop.store.write([{ path: 'notes/1', decide: () => '2' }])
-  await shop.mirror.during(NOTES, true, () => shop.stream({ ...OLDER, path: 'notes/1' }))
-  expect((await shop.store.read('notes/1')).data).toBe('2')
+  await shop.mirror.during(
+    NOTES,
+    true,
+    async () => void (await shop.stream({ ...OLDER, path: 'notes/1' })),
+  )
+  expect((await shop.store.read('notes/1'))?.data).toBe('2')
   expect(await shop.link('first', [], [NOTES])).toEqual([NOTES])
 })
 
@@ -163,7 +182,7 @@ test.each([
 
 test('a follower replaces or deletes only the version that it has compared', () => {
   const stored = [LAMP, { ...LAMP, updated: 6n }, undefined]
-  const decisions = ({ decide }) => stored.map((entry) => decide(entry))
+  const decisions = (write: Write) => stored.map((entry) => write.decide(entry))
   expect(decisions(removalOf(LAMP))).toEqual([null, undefined, undefined])
   expect(decisions(replacementOf(LAMP, '1'))).toEqual(['1', undefined, undefined])
   expect(decisions(replacementOf({ ...LAMP, data: null }, '1'))).toEqual([
