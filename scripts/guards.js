@@ -46,7 +46,7 @@ export const GUARDS = {
       'src/features/people/server/accounts/invitations.ts',
       'src/features/people/server/admin/self-service.ts',
     ],
-    tests: ['test/features/people/{sign-in,revocation,invitations,renewal,ids,lock}.test.ts'],
+    tests: ['test/features/people/{guards,sign-in,revocation,invitations}.test.ts'],
   },
   tombstones: {
     files: [
@@ -73,6 +73,14 @@ export const GUARDS = {
       'test/cli/{recover,after-restore}.test.ts',
     ],
   },
+  revert: {
+    files: ['src/state/reverter.ts', 'src/state/revert/*.ts'],
+    tests: ['test/state/reverter.test.ts', 'test/server/history/revert.test.ts'],
+  },
+  backups: {
+    files: ['src/cli/admin/{rotation,unfinished-backups}.ts'],
+    tests: ['test/cli/rotation.test.ts'],
+  },
   files: {
     files: ['src/features/files/collection.ts', 'src/features/files/server/access.ts'],
     tests: ['test/features/files/{access,retention,collection,rights}.test.ts'],
@@ -87,7 +95,7 @@ export const GUARDS = {
       'src/client/offline/session/{storages,takeover}.ts',
     ],
     tests: [
-      'test/client/offline/{table,storage,file-store,device,erase,takeover,sign-out,stranded}.test.ts',
+      'test/client/offline/{table,storage,file-store,device,erase,takeover*,sign-out,stranded}.test.ts',
     ],
   },
 }

@@ -98,3 +98,24 @@ test('a used invitation stays invalid after both files are restored and accepted
   await run(['person', 'accept', revision, '--token-file', path])
   expect(await api.redeem(code, 'eve')).toBe(410)
 })
+
+test("an invitation sets only its own user's password, and ends when that user is removed by hand", async () => {
+  const { office, api, change } = await managedOffice([eve, await person('bob')])
+  expect(await api.redeem(await api.invite('bob'), 'other')).toBe(200)
+  expect(await admitted(office, ['eve', 'bob'])).toEqual(['eve'])
+  const code = await api.invite('bob')
+  await change({ people: [eve], revision: 1_000_000_000 })
+  expect(await api.redeem(code, 'bob')).toBe(410)
+})
+
+test('of two changes that present the same old password, one is refused', async () => {
+  const { api } = await managedOffice([eve])
+  const changes = ['one', 'two'].map((name) =>
+    api.call('POST', 'password', {
+      name: 'eve',
+      oldPassword: passwordOf('eve'),
+      password: passwordOf(name),
+    }),
+  )
+  expect((await Promise.all(changes)).map(({ status }) => status).sort()).toEqual([200, 401])
+})
