@@ -67,6 +67,25 @@ async function signIn(page: Page, name: string, password = passwordOf(name)): Pr
   await page.getByRole('button', { name: 'Sign in' }).click()
 }
 
+/** Counts the complete files in IndexedDB, since the till does not show `sync.state.files`. */
+function countStoredFiles(page: Page): Promise<number> {
+  return page.evaluate(`(async () => {
+    const resultOf = (request) => new Promise((resolve, reject) => {
+      request.onsuccess = () => resolve(request.result)
+      request.onerror = () => reject(request.error)
+    })
+    let count = 0
+    for (const { name } of await indexedDB.databases()) {
+      if (!name.startsWith('skerry ')) continue
+      const database = await resultOf(indexedDB.open(name))
+      const keys = await resultOf(database.transaction('record').objectStore('record').getAllKeys())
+      database.close()
+      count += keys.filter((key) => String(key).startsWith('file ')).length
+    }
+    return count
+  })()`)
+}
+
 /** Lets the starter build its page, for tests with nodes of their own. */
 async function builtPage(): Promise<string> {
   const dir = await newTill()
@@ -141,8 +160,8 @@ test(
     await shows('18 left')
     await shows('Online')
     await page.waitForFunction('navigator.serviceWorker.controller')
-
-    await page.waitForFunction('[...document.images].every((image) => image.naturalWidth)')
+    // A picture on the screen may have come straight from the node, before the device has stored it.
+    await expect.poll(() => countStoredFiles(page), PATIENCE).toBe(4)
 
     await kill()
     await shows('Offline')
@@ -151,9 +170,9 @@ test(
     await shows('Offline, 1 to send')
     await page.reload()
     await shows('16 left')
-    await page.waitForFunction(
-      '[...document.images].filter((image) => image.naturalWidth).length === 4',
-    )
+    const countPictures = () =>
+      page.evaluate('[...document.images].filter((image) => image.naturalWidth).length')
+    await expect.poll(countPictures, PATIENCE).toBe(4)
 
     await start(dir, ports)
     await page.reload()
