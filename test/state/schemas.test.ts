@@ -46,3 +46,13 @@ test('a node checks writes by a Standard Schema, also one that is a function, an
   expect((await state.get('stock/lamp'))!.data).toEqual({ left: 1 })
   expect(state.text.filters()[0]!.schema).toEqual({ description: 'checked by zod' })
 })
+
+test.each([undefined, 'http://json-schema.org/draft-07/schema#'])(
+  'each schema of the draft %s is checked, and is independent of others with its $id',
+  ($schema) => {
+    const schemaOf = (minLength: number) => new Schema('it', { $schema, $id: 'name', minLength })
+    expect(schemaOf(1).faultOf('"a"')).toBeUndefined()
+    expect(() => schemaOf(-1)).toThrow('minLength must be >= 0')
+    expect(schemaOf(2).faultOf('"a"')).toContain('fewer than 2')
+  },
+)

@@ -1,4 +1,3 @@
-import { Ajv } from 'ajv'
 import { readFile } from 'node:fs/promises'
 import {
   createLocalJWKSet,
@@ -18,6 +17,7 @@ import { VerifiedTokens } from './verified.ts'
 import { assertPlace, Holder, nodesSchema, type Right, rightsSchema } from './rights.ts'
 import { decodedText } from '../access/secret-file.ts'
 import type { Store } from '../../store/store.ts'
+import { ajv } from './ajv.ts'
 
 const DEFAULT_ALGORITHMS = ['RS256', 'ES256', 'EdDSA']
 const DEFAULT_RIGHTS_CLAIM = 'skerry'
@@ -25,7 +25,7 @@ const DEFAULT_RIGHTS_CLAIM = 'skerry'
 /** The allowed clock skew between issuer and node. */
 const CLOCK_TOLERANCE_SECONDS = 5
 
-const validRights = new Ajv().compile<readonly Right[]>(rightsSchema)
+const validRights = ajv.compile<readonly Right[]>(rightsSchema)
 
 /** Verifies JSON Web Tokens, and reads their holder and rights. */
 export class Jwt {
@@ -99,7 +99,7 @@ export class Jwt {
 const NODES = '_nodes'
 const PLACE = '_place'
 
-const validNodes = new Ajv().compile<readonly string[]>(nodesSchema)
+const validNodes = ajv.compile<readonly string[]>(nodesSchema)
 
 function holderOf(payload: JWTPayload, claim: string): Principal {
   const rights = payload[claim] ?? []

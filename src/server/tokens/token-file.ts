@@ -1,4 +1,4 @@
-import { Ajv, type ErrorObject } from 'ajv'
+import type { ErrorObject } from 'ajv'
 import { hash } from 'node:crypto'
 import { foldedName } from '../../core/author.ts'
 import { messageOf } from '../../core/errors.ts'
@@ -15,10 +15,11 @@ import {
   tokenFileSchema,
   type TokenRecord,
 } from './schema.ts'
+import { ajv } from './ajv.ts'
 
 // Reads a token file, and says in plain words what is wrong with it. No message quotes a token or a password.
 
-const fitsSchema = new Ajv().compile<TokenFile>(tokenFileSchema)
+const fitsSchema = ajv.compile<TokenFile>(tokenFileSchema)
 
 /** @throws Error that describes the first mistake */
 export function parseTokenFile(text: string): TokenFile {

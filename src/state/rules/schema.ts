@@ -1,4 +1,4 @@
-import type { ErrorObject, FuncKeywordDefinition, Options } from 'ajv'
+import type { Ajv, ErrorObject, FuncKeywordDefinition, Options } from 'ajv'
 import { CommaList } from '../../core/comma-list.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import {
@@ -15,6 +15,7 @@ const OPTIONS: Options = {
   strictTuples: false,
   strictRequired: false,
   logger: false,
+  validateSchema: false,
 }
 
 const UNIQUE_ITEMS: FuncKeywordDefinition = {
@@ -55,6 +56,8 @@ export async function loadValidators(): Promise<void> {
   validators ??= await import('./validators.ts')
 }
 
+type Draft = '07' | '2020-12'
+
 type JsonSchema = Readonly<Record<string, unknown>>
 
 /** Describes the first way in which a value violates a schema; undefined if it fits. */
@@ -87,20 +90,29 @@ export function describedSchema(schema: JsonSchema | StandardSchema): JsonSchema
     : schema
 }
 
+/** One checker of schemas for each draft, since a meta-schema takes far longer to compile than most schemas. */
+const schemaCheckers = new Map<Draft, Ajv>()
+
+function newAjv(draft: Draft): Ajv {
+  if (validators === undefined) throw new TypeError('loadValidators() comes first')
+  const ajv = draft === '07' ? new validators.Ajv(OPTIONS) : new validators.Ajv2020(OPTIONS)
+  validators.formats.default(ajv)
+  // Ajv's own `uniqueItems` takes quadratic time.
+  return ajv.removeKeyword('uniqueItems').addKeyword(UNIQUE_ITEMS)
+}
+
 /** Compiles a JSON Schema as draft 2020-12, unless its `$schema` names draft-07. */
 function compiled(name: string, schema: JsonSchema): Check {
-  if (validators === undefined) throw new TypeError('loadValidators() comes first')
-  const { Ajv, Ajv2020, formats } = validators
   const { $schema, $async } = schema
-  const old = typeof $schema === 'string' && $schema.includes('draft-07')
-  const ajv = old ? new Ajv(OPTIONS) : new Ajv2020(OPTIONS)
-  formats.default(ajv)
-  // Ajv's own `uniqueItems` takes quadratic time.
-  ajv.removeKeyword('uniqueItems').addKeyword(UNIQUE_ITEMS)
+  const draft = typeof $schema === 'string' && $schema.includes('draft-07') ? '07' : '2020-12'
+  const checker = schemaCheckers.get(draft) ?? newAjv(draft)
+  schemaCheckers.set(draft, checker)
   try {
     // Ajv would answer with a promise, which would pass for a yes.
     if ($async) throw new Error('leave $async out')
-    const validate = ajv.compile(schema)
+    void checker.validateSchema(schema, true)
+    // An instance for each schema, since two may have the same `$id`.
+    const validate = newAjv(draft).compile(schema)
     return (value) => (validate(value) ? undefined : faultText(validate.errors![0]!))
   } catch (error) {
     throw skerryError('OPTION_INVALID', name, 'this schema', messageOf(error))

@@ -1,8 +1,8 @@
-import { Ajv } from 'ajv'
 import { existsSync, realpathSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
 import { parseSecretJson } from '../../../../server/tokens/token-file.ts'
+import { ajv } from '../../../../server/tokens/ajv.ts'
 import type { InvitationRecord } from './invitations.ts'
 
 /**
@@ -18,7 +18,7 @@ export interface AccountState {
 
 const text = { type: 'string' }
 
-const isState = new Ajv().compile<AccountState>({
+const isState = ajv.compile<AccountState>({
   type: 'object',
   required: ['usedIds'],
   properties: {

@@ -1,4 +1,3 @@
-import { Ajv } from 'ajv'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../../core/errors.ts'
 import type { Principal } from '../../../../server/access/access.ts'
@@ -9,6 +8,7 @@ import { bodyText } from '../../../../server/rest/body.ts'
 import { conditionOf } from '../../../../server/rest/conditions.ts'
 import { describeMismatch, parseSecretJson } from '../../../../server/tokens/token-file.ts'
 import type { Person } from '../../../../server/tokens/tokens.ts'
+import { ajv } from '../../../../server/tokens/ajv.ts'
 import { Listing, type ListingHost } from './listing.ts'
 import type { ManagedFile } from './managed-file.ts'
 import { BODIES } from './operations.ts'
@@ -31,8 +31,6 @@ interface PasswordBody {
   readonly name?: string
   readonly oldPassword?: string
 }
-
-const ajv = new Ajv()
 
 export function adminHandlers(file: ManagedFile, host: AdminHost): AdminHandlers {
   const listing = new Listing(file, host)
