@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { type CancelTimer, type Env, NS_PER_MS } from '../core/env.ts'
 
 /** Start of the virtual wall clock: 2026-01-01T00:00:00Z, in nanoseconds. */
@@ -18,7 +18,7 @@ interface Timer {
  * env.advance(1000)
  */
 export class VirtualEnv implements Env {
-  readonly hash = (text: string): string => createHash('sha256').update(text).digest('hex')
+  readonly hash = (text: string): string => hash('sha256', text, 'hex')
   readonly #timers = new Set<Timer>()
   #elapsedMs = 0
   #offsetNs = 0n

@@ -6,8 +6,9 @@ const STEP = 8192
 export async function toBase64(content: Content): Promise<string> {
   const bytes = await bytesOf(content)
   let binary = ''
+  // Spreading would step through an iterator, which is several times slower.
   for (let at = 0; at < bytes.length; at += STEP)
-    binary += String.fromCharCode(...bytes.subarray(at, at + STEP))
+    binary += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + STEP)) as string
   return btoa(binary)
 }
 

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { type CancelTimer, type Env, NS_PER_MS } from '../../../src/core/env.ts'
 import { Agenda } from '../../../src/sim/agenda.ts'
 
@@ -39,7 +39,7 @@ export class VirtualEnv implements Env {
   }
 
   hash(text: string): string {
-    return createHash('sha256').update(text).digest('hex')
+    return hash('sha256', text, 'hex')
   }
 
   pick(below: number): number {
