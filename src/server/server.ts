@@ -57,6 +57,7 @@ import { RefusedWrites } from './sockets/refused.ts'
 import { SocketTargets } from './sockets/targets.ts'
 import { Upgrades } from './sockets/upgrade.ts'
 import { VERSION } from './version.ts'
+import { namedPlugin } from './http/plugin.ts'
 
 /** The longest time that a shutdown waits for requests in flight. */
 const DRAIN_MS = 5000
@@ -189,8 +190,7 @@ export class Server {
       declareAccess(scope, OPERATORS)
       feature.routes!(scope, this)
     }
-    // Fastify would search all loaded modules for the name of a plugin that has none.
-    void this.app.register(Object.assign(routes, { [Symbol.for('fastify.display-name')]: name }))
+    void this.app.register(namedPlugin(name, routes))
   }
 
   get id(): string {
@@ -536,7 +536,7 @@ export class Server {
     })
     const status = this.#protocol?.board ?? this.#text
     const beforeRead = (pattern: string) => this.#protocol?.beforeRead(pattern)
-    void app.register(restRoutes(this.#text, { status, beforeRead }))
+    void app.register(namedPlugin('rest', restRoutes(this.#text, { status, beforeRead })))
   }
 }
 

@@ -8,6 +8,7 @@ import { LocalStore } from '../../store/local.ts'
 import type { StoreEngine } from '../../store/store-engine.ts'
 import { supersedeEpochs } from '../registry/embedded.ts'
 import { RowStore } from '../keepers/row-store.ts'
+import { namedPlugin } from '../../server/http/plugin.ts'
 import { auditCluster, diagnoseCluster } from './findings.ts'
 import { jobFindings, statusFor } from './job-findings.ts'
 import { Membership } from './membership.ts'
@@ -43,7 +44,10 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
     members: { cluster: membership.uncheckedCluster, joined: () => membership.joined() },
     operations,
     setup: ({ metrics }) => clusterMetrics(metrics, membership),
-    routes: (app) => void app.register(clusterRoutes(membership, streamsOf(app, env), keepsEvents)),
+    routes(app) {
+      const routes = clusterRoutes(membership, streamsOf(app, env), keepsEvents)
+      void app.register(namedPlugin('cluster routes', routes))
+    },
     statusFields: (caller) => ({ cluster: statusFor(membership.status(), caller) }),
     diagnose() {
       const status = membership.status()

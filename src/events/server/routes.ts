@@ -14,6 +14,7 @@ import { targetQuery } from '../../server/http/address.ts'
 import { single } from '../../server/rest/query.ts'
 import { sendAll } from '../../server/http/ending.ts'
 import { machineEnv } from '../../server/machine/env.ts'
+import { namedPlugin } from '../../server/http/plugin.ts'
 import { batchRoute } from './batch.ts'
 import { readEvent } from './bodies.ts'
 import { callerOf, makeRoom, paged, asScan } from './shares.ts'
@@ -45,7 +46,7 @@ const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
  */
 export function eventRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   void app.register(
-    (routes, _options, done) => {
+    namedPlugin('event routes', async (routes) => {
       routes.removeAllContentTypeParsers()
       routes.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, next) => {
         next(null, body)
@@ -55,8 +56,7 @@ export function eventRoutes(app: FastifyInstance, options: EventRoutesOptions): 
       publicRoutes(routes, options)
       operatorRoutes(routes, options)
       replicaRoutes(routes, options)
-      done()
-    },
+    }),
     { prefix: '/_skerry/events' },
   )
 }

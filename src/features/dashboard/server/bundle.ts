@@ -44,21 +44,23 @@ interface Part {
 /** The built page, script and style of the dashboard. They are small, and so are kept in memory. */
 export class Dashboard {
   readonly #page: string
-  readonly #parts: ReadonlyMap<string, Part>
+  readonly #files: ReadonlyMap<string, Buffer>
+  /** Decoded and hashed at the first request, which most nodes never get. */
+  readonly #parts = new Map<string, Part>()
 
-  constructor(page: string, parts: ReadonlyMap<string, Part>) {
+  constructor(page: string, files: ReadonlyMap<string, Buffer>) {
     this.#page = page
-    this.#parts = parts
+    this.#files = files
   }
 
   /**
    * Loads the dashboard's built files. Returns undefined if they are missing, as when the node runs from its sources.
    */
   static built(bundle: URL): Dashboard | undefined {
-    const text = (file: string): string => readFileSync(new URL(file, bundle), 'utf8')
+    const read = (file: string): Buffer => readFileSync(new URL(file, bundle))
     try {
-      const parts = Object.entries(TYPES).map(([file, type]) => [file, part(type, text(file))])
-      return new Dashboard(text(PAGE_FILE), new Map(parts as [string, Part][]))
+      const files = new Map(Object.keys(TYPES).map((file) => [file, read(file)]))
+      return new Dashboard(read(PAGE_FILE).toString(), files)
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
       throw error
@@ -79,8 +81,10 @@ export class Dashboard {
    * @throws SKERRY_NOT_FOUND
    */
   part(file: string): Part {
-    const found = this.#parts.get(file)
-    if (found === undefined) throw skerryError('NOT_FOUND', file)
+    const bytes = this.#files.get(file)
+    if (bytes === undefined) throw skerryError('NOT_FOUND', file)
+    const found = this.#parts.get(file) ?? part(TYPES[file]!, bytes.toString())
+    this.#parts.set(file, found)
     return found
   }
 }

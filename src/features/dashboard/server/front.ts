@@ -2,6 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { EVERYTHING } from '../../../core/path.ts'
 import { assertMay, type Authenticator } from '../../../server/access/access.ts'
 import { asksForJson, targetQuery } from '../../../server/http/address.ts'
+import { namedPlugin } from '../../../server/http/plugin.ts'
 import { type Dashboard, dashboardRoutes } from './bundle.ts'
 import { apiPage } from './pages/pages.ts'
 import type { PagesSource } from './pages/source.ts'
@@ -24,7 +25,7 @@ export function frontRoute(
   app: FastifyInstance,
   { source, authenticator, dashboard }: Front,
 ): void {
-  void app.register(dashboardRoutes(dashboard))
+  void app.register(namedPlugin('dashboard assets', dashboardRoutes(dashboard)))
   app.get('/', { config: { open: true, access: 'within' } }, async (request, reply) => {
     const { headers } = request
     const query = targetQuery(request.raw.url!)

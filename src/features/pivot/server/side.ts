@@ -20,6 +20,7 @@ import { resolvePivot } from './options.ts'
 import { pivotRoutes } from './routes.ts'
 import { pivotStatus, standingOf, StatusBoard } from './status.ts'
 import { UpgradeError } from '../../../core/upgrade.ts'
+import { namedPlugin } from '../../../server/http/plugin.ts'
 
 const ONLY_PIVOT = 'it takes no native links, and is followed by the pivot protocol'
 
@@ -55,8 +56,11 @@ export async function openPivot(context: NodeContext): Promise<BuiltInFeature> {
         { authenticator, signed: secrets !== undefined, unsigned },
         node.state.text,
       )
-      void app.register(pivotRoutes({ pivot, gate, nodeId: node.id, offersLink: nativeLink }))
-      void app.register((routes) => pivotOperatorRoutes(routes, pivot))
+      const protocol = pivotRoutes({ pivot, gate, nodeId: node.id, offersLink: nativeLink })
+      void app.register(namedPlugin('pivot protocol', protocol))
+      void app.register(
+        namedPlugin('pivot operator', (routes) => pivotOperatorRoutes(routes, pivot)),
+      )
       // Leaders check a follower's health at `GET /`. The dashboard answers there, unless that feature is deleted.
       if (!app.hasRoute({ method: 'GET', url: '/' }))
         app.get('/', { config: { access: 'nothing' } }, () => '')
