@@ -68,6 +68,8 @@ function split(file: string) {
   })
 }
 
+const pageScripts = new Map<string, string>()
+
 /** Serves one page that runs one script, from an origin of its own. */
 export class PageServer {
   readonly #server: Server
@@ -78,7 +80,8 @@ export class PageServer {
 
   /** @param file the script of the page, from the root of the repository */
   static async open(file: string): Promise<PageServer> {
-    const script = await bundle(file)
+    const script = pageScripts.get(file) ?? (await bundle(file))
+    pageScripts.set(file, script)
     const server = createServer((request, response) => {
       if (request.url === '/script.js') {
         response.setHeader('content-type', 'text/javascript; charset=utf-8').end(script)

@@ -31,10 +31,12 @@ export function launchChromium(): Promise<Chromium> {
   return chromium.launch({ executablePath: pathOf(command()), headless: true, args: FLAGS })
 }
 
-/** Starts Chromium with a profile on the disk. Other contexts keep their storage in memory, and account for it otherwise. */
-export function launchOnDisk(profile: string): Promise<BrowserContext> {
+/** Starts Chromium for one test, with a profile on the disk. Other contexts keep their storage in memory, and account for it otherwise. */
+export async function launchOnDisk(profile: string): Promise<BrowserContext> {
   const options = { executablePath: pathOf(command()), headless: true, args: FLAGS }
-  return chromium.launchPersistentContext(profile, options)
+  const browser = await chromium.launchPersistentContext(profile, options)
+  onTestFinished(() => closeWithHooks(browser))
+  return browser
 }
 
 let shared: Promise<Chromium> | undefined
@@ -52,7 +54,7 @@ export function shareChromium(): void {
  * Closes Chromium, and turns off Playwright's `AsyncLocalStorage` until its next use. Otherwise Node would track every
  * promise, timer and socket of all later test files in this process, which slows them down.
  */
-async function closeWithHooks(browser: Chromium): Promise<void> {
+async function closeWithHooks(browser: Chromium | BrowserContext): Promise<void> {
   const run = vi.spyOn(AsyncLocalStorage.prototype, 'run')
   try {
     await browser.close()

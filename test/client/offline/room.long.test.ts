@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { PageServer } from '../../browser/bundle.ts'
 import { launchOnDisk, whyNoChromium } from '../../browser/chromium.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -18,7 +18,6 @@ test(
     const { origin } = await PageServer.open('test/browser/pages/vue.ts')
     const node = await runningNode({ allowedOrigins: [origin] })
     const browser = await launchOnDisk(scratchDir())
-    onTestFinished(() => browser.close())
     const page = await browser.newPage()
     const session = await browser.newCDPSession(page)
     // The quota includes LevelDB's log, which grows to about 1 MB here. No delete shrinks it before it has 4 MiB.
