@@ -4,7 +4,7 @@ import { json } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { Client } from '../server/client.ts'
 import { directory } from '../server/directory.ts'
-import { failure, runningNode } from '../server/running.ts'
+import { failure, runningNode, sharedNode } from '../server/running.ts'
 
 interface Keys {
   readonly keys: string[]
@@ -38,6 +38,8 @@ test('pages of keys are exact: together they have every path once, in order', as
   expect(await page('&filter=nowhere')).toMatchObject({ keys: [], total: 0 })
 })
 
+const emptyNode = sharedNode()
+
 test.each([
   ['api=keys&page=0', 'SKERRY_RANGE_INVALID'],
   ['api=keys&page=-1', 'SKERRY_RANGE_INVALID'],
@@ -48,7 +50,7 @@ test.each([
   ['api=toString', 'SKERRY_REQUEST_INVALID'],
   ['api=', 'SKERRY_REQUEST_INVALID'],
 ])('GET /?%s is refused', async (query, code) => {
-  const { url } = await runningNode()
+  const { url } = emptyNode()
   expect(await failure(await fetch(`${url}/?${query}`))).toEqual({ status: 400, code })
 })
 

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { directory } from './directory.ts'
-import { runningNode } from './running.ts'
+import { runningNode, sharedNode } from './running.ts'
 
 interface Refusal {
   readonly status: number
@@ -55,6 +55,8 @@ test('a batch writes all in one step, each write on what those before it did', a
   expect(commits).toHaveLength(1)
 })
 
+const nodeWithEntry = sharedNode({}, ({ state }) => state.text.set('a', '0'))
+
 test.each([
   [{ op: 'patch', path: 'missing', data: {} }, 404, 'SKERRY_NOT_FOUND'],
   [{ op: 'set', path: 'a', data: 1, ifNoneMatch: '*' }, 412, 'SKERRY_PRECONDITION_FAILED'],
@@ -75,12 +77,7 @@ test.each([
   'the bad write %j is named, and nothing of its batch is done',
   async (bad, ...expected) => {
     const [status, code] = expected
-    const {
-      url,
-      state: { text: state },
-      store,
-    } = await runningNode()
-    await state.set('a', '0')
+    const { url, store } = nodeWithEntry()
     const answer = await post(url, [
       { op: 'set', path: 'b', data: 1 },
       { op: 'delete', path: 'a/b' },

@@ -4,7 +4,7 @@ import { scratchDir } from '../cli/command.ts'
 import { connect } from '../../src/client.ts'
 import { CommitError, type Commitment, type Server, type ServerOptions } from '../../src/index.ts'
 import { directory } from './directory.ts'
-import { failure, runningNode } from './running.ts'
+import { failure, runningNode, sharedNode } from './running.ts'
 
 /** Longer than any test waits, for what is to be reached. */
 const LONG_MS = 60_000
@@ -163,6 +163,8 @@ test('a leader that was never reached counts, by its address', async () => {
   expect(await answered(quorum)).toEqual({ status: 202, body })
 })
 
+const emptyNode = sharedNode()
+
 test.each([
   '?commit=quorum',
   '?commit=',
@@ -177,7 +179,7 @@ test.each([
   '?Commit=ALL',
   '?commit=ONE&timeoutMS=5',
 ])('what is no commit level is refused, and nothing is written: %s', async (query) => {
-  const server = await runningNode()
+  const server = emptyNode()
   const invalid = { status: 400, code: 'SKERRY_COMMIT_INVALID' }
   expect(await failure(await write(server, 'POST', `/a${query}`, 1))).toEqual(invalid)
   expect(await failure(await write(server, 'POST', `/a/*${query}`, 1))).toEqual(invalid)

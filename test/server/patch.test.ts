@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { failure, runningNode } from './running.ts'
+import { failure, runningNode, sharedNode } from './running.ts'
 
 const JSON_PATCH = 'application/json-patch+json'
 const MERGE_PATCH = 'application/merge-patch+json'
@@ -53,6 +53,8 @@ test('a patch is read by its content type', async () => {
   })
 })
 
+const nodeWithEntry = sharedNode({}, ({ state }) => state.text.set('a', '{"x":1}'))
+
 test.each([
   ['missing', '{"a":1}', undefined, 404, 'SKERRY_NOT_FOUND'],
   ['a', '{"x"', undefined, 400, 'SKERRY_JSON_INVALID'],
@@ -65,12 +67,7 @@ test.each([
   ['metrics', '{"a":1}', undefined, 400, 'SKERRY_PATH_RESERVED'],
 ] as const)('PATCH /%s with %s as %s is refused', async (path, body, type, ...expected) => {
   const [status, code] = expected
-  const {
-    url,
-    state: { text: state },
-    store,
-  } = await runningNode()
-  await state.set('a', '{"x":1}')
+  const { url, store } = nodeWithEntry()
   expect(await failure(await send(`${url}/${path}`, 'PATCH', body, type))).toEqual({ status, code })
   expect(store.seq).toBe(1)
 })

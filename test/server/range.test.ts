@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { failure, runningNode } from './running.ts'
+import { failure, runningNode, sharedNode } from './running.ts'
 
 const BASE = 1767602580000000000n
 
@@ -29,10 +29,12 @@ test('a list can be cut by number and by time, to the nanosecond', async () => {
   expect(await list('order=desc&unknown=1')).toHaveLength(1000)
 })
 
+const emptyNode = sharedNode()
+
 test.each(['limit=0', 'limit=-1', 'limit=x', 'limit=1.5', 'limit=', 'limit=1&limit=2', 'order=up'])(
   'a list with %s is refused',
   async (query) => {
-    const { url } = await runningNode()
+    const { url } = emptyNode()
     const answer = await fetch(`${url}/log/*?${query}`)
     expect(await failure(answer)).toEqual({ status: 400, code: 'SKERRY_RANGE_INVALID' })
   },

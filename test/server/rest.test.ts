@@ -3,7 +3,7 @@ import { connect } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer } from '../../src/index.ts'
-import { failure, runningNode } from './running.ts'
+import { failure, runningNode, sharedNode } from './running.ts'
 
 function post(url: string, body: string | Uint8Array, headers: Record<string, string> = {}) {
   return fetch(url, { method: 'POST', body, headers })
@@ -107,6 +107,8 @@ test('a delete by glob takes all that match, and nothing else', async () => {
   expect((await fetch(`${url}/box/*`, { method: 'DELETE' })).status).toBe(204)
 })
 
+const emptyNode = sharedNode()
+
 test.each([
   ['POST', 'a//b', '1', 400, 'SKERRY_PATH_INVALID'],
   ['POST', 'a%2F..%2Fb', '1', 400, 'SKERRY_PATH_INVALID'],
@@ -137,7 +139,7 @@ test.each([
   ['OPTIONS', 'a', undefined, 405, 'SKERRY_METHOD_NOT_ALLOWED'],
 ])('%s /%s with body %s is refused', async (method, path, body, ...expected) => {
   const [status, code] = expected
-  const { url, store } = await runningNode()
+  const { url, store } = emptyNode()
   const response = await fetch(`${url}/${path}`, { method, ...(body !== undefined && { body }) })
   if (status === 405) expect(response.headers.get('allow')).toBe('GET, HEAD, POST, PATCH, DELETE')
   expect(await failure(response)).toEqual({ status, code })
@@ -236,6 +238,8 @@ test('a request without Host is refused by name, unless it is of HTTP/1.0', asyn
   expect(await raw(url, 'GET /a/* HTTP/1.0\r\n\r\n')).toMatch(/^HTTP\/1.1 200 /)
 })
 
+const nodeBehindProxy = sharedNode({ allowedHosts: ['proxy.example'] })
+
 test.each([
   ['localhost:1', 200],
   ['LOCALHOST', 200],
@@ -253,7 +257,7 @@ test.each([
   ['169.254.1.1', 403],
   ['x', 403],
 ])('a node on loopback that is called %s answers %i (DNS rebinding)', async (host, status) => {
-  const { url } = await runningNode({ allowedHosts: ['proxy.example'] })
+  const { url } = nodeBehindProxy()
   const get = `GET /a/* HTTP/1.1\r\nhost: ${host}\r\nconnection: close\r\n\r\n`
   const answer = await raw(url, get)
   expect(answer.slice(0, 12)).toBe(`HTTP/1.1 ${status}`)

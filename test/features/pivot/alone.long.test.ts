@@ -10,7 +10,7 @@ import { LocalStore } from '../../../src/store/local.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { Client } from '../../server/client.ts'
-import { runningNode } from '../../server/running.ts'
+import { runningNode, sharedNode } from '../../server/running.ts'
 import { becomes, shows } from '../../server/shown.ts'
 
 const KEYS = ['users/*', 'settings']
@@ -227,6 +227,8 @@ test('lag by key is there by HTTP and live at pivot/status, of peers linked nati
   await becomes(() => shown(), [{ peer: 'n', linked: true, lag: [] }])
 })
 
+const emptyLeader = sharedNode(ALONE)
+
 test.each([
   ['GET', 'activity/other', 422],
   ['GET', 'pivot/other/*', 422],
@@ -237,7 +239,7 @@ test.each([
   ['GET', 'synchronize/pivot', 400],
   ['GET', 'pivot', 400],
 ])('%s /_pivot/%s is answered %i by a leader', async (method, route, status) => {
-  const leader = await runningNode(ALONE)
+  const leader = emptyLeader()
   const body = method === 'POST' ? { body: '{"created":1,"updated":0,"data":1}' } : {}
   const answer = await fetch(`${leader.url}/_pivot/${route}`, { method, ...body })
   expect(answer.status).toBe(status)

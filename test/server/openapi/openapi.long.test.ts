@@ -7,7 +7,7 @@ import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../../src/index.ts'
 import { openapiPath } from '../../../src/server/openapi/document.ts'
 import { directory } from '../directory.ts'
-import { runningNode } from '../running.ts'
+import { runningNode, sharedNode } from '../running.ts'
 
 interface Document {
   readonly openapi: string
@@ -295,10 +295,12 @@ const BAD: readonly [name: string, head: string, status: number, code: string][]
   ['a page that is none', 'GET /?api=x HTTP/1.1', 400, 'REQUEST_INVALID'],
 ]
 
+const emptyNode = sharedNode()
+
 test.each(BAD)(
   '%s is answered as documented, and harms nothing',
   async (_name, head, status, code) => {
-    const server = await runningNode()
+    const server = emptyNode()
     const { hostname, port } = new URL(server.url)
     const socket = connect(Number(port), hostname)
     let answer = ''

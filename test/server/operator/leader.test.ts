@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { ServerOptions } from '../../../src/index.ts'
 import type { Logger } from '../../../src/server/log.ts'
 import { directory } from '../directory.ts'
-import { failure, runningNode } from '../running.ts'
+import { failure, runningNode, sharedNode } from '../running.ts'
 import { releasedBuild } from '../../released/builds.ts'
 
 /** A file with a secret that nodes share. */
@@ -57,6 +57,8 @@ test('release 0.1.0 goes on while its leader moves, and is named as one that can
   expect(lines).toEqual(['linked'])
 })
 
+const emptyNode = sharedNode()
+
 test.each<[object, string]>([
   [{}, 'SKERRY_REQUEST_INVALID'],
   [{ node: 'office2' }, 'SKERRY_REQUEST_INVALID'],
@@ -67,7 +69,7 @@ test.each<[object, string]>([
   [{ addresses: 'http://a' }, 'SKERRY_REQUEST_INVALID'],
   [{ addresses: ['http://a'] }, 'SKERRY_LEADER_MISSING'],
 ])('%j changes no address: %s', async (body, code) => {
-  const node = await runningNode()
+  const node = emptyNode()
   expect((await failure(await say(node.url, body))).code).toBe(code)
   expect(node.status().sync.relocation).toBeUndefined()
 })

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'
 import { writeFile } from 'node:fs/promises'
 import { directory } from '../directory.ts'
-import { failure, runningNode } from '../running.ts'
+import { failure, runningNode, sharedNode } from '../running.ts'
 import { numbered, withhold } from '../withheld.ts'
 
 function post(url: string, body?: string): Promise<Response> {
@@ -25,6 +25,8 @@ test('withheld versions are listed exactly, and released or dropped by path', as
   expect(await (await fetch(url)).json()).toMatchObject({ count: 1, withheld: [{ path: 'c' }] })
 })
 
+const withholdingNode = sharedNode({}, (node) => withhold(node, ['a']))
+
 test.each([
   ['', 'SKERRY_JSON_INVALID'],
   ['{', 'SKERRY_JSON_INVALID'],
@@ -37,8 +39,7 @@ test.each([
   ['{"release":["a"],"drop":["a"]}', 'SKERRY_REQUEST_INVALID'],
   [JSON.stringify({ drop: Array(1001).fill('a') }), 'SKERRY_REQUEST_INVALID'],
 ])('a decision that is none is refused, and decides nothing: %.40s', async (body, code) => {
-  const node = await runningNode()
-  await withhold(node, ['a'])
+  const node = withholdingNode()
   const answer = await post(`${node.url}/_skerry/withheld`, body)
   expect(await failure(answer)).toEqual({ status: 400, code })
   expect(node.store.withheldCount).toBe(1)
