@@ -24,7 +24,7 @@ import {
   supports,
 } from '../../protocol/messages.ts'
 import type { SessionExtension } from '../../protocol/peering.ts'
-import { type DurableMap } from '../../protocol/records.ts'
+import type { DurableMap } from '../../protocol/records.ts'
 import type { RetentionStatus, UnprotectedRange } from '../status.ts'
 import { ACK_TIMES, type AckTimes, lowered, sampled, settledUpTo } from './ack-times.ts'
 import { EvictedRanges } from './evicted-ranges.ts'
@@ -95,8 +95,21 @@ export class LocalEvictor implements SyncExtension {
     const { store } = this.#context
     // The store skips a record with a bad checksum, so all entries that are old enough must count as evicted.
     if (store.disk?.damage.list(Infinity).includes(noteKey(RECORD.evictedRanges)))
-      await store.saveNotes([this.#ranges.raise(this.cutoffs)])
+      await store.saveNotes([this.#ranges.raise([...this.cutoffs, ...this.#lastEvictedCutoffs()])])
   })
+
+  /** Derives ranges from the last evicted versions, since the options may have changed after their eviction. */
+  #lastEvictedCutoffs(): Cutoff[] {
+    const sent = this.#context.known.all.flatMap(({ keys, follows }) => (follows ? [] : keys))
+    return [...this.#witnesses].flatMap(([name, versions]) => {
+      const rule = this.#rules.find((each) => this.#nameOf(each) === name)
+      // The record has only a hash of its glob. Without the rule, protect the whole shared pattern.
+      const globs = rule ? [rule.glob] : sent
+      return versions.flatMap(({ path, stamp }) =>
+        globs.filter((glob) => matches(glob, path)).map((glob) => ({ glob, stamp })),
+      )
+    })
+  }
 
   /** Adds the leader to versions that were stored without one, if only one peer ever got their path. Runs before any link. */
   async #inferLeaders(): Promise<void> {

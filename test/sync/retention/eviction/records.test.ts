@@ -5,7 +5,7 @@ import { noteKey } from '../../../../src/store/layout.ts'
 import { RECORD } from '../../../../src/store/records.ts'
 import { disk } from '../../absence.ts'
 import { put } from '../../loop.ts'
-import { EvictionScene, salesAt } from '../scene.ts'
+import { AGE_MS, EvictionScene, SALES, salesAt } from '../scene.ts'
 
 async function evictedSale(): Promise<EvictionScene> {
   const scene = await EvictionScene.open()
@@ -31,12 +31,17 @@ test.each([
   expect((await scene.office.store.list('**')).entries).toMatchObject([{ data: '1' }])
 })
 
-test('evicted entries stay protected if the record of their range has a bad checksum', async () => {
+test.each([
+  ['is unchanged', {}],
+  ['has a longer age', { evict: new Map([[SALES, 100 * AGE_MS]]) }],
+  ['is off', { evict: new Map<string, number>() }],
+])('a range with a bad checksum stays protected if eviction %s', async (_, options) => {
   const scene = await evictedSale()
   // An engine skips such a record, and reports its key.
   await scene.shop.store.saveNotes([{ name: RECORD.evictedRanges }])
   const watchDamage = (found: DamageListener) => found(noteKey(RECORD.evictedRanges))
-  await scene.startShop({ engine: Object.assign(disk(scene.shop.engine.copy()), { watchDamage }) })
+  const engine = Object.assign(disk(scene.shop.engine.copy()), { watchDamage })
+  await scene.startShop({ engine, ...options })
   await scene.pass(10_000)
   await put(scene.shop, 'sales/1', 2)
   await scene.pass(2000)
