@@ -19,6 +19,7 @@ export function revertRoute(
   tokens: TokenAuthenticator | undefined,
 ): void {
   const [store, state] = [node.store, node.state.text]
+  let inquired: (() => string[]) | undefined
   app.post('/_skerry/revert', { config: { access: OPERATORS } }, async (request, reply) => {
     const names = ['key', 'since', 'until', 'by', 'after']
     const fields = bodyMembers(request.body as Buffer | undefined, names)
@@ -35,8 +36,8 @@ export function revertRoute(
       throw skerryError('REQUEST_INVALID', 'the period ends before it begins')
     const asked = { pattern, mistake, after, isDryRun: isDry, reverter: writerIn(request) }
     // Ask only before the first page, since the writes of the revert itself put the peers behind.
-    const asksPeers = after === undefined
-    const { leaderKeys, writers, ...unseen } = await unseenPeers(links, pattern, { asksPeers })
+    if (after === undefined) inquired = await links.inquire()
+    const { leaderKeys, writers, ...unseen } = await unseenPeers(links, pattern, inquired)
     return app.capacity.scan(reply, async () => {
       const page = await state.parts.reverter.page({
         ...asked,

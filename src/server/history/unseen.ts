@@ -9,13 +9,14 @@ import type { Links } from '../links/links.ts'
 /**
  * Lists the peers that may have writes under the pattern which this node lacks. A node can't know of its own rollback
  * until a peer tells it, so each peer counts that does not confirm now that it is in step.
+ * @param inquired the result of an earlier {@link Links.inquire}
  */
 export async function unseenPeers(
   links: Links,
   pattern: string,
-  { asksPeers = true } = {},
+  inquired?: () => string[],
 ): Promise<UnseenPeers & PeerWriters> {
-  const inquired = asksPeers ? await links.inquire() : (): string[] => []
+  inquired ??= await links.inquire()
   const { fleet, context } = links.sync
   const { store, admitted } = context
   // Read the store, since another server may run the links.

@@ -1,7 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { stampOf } from '../../../src/core/entry.ts'
 import { hashPassword, type Server, type ServerOptions } from '../../../src/index.ts'
+import { Inquiries } from '../../../src/sync/fleet/inquiries.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { runAnswering } from '../../cli/answering.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -181,6 +182,26 @@ test('a revert fails where a disconnected peer may have sold or reverted before 
   expect((await run(['history', PATH, '--url', north.url])).stdout).toContain('99')
   await state.patch(PATH, { left: 99 })
   expect(await patched()).toMatchObject({ code: 0 })
+})
+
+test('every page of a revert lists a linked peer that did not answer before the first', async () => {
+  const leader = await Office.open({ history })
+  await leader.shop('north', { keys: ['stock/*'] })
+  await leader.state.set(PATH, LAMP)
+  await leader.saysSoon(ALL_IS_WELL)
+  const since = await moment(leader.server)
+  await leader.state.patch(PATH, { left: 70 })
+  // Saves the wait for the timeout of a silent link.
+  const asking = vi.spyOn(Inquiries.prototype, 'askAll').mockResolvedValueOnce(['north'])
+  onTestFinished(() => asking.mockRestore())
+  for (const after of [undefined, 'stock/a']) {
+    const response = await fetch(`${leader.server.url}/_skerry/revert?dryRun=true`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ key: 'stock/*', since, after }),
+    })
+    expect(await response.json()).toMatchObject({ paths: [{ offlinePeers: ['north'] }] })
+  }
 })
 
 test.each(['full', 'limited'])(
