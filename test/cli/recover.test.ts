@@ -122,6 +122,7 @@ test('a wrong request for a recovery is refused with its cause', async () => {
   for (const body of [
     '{}',
     '{"from":1}',
+    '{"from":"a","dryRun":0}',
     '{"from":"a","drop":"yes"}',
     '{"done":true,"from":"a"}',
     '{"done":false}',

@@ -80,6 +80,7 @@ test('none is removed if the new backup fails or names damage, nor one with a la
   await node.backupTo(`${parent}/${early}`)
   const removedBy = async (faults: object, made = name) =>
     (await rotate(parent, { name: made, manifest: { ...whole, ...faults } }, 1)).removed
+  expect(await removedBy({ node: 'another' })).toEqual([])
   expect(await removedBy({ damaged: ['prices/tea'] })).toEqual([])
   expect(await removedBy({ faultyFiles: [{ file: 'ab' }] })).toEqual([])
   expect(await Promise.all([removedBy({}, early), removedBy({})])).toEqual([[], [early]])

@@ -192,3 +192,21 @@ test('a follower replaces or deletes only the version that it has compared', () 
   ])
   expect(replacementOf(LAMP, '1').decide({ ...LAMP, data: '3' })).toBeUndefined()
 })
+
+test('a shop that had prices before its first link is no mirror until a repair finds no difference', async () => {
+  const shop = await pulledLamp()
+  expect(await shop.link('another')).toEqual([PRICES])
+  await shop.repair(() => shop.compare({ lacking: [] }))
+  await shop.repair(shop.compare)
+  expect(await shop.state()).toEqual({ isDue: false })
+})
+
+test('a tombstone that the leader lacks is not reported', async () => {
+  const shop = await pulledLamp()
+  await shop.store.write([{ path: LAMP.path, decide: () => null }])
+  const tombstone = { entry: (await shop.store.newest(LAMP.path))!, seq: 2, from: '', hash: 'lamp' }
+  await shop.repair(() =>
+    shop.mirror.compared([tombstone], { wanted: ['lamp'] } as unknown as Entries),
+  )
+  expect(shop.mirror.surplus).toBeUndefined()
+})
