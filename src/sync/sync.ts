@@ -306,7 +306,8 @@ export class Sync {
   /** Finds an entry of a reported loss that is still missing, or lacks a file. */
   async findUnrecovered(): Promise<UnrecoveredEntry | undefined> {
     await this.context.metadata.load()
-    return this.#extensions.find((one) => one.findUnrecovered)?.findUnrecovered!()
+    const found = await Promise.all(this.#extensions.map(async (one) => one.findUnrecovered?.()))
+    return found.find((entry) => entry !== undefined)
   }
 
   /** Ends the findings that report lost data. Resolves to false if there were none. */

@@ -88,13 +88,11 @@ export class Imports {
   async #saved(): Promise<Map<string, Parts>> {
     const all = new Map<string, Parts>()
     const parts = await this.#store.notes(RECORD.importPart)
-await new TimeSlice(this.#env).each(parts,
-      ({ name, value }) => {
-        const id = name.slice(0, name.lastIndexOf(' '))
-        const entries = readTuple(unpack(value), 'import').map(readEntry)
-        all.set(id, (all.get(id) ?? new Map<string, readonly Entry[]>()).set(name, entries))
-      },
-    )
+    await new TimeSlice(this.#env).each(parts, ({ name, value }) => {
+      const id = name.slice(0, name.lastIndexOf(' '))
+      const entries = readTuple(unpack(value), 'import').map(readEntry)
+      all.set(id, (all.get(id) ?? new Map<string, readonly Entry[]>()).set(name, entries))
+    })
     return all
   }
 
