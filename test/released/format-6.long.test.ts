@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Client, connect, sqliteStorage } from '../../src/client.ts'
+import type { RevertPage } from '../../src/core/revert-report.ts'
 import { createServer, type Server } from '../../src/index.ts'
 import { postgresStore } from '../../src/postgres.ts'
 import { run } from '../cli/in-process.ts'
@@ -80,7 +81,9 @@ async function expectRequestsRemembered(
     '--json',
     `--url=${node.url}`,
   ])
-  expect(JSON.parse(stdout)).toMatchObject({ paths: [], alreadyReverted: 5 })
+  // The paths that the absent shop-2 may have written are listed, and the others counted.
+  const { paths, alreadyReverted } = JSON.parse(stdout) as RevertPage
+  expect(paths.filter(({ outcome }) => outcome === 'left').length + alreadyReverted).toBe(5)
   expect(await dataAt(node, 'docs/price-1')).toEqual({ price: 10, left: 18 })
   expect(await textOf(node, 'export')).toBe(before)
 }
