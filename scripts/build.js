@@ -116,7 +116,7 @@ function write(outputFiles, edited) {
 
 function bundlePage(build) {
   return build({
-    entryPoints: ['src/page/main.tsx', 'src/page/index.html', 'src/page/icon.svg'],
+    entryPoints: ['src/dashboard/main.tsx', 'src/dashboard/index.html', 'src/dashboard/icon.svg'],
     outdir: 'dist/dashboard',
     bundle: true,
     minify: true,

@@ -18,11 +18,11 @@ export const GUARDS = {
   },
   permissions: {
     files: [
-      'src/server/tokens/{rights,conditional}.ts',
+      'src/server/tokens/{permissions,conditional}.ts',
       'src/server/access/{access,readable,redaction,policy}.ts',
     ],
     tests: [
-      'test/server/tokens/{rights,conditions,operators,withdrawn,expiry,file}.test.ts',
+      'test/server/tokens/{permissions,conditions,operators,withdrawn,expiry,file}.test.ts',
       'test/server/access/*.test.ts',
       'test/server/guards.test.ts',
       'test/state/write-guard.test.ts',
@@ -34,25 +34,25 @@ export const GUARDS = {
       'src/server/access/{host,origin}.ts',
     ],
     tests: [
-      'test/server/tokens/{rights,keys,jwt,sessions,expiry,mixed,withdrawn}.test.ts',
+      'test/server/tokens/{permissions,keys,jwt,sessions,expiry,mixed,withdrawn}.test.ts',
       'test/server/access/*.test.ts',
       'test/server/guards.test.ts',
-      'test/features/people/revocation.test.ts',
+      'test/features/users/revocation.test.ts',
     ],
   },
   users: {
     files: [
-      'src/features/people/server/{passwords,removals,signer}.ts',
-      'src/features/people/server/accounts/invitations.ts',
-      'src/features/people/server/admin/self-service.ts',
+      'src/features/users/server/{passwords,removals,signer}.ts',
+      'src/features/users/server/accounts/invitations.ts',
+      'src/features/users/server/admin/self-service.ts',
     ],
-    tests: ['test/features/people/{guards,sign-in,revocation,invitations}.test.ts'],
+    tests: ['test/features/users/{guards,sign-in,revocation,invitations}.test.ts'],
   },
   tombstones: {
     files: [
       'src/store/tombstones/*.ts',
       'src/store/withheld/{decision,withholding}.ts',
-      'src/sync/retention/tombstones/{handover,stale-peer}.ts',
+      'src/sync/retention/tombstones/{horizon-exchange,stale-peer}.ts',
     ],
     tests: [
       'test/store/{decision,tombstones,withholding,memory}.test.ts',
@@ -83,7 +83,7 @@ export const GUARDS = {
   },
   files: {
     files: ['src/features/files/collection.ts', 'src/features/files/server/access.ts'],
-    tests: ['test/features/files/{access,retention,collection,rights}.test.ts'],
+    tests: ['test/features/files/{access,retention,collection,permissions}.test.ts'],
   },
   events: {
     files: ['src/events/repair/{decommission,handoff}.ts'],

@@ -10,7 +10,7 @@ test('sources of the package and of the simulator resolve to their compiled file
   expect(resolved('../../src/sim/scenario.ts')).toBe(pathOf('../dist/modules/sim/scenario.js'))
 })
 
-test.each(['../../src/page/views.ts', '../free-port.ts', 'vitest'])(
+test.each(['../../src/dashboard/views.ts', '../free-port.ts', 'vitest'])(
   '%s is left to vitest',
   (source) => expect(resolved(source)).toBeUndefined(),
 )

@@ -8,11 +8,11 @@ import {
   namesOf,
   valuesOf,
   versionIn,
-} from './members/members.ts'
+} from './merge/merge.ts'
 
 /** A member that differs between two values. A text is undefined where the member is missing. */
 export interface Difference {
-  /** The member's key, as `core/members` writes it; undefined for the whole value. */
+  /** The member's key, as `core/merge` writes it; undefined for the whole value. */
   readonly key: string | undefined
   readonly before: string | undefined
   readonly after: string | undefined

@@ -22,7 +22,7 @@ export interface Entry extends Author {
    * hidden until their time. A write gets this flag if it needs a future timestamp to replace such a version.
    */
   readonly overrules?: true
-  /** Metadata for merging writes field by field; set by field-level writes. Only `core/members` reads it. */
+  /** Metadata for merging writes field by field; set by field-level writes. Only `core/merge` reads it. */
   readonly members?: Uint8Array
 }
 

@@ -1,4 +1,4 @@
-import type { Caveat } from './members/members.ts'
+import type { Caveat } from './merge/merge.ts'
 
 /** What a revert has done to one path. */
 export interface RevertedPath {

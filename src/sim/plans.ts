@@ -1,5 +1,5 @@
 import { DEFAULT_FEED_KEEP_MS, DEFAULT_KEEP_TOMBSTONES } from '../store/replication.ts'
-import { DEFAULT_PARTS_FROM } from '../sync/parts/sender.ts'
+import { DEFAULT_PARTS_FROM } from '../sync/large-entries/sender.ts'
 import type { ClusterPlan } from './cluster.ts'
 import { FAST_DISK } from './cluster.ts'
 import type { NetworkOptions } from './connection.ts'

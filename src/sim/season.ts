@@ -1,5 +1,5 @@
 import { type Entry, fingerprint } from '../core/entry.ts'
-import { flatCopy } from '../core/members/members.ts'
+import { flatCopy } from '../core/merge/merge.ts'
 import { LocalStore } from '../store/local.ts'
 import { sha256 } from './env.ts'
 import { CALM, Network } from './network.ts'

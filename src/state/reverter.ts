@@ -16,7 +16,7 @@ import {
   planRevert,
   type Restoration,
   wholeStamp,
-} from '../core/members/members.ts'
+} from '../core/merge/merge.ts'
 import { assertKey, intersect, isGlob, matches } from '../core/path.ts'
 import type { PeerWriters, RevertedPath, RevertPage } from '../core/revert-report.ts'
 import { serial } from '../core/serial.ts'

@@ -1,7 +1,7 @@
 import { MAX_AUTHOR_LENGTH } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
 import type { TimeSlice } from '../core/time-slice.ts'
-import type { Edit, Restoration } from '../core/members/members.ts'
+import type { Edit, Restoration } from '../core/merge/merge.ts'
 import type { CreationIndex } from './creation-index.ts'
 import type { DiskHealth } from './disk-health.ts'
 import type { RangeDelete } from './range-delete.ts'

@@ -1,5 +1,5 @@
 import type { Entry } from '../core/entry.ts'
-import type { HistoryBreak } from '../core/members/members.ts'
+import type { HistoryBreak } from '../core/merge/merge.ts'
 
 /** A version in a path's history: overwritten, or the loser of a conflict. */
 export interface KeptVersion {

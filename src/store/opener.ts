@@ -1,5 +1,5 @@
 import type { Env } from '../core/env.ts'
-import type { HistoryPolicy } from './archive/policy.ts'
+import type { HistoryPolicy } from './history/policy.ts'
 import type { Store } from './store.ts'
 import type { Volume } from './volume.ts'
 

@@ -1,5 +1,5 @@
 import { pack, readCount, readStamp, readText, readTuple, unpack } from '../core/codec.ts'
-import { wholeStamp } from '../core/members/members.ts'
+import { wholeStamp } from '../core/merge/merge.ts'
 import { matches } from '../core/path.ts'
 import type { EngineOp } from './engine.ts'
 import { type StoredVersion, visible } from './stored-version.ts'

@@ -1,7 +1,7 @@
 import { type ErrorCode, errorCodes } from '../core/errors.ts'
 import type { Diagnosis, Finding, OnlyHere } from '../core/fleet/findings.ts'
 import { LOSS_WINDOW_MS } from '../core/fleet/report.ts'
-import { counted, countOf, listed, spanOf } from '../core/fleet/words.ts'
+import { counted, countOf, listed, spanOf } from '../core/fleet/format.ts'
 import { intersect } from '../core/path.ts'
 import { MIN_REPORTED_LAG_MS } from './fleet/gossip.ts'
 import type { LinkStatus, PeerStatus, SyncStatus } from './status.ts'

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, test, vi } from 'vitest'
 import { printData } from '../../src/cli/output.ts'
-import { inWords } from '../../src/cli/serve/words.ts'
+import { inWords } from '../../src/cli/serve/log-format.ts'
 import { table } from '../../src/cli/table.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'

@@ -5,7 +5,7 @@ import {
   MAX_VALUE_CHARACTERS,
 } from '../../src/features/dashboard/server/journal/conflicts.ts'
 import { Incidents } from '../../src/features/dashboard/server/journal/incidents.ts'
-import { NoteLog } from '../../src/features/dashboard/server/journal/note-log.ts'
+import { NoteLog } from '../../src/features/dashboard/server/journal/record-log.ts'
 import { Samples } from '../../src/features/dashboard/server/journal/samples.ts'
 import {
   Matcher,

@@ -3,7 +3,7 @@ import { type JournalPage, SAMPLE_MS } from '../../src/features/dashboard/journa
 import { Inspector } from '../../src/features/dashboard/server/inspector.ts'
 import { Incidents } from '../../src/features/dashboard/server/journal/incidents.ts'
 import { Journal } from '../../src/features/dashboard/server/journal/journal.ts'
-import { NoteLog } from '../../src/features/dashboard/server/journal/note-log.ts'
+import { NoteLog } from '../../src/features/dashboard/server/journal/record-log.ts'
 import { Samples } from '../../src/features/dashboard/server/journal/samples.ts'
 import type { FleetNode, FleetOverview } from '../../src/features/status/overview.ts'
 import { silent } from '../../src/server/log.ts'

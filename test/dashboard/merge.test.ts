@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { faultOf } from '../../src/core/json-syntax.ts'
-import { compare, jsonPatchOf, mergePatchOf, withCurrentCounts } from '../../src/page/data/merge.ts'
+import { compare, jsonPatchOf, mergePatchOf, withCurrentCounts } from '../../src/dashboard/data/merge.ts'
 
 test.each([
   ['', 1, 1, 'a value should'],

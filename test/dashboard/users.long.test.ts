@@ -9,8 +9,8 @@ import {
   statusWith,
   tokenFileWith,
   trySignIn,
-} from '../features/people/fleet.ts'
-import { AdminApi, TOKENS } from '../features/people/managed.ts'
+} from '../features/users/fleet.ts'
+import { AdminApi, TOKENS } from '../features/users/managed.ts'
 import { builtNode } from '../server/built-node.ts'
 import { DashboardPage, Visitor } from './page.ts'
 

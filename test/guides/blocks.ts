@@ -46,7 +46,7 @@ export const RUN_ELSEWHERE = [
   ['docs/operate.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
   ['docs/operate/regions.md', 'CREATE USER', 'test/features/postgres/deployment.long.test.ts'],
   ['docs/operate/proxies.md', '/state/', 'test/server/proxy.test.ts'],
-  ['docs/users.md', 'client.signIn', 'test/features/people/client.test.ts'],
+  ['docs/users.md', 'client.signIn', 'test/features/users/client.test.ts'],
   ['docs/operate/shops.md', '--config', 'test/guides/shops.long.test.ts'],
   ['docs/operate/shops.md', 'skerry enroll', 'test/guides/shops.long.test.ts'],
   ['docs/access.md', '--config website.json', 'test/repo/shops.test.ts'],

@@ -2,11 +2,11 @@ import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
 import { hasFailed } from '../../src/cli/data/revert.ts'
 import { entryTuple, pack, readEntry, unpack } from '../../src/core/codec.ts'
-import { membersFault, type Mistake } from '../../src/core/members/members.ts'
+import { membersFault, type Mistake } from '../../src/core/merge/merge.ts'
 import type { RevertedPath } from '../../src/core/revert-report.ts'
 import type { WriteRequest } from '../../src/state/writes/writing.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { shop, type Shop } from '../core/members/shop.ts'
+import { shop, type Shop } from '../core/merge/shop.ts'
 
 // Three nodes write, and now and then hand each other their versions. Somebody makes mistakes among these writes, and the
 // office reverts them. The result must be that of a plain map which gets all other writes in the order of their times.

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { createServer, restoreBackup, type Server } from '../../src/index.ts'
 import { run } from '../cli/in-process.ts'
-import { statusWith, trySignIn } from '../features/people/fleet.ts'
+import { statusWith, trySignIn } from '../features/users/fleet.ts'
 import { freePort } from '../free-port.ts'
 import { releasedBuild } from './builds.ts'
 import { countingDirectory, expected } from './directory.ts'

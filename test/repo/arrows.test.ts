@@ -37,7 +37,7 @@ const arrows: Record<string, readonly string[]> = {
   examples: ['door'],
   // The web page. Of the doors it imports only that of clients, see below. It shares the verdict on a
   // fleet with the command line, and the journal's format and search terms with its server side.
-  page: ['door', 'core', 'status', 'dashboard', 'rollouts', 'people'],
+  'src/dashboard': ['door', 'core', 'status', 'dashboard', 'rollouts', 'users'],
 }
 
 for (const name of FEATURES)
@@ -51,6 +51,8 @@ const exceptions: Record<string, readonly string[]> = {
 
 /** `src/core/path.ts` → `core`, `src/index.ts` → `door`, `src/features/app/plugin.ts` → `app`. */
 function folderOf(path: string): string {
+  // Its server side is a feature of the same name.
+  if (path.startsWith('src/dashboard/')) return 'src/dashboard'
   const [top = '', second = '', ...rest] = path.replace('src/features', 'src').split('/')
   if (top !== 'src') return top
   return rest.length > 0 ? second : 'door'
@@ -90,17 +92,17 @@ test('a file imports only along the arrows', () => {
 
 test('the dashboard reaches a node only as its clients do', () => {
   const doors = [...graph]
-    .filter(([path]) => path.startsWith('src/page/'))
+    .filter(([path]) => path.startsWith('src/dashboard/'))
     .flatMap(([, { files }]) => files.filter((target) => folderOf(target) === 'door'))
   expect(new Set(doors)).toEqual(new Set(['src/client.ts']))
 })
 
 test('merging is entered by one door, and its rule knows no bytes', () => {
-  const folder = 'src/core/members/'
+  const folder = 'src/core/merge/'
   const mayImport = (path: string, target: string): boolean => {
     if (!path.startsWith('src/') || !target.startsWith(folder)) return true
     if (path.startsWith(`${folder}rule/`)) return target.startsWith(`${folder}rule/`)
-    return path.startsWith(folder) || target === `${folder}members.ts`
+    return path.startsWith(folder) || target === `${folder}merge.ts`
   }
   const strays = [...graph].flatMap(([path, { files }]) =>
     files.flatMap((target) => (mayImport(path, target) ? [] : `${path} imports ${target}`)),
@@ -112,7 +114,7 @@ test('what is published imports only packages it depends on', () => {
   const { dependencies, peerDependencies } = packageFile()
   const missing: string[] = []
   for (const [path, { packages }] of graph) {
-    if (!path.startsWith('src/') || path.startsWith('src/page/')) continue
+    if (!path.startsWith('src/') || path.startsWith('src/dashboard/')) continue
     for (const name of packages) {
       const [scope, second] = name.split('/')
       const dependency = name.startsWith('@') ? `${scope}/${second}` : (scope ?? '')

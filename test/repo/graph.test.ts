@@ -93,7 +93,7 @@ function isEntry(path: string): boolean {
   return (
     /^src\/[^/]+\.ts$/.test(path) || // a door
     path === 'src/cli/main.ts' ||
-    path === 'src/page/main.tsx' || // bundled by npm run build
+    path === 'src/dashboard/main.tsx' || // bundled by npm run build
     /^src\/.*\/(threads|browser)\//.test(path) || // compiled into texts by scripts/programs.js
     path === 'test/properties.ts' || // set up by vitest before each test file
     /^(bench|examples(\/[^/]+)?)\/[^/]+\.ts$/.test(path) || // run by hand

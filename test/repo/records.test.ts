@@ -11,7 +11,7 @@ const NAME =
 
 /** These files take every name from their callers. */
 const GENERIC = [
-  'src/features/people/notes.ts',
+  'src/features/users/records.ts',
   'src/features/redis/store/store.ts',
   'src/store/commit/group.ts',
   'src/store/local.ts',

@@ -25,7 +25,7 @@ export async function undeclaredIn(store: Store): Promise<string[]> {
 /** Reads the sources that run in a node. */
 export function nodeSources(): { path: string; text: string }[] {
   return sources()
-    .filter((path) => /^src\/(?!testing|sim|page|client)/.test(path))
+    .filter((path) => /^src\/(?!testing|sim|dashboard|client)/.test(path))
     .map((path) => ({ path, text: read(path) }))
 }
 

@@ -7,7 +7,7 @@ import { PeriodicTask } from '../../src/core/periodic-task.ts'
 import { Heartbeat, PING_INTERVAL_MS } from '../../src/server/sockets/heartbeat.ts'
 import { Backlog } from '../../src/core/backlog.ts'
 import { CommitQueue } from '../../src/store/commit/queue.ts'
-import { Commits } from '../../src/sync/commits/commits.ts'
+import { Commits } from '../../src/sync/commit-levels/commits.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
 // A second use of a timer or a queue neither disturbs the first nor inherits its remains.

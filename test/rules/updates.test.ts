@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { sharedValue } from '../../src/core/copy.ts'
 import { Horizons } from '../../src/store/tombstones/horizons.ts'
-import { Partials } from '../../src/sync/parts/partials.ts'
+import { Partials } from '../../src/sync/large-entries/partials.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
 // An update that meets earlier state keeps the right part of each: nothing stale, nothing twice.

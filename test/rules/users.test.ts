@@ -1,9 +1,9 @@
 import { Ajv } from 'ajv'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { describe, expect, test } from 'vitest'
-import { adminOperations } from '../../src/features/people/server/admin/operations.ts'
-import { bearer, officeWith, person, signedIn } from '../features/people/fleet.ts'
-import { AdminApi, managedOffice, TOKENS } from '../features/people/managed.ts'
+import { adminOperations } from '../../src/features/users/server/admin/operations.ts'
+import { bearer, officeWith, person, signedIn } from '../features/users/fleet.ts'
+import { AdminApi, managedOffice, TOKENS } from '../features/users/managed.ts'
 
 // Each route of user management has a limit, answers as described, shows no hash, and changes nothing when it refuses.
 

@@ -3,7 +3,7 @@ import type { Principal } from '../../src/server/access/access.ts'
 import { redactedStatus } from '../../src/server/access/redaction.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { RefusedWrites } from '../../src/server/sockets/refused.ts'
-import { Holder } from '../../src/server/tokens/rights.ts'
+import { Holder } from '../../src/server/tokens/permissions.ts'
 import { runningNode } from './running.ts'
 
 const user = (name: string) => new Holder(name, [{ verbs: ['write'], paths: ['visits/*'] }])

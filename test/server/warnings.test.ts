@@ -5,7 +5,7 @@ import { skerryError } from '../../src/core/errors.ts'
 import { createServer, type ServerOptions } from '../../src/index.ts'
 import { LinkProxy } from '../../src/testing.ts'
 import { scratchDir } from '../cli/command.ts'
-import { bearer, person, ROLES, tokenOf } from '../features/people/fleet.ts'
+import { bearer, person, ROLES, tokenOf } from '../features/users/fleet.ts'
 import { runningNode } from './running.ts'
 
 // A valid setup that can lose or expose data says so.

@@ -17,7 +17,7 @@ import {
   shopOf,
   tokenFileWith,
   trySignIn,
-} from '../features/people/fleet.ts'
+} from '../features/users/fleet.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { runningNode } from '../server/running.ts'
 import { freePort } from '../free-port.ts'

@@ -1,14 +1,14 @@
 import { expect, test, vi } from 'vitest'
 import { hasFailed } from '../../src/cli/data/revert.ts'
-import type { Mistake } from '../../src/core/members/members.ts'
+import type { Mistake } from '../../src/core/merge/merge.ts'
 import { Handovers } from '../../src/state/revert/handovers.ts'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 import { State } from '../../src/state/state.ts'
-import { COVERAGE_KEY } from '../../src/store/archive/coverage.ts'
+import { COVERAGE_KEY } from '../../src/store/history/coverage.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { meet, PATH, shop, Till } from '../core/members/shop.ts'
+import { meet, PATH, shop, Till } from '../core/merge/shop.ts'
 
 const history = { 'stock/*': 20 }
 const unique = { 'stock/*': ['code', 'name'] }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Holder, type Right } from '../../src/server/tokens/rights.ts'
+import { Holder, type Right } from '../../src/server/tokens/permissions.ts'
 import { readableErrors, WriteGuard } from '../../src/state/writes/guard.ts'
 import { outcomeOf, scene } from './scene.ts'
 

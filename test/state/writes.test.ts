@@ -6,7 +6,7 @@ import {
   type CommitOptions,
   LoneCommitter,
 } from '../../src/state/writes/commitment.ts'
-import { PatchEdit } from '../../src/state/writes/members.ts'
+import { PatchEdit } from '../../src/state/writes/patch-edit.ts'
 import type { WriteRequest } from '../../src/state/writes/writing.ts'
 import { code, outcomeOf, scene } from './scene.ts'
 

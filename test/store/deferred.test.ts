@@ -5,7 +5,7 @@ import { rangeDeleteOp } from '../../src/store/range-delete.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { dataAt, merge, put, version } from '../../src/testing/store/scene.ts'
 import { passTime } from '../rules/time.ts'
-import { kept, open as openWithHistory } from './archive.ts'
+import { kept, open as openWithHistory } from './version-history.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -11,7 +11,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
-import { kept, open as openWithHistory } from './archive.ts'
+import { kept, open as openWithHistory } from './version-history.ts'
 
 const MINUTE_NS = 60_000_000_000n
 const code = (name: string) => ({ code: `SKERRY_${name}` })

@@ -11,7 +11,7 @@ import {
   startRun,
   unpackIdentity,
 } from '../../src/store/epochs/identity.ts'
-import { PeerLedger } from '../../src/store/epochs/peer-ledger.ts'
+import { PeerLedger } from '../../src/store/epochs/peer-positions.ts'
 import { acknowledgementKey } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'

@@ -1,15 +1,15 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { stampOf } from '../../src/core/entry.ts'
-import { MAX_GONE_PATHS } from '../../src/store/archive/policy.ts'
-import { goneKey } from '../../src/store/archive/record.ts'
-import { type Seen, wasSeen, withSeen } from '../../src/store/archive/seen-writes.ts'
+import { MAX_GONE_PATHS } from '../../src/store/history/policy.ts'
+import { goneKey } from '../../src/store/history/record.ts'
+import { type Seen, wasSeen, withSeen } from '../../src/store/history/seen-writes.ts'
 import { allOf } from '../../src/store/engine.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { type CollectionRule, MAX_PAGE_CHARACTERS } from '../../src/store/store.ts'
 import { merge, set, version } from '../../src/testing/store/scene.ts'
 import { directory } from '../server/directory.ts'
-import { kept, leftOver, open } from './archive.ts'
+import { kept, leftOver, open } from './version-history.ts'
 
 const NOBODY: CollectionRule = { waitFor: [], expired: 0n, keys: [], linked: false }
 const stampAt = (ms: number) => stampOf(version('', ms, null))

@@ -11,7 +11,7 @@ import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { CHUNK_PREFIX } from '../../src/store/sqlite/ledgers.ts'
 import { salvage } from '../../src/store/sqlite/salvage.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { PATH, shop } from '../core/members/shop.ts'
+import { PATH, shop } from '../core/merge/shop.ts'
 import { directory } from '../server/directory.ts'
 import { opened } from './sqlite-faults.ts'
 

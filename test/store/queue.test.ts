@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
-import { indexKey, unpackIndex } from '../../src/store/archive/record.ts'
+import { indexKey, unpackIndex } from '../../src/store/history/record.ts'
 import { FairQueue } from '../../src/store/commit/fair-queue.ts'
 import { GATHER_MS } from '../../src/store/commit/queue.ts'
 import { KIND, recordsAt } from '../../src/store/layout.ts'

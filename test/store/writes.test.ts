@@ -2,13 +2,13 @@ import { describe, expect, test, vi } from 'vitest'
 import { MAX_AUTHOR_LENGTH } from '../../src/core/author.ts'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
 import { skerryError } from '../../src/core/errors.ts'
-import { ONE } from '../../src/core/members/rule/amount.ts'
-import { versionIn } from '../../src/core/members/entries.ts'
+import { ONE } from '../../src/core/merge/rule/amount.ts'
+import { versionIn } from '../../src/core/merge/entries.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Change, Delivery, Write } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { dataAt, merge, put, set, version } from '../../src/testing/store/scene.ts'
-import { kept, open } from './archive.ts'
+import { kept, open } from './version-history.ts'
 
 const HOUR_MS = 3_600_000
 const stampAt = (ms: number) => stampOf(version('', ms, null))

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { VirtualEnv } from '../../src/testing/env.ts'
-import { Commits, MAX_WAITING_OF_CALLER } from '../../src/sync/commits/commits.ts'
+import { Commits, MAX_WAITING_OF_CALLER } from '../../src/sync/commit-levels/commits.ts'
 import { directory } from '../server/directory.ts'
 import { failure, runningNode } from '../server/running.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { RECORD } from '../../src/store/records.ts'
-import { Commits, MAX_WAITING_OF_CALLER } from '../../src/sync/commits/commits.ts'
+import { Commits, MAX_WAITING_OF_CALLER } from '../../src/sync/commit-levels/commits.ts'
 import { LagSurvey } from '../../src/sync/peers/lag.ts'
 import { Traffic } from '../../src/sync/peers/traffic.ts'
 import { text } from '../../src/sync/protocol/fields.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { PeerClock } from '../../src/sync/clock/peer-clock.ts'
 import { PING_INTERVAL_MS, Wire } from '../../src/sync/link/wire.ts'
-import { Partials } from '../../src/sync/parts/partials.ts'
+import { Partials } from '../../src/sync/large-entries/partials.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import { ManualEnv } from '../state/manual-env.ts'

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { skerryError } from '../../core/errors.ts'
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../../core/mode.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
-import type { Right } from '../../server/tokens/rights.ts'
+import type { Right } from '../../server/tokens/permissions.ts'
 import { fileFailure } from '../file.ts'
 import {
   assertThere,

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { RECOVERY_OUTCOMES, type RecoveryReport } from '../../core/fleet/recovery.ts'
-import { counted, countOf, listed } from '../../core/fleet/words.ts'
+import { counted, countOf, listed } from '../../core/fleet/format.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { writeErr, writeOut } from '../output.ts'
 

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { skerryError } from '../../core/errors.ts'
-import { counted, refusalWords } from '../../core/fleet/words.ts'
+import { counted, refusalWords } from '../../core/fleet/format.ts'
 import type { NodeStatus } from '../../server/health/health.ts'
 import { print } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { skerryError } from '../../core/errors.ts'
 import type { Audit } from '../../core/fleet/findings.ts'
-import { listed } from '../../core/fleet/words.ts'
+import { listed } from '../../core/fleet/format.ts'
 import { addRemoteFlags, millisecondsOf, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { writeErr, writeOut } from '../output.ts'
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
-import { rolloutWords, stateWords, trialWords } from '../../features/rollouts/words.ts'
+import { rolloutWords, stateWords, trialWords } from '../../features/rollouts/format.ts'
 import { APP_PATH } from '../../core/rollout.ts'
 import { hasApplied, type Rollout } from '../../features/rollouts/rollout.ts'
 import { print } from '../output.ts'

@@ -2,9 +2,9 @@ import { type Command, Option } from 'commander'
 import { hash, randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { skerryError } from '../../core/errors.ts'
-import { listed } from '../../core/fleet/words.ts'
-import { placesOf, unmatched } from '../../features/people/places.ts'
-import type { Accounts } from '../../features/people/server/accounts/accounts.ts'
+import { listed } from '../../core/fleet/format.ts'
+import { placesOf, unmatched } from '../../features/users/places.ts'
+import type { Accounts } from '../../features/users/server/accounts/accounts.ts'
 import type { TokenFile } from '../../server/tokens/schema.ts'
 import { fileFailure } from '../file.ts'
 import { writeErr } from '../output.ts'
@@ -77,7 +77,7 @@ export async function changeAccounts<T>(
   { tokenFile, upgradeFile }: UpgradeFlags,
   change: (accounts: Accounts) => T,
 ): Promise<T> {
-  const { editAccounts } = await import('../../features/people/server/accounts/files.ts')
+  const { editAccounts } = await import('../../features/users/server/accounts/files.ts')
   const { result, after } = await editAccounts(
     tokenFile,
     (accounts) => {

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { momentIn } from '../../core/moment.ts'
-import { reaches } from '../../features/people/places.ts'
-import type { Right } from '../../server/tokens/rights.ts'
+import { reaches } from '../../features/users/places.ts'
+import type { Right } from '../../server/tokens/permissions.ts'
 import type { TokenRecord } from '../../server/tokens/schema.ts'
 import { table } from '../table.ts'
 import {

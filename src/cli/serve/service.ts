@@ -6,7 +6,7 @@ import { useEnvProxy } from '../../runtime/proxy.ts'
 import { MEDIA } from '../../server/disk-log.ts'
 import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
-import { inWords } from './words.ts'
+import { inWords } from './log-format.ts'
 import { writeOut } from '../output.ts'
 
 /** Time limit for a graceful shutdown. Exiting after it is safe, since acknowledged writes are already on disk. */

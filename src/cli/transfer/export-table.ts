@@ -1,7 +1,7 @@
 import { skerryError } from '../../core/errors.ts'
 import { jsonMembers } from '../../core/json.ts'
 import { NEWLINE } from '../text.ts'
-import { tableLines } from '../../core/table/lines.ts'
+import { tableLines } from '../../core/csv/lines.ts'
 import { lastWriteOf } from './import/row.ts'
 
 /** Limit on the entries of a table. They wait in memory, since the header depends on all of them. */

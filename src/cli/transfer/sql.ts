@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import { exactJson } from '../../core/query/target.ts'
 import { print } from '../output.ts'
 import { table } from '../table.ts'
-import { csvCell } from '../../core/table/csv-cell.ts'
+import { csvCell } from '../../core/csv/csv-cell.ts'
 
 /** The number of result rows formatted as one table, so that a long result is never held in memory whole. */
 const TABLE_ROWS = 10_000

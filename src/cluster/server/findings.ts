@@ -1,5 +1,5 @@
 import type { Diagnosis, Finding, OnlyHere } from '../../core/fleet/findings.ts'
-import { counted, listed } from '../../core/fleet/words.ts'
+import { counted, listed } from '../../core/fleet/format.ts'
 import type { MembershipStatus } from './membership.ts'
 
 /** Reports a registry that lacks keepers or does not answer, and members that are out. */

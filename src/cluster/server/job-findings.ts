@@ -1,5 +1,5 @@
 import type { Finding } from '../../core/fleet/findings.ts'
-import { counted } from '../../core/fleet/words.ts'
+import { counted } from '../../core/fleet/format.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import type { Principal } from '../../server/access/access.ts'
 import { LEASE_MARGIN } from '../health/leader-term.ts'

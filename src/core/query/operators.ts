@@ -10,7 +10,7 @@ import {
   type Span,
   type WholeValue,
 } from './key.ts'
-import { isNested, isOwnTime } from './member.ts'
+import { isNested, isOwnTime } from './field-name.ts'
 import type { Operators } from './options.ts'
 import { includes, type SearchTerms } from './search.ts'
 import { daysAround, folded, momentOf } from './texts.ts'

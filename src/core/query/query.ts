@@ -1,6 +1,6 @@
 import { matches } from '../path.ts'
 import { compareKeys, type Fields, type Key, keyJson, keyOf, MAX_KEY_CHARACTERS } from './key.ts'
-import { canonical, isMember } from './member.ts'
+import { canonical, isMember } from './field-name.ts'
 import { MOMENT, OPERATORS, type Test, testOf } from './operators.ts'
 import type { ListOptions, Operators } from './options.ts'
 import { SearchTerms } from './search.ts'

@@ -1,5 +1,5 @@
 import { isObject, jsonOf } from '../value.ts'
-import { isOwnTime, memberOf, ownKey } from './member.ts'
+import { isOwnTime, memberOf, ownKey } from './field-name.ts'
 import type { CountOptions, ListOptions } from './options.ts'
 
 // A target is a path or glob with its options in one text: the glob, a line feed, and JSON. It identifies shared

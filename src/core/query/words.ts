@@ -1,5 +1,5 @@
 import { skerryError } from '../errors.ts'
-import { QUOTED } from './member.ts'
+import { QUOTED } from './field-name.ts'
 import { OPERATORS } from './operators.ts'
 import type { Where } from './options.ts'
 import { parseExact } from './parse.ts'

@@ -1,5 +1,5 @@
 import { messageOf, skerryError } from '../../core/errors.ts'
-import { counted, listed } from '../../core/fleet/words.ts'
+import { counted, listed } from '../../core/fleet/format.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { isConflict, isExpired } from '../peers/attempt.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'

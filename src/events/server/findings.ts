@@ -1,5 +1,5 @@
 import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
-import { counted, listed, spanOf } from '../../core/fleet/words.ts'
+import { counted, listed, spanOf } from '../../core/fleet/format.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { CoordinatorStatus } from '../status.ts'
 

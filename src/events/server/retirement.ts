@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { skerryError, SkerryError } from '../../core/errors.ts'
 import type { Audit, OnlyHere } from '../../core/fleet/findings.ts'
-import { counted, listed } from '../../core/fleet/words.ts'
+import { counted, listed } from '../../core/fleet/format.ts'
 import type { NodeParts } from '../../server/feature.ts'
 import type { Coordinator } from '../coordinator.ts'
 import type { EventLog } from '../log/log.ts'

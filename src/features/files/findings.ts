@@ -1,5 +1,5 @@
 import type { Diagnosis, Finding, OnlyHere } from '../../core/fleet/findings.ts'
-import { counted, sizeWords } from '../../core/fleet/words.ts'
+import { counted, sizeWords } from '../../core/fleet/format.ts'
 import type { FileContext } from './context.ts'
 import type { Fact } from './ledger.ts'
 import { lostFiles, unattachedFiles } from './losses.ts'

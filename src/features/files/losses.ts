@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
-import { isMergedOrigin, returnedWrite, stampOrigin } from '../../core/members/members.ts'
+import { isMergedOrigin, returnedWrite, stampOrigin } from '../../core/merge/merge.ts'
 import { hasLostEntries } from '../../store/disk-health.ts'
 import type { Change } from '../../store/entry-store.ts'
 import { JOINED } from '../../store/stored-version.ts'

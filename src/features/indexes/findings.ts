@@ -1,5 +1,5 @@
 import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
-import { counted, listed } from '../../core/fleet/words.ts'
+import { counted, listed } from '../../core/fleet/format.ts'
 import type { IndexStatus } from './index.ts'
 
 /** Reports violations of unique indexes, and indexes that are unusable because they failed or don't fit in memory. */

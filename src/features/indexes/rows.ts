@@ -8,7 +8,7 @@ import {
   PATH,
   type Span,
 } from '../../core/query/key.ts'
-import { namesOf, ownKey, UPDATED } from '../../core/query/member.ts'
+import { namesOf, ownKey, UPDATED } from '../../core/query/field-name.ts'
 import { looksIntoArrays } from '../../core/query/operators.ts'
 import {
   type Clause,

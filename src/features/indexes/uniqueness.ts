@@ -1,11 +1,11 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { wholeStamp } from '../../core/members/members.ts'
+import { wholeStamp } from '../../core/merge/merge.ts'
 import { intersect, matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { keyJson, PATH } from '../../core/query/key.ts'
-import { isOwnTime } from '../../core/query/member.ts'
+import { isOwnTime } from '../../core/query/field-name.ts'
 import type { Uniqueness } from '../../state/indexes.ts'
 import { caughtUp } from '../../state/reads/search.ts'
 import type {

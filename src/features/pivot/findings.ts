@@ -1,5 +1,5 @@
 import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
-import { counted, listed } from '../../core/fleet/words.ts'
+import { counted, listed } from '../../core/fleet/format.ts'
 import { undeliverableFindings } from '../../sync/findings.ts'
 import type { PivotStatus } from './pivot.ts'
 

@@ -1,7 +1,7 @@
 import { pack, readText, unpack } from '../../core/codec.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Entry } from '../../core/entry.ts'
-import { countedKeys, versionIn } from '../../core/members/members.ts'
+import { countedKeys, versionIn } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
 import { readNote } from '../../store/reading.ts'
 import { RECORD } from '../../store/records.ts'

@@ -1,6 +1,6 @@
 import type { Plugin } from '../../server/feature.ts'
 import type { NegativeCount } from './server/below-zero.ts'
-import type { DoubtfulCount } from './server/doubts.ts'
+import type { DoubtfulCount } from './server/uncertain-counters.ts'
 import type { OverruledVersion } from './server/overruled.ts'
 import type { UnsharedEntries } from './server/unshared.ts'
 

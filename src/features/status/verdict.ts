@@ -1,5 +1,5 @@
 import { byUrgency, type Finding } from '../../core/fleet/findings.ts'
-import { counted, countOf, fillingWords, listed, spanOf } from '../../core/fleet/words.ts'
+import { counted, countOf, fillingWords, listed, spanOf } from '../../core/fleet/format.ts'
 import {
   type FleetNode,
   type FleetStatus,

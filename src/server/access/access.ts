@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import type { FastifyContextConfig, FastifyInstance, FastifyRequest } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import { covers, EVERYTHING, isGlob } from '../../core/path.ts'
-import type { ConditionalRight } from '../../core/query/right.ts'
+import type { ConditionalRight } from '../../core/query/permission.ts'
 import type { Store } from '../../store/store.ts'
 
 /**

@@ -8,7 +8,7 @@ import {
   listed,
   refusalWords,
   spanOf,
-} from '../../core/fleet/words.ts'
+} from '../../core/fleet/format.ts'
 import type { KeptFailure } from '../../state/live/kept-failures.ts'
 import type { DiskHealth } from '../../store/disk-health.ts'
 import type { NodeStatus } from './health.ts'

@@ -1,6 +1,6 @@
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import type { Filters } from '../../state/rules/filters.ts'
-import { MAX_HISTORY_VERSIONS } from '../../store/archive/policy.ts'
+import { MAX_HISTORY_VERSIONS } from '../../store/history/policy.ts'
 import type { StoreOpener } from '../../store/opener.ts'
 import { DEFAULT_FEED_KEEP_MS, DEFAULT_KEEP_TOMBSTONES } from '../../store/replication.ts'
 import {

@@ -1,8 +1,8 @@
 import { excerpt } from '../../core/errors/excerpt.ts'
 import { PATH } from '../../core/query/key.ts'
-import { isMember, isOwnTime, namesOf } from '../../core/query/member.ts'
+import { isMember, isOwnTime, namesOf } from '../../core/query/field-name.ts'
 import type { Where } from '../../core/query/options.ts'
-import { type ConditionalRight, scopeOf } from '../../core/query/right.ts'
+import { type ConditionalRight, scopeOf } from '../../core/query/permission.ts'
 import { isObject } from '../../core/value.ts'
 import type { Verb } from '../access/access.ts'
 

@@ -2,7 +2,7 @@ import { EVERYTHING, intersect } from '../../core/path.ts'
 import { VERBS } from '../access/access.ts'
 import type { ResolvedOptions } from '../options/resolve.ts'
 import { isConditional } from './conditional.ts'
-import { Holder, type Right } from './rights.ts'
+import { Holder, type Right } from './permissions.ts'
 import type { TokenFile } from './schema.ts'
 
 /** Lists warnings about a valid token file that allows more than its author probably means. */

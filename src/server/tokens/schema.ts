@@ -1,5 +1,5 @@
 import { PASSWORD_HASH } from './password.ts'
-import { nodesSchema, type Right, rightsSchema } from './rights.ts'
+import { nodesSchema, type Right, rightsSchema } from './permissions.ts'
 
 const MAX_TOKENS = 10_000
 const MAX_PEOPLE = 50_000

@@ -6,7 +6,7 @@ import { faultOf } from '../../core/json-syntax.ts'
 import { momentIn } from '../../core/moment.ts'
 import { assertKey, isGlob } from '../../core/path.ts'
 import { isPinHash } from './password.ts'
-import { assertPlace, Holder, type Right } from './rights.ts'
+import { assertPlace, Holder, type Right } from './permissions.ts'
 import {
   idOf,
   MIN_TOKEN_LENGTH,

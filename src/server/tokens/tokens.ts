@@ -1,7 +1,7 @@
 import { foldedName } from '../../core/author.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Principal, Verb } from '../access/access.ts'
-import { Holder, type Right } from './rights.ts'
+import { Holder, type Right } from './permissions.ts'
 import { idOf, type TokenFile, type TokenRecord } from './schema.ts'
 import { digestOf, expiryMs, parseTokenFile, rightsOf } from './token-file.ts'
 

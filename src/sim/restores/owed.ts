@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { joinEntries } from '../../core/members/members.ts'
+import { joinEntries } from '../../core/merge/merge.ts'
 import { sha256 } from '../env.ts'
 import { say } from '../say.ts'
 import type { SeasonMachine } from '../season-machine.ts'

@@ -1,7 +1,7 @@
 import { Client } from '../../client/client.ts'
 import type { AnyClientOptions } from '../../client/options.ts'
 import type { Where } from '../../core/query/options.ts'
-import { type ConditionalRight, type DataVerb, scopeOf } from '../../core/query/right.ts'
+import { type ConditionalRight, type DataVerb, scopeOf } from '../../core/query/permission.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { Cluster } from '../cluster.ts'
 import { Process } from '../process.ts'

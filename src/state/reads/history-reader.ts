@@ -9,7 +9,7 @@ import {
   memberChangesIn,
   newEditIn,
   type Stamped,
-} from '../../core/members/members.ts'
+} from '../../core/merge/merge.ts'
 import { assertPattern, isGlob } from '../../core/path.ts'
 import { RECORD } from '../../store/records.ts'
 import type { HistoryPage, Note } from '../../store/store.ts'

@@ -1,5 +1,5 @@
 import type { Key } from '../../core/query/key.ts'
-import { CREATED } from '../../core/query/member.ts'
+import { CREATED } from '../../core/query/field-name.ts'
 import type { Query } from '../../core/query/query.ts'
 import { spansOf } from '../../core/query/spans.ts'
 import type { CreationRange } from '../../store/creation-index.ts'

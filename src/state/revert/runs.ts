@@ -1,5 +1,5 @@
 import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
-import type { RevertRun } from '../../core/members/members.ts'
+import type { RevertRun } from '../../core/merge/merge.ts'
 import { stampKey } from '../../store/layout.ts'
 import { RECORD } from '../../store/records.ts'
 import type { StateOptions } from '../options.ts'

@@ -1,6 +1,6 @@
 import { NS_PER_MS } from '../../core/env.ts'
 import { isGlob, matches } from '../../core/path.ts'
-import type { HistoryPolicy, HistoryRules } from '../../store/archive/policy.ts'
+import type { HistoryPolicy, HistoryRules } from '../../store/history/policy.ts'
 import type { Filters } from './filters.ts'
 import { bySpecificity, rulesOf, RuleMatcher } from './rule.ts'
 

@@ -1,10 +1,10 @@
 import { type Entry, tombstone } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { type Edit, isObject, valuesOf } from '../../core/members/members.ts'
+import { type Edit, isObject, valuesOf } from '../../core/merge/merge.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
-import type { ConditionalRight, DataVerb } from '../../core/query/right.ts'
+import type { ConditionalRight, DataVerb } from '../../core/query/permission.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
-import { PatchEdit } from './members.ts'
+import { PatchEdit } from './patch-edit.ts'
 import { readPointersIn } from './operations.ts'
 
 /** A writer whose rights may have conditions. */

@@ -1,10 +1,10 @@
 import type { Entry } from '../../core/entry.ts'
 import { SkerryError } from '../../core/errors.ts'
 import { joinMembers } from '../../core/json.ts'
-import { applyAddition, isObject, isSame, Preview, valuesOf } from '../../core/members/members.ts'
+import { applyAddition, isObject, isSame, Preview, valuesOf } from '../../core/merge/merge.ts'
 import type { TimeSlice } from '../../core/time-slice.ts'
 import type { ClientWrite } from './client-write.ts'
-import { PatchEdit } from './members.ts'
+import { PatchEdit } from './patch-edit.ts'
 import { applyMergePatch } from './merge.ts'
 
 /** An entry with the writes of a device that another node has confirmed, and that have not come here yet. */

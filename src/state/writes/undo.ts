@@ -18,7 +18,7 @@ import {
   MAX_CHANGED_MEMBERS,
   MemberTree,
   versionIn,
-} from '../../core/members/members.ts'
+} from '../../core/merge/merge.ts'
 import type { PathVersion } from '../reads/history-reader.ts'
 import { MAX_OPERATIONS } from './operations.ts'
 import type { Condition } from './version.ts'

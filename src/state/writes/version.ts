@@ -1,6 +1,6 @@
 import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { lastWriteIn } from '../../core/members/members.ts'
+import { lastWriteIn } from '../../core/merge/merge.ts'
 import { storedHashes } from '../rules/read-filter.ts'
 
 /** The prefix that marks a write's origin (its writer id) as a client. Other writers' ids never have it. */

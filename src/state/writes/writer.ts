@@ -17,7 +17,7 @@ import {
 } from './commitment.ts'
 import { deliver, requestOf } from './delivery.ts'
 import { WriteGuard } from './guard.ts'
-import { Line } from './line.ts'
+import { Line } from './write-queue.ts'
 import { allWithKey, plannedOnce, repeatIn, withKey } from './once.ts'
 import type { Rules } from '../rules/rules.ts'
 import {

@@ -26,10 +26,10 @@ import { queryOf } from '../reads/range.ts'
 import type { Search } from '../reads/search.ts'
 import type { Rules } from '../rules/rules.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
-import { amountsIn, applyAddition, isSame } from '../../core/members/members.ts'
+import { amountsIn, applyAddition, isSame } from '../../core/merge/merge.ts'
 import { WriteGuard } from './guard.ts'
 import { assertReadsShown } from './hidden.ts'
-import { PatchEdit } from './members.ts'
+import { PatchEdit } from './patch-edit.ts'
 
 /**
  * The format of a patch: `merge`, a deep merge that removes nothing; `merge-patch`, RFC 7396; `json-patch`, RFC 6902;

@@ -1,7 +1,7 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import { EVERYTHING } from '../../core/path.ts'
-import { stampOrigin } from '../../core/members/members.ts'
+import { stampOrigin } from '../../core/merge/merge.ts'
 import type { Feed } from '../feed/feed.ts'
 import type { Group } from '../commit/group.ts'
 import type { Submit } from '../commit/queue.ts'

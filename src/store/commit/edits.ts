@@ -7,7 +7,7 @@ import {
   isObject,
   type Outcome,
   wholeStamp,
-} from '../../core/members/members.ts'
+} from '../../core/merge/merge.ts'
 import { authorName } from '../entry-store.ts'
 import { DEFAULT_TOMBSTONE_TTL_MS } from '../replication.ts'
 import type { Delivery, Write } from '../store.ts'
@@ -16,7 +16,7 @@ import type { GroupContext } from './group-context.ts'
 import { type Decided, type Hand, restamped, versionOf } from './outcome.ts'
 import { ceilingOf } from './replaced.ts'
 
-// Hands writes of single members, and the writes of offline clients, to `core/members`.
+// Hands writes of single members, and the writes of offline clients, to `core/merge`.
 
 /** Applies a local write to single JSON members of the stored entry; undefined if it replaces the whole entry. */
 export function editedEntry(

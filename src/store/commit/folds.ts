@@ -1,6 +1,6 @@
 import { pack, readBytes, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
-import { type EntryChange, foldIn, recountedMembers } from '../../core/members/members.ts'
+import { type EntryChange, foldIn, recountedMembers } from '../../core/merge/merge.ts'
 import type { EngineOp } from '../engine.ts'
 import { noteKey } from '../layout.ts'
 import { RECORD } from '../records.ts'

@@ -1,6 +1,6 @@
 import { pack, readStamp, readTuple, unpack } from '../../core/codec.ts'
 import type { Entry, Hash } from '../../core/entry.ts'
-import { counterKeys, versionIn, wholeStamp } from '../../core/members/members.ts'
+import { counterKeys, versionIn, wholeStamp } from '../../core/merge/merge.ts'
 import type { EngineOp } from '../engine.ts'
 import { noteKey } from '../layout.ts'
 import { RECORD } from '../records.ts'

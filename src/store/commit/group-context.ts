@@ -1,6 +1,6 @@
 import type { TimeSlice } from '../../core/time-slice.ts'
 import type { HybridClock } from '../../core/hlc.ts'
-import type { Archive } from '../archive/archive.ts'
+import type { Archive } from '../history/version-history.ts'
 import type { Annotator } from '../store.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import type { RangeDelete } from '../range-delete.ts'

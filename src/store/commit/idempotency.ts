@@ -8,7 +8,7 @@ import {
   keyedRowsIn,
   leavesOf,
   withoutRetries,
-} from '../../core/members/members.ts'
+} from '../../core/merge/merge.ts'
 import type { Write } from '../entry-store.ts'
 import { noteKey } from '../layout.ts'
 import { RECORD } from '../records.ts'

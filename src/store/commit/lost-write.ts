@@ -1,6 +1,6 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
-import type { Archive } from '../archive/archive.ts'
-import type { HistoryChange } from '../archive/change.ts'
+import type { Archive } from '../history/version-history.ts'
+import type { HistoryChange } from '../history/change.ts'
 import type { Delivered, Delivery } from '../entry-store.ts'
 import { type StoredVersion, visible } from '../stored-version.ts'
 import { type Hand, versionOf } from './outcome.ts'

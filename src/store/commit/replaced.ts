@@ -1,5 +1,5 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
-import { stampOrigin } from '../../core/members/members.ts'
+import { stampOrigin } from '../../core/merge/merge.ts'
 import type { StoredVersion, Replaced } from '../stored-version.ts'
 
 export interface Knowledge {

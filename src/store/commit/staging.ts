@@ -1,5 +1,5 @@
 import { sizeOf } from '../../core/entry.ts'
-import type { HistoryChange } from '../archive/change.ts'
+import type { HistoryChange } from '../history/change.ts'
 import type { EngineOp } from '../engine.ts'
 import type { Delay } from '../entry-store.ts'
 import { type StoredVersion, visible } from '../stored-version.ts'

@@ -1,6 +1,6 @@
 import type { HybridClock } from '../../core/hlc.ts'
 import type { DeferredVersions } from '../clock/deferred.ts'
-import type { RangeDeletes } from '../deletes/range-deletes.ts'
+import type { RangeDeletes } from '../glob-deletes/range-deletes.ts'
 import { type Opened, readClock } from '../disk/opening.ts'
 import type { EngineOp } from '../engine.ts'
 import { type Identity, unpackIdentity } from '../epochs/identity.ts'

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import type { Packable } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
-import { concatenated, NO_PAGES, pagesIn, startsOf } from '../../core/members/members.ts'
+import { concatenated, NO_PAGES, pagesIn, startsOf } from '../../core/merge/merge.ts'
 import type { EngineOp } from '../engine.ts'
 import { escapePath } from '../layout.ts'
 import type { StoredVersion } from '../stored-version.ts'

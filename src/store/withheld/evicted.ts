@@ -1,5 +1,5 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
-import { assignmentsIn, wholeStamp } from '../../core/members/members.ts'
+import { assignmentsIn, wholeStamp } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
 import type { Cutoff, MergeSource, Withheld } from '../replication.ts'
 import type { StoredVersion } from '../stored-version.ts'

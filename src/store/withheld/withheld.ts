@@ -1,5 +1,5 @@
 import { pack, readEntry, readText, readTuple, unpack } from '../../core/codec.ts'
-import { SharedTuples } from '../../core/members/members.ts'
+import { SharedTuples } from '../../core/merge/merge.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import { KIND, prefixRange, withheldKey } from '../layout.ts'
 import type { Store, Withheld } from '../store.ts'

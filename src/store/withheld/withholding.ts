@@ -1,5 +1,5 @@
 import { compareVersions, type Entry, type Hash } from '../../core/entry.ts'
-import { wholeStamp } from '../../core/members/members.ts'
+import { wholeStamp } from '../../core/merge/merge.ts'
 import type { EngineOp } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { withheldKey } from '../layout.ts'

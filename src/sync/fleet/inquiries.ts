@@ -1,7 +1,7 @@
 import { hasLostEntries } from '../../store/disk-health.ts'
 import type { Audit, OnlyHere } from '../../core/fleet/findings.ts'
 import { type NodeReport, readOnlyHere } from '../../core/fleet/report.ts'
-import { counted } from '../../core/fleet/words.ts'
+import { counted } from '../../core/fleet/format.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 import { Stranded } from '../peers/stranded.ts'

@@ -1,6 +1,6 @@
 import { stampOf } from '../../core/entry.ts'
 import type { OnlyHere } from '../../core/fleet/findings.ts'
-import { counted } from '../../core/fleet/words.ts'
+import { counted } from '../../core/fleet/format.ts'
 import type { Session } from '../link/session.ts'
 import type { Entries } from '../protocol/messages.ts'
 import { fetchAhead } from '../repair/ahead.ts'

@@ -1,7 +1,7 @@
 import { entryFault } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { membersFault, wholeOrigin } from '../../core/members/members.ts'
+import { membersFault, wholeOrigin } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, StoredConflict } from '../../store/store.ts'
 import {
@@ -14,7 +14,7 @@ import type { Changes, RepairEntries } from '../protocol/messages.ts'
 import { evictedByPeer, type Peering } from '../protocol/peering.ts'
 import type { Incoming } from '../stream/incoming.ts'
 import type { HasSeen } from '../stream/outgoing.ts'
-import type { Handover } from '../retention/tombstones/handover.ts'
+import type { Handover } from '../retention/tombstones/horizon-exchange.ts'
 import type { Mirror } from '../retention/mirror/mirror.ts'
 
 /** Limit on the peer's invalid entries that the status lists by path. Further ones are only counted. */

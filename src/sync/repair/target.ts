@@ -1,4 +1,4 @@
-import { wholeOrigin } from '../../core/members/members.ts'
+import { wholeOrigin } from '../../core/merge/merge.ts'
 import { intersect } from '../../core/path.ts'
 import type { SequencedEntry } from '../../store/store.ts'
 import { hasAcknowledged } from '../protocol/epochs.ts'

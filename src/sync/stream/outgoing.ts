@@ -1,6 +1,6 @@
 import { sizeOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
-import { wholeOrigin } from '../../core/members/members.ts'
+import { wholeOrigin } from '../../core/merge/merge.ts'
 import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
 import { Acknowledged } from './acknowledged.ts'
 import type { Peering } from '../protocol/peering.ts'

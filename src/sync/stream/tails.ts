@@ -10,7 +10,7 @@ import {
   pagesIn,
   startsOf,
   withoutPages,
-} from '../../core/members/members.ts'
+} from '../../core/merge/merge.ts'
 import { MAX_FRAME_BYTES } from '../protocol/carrier.ts'
 import type { Changes, LongerTail, Tail, TailWanted } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { compareVersions, type Entry } from '../../core/entry.ts'
-import { amountsIn } from '../../core/members/members.ts'
+import { amountsIn } from '../../core/merge/merge.ts'
 import type { Write } from '../../store/store.ts'
 import { VirtualEnv } from '../env.ts'
 import {

@@ -9,7 +9,7 @@ import { scratchDir } from '../../cli/command.ts'
 import { connected, untilOnline } from '../connected.ts'
 import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
-import { meet, PATH, shop } from '../../core/members/shop.ts'
+import { meet, PATH, shop } from '../../core/merge/shop.ts'
 import { system } from '../../../src/client/system.ts'
 import { openOutbox, storeOn } from './outboxes.ts'
 

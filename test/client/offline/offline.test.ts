@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { stampOrigin } from '../../../src/core/members/entries.ts'
+import { stampOrigin } from '../../../src/core/merge/entries.ts'
 import type { Client, Entry } from '../../../src/client.ts'
 import type { Server } from '../../../src/index.ts'
 import { Cutter } from '../../browser/cutter.ts'

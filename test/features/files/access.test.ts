@@ -6,7 +6,7 @@ import {
   pathsWith,
   referenceAt,
 } from '../../../src/features/files/server/access.ts'
-import { Holder, type Right } from '../../../src/server/tokens/rights.ts'
+import { Holder, type Right } from '../../../src/server/tokens/permissions.ts'
 import { outcomeOf, scene, type SceneOptions } from '../../state/scene.ts'
 
 const [file, path] = ['a'.repeat(64), 'visits/1']

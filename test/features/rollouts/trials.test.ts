@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { APP_PATH } from '../../../src/core/rollout.ts'
 import { readReceipts } from '../../../src/features/rollouts/receipt-codec.ts'
-import { rolloutWords, stateWords } from '../../../src/features/rollouts/words.ts'
+import { rolloutWords, stateWords } from '../../../src/features/rollouts/format.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { run } from '../../cli/in-process.ts'
 import { failure, runningNode } from '../../server/running.ts'

@@ -11,7 +11,7 @@ import {
   LONG_AWAY_MS,
   verdictOf,
 } from '../../../src/features/status/verdict.ts'
-import { listed, spanOf } from '../../../src/features/status/words.ts'
+import { listed, spanOf } from '../../../src/features/status/format.ts'
 import { diagnosed, type Sketch } from './diagnosed.ts'
 
 const NOW = 1_767_225_600_000

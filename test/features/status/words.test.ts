@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { counted, countOf, listed, spanOf } from '../../../src/features/status/words.ts'
+import { counted, countOf, listed, spanOf } from '../../../src/features/status/format.ts'
 
 test('figures and names are written for people', () => {
   const spans = [-5000, 999, 61_000, 93_784_000, 86_405_000].map((ms) => spanOf(ms))

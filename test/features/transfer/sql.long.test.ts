@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { readSql } from '../../../src/index.ts'
 import { run, scratchDir } from '../../cli/command.ts'
 import { shop } from '../../core/query/shop.ts'
-import { linkToken, officeWith, person, shopOf, signedIn } from '../people/fleet.ts'
+import { linkToken, officeWith, person, shopOf, signedIn } from '../users/fleet.ts'
 
 test('a copy by VACUUM INTO has the entries but no secrets, and follows the umask', async () => {
   const [data, out, ada] = [scratchDir(), scratchDir(), await person('ada', '**')]

@@ -17,7 +17,7 @@ import {
   redactedStatus,
 } from '../../../src/server/access/redaction.ts'
 import { isSameRight } from '../../../src/server/tokens/conditional.ts'
-import { Holder, type Right } from '../../../src/server/tokens/rights.ts'
+import { Holder, type Right } from '../../../src/server/tokens/permissions.ts'
 import { outcomeOf } from '../../state/scene.ts'
 
 const ada = (...rights: Right[]) => new Holder('ada', rights, { subject: 'ada' })

@@ -8,7 +8,7 @@ import { runAnswering } from '../../cli/answering.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { ALL_IS_WELL, Office } from '../../cli/office.ts'
-import { meet, PATH, shop, type Shop, Till } from '../../core/members/shop.ts'
+import { meet, PATH, shop, type Shop, Till } from '../../core/merge/shop.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../running.ts'
 

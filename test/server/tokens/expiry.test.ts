@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { expect, test, vi } from 'vitest'
-import { Holder } from '../../../src/server/tokens/rights.ts'
+import { Holder } from '../../../src/server/tokens/permissions.ts'
 import { Sessions } from '../../../src/server/tokens/sessions.ts'
 import { Tokens } from '../../../src/server/tokens/tokens.ts'
 import { VirtualEnv } from '../../../src/testing.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { hashPassword } from '../../../src/index.ts'
 import { parseTokenFile } from '../../../src/server/tokens/token-file.ts'
-import { CHEAP, person, ROLES as roles } from '../../features/people/fleet.ts'
+import { CHEAP, person, ROLES as roles } from '../../features/users/fleet.ts'
 
 const ada = await person('ada')
 const pin = { ...ada, password: await hashPassword('4711', CHEAP) }

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server } from '../../../src/index.ts'
 import { redactedStatus } from '../../../src/server/access/redaction.ts'
-import { Holder } from '../../../src/server/tokens/rights.ts'
+import { Holder } from '../../../src/server/tokens/permissions.ts'
 import { directory } from '../directory.ts'
 import { runningNode } from '../running.ts'
 

@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import type { Right } from '../../../src/server/tokens/rights.ts'
+import type { Right } from '../../../src/server/tokens/permissions.ts'
 import { directory } from '../directory.ts'
 import { failure, runningNode } from '../running.ts'
 

@@ -1,5 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
-import type { ColumnType } from '../../../core/table/headings.ts'
+import type { ColumnType } from '../../../core/csv/headings.ts'
 
 export interface Fields {
   /** The columns to import, in order. The suffixes `:number` and `:boolean` give a type. Default: all columns, as text. */

@@ -1,7 +1,7 @@
 import { naming } from '../../../core/errors/excerpt.ts'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
-import { fieldChecksum, isTruncated } from '../../../core/table/checksums.ts'
-import { UPDATED_HEADING } from '../../../core/table/headings.ts'
+import { fieldChecksum, isTruncated } from '../../../core/csv/checksums.ts'
+import { UPDATED_HEADING } from '../../../core/csv/headings.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import type { PathRecord } from './placing.ts'
 

@@ -1,7 +1,7 @@
 import { skerryError } from '../../../core/errors.ts'
 import { type Decoded, decodedFile } from './encoding.ts'
 import { csvLines } from './csv.ts'
-import { unguarded } from '../../../core/table/csv-cell.ts'
+import { unguarded } from '../../../core/csv/csv-cell.ts'
 import { isExport } from './layout.ts'
 import { assertNoPrintout } from './printouts.ts'
 import { lineFault, type Row, type TableLine } from './row.ts'

@@ -1,5 +1,5 @@
 import { CsvError, type Options, parse } from 'csv-parse/sync'
-import { inQuotes } from '../../../core/table/csv-cell.ts'
+import { inQuotes } from '../../../core/csv/csv-cell.ts'
 import { type TableLine, lineFault } from './row.ts'
 
 const DELIMITERS = [',', ';', '\t', '|']

@@ -1,5 +1,5 @@
 import { joinMembers, membersIn } from '../../../core/json.ts'
-import { isObject, valuesOf } from '../../../core/members/members.ts'
+import { isObject, valuesOf } from '../../../core/merge/merge.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
 import type { EntryPages } from './listing.ts'
 import type { PathRecord } from './placing.ts'

@@ -1,5 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
-import { PATH_HEADING } from '../../../core/table/headings.ts'
+import { PATH_HEADING } from '../../../core/csv/headings.ts'
 import { plainName } from './plain-name.ts'
 import { type TableLine, lineFault } from './row.ts'
 

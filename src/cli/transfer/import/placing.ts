@@ -1,6 +1,6 @@
 import { jsonKind, membersIn } from '../../../core/json.ts'
 import { isReserved, pathFault } from '../../../core/path.ts'
-import type { ExportedVersion } from '../../../core/table/headings.ts'
+import type { ExportedVersion } from '../../../core/csv/headings.ts'
 import { contentsOf, type ReadOptions } from './contents.ts'
 import { SCIENTIFIC } from './damage.ts'
 import { collectionsIn, elementRows, jsonRows } from './json.ts'

@@ -1,5 +1,5 @@
 import { jsonKind, membersIn } from '../../../core/json.ts'
-import { PATH_HEADING } from '../../../core/table/headings.ts'
+import { PATH_HEADING } from '../../../core/csv/headings.ts'
 import { lineFault, type Row } from './row.ts'
 
 // Some output of other commands would pass for records, and give other data than it was printed from.

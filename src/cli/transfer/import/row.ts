@@ -1,6 +1,6 @@
 import { skerryError } from '../../../core/errors.ts'
 import { lastSegment } from '../../../core/path.ts'
-import type { ExportedVersion } from '../../../core/table/headings.ts'
+import type { ExportedVersion } from '../../../core/csv/headings.ts'
 
 export interface Row extends ExportedVersion {
   /** The record's first line, counted from 1. */

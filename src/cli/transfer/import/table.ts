@@ -5,7 +5,7 @@ import {
   PATH_HEADING,
   UPDATED_HEADING,
   versionInCell,
-} from '../../../core/table/headings.ts'
+} from '../../../core/csv/headings.ts'
 import { type Column, chosenColumns, type Fields } from './columns.ts'
 import { isExport, layoutOf, type LayoutOptions } from './layout.ts'
 import { type Decimals, NumberFormat } from './numbers.ts'

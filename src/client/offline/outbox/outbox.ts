@@ -21,7 +21,7 @@ import type { Dismissal, OutboxStore } from './outbox-store.ts'
 import { Outcomes } from './outcomes.ts'
 import { Sender, type SenderHost } from './sender.ts'
 import type { Settlement } from './settlement.ts'
-import { Stamps } from './stamps.ts'
+import { Stamps } from './timestamps.ts'
 
 /** Limit on pending and refused writes together. */
 const MAX_PENDING = 10_000

@@ -1,5 +1,5 @@
 import { keyOf } from '../../../core/query/key.ts'
-import { CREATED, isNested } from '../../../core/query/member.ts'
+import { CREATED, isNested } from '../../../core/query/field-name.ts'
 import { OPERATORS } from '../../../core/query/operators.ts'
 import { type Clause, isEquality, type Query } from '../../../core/query/query.ts'
 import { patternOf } from '../../../core/query/target.ts'

@@ -4,7 +4,7 @@ import { clientError } from '../../error.ts'
 import type { OfflineHost } from '../host.ts'
 import { askTime, reportRefusals } from '../node-requests.ts'
 import type { Outbox } from '../outbox/outbox.ts'
-import { withLiveClock } from '../outbox/stamps.ts'
+import { withLiveClock } from '../outbox/timestamps.ts'
 import { partsOf } from '../parts.ts'
 import type { UserSession } from './user-session.ts'
 

@@ -1,6 +1,6 @@
 import { runThrough } from '../../../core/backlog.ts'
 import { type Entry, isTombstone, stampOf } from '../../../core/entry.ts'
-import { lastWriteIn } from '../../../core/members/members.ts'
+import { lastWriteIn } from '../../../core/merge/merge.ts'
 import { EVERYTHING, isGlob, matches } from '../../../core/path.ts'
 import { BTree } from '../../../core/tree.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'

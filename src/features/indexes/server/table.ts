@@ -1,4 +1,4 @@
-import { isMember, QUOTED } from '../../../core/query/member.ts'
+import { isMember, QUOTED } from '../../../core/query/field-name.ts'
 import { byPath, list, text } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
 

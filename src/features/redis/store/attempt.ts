@@ -5,7 +5,7 @@ import { Group } from '../../../store/commit/group.ts'
 import type { StoredVersion } from '../../../store/stored-version.ts'
 import { type Grant, GroupClock, StampsExhausted } from './clock.ts'
 import { countChanges } from './commit.ts'
-import type { Notes } from './notes.ts'
+import type { Notes } from './metadata.ts'
 
 /** The most paths that one request may change, since all its changes must fit into one Lua script call. */
 export const MAX_CHANGES = 20_000

@@ -1,4 +1,4 @@
-import type { SharedTuples } from '../../../core/members/members.ts'
+import type { SharedTuples } from '../../../core/merge/merge.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import type { StoredVersion } from '../../../store/stored-version.ts'

@@ -1,7 +1,7 @@
 import { sizeOf } from '../../../core/entry.ts'
 import type { HybridClock } from '../../../core/hlc.ts'
 import { messageOf, type SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
-import { SharedTuples } from '../../../core/members/members.ts'
+import { SharedTuples } from '../../../core/merge/merge.ts'
 import type { Env } from '../../../core/env.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import { GATHER_MS } from '../../../store/commit/queue.ts'

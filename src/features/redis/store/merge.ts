@@ -1,5 +1,5 @@
 import { type Entry, sizeOf } from '../../../core/entry.ts'
-import type { PeerLedger } from '../../../store/epochs/peer-ledger.ts'
+import type { PeerLedger } from '../../../store/epochs/peer-positions.ts'
 import { joinMerged } from '../../../store/feed/merge.ts'
 import type { Merged, MergeSource } from '../../../store/replication.ts'
 import type { Work } from './attempt.ts'

@@ -8,7 +8,7 @@ import {
   unpack,
 } from '../../../core/codec.ts'
 import type { Entry } from '../../../core/entry.ts'
-import type { SharedTuples } from '../../../core/members/members.ts'
+import type { SharedTuples } from '../../../core/merge/merge.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import type { StoredVersion, Replaced } from '../../../store/stored-version.ts'
 import { readReplaced, replacedTuple } from '../../../store/layout.ts'

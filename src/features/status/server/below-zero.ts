@@ -1,5 +1,5 @@
 import type { Entry } from '../../../core/entry.ts'
-import { countedKeys, dotted, MemberTree, versionIn } from '../../../core/members/members.ts'
+import { countedKeys, dotted, MemberTree, versionIn } from '../../../core/merge/merge.ts'
 import type { Commit } from '../../../store/store.ts'
 import type { Logger } from '../../../server/log.ts'
 

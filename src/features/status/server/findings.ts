@@ -1,6 +1,6 @@
 import type { Diagnosis, Finding } from '../../../core/fleet/findings.ts'
-import { counted, listed } from '../../../core/fleet/words.ts'
-import type { DoubtfulCount } from './doubts.ts'
+import { counted, listed } from '../../../core/fleet/format.ts'
+import type { DoubtfulCount } from './uncertain-counters.ts'
 import type { UnsharedEntries } from './unshared.ts'
 
 /** The most paths that a finding names. */

@@ -1,5 +1,5 @@
 import { NS_PER_MS } from '../../../core/env.ts'
-import { lastWriteIn } from '../../../core/members/members.ts'
+import { lastWriteIn } from '../../../core/merge/merge.ts'
 import type { Conflict } from '../../../sync/options.ts'
 
 /** The most conflicts listed; the newest are kept. */

@@ -1,6 +1,6 @@
 import { byUrgency, type Diagnosis, type Finding } from '../../../core/fleet/findings.ts'
 import { MAX_REPORTED_FINDINGS, type NodeReport } from '../../../core/fleet/report.ts'
-import { counted } from '../../../core/fleet/words.ts'
+import { counted } from '../../../core/fleet/format.ts'
 import type { FleetStatus } from '../overview.ts'
 import { groupsOf, verdictOf } from '../verdict.ts'
 

@@ -11,10 +11,10 @@ import {
   namesOf,
   valuesOf,
   versionIn,
-} from '../../../core/members/members.ts'
+} from '../../../core/merge/merge.ts'
 import { scanData } from '../../../core/json-scan.ts'
 import { assertKey, EVERYTHING } from '../../../core/path.ts'
-import { fieldChecksum } from '../../../core/table/checksums.ts'
+import { fieldChecksum } from '../../../core/csv/checksums.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import { assertMay, type Principal } from '../../../server/access/access.ts'
 import { unseenPeers } from '../../../server/history/unseen.ts'

@@ -17,7 +17,7 @@ import type { CountedEntries } from '../../peers/stranded.ts'
 import { isPeerEpoch } from '../../protocol/epochs.ts'
 import type { Entries } from '../../protocol/messages.ts'
 import type { Peering } from '../../protocol/peering.ts'
-import type { Handover } from '../tombstones/handover.ts'
+import type { Handover } from '../tombstones/horizon-exchange.ts'
 import { AHEAD_RULES, isOwnWrite, removalOf, replacementOf } from './pulled.ts'
 
 /** The most paths that are remembered for a key. Once the leader has these, a repair finds the next. */

@@ -1,5 +1,5 @@
 import { type Entry, stampOf } from '../../../core/entry.ts'
-import { stampOrigin, wholeOrigin } from '../../../core/members/members.ts'
+import { stampOrigin, wholeOrigin } from '../../../core/merge/merge.ts'
 import type { SequencedEntry, Write } from '../../../store/store.ts'
 import { JOINED } from '../../../store/stored-version.ts'
 import type { Rules } from '../../../store/withheld/decision.ts'

@@ -5,7 +5,7 @@ import {
   type RecoveryOutcome,
   type RecoveryReport,
 } from '../../../core/fleet/recovery.ts'
-import { counterKeys, joinEntries, versionIn } from '../../../core/members/members.ts'
+import { counterKeys, joinEntries, versionIn } from '../../../core/merge/merge.ts'
 import { matches } from '../../../core/path.ts'
 import { versionOf } from '../../../store/commit/outcome.ts'
 import { authorName } from '../../../store/entry-store.ts'

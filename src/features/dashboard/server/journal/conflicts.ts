@@ -3,8 +3,8 @@ import type { Entry } from '../../../../core/entry.ts'
 import { matches } from '../../../../core/path.ts'
 import type { Inspector } from '../inspector.ts'
 import type { Conflict } from '../../../../sync/options.ts'
-import { lastWriteIn } from '../../../../core/members/members.ts'
-import { NoteLog, type NoteStore } from './note-log.ts'
+import { lastWriteIn } from '../../../../core/merge/merge.ts'
+import { NoteLog, type NoteStore } from './record-log.ts'
 
 export const MAX_CONFLICTS = 500
 

@@ -1,6 +1,6 @@
 import type { Incident, JournalPage } from '../../journal.ts'
 import type { FleetNode, FleetOverview } from '../../../status/overview.ts'
-import { NoteLog, type NoteStore } from './note-log.ts'
+import { NoteLog, type NoteStore } from './record-log.ts'
 
 export const MAX_INCIDENTS = 5000
 

@@ -1,7 +1,7 @@
 import { type Figures, type Sample, SAMPLE_MS, SAMPLES_KEPT_MS } from '../../journal.ts'
 import { type FleetNode, isBehind, type FleetOverview } from '../../../status/overview.ts'
 import type { Commit } from '../../../../store/store.ts'
-import { NoteLog, type NoteStore, sortable } from './note-log.ts'
+import { NoteLog, type NoteStore, sortable } from './record-log.ts'
 
 /** Limit on the nodes whose metrics are recorded. This node comes first, then the others in name order. */
 const MAX_SAMPLED_NODES = 250

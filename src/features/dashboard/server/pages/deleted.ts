@@ -1,6 +1,6 @@
 import { groupOf } from '../sorted-paths.ts'
 import type { Principal } from '../../../../server/access/access.ts'
-import { msOf, previewOf } from './line.ts'
+import { msOf, previewOf } from './preview.ts'
 import { Matcher } from './matcher.ts'
 import { isOnPage, searchIn, timeIn } from './query.ts'
 import type { PagesSource } from './source.ts'

@@ -2,7 +2,7 @@ import type { Entry } from '../../../../core/entry.ts'
 import { skerryError } from '../../../../core/errors.ts'
 import type { JournalPage } from '../../journal.ts'
 import { joinMembers } from '../../../../core/json.ts'
-import { valuesOf } from '../../../../core/members/members.ts'
+import { valuesOf } from '../../../../core/merge/merge.ts'
 import { EVERYTHING } from '../../../../core/path.ts'
 import { TimeSlice } from '../../../../core/time-slice.ts'
 import { assertMay, type Principal } from '../../../../server/access/access.ts'
@@ -11,7 +11,7 @@ import {
   type LoggedVersion,
   MAX_VALUE_CHARACTERS,
 } from '../journal/conflicts.ts'
-import { sideOf } from './line.ts'
+import { sideOf } from './preview.ts'
 import { Matcher } from './matcher.ts'
 import { isOnPage, searchIn, timeIn } from './query.ts'
 import type { PagesSource } from './source.ts'

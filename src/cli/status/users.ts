@@ -1,0 +1,27 @@
+import { counted, spanOf } from '../../core/fleet/format.ts'
+import type { NodeStatus } from '../../index.ts'
+
+/** The most followers whose lists `skerry status` prints, oldest first; `--json` has all. */
+const MAX_ROWS = 50
+
+/** Says how many people sign in at a node, and how old its list and those of its followers are. */
+export function peopleRows({ people }: NodeStatus, nowMs = Date.now()): string[][] {
+  if (people === undefined) return []
+  const { count, list, followers } = people
+  const ageOf = ({ asOfMs, current }: { asOfMs: number | undefined; current: boolean }): string => {
+    if (asOfMs === undefined) return 'no list yet'
+    return current ? 'list is current' : `list is ${spanOf(nowMs - asOfMs)} old`
+  }
+  const from = list ? ` at ${list.place ?? 'no place'}, ${ageOf(list)}` : ''
+  const oldest = followers.toSorted((a, b) => (a.asOfMs ?? 0) - (b.asOfMs ?? 0)).slice(0, MAX_ROWS)
+  const more = followers.length - oldest.length
+  return [
+    ['people', `${counted(count, 'person', 'people')} here${from}`],
+    ...oldest.map(({ node, place = 'no place', asOfMs, linked, outdated }) => {
+      const current = linked && !outdated && list?.current !== false
+      const lacks = outdated ? ', and lacks a change' : ''
+      return ['people', `${node} at ${place}, ${ageOf({ asOfMs, current })}${lacks}`]
+    }),
+    ...(more > 0 ? [['people', `and ${more} more; see --json`]] : []),
+  ]
+}

@@ -1,0 +1,251 @@
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import type { Verdict } from '../features/status/verdict.ts'
+import { Access, SignIn } from './access.tsx'
+import { QuickSearch } from './data/controls.tsx'
+import { Data } from './data/data.tsx'
+import { FleetContext, fleetViewOf, NO_FLEET, useFleet } from './fleet-view.ts'
+import { CutOff } from './fleet/cut-off.tsx'
+import { Fleet } from './fleet/fleet.tsx'
+import { Marks } from './fleet/marks.tsx'
+import { useKeptFocus } from './focus.ts'
+import { type PolledStatus, useStatusLoader, useVerdict } from './look.ts'
+import { type Route, useRoute } from './route.ts'
+import { type Loaded, useLoaded, usePolled } from './poll.ts'
+import { Rights, RightsContext, rightsOf } from './permissions.ts'
+import { Rules } from './rules.tsx'
+import { keptToken, NODE_URL, Session } from './session.ts'
+import type { Status } from './status.ts'
+import { Sync } from './sync.tsx'
+import { ThisNode } from './node.tsx'
+import { clockTime, shortMoment } from './time.ts'
+import { Users } from './users/users.tsx'
+import { views } from './views.ts'
+
+/** Interval between polls of the status, while the page is visible. */
+const STATUS_INTERVAL_MS = 2000
+
+/**
+ * The number of polls between reloads of the entry list. Used only if the user may not read the node's status, which
+ * would otherwise signal changes.
+ */
+const RELOAD_POLLS = 2
+
+/** The root component. A new token starts a new session, so no data of the old one stays on the screen. */
+export function App() {
+  const [turn, setTurn] = useState(0)
+  return <SessionPage key={turn} changed={() => setTurn(turn + 1)} />
+}
+
+function SessionPage({ changed }: { readonly changed: () => void }) {
+  const [refusals, setRefusals] = useState(0)
+  const session = useMemo(() => new Session(keptToken(), () => setRefusals((n) => n + 1)), [])
+  useEffect(() => {
+    session.keepAlive(changed)
+    return () => session.close()
+  }, [session])
+  const loaded = usePolled(useStatusLoader(session), STATUS_INTERVAL_MS)
+  const place = useRoute()
+  const { rights, refusal } = useRightsOf(session, refusals)
+  useRecovery(loaded.error !== undefined)
+  const status = loaded.value?.status
+  const verdict = useVerdict(status)
+  const fleet = useMemo(
+    () => (verdict ? fleetViewOf(status!, verdict.overview) : NO_FLEET),
+    [verdict],
+  )
+  useTitle(verdict)
+  const main = useKeptFocus()
+  const tabs = tabsOf(status, rights)
+  const tab = tabs.includes(place.tab) ? place.tab : tabs[0]!
+  return (
+    <RightsContext.Provider value={rights}>
+      <FleetContext.Provider value={fleet}>
+        <Marks />
+        <header class="top">
+          <Title name={status?.id} />
+          <Freshness loaded={loaded} />
+          <Access held={session.token !== undefined} refusal={refusal} changed={changed} />
+        </header>
+        {refusal === undefined && <Tabs tabs={tabs} tab={tab} verdict={verdict} />}
+        <Unreached loaded={loaded} name={status?.id} />
+        {loaded.error === undefined && <CutOff />}
+        <main ref={main}>
+          {refusal === undefined ? (
+            <Tab tab={tab} session={session} place={place} look={loaded.value} verdict={verdict} />
+          ) : (
+            <SignIn held={session.token !== undefined} refusal={refusal} changed={changed} />
+          )}
+        </main>
+      </FleetContext.Provider>
+    </RightsContext.Provider>
+  )
+}
+
+/**
+ * Loads the dashboard user's permissions. Also returns the reason if the node denies access.
+ * @param refusals counts the HTTP 401 responses so far. After the first one the permissions are loaded again, since the
+ * user's token may have expired.
+ */
+function useRightsOf(session: Session, refusals: number) {
+  const { value, error } = useLoaded(() => rightsOf(session), [session, refusals > 0])
+  const rights = useMemo(() => new Rights(value), [value])
+  const isNone = !rights.mayAny('read') && !rights.mayAny('monitor')
+  const refusal = error?.status === 401 ? error.message : isNone ? 'none' : undefined
+  return { rights, refusal }
+}
+
+/** Dispatches the browser event `online` when a failing node responds again, so the WebSocket reconnects at once. */
+function useRecovery(failing: boolean): void {
+  const failed = useRef(false)
+  useEffect(() => {
+    if (failed.current && !failing) dispatchEvent(new Event('online'))
+    failed.current = failing
+  }, [failing])
+}
+
+function useTitle(verdict: Verdict | undefined): void {
+  const count = verdict?.items.length ?? 0
+  const name = verdict?.overview.nodes[0]!.id
+  useEffect(() => {
+    document.title = `${count > 0 ? `(${count}) ` : ''}${name === undefined ? '' : `${name} · `}Skerry`
+  }, [count, name])
+}
+
+/** Lists the tabs for the visitor's rights. A visitor without access to the status gets only the data tab. */
+function tabsOf(status: Status | undefined, rights: Rights): string[] {
+  if (status === undefined) return ['data']
+  const own = ['fleet']
+  if (rights.mayAny('read')) own.push('data')
+  own.push('sync')
+  if (rights.may('admin')) own.push('rules')
+  if (rights.may('admin') && status.people?.managed) own.push('users')
+  return [...new Set([...own, ...viewsOf(status).map(({ tab }) => tab)])]
+}
+
+function viewsOf(status: Status) {
+  return views.filter(({ isShown }) => isShown(status))
+}
+
+interface TabsProps {
+  readonly tabs: readonly string[]
+  readonly tab: string
+  readonly verdict: Verdict | undefined
+}
+
+function Tabs({ tabs, tab, verdict }: TabsProps) {
+  const nav = useRef<HTMLElement>(null)
+  // Scroll the current tab into view, since a phone has no room for all tabs.
+  useEffect(() => {
+    nav.current?.querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest' })
+  }, [tab, tabs.length])
+  if (tabs.length === 1) return <div class="tabs" />
+  return (
+    <div class="sections">
+      <nav class="tabs" aria-label="Sections" ref={nav}>
+        {tabs.map((name) => (
+          <a key={name} href={`#${name}`} aria-current={name === tab ? 'page' : undefined}>
+            {name[0]!.toUpperCase() + name.slice(1)}
+            {name === 'fleet' && <Badge verdict={verdict} />}
+          </a>
+        ))}
+      </nav>
+      {tab !== 'data' && tabs.includes('data') && <QuickSearch />}
+    </div>
+  )
+}
+
+/** Shows the number of unresolved problems of all nodes beside a tab's name. */
+function Badge({ verdict }: { verdict: Verdict | undefined }) {
+  const items = verdict?.items ?? []
+  if (items.length === 0) return null
+  const isNow = items.some(({ urgency }) => urgency === 'now')
+  return (
+    <span class={`badge ${isNow ? 'now' : ''}`} title={verdict!.headline}>
+      {items.length}
+      <span class="unseen"> to look into</span>
+    </span>
+  )
+}
+
+function Title({ name }: { name: string | undefined }) {
+  return (
+    <>
+      <h1>
+        <img src={`${NODE_URL}_skerry/dashboard/icon.svg`} alt="" width={28} height={28} /> Skerry
+      </h1>
+      {name !== undefined && (
+        <p>
+          <span class="from">seen from </span>
+          <strong>{name}</strong>
+        </p>
+      )}
+    </>
+  )
+}
+
+function Freshness({ loaded: { error, loadedMs } }: { loaded: Loaded<PolledStatus> }) {
+  const state = useFleet().cutOffFrom.length > 0 ? 'cut off,' : 'live,'
+  if (loadedMs === undefined) return <p class="fresh" />
+  return (
+    <p class="fresh quiet">
+      {error ? 'as of' : state} {clockTime(loadedMs)}
+    </p>
+  )
+}
+
+interface UnreachedProps {
+  readonly loaded: Loaded<PolledStatus>
+  readonly name: string | undefined
+}
+
+function Unreached({ loaded, name = 'The node' }: UnreachedProps) {
+  const { value, error, failingSinceMs } = loaded
+  if (error === undefined || failingSinceMs === undefined) return null
+  const what = error.status === 0 ? 'can’t be reached' : 'does not answer as it should'
+  return (
+    <div class="banner" role="alert">
+      <strong>
+        {name} {what} since {shortMoment(failingSinceMs)}.
+      </strong>{' '}
+      {error.status !== 0 && <span>{error.message} </span>}
+      {value && 'What you see is how it was then. '}It is tried again every{' '}
+      {STATUS_INTERVAL_MS / 1000} s.
+    </div>
+  )
+}
+
+interface TabProps {
+  readonly tab: string
+  readonly session: Session
+  readonly place: Route
+  readonly look: PolledStatus | undefined
+  readonly verdict: Verdict | undefined
+}
+
+function Tab({ tab, session, place, look, verdict }: TabProps) {
+  if (look === undefined) return <p class="quiet">Asking the node…</p>
+  const { status, turn } = look
+  if (tab === 'data' || status === undefined) {
+    // Include the conflict count, since a conflict that this node wins changes no entry.
+    const change = status ? status.seq + status.sync.conflicts : Math.floor(turn / RELOAD_POLLS)
+    const withheld = status?.sync.withheld ?? 0
+    return <Data {...{ session, place, change, withheld }} />
+  }
+  return (
+    <>
+      {tab === 'fleet' && <Fleet session={session} place={place} verdict={verdict!} />}
+      {tab === 'rules' && <Rules session={session} tick={turn} />}
+      {tab === 'users' && <Users session={session} tick={turn} verdict={verdict!} />}
+      {tab === 'sync' && (
+        <>
+          <ThisNode status={status} />
+          <Sync status={status} />
+        </>
+      )}
+      {viewsOf(status).map(
+        ({ tab: own, Content }, at) =>
+          own === tab && <Content key={at} {...{ session, status }} tick={turn} />,
+      )}
+    </>
+  )
+}

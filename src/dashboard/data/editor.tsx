@@ -1,0 +1,206 @@
+import { useMemo, useRef, useState } from 'preact/hooks'
+import { compact, indented } from '../json.ts'
+import { Failure, focus } from '../parts.tsx'
+import { type RequestError, requestErrorOf, type Session } from '../session.ts'
+import { showFault } from './area.tsx'
+import { type Draft, draftOf, keepDraft } from './drafts.ts'
+import { faultOf } from '../../core/json-syntax.ts'
+import type { VersionedEntry } from './watched.ts'
+import type { EntryMembers } from './fields.ts'
+import { compare, includesNames, withCurrentCounts } from './merge.ts'
+import { Overtaken } from './overtaken.tsx'
+import { saveEdit } from './saving.ts'
+import { focusField, ValueTabs } from './tabs.tsx'
+import type { Version } from './versions.ts'
+
+export interface EditorProps {
+  readonly session: Session
+  readonly path: string
+  /** The stored entry, which may change during the edit. */
+  readonly entry: VersionedEntry | null
+  /** The history record of the stored entry, used to show its author. */
+  readonly current: Version | undefined
+  readonly members: EntryMembers
+  readonly done: () => void
+}
+
+/** Edits an entry. After a concurrent change it shows both versions. */
+export function Editor(props: EditorProps) {
+  const { session, path, entry, current, members } = props
+  const { text, type, typed, stocktakes, base, error, busy, save, discard } = useEditing(props)
+  const fault = useMemo(() => faultOf(text), [text])
+  const [leaving, setLeaving] = useState(false)
+  const area = useRef<HTMLTextAreaElement>(null)
+  const form = useRef<HTMLFormElement>(null)
+  const isChanged = text !== textOf(base) || stocktakes.length > 0
+  const data = useMemo(() => entry && compact(entry.data), [entry])
+  const { before, mine, isOvertaken, theirs } = useMemo(
+    () => standingOf({ base, entry, members }, fault === undefined ? text : undefined, stocktakes),
+    [base, entry, members, text, stocktakes.length],
+  )
+  const keep = (json: string): void => {
+    if (form.current!.reportValidity()) save(json, entry)
+  }
+  const submit = (): void => {
+    if (fault !== undefined) showFault(area, fault)
+    else if (!isOvertaken) keep(mine!)
+  }
+  const leave = (): void => (isChanged && !leaving ? setLeaving(true) : discard())
+  return (
+    <form
+      class="editor"
+      ref={form}
+      onSubmit={(event) => {
+        event.preventDefault()
+        submit()
+      }}
+      onKeyDown={(event) => {
+        if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) {
+          event.preventDefault()
+          submit()
+        }
+        if (event.key === 'Escape' && !leaving) leave()
+      }}
+    >
+      <p class="quiet">{isChanged ? 'Your edit, not saved' : 'As it is stored'}</p>
+      <ValueTabs
+        label={`JSON of ${path}`}
+        rows={14}
+        {...{ session, members, text, fault, area }}
+        stored={data === null ? undefined : { data, typed }}
+        changed={type}
+        takesFocus
+      />
+      {error && <Failure error={error} />}
+      {isOvertaken && (
+        <Overtaken
+          key={theirs ?? entry?.version}
+          {...{ before, mine, entry, current, busy, keep }}
+          take={discard}
+        />
+      )}
+      {leaving ? (
+        <Leaving discard={discard} stay={() => (setLeaving(false), focusField(form.current))} />
+      ) : (
+        !isOvertaken && (
+          <div class="actions">
+            <button type="submit" class="primary" disabled={busy}>
+              Save
+            </button>
+            <button type="button" onClick={leave}>
+              {isChanged ? 'Discard…' : 'Close'}
+            </button>
+            <span class="quiet hint">Ctrl+Enter saves</span>
+          </div>
+        )
+      )}
+    </form>
+  )
+}
+
+/**
+ * Compares an edit with what is stored now. Additions to counts that the edit leaves alone are no reason to ask.
+ * @param text undefined while the edit is no JSON
+ */
+function standingOf(
+  {
+    base,
+    entry,
+    members,
+  }: Pick<EditorProps, 'entry' | 'members'> & { base: VersionedEntry | null },
+  text: string | undefined,
+  stocktakes: readonly (readonly string[])[],
+) {
+  if (!base || !entry || base.version === entry.version) {
+    return { before: base?.data, mine: text, isOvertaken: base?.version !== entry?.version }
+  }
+  const { before, mine } = withCurrentCounts(
+    { before: base.data, theirs: entry.data, mine: text ?? base.data },
+    members.counts.map(({ names }) => names),
+    stocktakes,
+  )
+  const { differences } = compare(before, entry.data, before)
+  // A sale leaves this as it is, and with it the choices made so far.
+  const theirs = JSON.stringify(differences.map((each) => [each.name, each.theirs]))
+  return {
+    before,
+    mine: text === undefined ? undefined : mine,
+    isOvertaken: differences.length > 0,
+    theirs,
+  }
+}
+
+export interface LeavingProps {
+  readonly discard: () => void
+  readonly stay: () => void
+}
+
+export function Leaving({ discard, stay }: LeavingProps) {
+  return (
+    <div class="actions" role="group" aria-label="Confirm">
+      Discard what you typed?
+      <button type="button" class="danger" onClick={discard}>
+        Discard
+      </button>
+      <button type="button" ref={focus} onClick={stay}>
+        Go on editing
+      </button>
+    </div>
+  )
+}
+
+function useEditing({ session, path, entry, members, done }: EditorProps) {
+  const [draft, setDraft] = useState<Draft>(
+    () => draftOf(path) ?? { text: textOf(entry), base: entry },
+  )
+  const { text, base } = draft
+  const stocktakesIn = ({ typed = [] }: Draft) =>
+    members.counts.map(({ names }) => names).filter((names) => includesNames(typed, names))
+  const stocktakes = stocktakesIn(draft)
+  const [error, setError] = useState<RequestError>()
+  const [busy, setBusy] = useState(false)
+  // One key press may change both the text and the list of typed numbers.
+  const latest = useRef(draft)
+  const change = (changes: Partial<Draft>): void => {
+    const next = (latest.current = { ...latest.current, ...changes })
+    setDraft(next)
+    keepDraft(
+      path,
+      next.text === textOf(base) && stocktakesIn(next).length === 0 ? undefined : next,
+    )
+  }
+  const type = (text: string): void => change({ text })
+  const typed = (names: readonly string[]): void => {
+    const { typed: known = [] } = latest.current
+    if (!includesNames(known, names)) change({ typed: [...known, names] })
+  }
+  const discard = (): void => {
+    keepDraft(path, undefined)
+    done()
+  }
+  const saveOver = async (json: string, over: VersionedEntry | null): Promise<void> => {
+    if (busy) return
+    setBusy(true)
+    setError(undefined)
+    try {
+      await saveEdit(session, path, { text: json, stocktakes }, over)
+      discard()
+    } catch (thrown) {
+      setError(requestErrorOf(thrown))
+    } finally {
+      setBusy(false)
+    }
+  }
+  const save = (json: string, over: VersionedEntry | null): void => void saveOver(json, over)
+  return { text, base, type, typed, stocktakes, error, busy, save, discard }
+}
+
+/** Caches each entry's indented JSON, since the editor compares its text with that JSON at every key press. */
+const texts = new WeakMap<VersionedEntry, string>()
+
+function textOf(entry: VersionedEntry | null): string {
+  if (entry === null) return '{}'
+  const text = texts.get(entry) ?? indented(entry.data).text
+  texts.set(entry, text)
+  return text
+}

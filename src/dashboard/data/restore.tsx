@@ -1,0 +1,117 @@
+import { useRef, useState } from 'preact/hooks'
+import { visible } from '../json.ts'
+import { Failure, focus } from '../parts.tsx'
+import { useRights } from '../permissions.ts'
+import { encodePath, type RequestError, requestErrorOf, type Session } from '../session.ts'
+
+export interface RestoreProps {
+  readonly path: string
+  /** The name of the button for screen readers. */
+  readonly label: string
+  readonly title?: 'Restore' | 'Undo'
+  readonly restore: () => Promise<void>
+  /** Finds the counts that the restore would set back. If there are any, the user is asked first. */
+  readonly counts?: () => Promise<readonly string[]>
+}
+
+/** A button that brings back an earlier value. It is hidden without the right to write the path. */
+export function Restore({ path, label, title = 'Restore', restore, counts }: RestoreProps) {
+  const [error, setError] = useState<RequestError>()
+  const [busy, setBusy] = useState(false)
+  const [asked, setAsked] = useState<readonly string[]>([])
+  const button = useRef<HTMLButtonElement>(null)
+  if (!useRights().may('write', path)) return null
+  const close = (): void => {
+    setAsked([])
+    button.current?.focus()
+  }
+  const run = (step: () => Promise<void>): void => {
+    if (busy) return
+    setError(undefined)
+    close()
+    setBusy(true)
+    step()
+      .catch((thrown: unknown) => setError(requestErrorOf(thrown)))
+      .finally(() => setBusy(false))
+  }
+  const askOrRestore = async (): Promise<void> => {
+    const found = (await counts?.()) ?? []
+    if (found.length > 0) setAsked(found)
+    else await restore()
+  }
+  return (
+    <>
+      <button
+        type="button"
+        class={title === 'Undo' ? 'restore undo' : 'restore'}
+        aria-label={label}
+        ref={button}
+        // A disabled button would lose the focus.
+        aria-disabled={busy}
+        onClick={() => run(askOrRestore)}
+      >
+        {title}
+      </button>
+      {asked.length > 0 && (
+        <span class="confirm" role="group" aria-label="Confirm">
+          This sets back the {asked.length === 1 ? 'counter' : 'counters'}{' '}
+          {visible(asked.join(', '))}, and drops the additions since.{' '}
+          <button type="button" class="danger" onClick={() => run(restore)}>
+            Set back
+          </button>{' '}
+          <button type="button" ref={focus} onClick={close}>
+            Leave it
+          </button>
+        </span>
+      )}
+      {error && <Failure error={error} />}
+    </>
+  )
+}
+
+/**
+ * Restores a version from the history.
+ * @param current the version that the path must still have; undefined if it must be empty
+ * @throws RequestError
+ */
+export async function restoreVersion(
+  session: Session,
+  path: string,
+  version: string,
+  current?: string,
+): Promise<void> {
+  await revert(session, encodePath(path), { restore: version }, conditionOn(current))
+}
+
+/** Takes back the change that made a version. The node refuses if one of its members has changed again. */
+export async function undoVersion(session: Session, path: string, version: string): Promise<void> {
+  await revert(session, encodePath(path), { undo: version })
+}
+
+/** Asks which counts the restore of a version would set back. */
+export async function countsSetBack(
+  session: Session,
+  path: string,
+  version: string,
+): Promise<string[]> {
+  const answer = await revert(session, `${encodePath(path)}?dryRun=true`, { restore: version })
+  return ((await answer.json()) as { counts?: string[] }).counts ?? []
+}
+
+function revert(
+  session: Session,
+  target: string,
+  body: object,
+  headers: Record<string, string> = {},
+) {
+  return session.request(`_skerry/history/${target}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', ...headers },
+    body: JSON.stringify(body),
+  })
+}
+
+/** Returns the header for a conditional write: the path must have this version, or be empty if it is undefined. */
+export function conditionOn(version: string | undefined): Record<string, string> {
+  return version === undefined ? { 'if-none-match': '*' } : { 'if-match': `"${version}"` }
+}

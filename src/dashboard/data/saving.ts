@@ -1,0 +1,126 @@
+import { compact } from '../json.ts'
+import { encodePath, RequestError, type Session } from '../session.ts'
+import { membersAt } from './fields.ts'
+import {
+  compare,
+  jsonPatchOf,
+  memberAt,
+  mergePatchOf,
+  withCurrentCounts,
+  withMember,
+} from './merge.ts'
+import { conditionOn } from './restore.tsx'
+import { entryAt, type VersionedEntry } from './watched.ts'
+
+export const MERGE_PATCH = 'application/merge-patch+json'
+const JSON_PATCH = 'application/json-patch+json'
+
+/**
+ * Saves an edit of an object as a patch. Writing the whole entry would drop the members that a filter hides, and be a
+ * stocktake of all its counts.
+ * @throws RequestError
+ */
+export async function saveChanges(
+  session: Session,
+  path: string,
+  text: string,
+  over: Pick<VersionedEntry, 'data' | 'version'> | null,
+): Promise<unknown> {
+  if (over === null) return write(session, path, text)
+  const [before, after, { version }] = [compact(over.data), compact(text), over]
+  const merging = mergePatchOf(before, after)
+  const body = merging ?? jsonPatchOf(before, after)
+  if (body === undefined) return write(session, path, text, version)
+  return patch(session, path, { type: merging ? MERGE_PATCH : JSON_PATCH, body, version })
+}
+
+/**
+ * Saves an edit as {@link saveChanges} does, but also if additions to counts arrive meanwhile.
+ * @param edit.stocktakes the counts to set even if they have that value already
+ * @throws RequestError
+ */
+export async function saveEdit(
+  session: Session,
+  path: string,
+  { text, stocktakes }: { text: string; stocktakes: readonly (readonly string[])[] },
+  over: VersionedEntry | null,
+): Promise<unknown> {
+  const [stored, after] = [compact(over?.data ?? 'null'), compact(text)]
+  const isInBoth = (names: readonly string[]) => memberAt(after, names) && memberAt(stored, names)
+  const before = without(stored, stocktakes.filter(isInBoth))
+  try {
+    return await saveChanges(session, path, text, over && { ...over, data: before })
+  } catch (error) {
+    if (!isOvertaken(error)) throw error
+  }
+  const counts = await countsChanged(session, path, stored)
+  // The next sale would end any version again. So test just the members that the edit changes, and no count.
+  const set = counts?.filter(
+    (names) => isInBoth(names) && memberAt(stored, names) !== memberAt(after, names),
+  )
+  const body = set && jsonPatchOf(without(before, set), after, true)
+  if (body === undefined) throw overtaken()
+  const asked = { method: 'PATCH', headers: { 'content-type': JSON_PATCH }, body }
+  return session.request(encodePath(path), asked).catch((error: unknown) => {
+    throw isOvertaken(error) ? overtaken() : error
+  })
+}
+
+/** Takes members out of the base of a patch, so that the patch sets them. */
+function without(data: string, members: readonly (readonly string[])[]): string {
+  return members.reduce((rest, names) => withMember(rest, names, undefined), data)
+}
+
+/** Lists the counts of an entry if only they have changed since it held `data`; else returns undefined. */
+async function countsChanged(session: Session, path: string, data: string) {
+  const entry = await entryAt(session, path)
+  if (entry === null) return undefined
+  const counts = (await membersAt(session, path)).counts.map(({ names }) => names)
+  const { before } = withCurrentCounts({ before: data, theirs: entry.data, mine: data }, counts)
+  return compare(before, entry.data, before).differences.length === 0 ? counts : undefined
+}
+
+function isOvertaken(error: unknown): boolean {
+  return error instanceof RequestError && /PRECONDITION_FAILED|PATCH_TEST_FAILED/.test(error.code)
+}
+
+function overtaken(): RequestError {
+  return new RequestError(
+    'NOT_SAVED',
+    0,
+    'Somebody has just changed this entry. Look at their change, then save again.',
+  )
+}
+
+/**
+ * Patches an entry if it still has that version.
+ * @throws RequestError
+ */
+export function patch(
+  session: Session,
+  path: string,
+  { type, body, version }: Record<'type' | 'body' | 'version', string>,
+): Promise<Response> {
+  const headers = { 'content-type': type, ...conditionOn(version) }
+  return session.request(encodePath(path), { method: 'PATCH', headers, body })
+}
+
+/**
+ * Writes compact JSON to a path. For a glob such as `users/*`, the node creates a new path.
+ * @param version the version that the path must still have; undefined if it must be empty
+ * @returns the last segment of the entry's path
+ * @throws RequestError
+ */
+export async function write(
+  session: Session,
+  path: string,
+  text: string,
+  version?: string,
+): Promise<string> {
+  const response = await session.request(encodePath(path), {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', ...conditionOn(version) },
+    body: compact(text),
+  })
+  return ((await response.json()) as { index: string }).index
+}

@@ -1,0 +1,48 @@
+import type { Entry } from '../../../../core/entry.ts'
+import {
+  counterKeys,
+  dotted,
+  doubtfulCounts,
+  MemberTree,
+  namesOf,
+  versionIn,
+} from '../../../../core/merge/merge.ts'
+import { assertPattern, isGlob } from '../../../../core/path.ts'
+import { assertMay, type Principal } from '../../../../server/access/access.ts'
+import type { Count } from '../../count.ts'
+import type { Inspector } from '../inspector.ts'
+import type { PagesSource } from './source.ts'
+
+/**
+ * Describes the members at a path for a form: which are counts, and for a writer the schema that they must fit.
+ * A glob such as `users/*` stands for an entry that is yet to be pushed.
+ */
+export async function membersPage(
+  { state, inspector }: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+) {
+  const path = query.get('path') ?? ''
+  assertPattern(path)
+  const mayWrite = principal.may('write', path)
+  if (!mayWrite) assertMay(principal, 'read', path)
+  const entry = !isGlob(path) && principal.may('read', path) ? await state.get(path) : undefined
+  return {
+    counts: entry ? countsIn(entry, inspector) : [],
+    schema: mayWrite ? inspector.schemaOf(path) : undefined,
+  }
+}
+
+/** Lists the counts of an entry. Under a read filter it lists none, since the filter may hide them. */
+export function countsIn(entry: Entry, inspector: Inspector): Count[] {
+  if (entry.members === undefined || entry.data === null) return []
+  if (inspector.isFiltered(entry.path)) return []
+  const keys = counterKeys(versionIn(entry))
+  if (keys.length === 0) return []
+  const [values, doubtful] = [new MemberTree(entry.data), new Set(doubtfulCounts(entry))]
+  return keys.map((key) => ({
+    names: namesOf(key),
+    isBelowZero: Number(values.get(key)) < 0,
+    isInDoubt: doubtful.has(dotted(key)),
+  }))
+}

@@ -1,0 +1,90 @@
+import type { Finding } from '../../core/fleet/findings.ts'
+import { listed, spanOf } from '../../core/fleet/format.ts'
+import type { FollowerList } from './handout.ts'
+import type { PeopleStatus } from './status.ts'
+
+/** Reports lists of people that lack a change or can't arrive, and people who are locked out. */
+export function diagnosePeople(node: string, status: PeopleStatus, nowMs: number): Finding[] {
+  const { list, followers, locked, fileDiffers, missingRevision } = status
+  // A linked follower is getting its list, or reports by itself why not.
+  const stale = followers.filter(({ outdated, linked }) => outdated && !linked)
+  return [
+    list && ownList(node, list, nowMs),
+    ...stale.map((follower) => staleList(follower, nowMs)),
+    ...followers.filter(({ lacksRights }) => lacksRights).map(oldRelease),
+    ...followers.filter(({ lacksPeople }) => lacksPeople).map(withoutIds),
+    locked.length > 0 && lockedOut(node, locked),
+    missingRevision === undefined
+      ? fileDiffers && otherFile(node)
+      : outdatedFile(node, missingRevision),
+  ].filter((finding) => typeof finding === 'object')
+}
+
+function ownList(
+  node: string,
+  { asOfMs, fault }: NonNullable<PeopleStatus['list']>,
+  nowMs: number,
+): Finding | undefined {
+  if (asOfMs !== undefined && fault === undefined) return undefined
+  const had = asOfMs === undefined ? 'none' : `one that is ${spanOf(nowMs - asOfMs, 1)} old`
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: fault ? `gets no people: ${fault}.` : 'has yet to get its people from its leader.',
+    advice: `It needs a link with its leader for a list of people, and has ${had}.`,
+  }
+}
+
+function staleList({ node, asOfMs }: FollowerList, nowMs: number): Finding {
+  const age = asOfMs === undefined ? '' : `: its list is ${spanOf(nowMs - asOfMs, 1)} old`
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: `lacks a change of its people${age}.`,
+    advice:
+      'Who was removed still gets in there, and who was added does not, until it links again. If that matters, tell the shop.',
+  }
+}
+
+function oldRelease({ node }: FollowerList): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: "gets no right with 'where' or 'fields', since it runs release 0.3.0.",
+    advice:
+      'Its people, and those of the nodes below it, have only their other rights. Upgrade it.',
+  }
+}
+
+function withoutIds({ node }: FollowerList): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: "gets no user who was renamed or has a former user's name, since it runs release 0.3.0.",
+    advice: "They can't sign in there, or at the nodes below it. Upgrade it.",
+  }
+}
+
+function lockedOut(node: string, names: readonly string[]): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'later', node },
+    says: `has locked out ${listed(names)} after too many wrong passwords.`,
+    advice:
+      'Somebody may be guessing: the log has the addresses. Unlock the user at the office, or give them a new password.',
+  }
+}
+
+function otherFile(node: string): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: 'has another token file on this server than on the one that has the links.',
+    advice: 'Give all servers the same file, or who gets in depends on the server.',
+  }
+}
+
+function outdatedFile(node: string, revision: number): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: 'has a token file that is older than its last change, so it admits no users and sends none to shops.',
+    // Not a `command`, since those are completed with the node's address.
+    advice:
+      'Put the newest file back; servers of one store must share its directory. If that file is lost, repeat the ' +
+      `removals and password changes that this one lacks, and run: skerry person accept ${revision} --token-file FILE`,
+  }
+}

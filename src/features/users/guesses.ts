@@ -1,0 +1,119 @@
+import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { RECORD } from '../../store/records.ts'
+import type { Store } from '../../store/store.ts'
+import { notedBelow, noteOf } from './records.ts'
+
+/** The wrong passwords in a row after which a name must wait: a second at first, and twice as long each time. */
+const FREE_FAILURES = 5
+const FIRST_DELAY_MS = 1000
+const MAX_DELAY_MS = 3_600_000
+
+/** The wrong passwords in a row that lock a name until an unlock or a new password. NIST SP 800-63B allows no more. */
+export const MAX_FAILURES = 100
+
+/** An address may fail this often at once, and then once in each interval. All tills behind a proxy are one address. */
+const ADDRESS_BURST = 30
+const ADDRESS_INTERVAL_MS = 2000
+
+/** The most addresses, and the most unknown names, that are remembered. */
+const MAX_REMEMBERED = 10_000
+
+/** One try to sign in. */
+export interface Guess {
+  readonly address: string
+  readonly name: string
+  /** The {@link guessTarget} of that name; undefined if there is no such person. */
+  readonly password: string | undefined
+}
+
+/** What wrong passwords are counted against. It changes with a new password, and with an unlock. */
+export function guessTarget(person?: {
+  password: string
+  unlocks?: number | undefined
+}): string | undefined {
+  return person && `${person.password}${person.unlocks ?? ''}`
+}
+
+interface Failures {
+  readonly count: number
+  readonly lastMs: number
+  /** The digest of the hash that was guessed at, so that a new password starts afresh. */
+  readonly of: string
+}
+
+/** Slows the guessing of passwords, by address and by name. Unknown names are slowed like those of people. */
+export class Guesses {
+  readonly #store: Store
+  readonly #env: Env
+  /** The failures of people, by name. They are never evicted, or a flood of other names would reset a count. */
+  #people = new Map<string, Failures>()
+  /** The failures of unknown names, by digest. They are not saved: a name may be a password in the wrong field. */
+  readonly #unknown = new Map<string, Failures>()
+  /** For each address, the monotonic time at which its failures are forgiven. */
+  readonly #forgivenMs = new Map<string, number>()
+
+  constructor(store: Store, env: Env) {
+    this.#store = store
+    this.#env = env
+  }
+
+  async load(): Promise<void> {
+    this.#people = await notedBelow<Failures>(this.#store, RECORD.signInFailures)
+  }
+
+  /** The names that are locked. @param passwordOf returns a person's present {@link guessTarget} */
+  locked(passwordOf: (name: string) => string | undefined): string[] {
+    return [...this.#people]
+      .filter(([, { count }]) => count >= MAX_FAILURES)
+      .filter(([name, { of }]) => of === this.#env.hash(passwordOf(name) ?? ''))
+      .map(([name]) => name)
+  }
+
+  /** The time until this try is allowed: 0 if it is, and Infinity for a locked name. */
+  waitMs(guess: Guess): number {
+    const { count = 0, lastMs = 0 } = this.#failuresOf(guess) ?? {}
+    if (count >= MAX_FAILURES) return Infinity
+    const doublings = count - FREE_FAILURES
+    const delayMs = doublings < 0 ? 0 : Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** doublings)
+    const passedMs = this.#nowMs() - lastMs
+    // A clock that was set back must not lock anybody out until it has caught up.
+    const byName = passedMs < 0 ? 0 : delayMs - passedMs
+    const owedMs = (this.#forgivenMs.get(guess.address) ?? 0) - this.#env.monotonicMs()
+    return Math.max(0, byName, owedMs - (ADDRESS_BURST - 1) * ADDRESS_INTERVAL_MS)
+  }
+
+  /** Counts a wrong password at once. Resolves when that is saved. */
+  async failed(guess: Guess): Promise<void> {
+    const { address, name, password } = guess
+    const fromMs = Math.max(this.#forgivenMs.get(address) ?? 0, this.#env.monotonicMs())
+    remember(this.#forgivenMs, address, fromMs + ADDRESS_INTERVAL_MS)
+    const count = (this.#failuresOf(guess)?.count ?? 0) + 1
+    const failures = { count, lastMs: this.#nowMs(), of: this.#env.hash(password ?? '') }
+    if (password === undefined) return remember(this.#unknown, this.#env.hash(name), failures)
+    this.#people.set(name, failures)
+    await this.#store.saveNotes([noteOf(RECORD.signInFailures + name, failures)], 'any server')
+  }
+
+  async succeeded({ name }: Guess): Promise<void> {
+    if (this.#people.delete(name))
+      await this.#store.saveNotes([{ name: RECORD.signInFailures + name }], 'any server')
+  }
+
+  #failuresOf({ name, password }: Guess): Failures | undefined {
+    if (password === undefined) return this.#unknown.get(this.#env.hash(name))
+    const failures = this.#people.get(name)
+    return failures?.of === this.#env.hash(password) ? failures : undefined
+  }
+
+  #nowMs(): number {
+    return Number(this.#env.now() / NS_PER_MS)
+  }
+}
+
+/** Sets a value, and evicts the one that was set longest ago if the map is full. */
+function remember<T>(map: Map<string, T>, key: string, value: T): void {
+  map.delete(key)
+  map.set(key, value)
+  const [oldest] = map.keys()
+  if (map.size > MAX_REMEMBERED) map.delete(oldest!)
+}

@@ -1,0 +1,216 @@
+import { NS_PER_MS } from '../../core/env.ts'
+import { serial } from '../../core/serial.ts'
+import { TimeSlice } from '../../core/time-slice.ts'
+import { RECORD } from '../../store/records.ts'
+import type { SyncContext } from '../../sync/link/context.ts'
+import type { SyncExtension } from '../../sync/link/extension.ts'
+import type { Link } from '../../sync/link/link.ts'
+import { type FeatureMessage, type PeopleOffer, supports } from '../../sync/protocol/messages.ts'
+import { notedBelow, noteOf } from './records.ts'
+import type { Parts, Recipient } from './places.ts'
+
+/** A part goes in one frame, also at three bytes a character. That is room for about 25,000 people. */
+const MAX_PART_CHARACTERS = 5_000_000
+
+const MAX_FAULT_CHARACTERS = 300
+const DIGEST_CHARACTERS = 64
+
+export const NO_LIST =
+  'the leader has no people to hand out: it lacks a current token file, or its own list'
+const NO_PLACE = "the token of the link has no 'place', so it gets nobody"
+const TOO_LARGE = 'the list is too long for one place; give its people narrower places'
+
+export interface HandoutHost {
+  /** What this node hands out; undefined if it has no list. Its followers then keep theirs. */
+  parts(): Parts | undefined
+  /** The last time at which that was known to be the office's newest; undefined while it is. */
+  asOfMs(): number | undefined
+  /** Awaited before a follower is answered. */
+  refresh?(): Promise<void>
+  readonly failed: (error: unknown) => void
+}
+
+/** The list of people that a follower has. */
+export interface FollowerList {
+  readonly node: string
+  readonly linked: boolean
+  /** The place in its token; `**` for a link by the cluster secret. */
+  readonly place: string | undefined
+  /** The last time at which its list was known to be the office's newest; undefined if it never was. */
+  readonly asOfMs: number | undefined
+  /** True if its people or their rights have changed since. */
+  readonly outdated: boolean
+  /** Set if it gets its people without their conditional rights, since its release does not know those. */
+  readonly lacksRights?: true
+  /** Set if it does not get the users whose id differs from their name, for the same reason. */
+  readonly lacksPeople?: true
+  /** The reason why it gets or takes no list. */
+  readonly fault: string | undefined
+}
+
+/** What is saved of a follower. */
+interface Follower extends Recipient {
+  digest: string
+  asOfMs: number | undefined
+  fault: string | undefined
+}
+
+/** A link whose follower has reported on its list. */
+interface Asker {
+  readonly wants: boolean
+  /** The digest of the list that the follower has, or that is on its way there. */
+  digest: string
+  /** The last offer, so that none is repeated. */
+  offered?: string
+  fault?: string | undefined
+}
+
+/** A leader's side of the links: hands each follower that asks its part of the people, and knows how old that is. */
+export class Handout implements SyncExtension {
+  readonly #context: SyncContext
+  readonly #host: HandoutHost
+  readonly #askers = new Map<Link, Asker>()
+  readonly #inTurn = serial()
+  #followers: Map<string, Follower> | undefined
+
+  constructor(context: SyncContext, host: HandoutHost) {
+    this.#context = context
+    this.#host = host
+  }
+
+  get followers(): FollowerList[] {
+    return this.#describe(this.#followers)
+  }
+
+  /** The followers as last saved, by whichever server of the store has the links. */
+  async savedFollowers(): Promise<FollowerList[]> {
+    return this.#describe(await notedBelow<Follower>(this.#context.store, RECORD.userListFollower))
+  }
+
+  #describe(followers: ReadonlyMap<string, Follower> = new Map()): FollowerList[] {
+    const { admitted, known } = this.#context
+    const parts = this.#host.parts()
+    return [...followers]
+      .filter(([node]) => known.get(node)?.forgotten !== true)
+      .map(([node, follower]) => {
+        const link = admitted.get(node)
+        const asker = link && this.#askers.get(link)
+        if (asker?.wants) this.#touch(follower, 0)
+        const { place, digest, asOfMs, fault } = follower
+        const outdated = parts !== undefined && digest !== parts.digestOf(follower)
+        return {
+          node,
+          linked: link !== undefined,
+          place,
+          asOfMs,
+          outdated,
+          ...(parts?.omitsRights(follower) && { lacksRights: true }),
+          ...(parts?.omitsPeople(follower) && { lacksPeople: true }),
+          fault: fault ?? asker?.fault,
+        }
+      })
+  }
+
+  load(): Promise<Map<string, Follower>> {
+    return this.#inTurn(
+      async () =>
+        (this.#followers ??= await notedBelow(this.#context.store, RECORD.userListFollower)),
+    )
+  }
+
+  async receive(link: Link, message: FeatureMessage): Promise<void> {
+    if (message.kind !== 'people-held') return
+    const { nodeId } = link.peer!
+    const [followers] = await Promise.all([this.load(), this.#host.refresh?.()])
+    if (this.#context.admitted.get(nodeId) !== link) return
+    const digest = message.digest.slice(0, DIGEST_CHARACTERS)
+    const fault = message.fault?.slice(0, MAX_FAULT_CHARACTERS)
+    // The place comes from the token or the secret of the link. Nothing that the follower says can change it.
+    const follower = { ...recipientOf(link), digest, asOfMs: followers.get(nodeId)?.asOfMs, fault }
+    followers.set(nodeId, follower)
+    if (!this.#askers.has(link)) this.#askers.set(link, { wants: message.wants, digest })
+    this.#offer(link)
+    await this.#save([link])
+  }
+
+  ended(link: Link): void {
+    if (!this.#askers.has(link)) return
+    void this.#save([link])
+    this.#askers.delete(link)
+  }
+
+  /** Tells the followers that the list or its age has changed. */
+  async changed(): Promise<void> {
+    const slice = new TimeSlice(this.#context.env)
+    for (const link of [...this.#askers.keys()]) {
+      if (slice.isOver) await slice.next()
+      this.#offer(link)
+    }
+  }
+
+  /** Saves the ages, so that they are about right after a crash. Drops the linked nodes that ask no longer. */
+  async save(): Promise<void> {
+    const { admitted, store } = this.#context
+    const followers = await this.load()
+    const quit = [...admitted].flatMap(([node, link]) =>
+      link.open && !this.#askers.has(link) && followers.delete(node)
+        ? { name: RECORD.userListFollower + node }
+        : [],
+    )
+    if (quit.length > 0) await store.saveNotes(quit)
+    await this.#save([...this.#askers.keys()])
+  }
+
+  #offer(link: Link): void {
+    const asker = this.#askers.get(link)
+    if (!asker?.wants) return
+    const asOfMs = this.#host.asOfMs()
+    const offered = `${this.#host.parts()?.digestOf(recipientOf(link))} ${asOfMs}`
+    if (offered === asker.offered) return
+    const part = this.#partFor(link, asker)
+    const ageMs = asOfMs === undefined ? undefined : Math.max(0, this.#nowMs() - asOfMs)
+    link.wire.send({ kind: 'people', ...part, ageMs })
+    if (part.list !== undefined) asker.digest = part.digest
+    asker.offered = offered
+    asker.fault = part.fault
+  }
+
+  #partFor(link: Link, asker: Asker): Omit<PeopleOffer, 'kind' | 'ageMs'> {
+    const parts = this.#host.parts()
+    if (parts === undefined) return { digest: '', list: undefined, fault: NO_LIST }
+    const recipient = recipientOf(link)
+    const digest = parts.digestOf(recipient)
+    const list = digest === asker.digest ? undefined : parts.textOf(recipient)
+    if (list !== undefined && list.length > MAX_PART_CHARACTERS)
+      return { digest, list: undefined, fault: TOO_LARGE }
+    return { digest, list, fault: link.place === undefined ? NO_PLACE : undefined }
+  }
+
+  /** Dates the list of a linked follower, if it is the one that this node hands out. */
+  #touch(follower: Follower, silentMs: number): void {
+    if (follower.digest !== this.#host.parts()?.digestOf(follower)) return
+    follower.asOfMs = this.#host.asOfMs() ?? this.#nowMs() - Math.round(silentMs)
+  }
+
+  async #save(links: readonly Link[]): Promise<void> {
+    const notes = links.map((link) => {
+      const { nodeId } = link.peer!
+      const follower = this.#followers!.get(nodeId)!
+      if (this.#askers.get(link)!.wants) this.#touch(follower, link.wire.silentMs)
+      return noteOf(RECORD.userListFollower + nodeId, follower)
+    })
+    if (notes.length > 0) await this.#context.store.saveNotes(notes).catch(this.#host.failed)
+  }
+
+  #nowMs(): number {
+    return Number(this.#context.env.now() / NS_PER_MS)
+  }
+}
+
+function recipientOf({ place, peer }: Link): Recipient {
+  return {
+    place,
+    lacksConditions: !supports(peer!, 'conditions'),
+    lacksIds: !supports(peer!, 'user-ids'),
+  }
+}

@@ -1,0 +1,101 @@
+import { NS_PER_MS } from '../../core/env.ts'
+import { messageOf, skerryError } from '../../core/errors.ts'
+import type { SyncExtension } from '../../sync/link/extension.ts'
+import type { Link } from '../../sync/link/link.ts'
+import { type FeatureMessage, type PeopleOffer, supports } from '../../sync/protocol/messages.ts'
+import type { Sync } from '../../sync/sync.ts'
+import type { HeldList } from './stored-list.ts'
+
+export interface ReceiverHost {
+  readonly held: HeldList
+  /** True if nobody else can read or forge what travels to this address of the leader. */
+  isPrivate(url: string): boolean
+  /** Called when the list or its age has changed. */
+  changed(): void
+  readonly failed: (error: unknown) => void
+}
+
+const OLD_LEADER = 'the leader runs a release that hands out no people; upgrade it'
+const PLAIN_LINK = 'the link to the leader is not encrypted; use https:// or a cluster secret'
+
+/** A follower's side of the links: asks its leader, and nobody else, for its people. */
+export class Receiver implements SyncExtension {
+  /** The reason why the last link brought no list, or an empty one. */
+  fault: string | undefined
+  readonly #sync: Sync
+  readonly #host: ReceiverHost
+  /** The link on which this node has asked. */
+  #link: Link | undefined
+  #isCurrent = false
+
+  constructor(sync: Sync, host: ReceiverHost) {
+    this.#sync = sync
+    this.#host = host
+  }
+
+  /** True while a change at the office would arrive at once: all links up to it are open. */
+  get isCurrent(): boolean {
+    return this.#isCurrent
+  }
+
+  async opened(link: Link): Promise<void> {
+    if (!link.leads) return
+    if (!supports(link.peer!, 'people')) return void (this.fault = OLD_LEADER)
+    // The follower decides this: behind a proxy, the leader can't see whether the link has TLS.
+    const wants = this.#host.isPrivate(this.#sync.leadership.leader!.dialer.url)
+    this.fault = wants ? undefined : PLAIN_LINK
+    this.#link = wants ? link : undefined
+    // Another server of this store may have had the link before. What can't be read is replaced by the answer.
+    await this.#host.held.load().catch(this.#host.failed)
+    this.#report(link, this.fault)
+  }
+
+  async receive(link: Link, message: FeatureMessage): Promise<void> {
+    if (message.kind !== 'people') return
+    if (link !== this.#link) throw skerryError('LINK_PROTOCOL', 'it was not asked for people')
+    this.#isCurrent = false
+    const failure = await this.#take(message).catch((error: unknown) => {
+      this.#host.failed(error)
+      return `the list was not taken: ${messageOf(error)}`
+    })
+    this.fault = failure ?? message.fault
+    this.#isCurrent = link === this.#link && this.#holds(message) && message.ageMs === undefined
+    if (message.list !== undefined) this.#report(link, failure)
+    this.#host.changed()
+  }
+
+  ended(link: Link): void {
+    if (link !== this.#link) return
+    void this.save()
+    this.#link = undefined
+    this.#isCurrent = false
+    this.#host.changed()
+  }
+
+  /** Saves the age of the list, so that it is about right after a crash. */
+  async save(): Promise<void> {
+    if (!this.#isCurrent) return
+    const heardMs = this.#nowMs() - Math.round(this.#link!.wire.silentMs)
+    await this.#host.held.confirm(heardMs).catch(this.#host.failed)
+  }
+
+  async #take(offer: PeopleOffer): Promise<undefined> {
+    const { held } = this.#host
+    const asOfMs = this.#nowMs() - (offer.ageMs ?? 0)
+    if (offer.list !== undefined) await held.replace(offer.list, asOfMs)
+    else if (this.#holds(offer)) await held.confirm(asOfMs)
+  }
+
+  #holds({ digest }: PeopleOffer): boolean {
+    return digest !== '' && digest === this.#host.held.digest
+  }
+
+  #report(link: Link, fault: string | undefined): void {
+    const { digest } = this.#host.held
+    link.wire.send({ kind: 'people-held', digest, wants: link === this.#link, fault })
+  }
+
+  #nowMs(): number {
+    return Number(this.#sync.context.env.now() / NS_PER_MS)
+  }
+}

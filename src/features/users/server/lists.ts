@@ -1,0 +1,160 @@
+import { NS_PER_MS } from '../../../core/env.ts'
+import { PeriodicTask } from '../../../core/periodic-task.ts'
+import { httpUrl } from '../../../core/address.ts'
+import { isLoopback } from '../../../server/access/host.ts'
+import type { NodeContext } from '../../../server/feature.ts'
+import type { Links } from '../../../server/links/links.ts'
+import { withoutBrackets } from '../../../server/options/addresses.ts'
+import type { Authentication } from '../../../server/tokens/authentication.ts'
+import { idOf, type TokenFile } from '../../../server/tokens/schema.ts'
+import { RECORD } from '../../../store/records.ts'
+import { type FollowerList, Handout } from '../handout.ts'
+import { HeldList } from '../stored-list.ts'
+import { noted, noteOf } from '../records.ts'
+import type { PeopleStatus } from '../status.ts'
+import { Receiver } from '../receiver.ts'
+import { People } from './user-directory.ts'
+import { Removals } from './removals.ts'
+import { Revision } from './revision.ts'
+
+/** The interval at which the ages of lists are saved. After a crash, they look older by this much at most. */
+const SAVE_INTERVAL_MS = 600_000
+
+/** The interval at which the servers of a shared store read the notes of the one that has the links. */
+const POLL_INTERVAL_MS = 1000
+
+/** Keeps the people of a node in step with its leader, its followers, and the other servers of its store. */
+export class Lists {
+  readonly authentication: Authentication
+  readonly people: People
+  readonly revision: Revision
+  fileDiffers = false
+  readonly #context: NodeContext
+  readonly #held: HeldList | undefined
+  readonly #removals: Removals
+  readonly #saving: PeriodicTask
+  readonly #polling: PeriodicTask
+  #links: Links | undefined
+  #handout: Handout | undefined
+  #receiver: Receiver | undefined
+  #fileDigest = ''
+
+  constructor(context: NodeContext) {
+    const { store, env, options, accessControl } = context
+    this.#context = context
+    this.authentication = accessControl.tokens as Authentication
+    this.revision = new Revision(store, this.authentication, () => {
+      this.authentication.endWithdrawn()
+      this.#tellFollowers()
+    })
+    this.people = new People(this.authentication, env.hash, options.peopleFromLeader, this.revision)
+    if (options.peopleFromLeader)
+      this.#held = new HeldList(store, env.hash, (text) => this.people.apply(text))
+    this.#removals = new Removals(store, env, options.logger)
+    this.#saving = new PeriodicTask(env, SAVE_INTERVAL_MS, () => this.#save().catch(this.failed))
+    // A store that is out of reach is reported by the status, and the next poll tries again.
+    this.#polling = new PeriodicTask(env, POLL_INTERVAL_MS, async () => {
+      if (store.available !== false) await this.#poll().catch(this.failed)
+    })
+    this.fileChanged()
+  }
+
+  readonly failed = (err: unknown): void =>
+    this.#context.options.logger?.warn({ err }, 'what is kept of people was not read or saved')
+
+  async load(): Promise<void> {
+    await Promise.all([this.#held?.load(), this.revision.sync()])
+  }
+
+  attach(links: Links): void {
+    const { failed, people } = this
+    const held = this.#held
+    this.#links = links
+    const asOfMs = () => (this.#receiver?.isCurrent ? undefined : held?.asOfMs)
+    // A server that has just taken over the links may not know yet that its file is outdated.
+    const refresh = () => this.revision.sync().catch(failed)
+    const source = { parts: () => people.parts, asOfMs, refresh, failed }
+    links.extend((sync) => (this.#handout = new Handout(sync.context, source)))
+    if (held === undefined) return
+    const isSealed = this.#context.accessControl.secrets !== undefined
+    const isPrivate = (url: string) => isSealed || isTlsOrLoopback(url)
+    const host = { held, isPrivate, failed, changed: () => this.#tellFollowers() }
+    links.extend((sync) => (this.#receiver = new Receiver(sync, host)))
+  }
+
+  async start(): Promise<void> {
+    if (this.#context.store.lead !== undefined) void this.#polling.wake()
+    await Promise.all([this.#saving.wake(), this.checkRemovals()])
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#saving.stop(), this.#polling.stop(), this.#removals.stop()])
+  }
+
+  /** Warns if the token file admits a user who was removed from it. */
+  async checkRemovals(): Promise<void> {
+    const file = this.authentication.file?.file
+    if (file === undefined || this.revision.isOutdated) return
+    const { people = [], tokens = [], roles } = file
+    const checked = this.#removals.check(people.map(idOf)).catch(this.failed)
+    // Without roles there are no users, and a shop's authors are its leader's users.
+    const hasOwnUsers = roles !== undefined && !this.#context.options.peopleFromLeader
+    // A start does not wait for the scan, but later checks do.
+    if (hasOwnUsers) this.#removals.addAuthors(tokens.map(({ name }) => name)).catch(this.failed)
+    await checked
+  }
+
+  fileChanged(): void {
+    const { env, options } = this.#context
+    const file: TokenFile = this.authentication.file?.file ?? {}
+    const { people = [], tokens = [] } = file
+    const travels = [...people, ...tokens].some(({ at }) => at !== undefined)
+    this.#fileDigest = travels || people.length > 0 ? env.hash(JSON.stringify(file)) : ''
+    if (travels && options.peopleFromLeader) {
+      const why = "this node passes on the people of its leader, so records with 'at' count nowhere"
+      options.logger?.warn({ file: options.tokenFile }, why)
+    }
+    if (file.revision !== undefined) this.revision.sync().catch(this.failed)
+    this.#tellFollowers()
+  }
+
+  /** The lists of the followers, also at a server of a shared store that does not have the links. */
+  async followers(): Promise<FollowerList[]> {
+    return this.#links!.running ? this.#handout!.followers : this.#handout!.savedFollowers()
+  }
+
+  status(): Pick<PeopleStatus, 'list' | 'followers'> {
+    const { followers } = this.#handout!
+    if (this.#receiver === undefined) return { followers }
+    const { isCurrent: current, fault } = this.#receiver
+    const asOfMs = current ? Number(this.#context.env.now() / NS_PER_MS) : this.#held!.asOfMs
+    return { followers, list: { place: this.people.place, asOfMs, current, fault } }
+  }
+
+  #tellFollowers(): void {
+    this.#handout?.changed().then(() => this.#links!.reportChanged(), this.failed)
+  }
+
+  async #save(): Promise<void> {
+    if (this.#links!.running) await Promise.all([this.#handout!.save(), this.#receiver?.save()])
+    await this.revision.sync()
+  }
+
+  /** Shared stores don't announce notes, so each server reads them. */
+  async #poll(): Promise<void> {
+    const { store } = this.#context
+    const differs =
+      ((await noted<string>(store, RECORD.tokenFileDigest)) ?? '') !== this.#fileDigest
+    const { running } = this.#links!
+    this.fileDiffers = differs && !running
+    if (!running) return this.load()
+    await this.revision.sync()
+    await this.#handout!.load()
+    if (differs) await store.saveNotes([noteOf(RECORD.tokenFileDigest, this.#fileDigest)])
+  }
+}
+
+export function isTlsOrLoopback(address: string): boolean {
+  const { protocol, hostname } = new URL(httpUrl(address)!)
+  return protocol === 'https:' || isLoopback(withoutBrackets(hostname))
+}

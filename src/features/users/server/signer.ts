@@ -1,0 +1,172 @@
+import { createHmac, randomBytes } from 'node:crypto'
+import { decodeJwt, decodeProtectedHeader, errors, jwtVerify, SignJWT } from 'jose'
+import { NS_PER_MS } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { type SessionClaims, sessionTimes } from '../../../core/session.ts'
+import type { Principal } from '../../../server/access/access.ts'
+import type { NodeContext } from '../../../server/feature.ts'
+import { Holder } from '../../../server/tokens/permissions.ts'
+import type { Person } from '../../../server/tokens/tokens.ts'
+import { VerifiedTokens } from '../../../server/tokens/verified.ts'
+import { RECORD } from '../../../store/records.ts'
+import { noted, notedBelow, noteOf } from '../records.ts'
+import type { People } from './user-directory.ts'
+import type { IssuedToken } from './route.ts'
+
+/** Tokens of identity providers are never signed with a shared key, so the algorithm tells the two kinds apart. */
+const ALGORITHM = 'HS256'
+
+const DEFAULT_MAX_MS = 7 * 86_400_000
+
+/** How far in the future a token may be dated. It allows for servers of one store whose clocks differ. */
+const CLOCK_SKEW_MS = 3_600_000
+
+/**
+ * Makes and checks the tokens of people. The key of a token joins a random key of this node with the hash of the
+ * person's password. So it is worthless at other nodes, and ends with that password. It holds no rights: those come
+ * from the present list.
+ */
+export class Signer {
+  readonly #context: NodeContext
+  readonly #people: People
+  readonly #failed: (error: unknown) => void
+  readonly #verified: VerifiedTokens
+  /** The node's keys by id. There are several if servers of one store made their first at the same time. */
+  readonly #keys = new Map<string, string>()
+  #loading: Promise<void> | undefined
+
+  constructor(context: NodeContext, people: People, failed: (error: unknown) => void) {
+    this.#context = context
+    this.#people = people
+    this.#failed = failed
+    this.#verified = new VerifiedTokens(
+      context.env,
+      async (token, nowMs) => (await this.#verify(token, nowMs)).principal,
+    )
+  }
+
+  load(): Promise<void> {
+    const { store } = this.#context
+    const read = async (): Promise<void> => {
+      await store.catchUp?.()
+      for (const [id, key] of await notedBelow<string>(store, RECORD.signingKey))
+        this.#keys.set(id, key)
+    }
+    return (this.#loading ??= read().finally(() => (this.#loading = undefined)))
+  }
+
+  /** @param signedInMs when the password was checked; default now */
+  async sign(
+    { id, name, password }: Person,
+    nowMs = this.#nowMs(),
+    signedInMs = nowMs,
+  ): Promise<IssuedToken> {
+    const { options, store } = this.#context
+    if (this.#keys.size === 0)
+      this.#keys.set(randomBytes(6).toString('hex'), randomBytes(32).toString('hex'))
+    const [kid = ''] = this.#keys.keys()
+    // People must get in on a full disk too. They then sign in again after a restart.
+    await this.#save(kid).catch(this.#failed)
+    const expiresMs = Math.min(nowMs + options.sessionMs, this.#endOf(signedInMs))
+    const times = { auth_time: signedInMs / 1000, iat: nowMs / 1000, exp: expiresMs / 1000 }
+    const token = await new SignJWT({ sub: id, aud: store.nodeId, ...times })
+      .setProtectedHeader({ alg: ALGORITHM, kid })
+      .sign(this.#keyOf(kid, password))
+    return { token, expires: new Date(expiresMs).toISOString(), name }
+  }
+
+  /**
+   * Gives a new token of the same sign-in. The old one stays valid, since other tabs may still use it.
+   * @throws SKERRY_UNAUTHENTICATED, or SKERRY_REQUEST_INVALID for a token of another kind
+   */
+  async refresh(token: string | undefined): Promise<IssuedToken> {
+    if (token === undefined) throw skerryError('UNAUTHENTICATED', 'it brings none')
+    if (!claimsOf(token))
+      throw skerryError('REQUEST_INVALID', 'only the token of a sign-in can be renewed')
+    // Read the clock once, or a jump between check and signature would renew an expired token.
+    const nowMs = this.#nowMs()
+    const { person, signedInMs } = await this.#verify(token, nowMs)
+    return this.sign(person, nowMs, signedInMs)
+  }
+
+  /**
+   * Returns the person of a token; undefined if it is no token of a sign-in.
+   * @throws SKERRY_UNAUTHENTICATED
+   */
+  principalOf(token: string): Principal | Promise<Principal> | undefined {
+    return claimsOf(token) && this.#verified.principalOf(token)
+  }
+
+  /** Saves a key that the store lacks: a new one, or one that a restore of a shared store has taken away. */
+  async #save(kid: string): Promise<void> {
+    const { store } = this.#context
+    if ((await noted<string>(store, RECORD.signingKey + kid)) !== undefined) return
+    await store.saveNotes([noteOf(RECORD.signingKey + kid, this.#keys.get(kid))], 'any server')
+  }
+
+  #keyOf(kid: string, passwordHash: string): Uint8Array {
+    return createHmac('sha256', this.#keys.get(kid)!).update(passwordHash).digest()
+  }
+
+  #nowMs(): number {
+    return Number(this.#context.env.now() / NS_PER_MS)
+  }
+
+  #endOf(signedInMs: number): number {
+    const { sessionMs, sessionMaxMs = Math.max(sessionMs, DEFAULT_MAX_MS) } = this.#context.options
+    return signedInMs + sessionMaxMs
+  }
+
+  async #verify(token: string, nowMs: number) {
+    const { store } = this.#context
+    const { kid, sub } = claimsOf(token)!
+    if (!this.#keys.has(kid) && store.lead !== undefined) await this.load()
+    // One message for all causes, or made-up tokens would tell which names exist.
+    const unknown = () =>
+      skerryError('UNAUTHENTICATED', 'the one it brings was withdrawn, or is of another node')
+    const expired = () => skerryError('UNAUTHENTICATED', 'the one it brings has expired')
+    if (!this.#keys.has(kid)) throw unknown()
+    const password = this.#people.withId(sub)?.password
+    const { payload } = await jwtVerify<SessionClaims>(token, this.#keyOf(kid, password ?? ''), {
+      algorithms: [ALGORITHM],
+      audience: store.nodeId,
+      requiredClaims: ['exp'],
+      currentDate: new Date(nowMs),
+    }).catch((error: unknown) => {
+      if (error instanceof errors.JWTExpired) throw expired()
+      throw error instanceof errors.JOSEError ? unknown() : error
+    })
+    // The list may have changed during the check.
+    const person = this.#people.withId(sub)
+    if (person === undefined || person.password !== password) throw unknown()
+    const { signedInMs, issuedMs, expiresMs: statedMs } = sessionTimes(payload)
+    // A lowered maximum also shortens the sessions that have begun.
+    const expiresMs = Math.min(statedMs, this.#endOf(signedInMs))
+    if (expiresMs <= nowMs) throw expired()
+    // A token from a clock that was a year fast would last for that year, once the clock is set right.
+    const isFromFuture = () => issuedMs - this.#nowMs() > CLOCK_SKEW_MS
+    if (isFromFuture())
+      throw skerryError(
+        'UNAUTHENTICATED',
+        'the one it brings is from before its clock was set back',
+      )
+    const principal = new Holder(person.id, person.rights, {
+      expiresMs,
+      userName: person.name,
+      subject: person.id,
+      isWithdrawn: () => this.#people.withId(sub) !== person || isFromFuture(),
+    })
+    return { principal, person, signedInMs }
+  }
+}
+
+/** Reads what a token says of itself, unchecked; undefined if it does not look like one of a sign-in. */
+function claimsOf(token: string): { kid: string; sub: string } | undefined {
+  try {
+    const [{ alg, kid }, { sub }] = [decodeProtectedHeader(token), decodeJwt(token)]
+    const isOurs = alg === ALGORITHM && typeof kid === 'string' && typeof sub === 'string'
+    return isOurs ? { kid, sub } : undefined
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,180 @@
+import { skerryError } from '../../core/errors.ts'
+import { assertKey, covers, EVERYTHING, intersect, pathFault } from '../../core/path.ts'
+import type { Where } from '../../core/query/options.ts'
+import type { ConditionalRight } from '../../core/query/permission.ts'
+import { type Principal, type Verb, VERBS } from '../access/access.ts'
+import { conditionalRight, isConditional } from './conditional.ts'
+
+/** A grant of permissions (`verbs`) on paths and globs. */
+export interface Right {
+  readonly verbs: readonly Verb[]
+  /**
+   * The paths and globs to which the right applies. `users/**` means everything below `users`, and `**` means all
+   * paths. A segment `{sub}` is replaced by the token holder's user id. A segment `{node}` is replaced by each node id
+   * listed in the token. Default `['**']`.
+   */
+  readonly paths?: readonly string[]
+  /** Limits the right to the entries whose stored data meets these conditions. `{sub}` is the holder's user id. */
+  readonly where?: Where
+  /** Limits writes to patches and additions of these fields, such as `status` or `reports.{sub}`. */
+  readonly fields?: readonly string[]
+}
+
+/** The most rights that one principal can have, and the most paths that one right can name. */
+const MAX_RIGHTS = 256
+
+/** JSON Schema of a list of rights. */
+export const rightsSchema = {
+  type: 'array',
+  maxItems: MAX_RIGHTS,
+  items: {
+    type: 'object',
+    additionalProperties: false,
+    required: ['verbs'],
+    properties: {
+      verbs: { type: 'array', items: { enum: VERBS }, uniqueItems: true },
+      paths: { type: 'array', items: { type: 'string' }, maxItems: MAX_RIGHTS },
+      where: {
+        description: 'only the entries that meet these conditions, such as { "owner": "{sub}" }',
+        type: 'object',
+      },
+      fields: {
+        description: 'writes may only patch these fields, such as status or reports.{sub}',
+        ...{ type: 'array', items: { type: 'string' }, minItems: 1, maxItems: MAX_RIGHTS },
+      },
+    },
+  },
+}
+
+const MAX_NODES = 256
+
+/** JSON Schema of the ids of the nodes that may link with a token. */
+export const nodesSchema = { type: 'array', maxItems: MAX_NODES, items: { type: 'string' } }
+
+/** @throws Error if the text can't be the place of a node */
+export function assertPlace(place: unknown): asserts place is string {
+  const fault = typeof place === 'string' ? pathFault(place) : 'it is no text'
+  if (fault !== undefined) throw new Error(`'place' must be like north/depot: ${fault}`)
+}
+
+interface HolderOptions extends Pick<
+  Principal,
+  'userName' | 'expiresMs' | 'nodes' | 'place' | 'isWithdrawn'
+> {
+  readonly anonymous?: boolean
+  /** The user id that replaces `{sub}` in the paths of rights. If absent, paths with `{sub}` grant nothing. */
+  readonly subject?: string
+}
+
+/** A principal with a name and a list of rights. */
+export class Holder implements Principal {
+  readonly name: string
+  readonly userName: string | undefined
+  readonly authenticated: boolean
+  readonly anonymous: boolean
+  readonly expiresMs: number | undefined
+  readonly nodes: readonly string[] | undefined
+  readonly place: string | undefined
+  readonly isWithdrawn: (() => boolean) | undefined
+  readonly #paths: Readonly<Record<Verb, readonly string[]>>
+  readonly #conditional: { verbs: readonly Verb[]; right: ConditionalRight }[] = []
+
+  /**
+   * Creates a principal. `rights` must already be validated against {@link rightsSchema}.
+   * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if a right has an invalid path or glob
+   * @throws Error if it has a mistake in `where` or `fields`
+   */
+  constructor(
+    name: string,
+    rights: readonly Right[],
+    {
+      anonymous = false,
+      userName,
+      expiresMs,
+      nodes,
+      place,
+      isWithdrawn,
+      subject,
+    }: HolderOptions = {},
+  ) {
+    this.nodes = nodes
+    this.place = place
+    this.isWithdrawn = isWithdrawn
+    this.expiresMs = expiresMs
+    this.name = name
+    this.userName = userName
+    this.authenticated = !anonymous
+    this.anonymous = anonymous
+    const paths: Record<Verb, string[]> = {
+      ...{ read: [], write: [], delete: [] },
+      ...{ monitor: [], admin: [] },
+    }
+    const places = { '{sub}': subject === undefined ? [] : [subject], '{node}': nodes ?? [] }
+    for (const given of rights) {
+      const { verbs, paths: templates = [EVERYTHING] } = given
+      const named = templates.flatMap((template) => filledIn(template, places))
+      if (isConditional(given)) {
+        const right = conditionalRight(given, named, subject)
+        if (right !== undefined) this.#conditional.push({ verbs, right })
+        continue
+      }
+      for (const verb of verbs) paths[verb].push(...named)
+      if (verbs.includes('admin')) paths.monitor.push(...named)
+    }
+    this.#paths = paths
+  }
+
+  may(verb: Verb, pattern: string): boolean {
+    for (const path of this.#paths[verb]) if (covers(path, pattern)) return true
+    return false
+  }
+
+  paths(verb: Verb): readonly string[] {
+    return this.#paths[verb]
+  }
+
+  conditions(verb: Verb, pattern: string): readonly ConditionalRight[] {
+    return this.#conditional.flatMap(({ verbs, right }) =>
+      verbs.includes(verb) && right.paths.some((path) => intersect(path, pattern)) ? right : [],
+    )
+  }
+}
+
+const BRACE = /[{}]/
+
+/**
+ * Replaces `{sub}` and `{node}` in the path of a right. Skips a value such as `*` or `a/b`, which would widen it.
+ * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if the template itself is no path or glob
+ */
+function filledIn(template: string, places: Readonly<Record<string, readonly string[]>>): string[] {
+  const segments = template.split('/')
+  const sample = segments.map((segment) => (Object.hasOwn(places, segment) ? 'x' : segment))
+  // Refuse a misspelt placeholder instead of taking it literally.
+  if (sample.some((segment) => BRACE.test(segment))) {
+    throw skerryError(
+      'PATH_INVALID',
+      template,
+      `of places there are ${Object.keys(places).join(', ')}`,
+    )
+  }
+  assertKey(sample.join('/'))
+  let filled = [segments]
+  for (const [place, values] of Object.entries(places)) {
+    if (!segments.includes(place)) continue
+    filled = values
+      .filter(
+        (value) => !value.includes('/') && pathFault(value) === undefined && !BRACE.test(value),
+      )
+      .flatMap((value) => filled.map((path) => path.map((each) => (each === place ? value : each))))
+  }
+  return filled.map((path) => path.join('/')).filter(isKey)
+}
+
+function isKey(path: string): boolean {
+  try {
+    assertKey(path)
+    return true
+  } catch {
+    return false
+  }
+}
