@@ -26,7 +26,7 @@ import { machine, rowJson, sectionsOf, writeSection } from './table/print.ts'
 import { reads } from './table/reads.ts'
 import { gets, posts } from './table/requests.ts'
 import type { DataSet, Row } from './table/row.ts'
-import { rowRights } from './table/row-permissions.ts'
+import { rowPermissions } from './table/row-permissions.ts'
 import { seenElsewhere } from './table/seen-elsewhere.ts'
 import { socketWrites } from './table/socket-writes.ts'
 import { memoryAtStart } from './table/start.ts'
@@ -56,7 +56,7 @@ const QUESTIONS = {
 const SIZED = {
   importing,
   csvImport,
-  rowRights,
+  rowRights: rowPermissions,
   exporting,
   backingUp,
   firstSync,

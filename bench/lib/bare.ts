@@ -1,5 +1,5 @@
 /**
- * Servers that do the least that a question asks for. They have no paths, conditions, versions, rights or feeds. So they
+ * Servers that do the least that a question asks for. They have no paths, conditions, versions, permissions or feeds. So they
  * show how much room a node has below a goal.
  */
 import { fdatasync, openSync, writeSync } from 'node:fs'

@@ -43,14 +43,14 @@ export async function openShop(
 }
 
 export function writeTokens(folder: string, ids: readonly string[]): string {
-  const rights = [
+  const permissions = [
     { verbs: ['read'], paths: ['prices/*'] },
     { verbs: ['read', 'write', 'delete'], paths: ['sales/{node}/*'] },
     { verbs: ['admin'], paths: ['link'] },
   ]
   const tokens = [
     { name: 'operator', token: tokenOf('operator'), rights: [{ verbs: ['read', 'write'] }] },
-    ...ids.map((name) => ({ name, token: tokenOf(name), nodes: [name], rights })),
+    ...ids.map((name) => ({ name, token: tokenOf(name), nodes: [name], rights: permissions })),
   ]
   writeFileSync(join(folder, 'tokens.json'), JSON.stringify({ tokens }), { mode: 0o600 })
   return join(folder, 'tokens.json')

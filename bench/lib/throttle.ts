@@ -11,7 +11,7 @@ const LOOK_MS = 5
 const PROGRAM = fileURLToPath(import.meta.url)
 
 /**
- * Holds processes to a share of one core each, by stopping and continuing them (Linux). That needs no rights on control
+ * Holds processes to a share of one core each, by stopping and continuing them (Linux). That needs no permissions on control
  * groups. It runs in a process of its own, since a busy caller would be late.
  * @returns a function that lets them run freely again
  */

@@ -8,7 +8,7 @@ import { builtClient } from '../lib/side.ts'
 import type { DataSet, Row } from './row.ts'
 
 const SHARE = 0.1
-const PEOPLE = 200
+const USERS = 200
 const BATCH = 1000
 const [WRITES, ROUNDS] = [2000, 3]
 
@@ -16,15 +16,15 @@ const [WRITES, ROUNDS] = [2000, 3]
 const STRIDE = 7919
 
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
-const carerOf = (n: number) => `carer${n % PEOPLE}`
+const carerOf = (n: number) => `carer${n % USERS}`
 
 /**
- * Measures the node's processor time for a patch, while each person watches their own entries under a conditional right.
+ * Measures the node's processor time for a patch, while each user watches their own entries under a conditional permission.
  * Beside it stands the same patch in a glob that nobody watches.
  */
-export async function* rowRights(data: DataSet): AsyncGenerator<Row> {
+export async function* rowPermissions(data: DataSet): AsyncGenerator<Row> {
   const [entries, tokenFile] = [data.entries * SHARE, join(data.dir, 'carers.json')]
-  const names = Array.from({ length: PEOPLE }, (_, n) => carerOf(n))
+  const names = Array.from({ length: USERS }, (_, n) => carerOf(n))
   const roles = {
     office: [{ verbs: ['read', 'write'] }],
     carer: [{ verbs: ['read'], paths: ['visits/*'], where: { carer: '{sub}' } }],
@@ -64,7 +64,7 @@ export async function* rowRights(data: DataSet): AsyncGenerator<Row> {
   await Promise.all([office!, ...carers].map((client) => client.close()))
   await node.stop()
   yield {
-    question: `a patch while ${PEOPLE} people watch their own entries: processor`,
+    question: `a patch while ${USERS} people watch their own entries: processor`,
     ...{ entries, ours: median(watched), unit: 'ms' },
     peers: [{ name: 'nobody watches', value: median(unwatched) }],
     goal: { bound: '≤', value: 3 },

@@ -10,7 +10,7 @@ import { history } from '../server/history/plugin.ts'
 import { metrics } from '../features/status/metrics/plugin.ts'
 import { openapi } from '../server/openapi/plugin.ts'
 import { operator } from '../server/operator/plugin.ts'
-import { people } from '../features/users/plugin.ts'
+import { users } from '../features/users/plugin.ts'
 import { pivot } from '../features/pivot/plugin.ts'
 import { status } from '../features/status/plugin.ts'
 import { tokens } from '../server/tokens/plugin.ts'
@@ -24,7 +24,7 @@ import type { Plugin } from '../server/feature.ts'
 export const plugins: readonly Plugin[] = [
   indexes,
   tokens,
-  people,
+  users,
   redis,
   postgres,
   metrics,

@@ -54,7 +54,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     },
     { names: ['token'], load: async () => (await import('./admin/token.ts')).addToken },
     { names: ['enroll'], load: async () => (await import('./admin/enroll.ts')).addEnroll },
-    { names: ['person'], load: async () => (await import('./admin/person.ts')).addPerson },
+    { names: ['person'], load: async () => (await import('./admin/person.ts')).addUserCommands },
     { names: ['leader'], load: async () => (await import('./admin/leader.ts')).addLeader },
     { names: ['refused'], load: async () => (await import('./admin/refused.ts')).addRefused },
     { names: ['retire'], load: async () => (await import('./admin/retire.ts')).addRetire },

@@ -3,7 +3,7 @@ import { writeErr } from './output.ts'
 
 export const YES_FLAG = ['--yes', 'on a terminal, do not ask first'] as const
 
-/** True if a person is there to answer. A script is never asked. */
+/** True if a user is there to answer. A script is never asked. */
 export function canAsk({ yes }: { readonly yes?: true | undefined }): boolean {
   return yes !== true && process.stdin.isTTY && process.stderr.isTTY && !process.stdin.readableEnded
 }

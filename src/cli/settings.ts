@@ -30,7 +30,7 @@ const STORAGE = Object.keys(writable).filter((name) => writable[name]!.isStorage
 
 /**
  * Merges flags, environment and config file. A flag wins over a variable, and a variable over the file.
- * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID naming the flag, variable or member
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID naming the flag, variable or field
  */
 export function resolveSettings({ config, ...given }: Flags, env: NodeJS.ProcessEnv): Settings {
   const file = config ?? env['SKERRY_CONFIG']

@@ -1,6 +1,6 @@
 import type { FeedChange, FollowOptions } from '../core/follow.ts'
 import { copyOf, isolated } from '../core/isolated.ts'
-import { membersIn } from '../core/json.ts'
+import { fieldsIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
 import type { Applied } from '../core/rollout.ts'
 import { type Amounts, serializable } from '../core/value.ts'
@@ -12,7 +12,7 @@ import {
   type ListOptions,
 } from '../core/query/options.ts'
 import { Connection, type Hello } from './connection.ts'
-import { type Entry, stampOf } from './entry.ts'
+import { type Entry, timestampOf } from './entry.ts'
 import { type ClientError, clientError, errorIn } from './error.ts'
 import { type ClientFiles, clientFiles } from './files/files.ts'
 import type { Endpoint } from './files/transport.ts'
@@ -50,7 +50,7 @@ export class Client {
   readonly #watches = new Map<string, SharedWatch>()
   readonly #watchesById = new Map<number, SharedWatch>()
   /** The listeners of offline mode's own subscriptions, by request id. */
-  readonly #followers = new Map<number, (members: ReadonlyMap<string, string>) => void>()
+  readonly #followers = new Map<number, (fields: ReadonlyMap<string, string>) => void>()
   readonly #offline: Offline | undefined
   #lastId = 0
   #hello: Hello | undefined
@@ -107,11 +107,11 @@ export class Client {
         subscribe: (shared) => this.#subscribe(shared),
         reopenWatch: (shared) => void this.#offline!.openWatch(shared),
         resubscribe: (shared) => this.#resubscribe(shared),
-        follow: (members, listener) => this.#follow(members, listener),
+        follow: (fields, listener) => this.#follow(fields, listener),
         isConnected: () => this.#hello !== undefined,
         isUnreachable: () => this.#hello === undefined && this.#hasTriedConnecting,
-        read: (members, target) => this.#ask(members, target),
-        ask: (members) => this.#requests.ask(members, false),
+        read: (fields, target) => this.#ask(fields, target),
+        ask: (fields) => this.#requests.ask(fields, false),
         reconnect: () => this.#connection.renew(),
         erased: () => this.#erased(),
       })
@@ -128,7 +128,7 @@ export class Client {
   }
 
   /**
-   * Signs a person in at each of the client's nodes, and goes on as that person in the place of the option `token`.
+   * Signs a user in at each of the client's nodes, and goes on as that user in the place of the option `token`.
    * A `token` function that returns what `onToken` has saved stays in charge, so removing that token signs the user out.
    * Resolves, once the client has connected anew or failed to, to the token of the first node that gave one.
    * @throws ClientError as {@link signIn} does; the client then stays as it was
@@ -206,7 +206,7 @@ export class Client {
   }
 
   /**
-   * Adds to numbers in the data at a path; a missing member counts as 0. Concurrent additions all count.
+   * Adds to numbers in the data at a path; a missing field counts as 0. Concurrent additions all count.
    * @throws ClientError
    * @example await client.add('stock/lamp', { left: -1 })
    */
@@ -329,7 +329,7 @@ export class Client {
     this.#assertOpen()
     if (this.#hello && !this.#hello.receipts) throw clientError('APPLIED_UNSUPPORTED')
     const seen = this.#watches.get(path)?.value as Entry | undefined
-    const data = { ...report, version: (report.version ?? (seen && stampOf(seen)))?.toString() }
+    const data = { ...report, version: (report.version ?? (seen && timestampOf(seen)))?.toString() }
     await this.#requests.ask(JSON.stringify({ op: 'applied', path, data }).slice(1, -1), false)
   }
 
@@ -428,9 +428,9 @@ export class Client {
     return found
   }
 
-  #ask(members: string, target: string): Promise<string> {
+  #ask(fields: string, target: string): Promise<string> {
     this.#assertOpen()
-    return this.#requests.ask(members, true).catch((error: ClientError) => {
+    return this.#requests.ask(fields, true).catch((error: ClientError) => {
       throw explained(error, target, this.#hello)
     })
   }
@@ -470,10 +470,10 @@ export class Client {
     this.#connection.send(`{"id":${shared.id},"op":"unwatch"}`)
   }
 
-  #follow(members: string, listener: (members: ReadonlyMap<string, string>) => void): () => void {
+  #follow(fields: string, listener: (fields: ReadonlyMap<string, string>) => void): () => void {
     const id = ++this.#lastId
     this.#followers.set(id, listener)
-    this.#connection.send(`{"id":${id},${members}}`)
+    this.#connection.send(`{"id":${id},${fields}}`)
     return () => {
       if (this.#followers.delete(id)) this.#connection.send(`{"id":${id},"op":"unwatch"}`)
     }
@@ -536,25 +536,25 @@ export class Client {
 
   #message(id: number, body: string): void {
     const shared = this.#watchesById.get(id)
-    const members = membersIn(body)
-    const leader = id === 0 ? members.get('leader') : undefined
+    const fields = fieldsIn(body)
+    const leader = id === 0 ? fields.get('leader') : undefined
     if (leader !== undefined) {
       this.sync.change({ leader: (JSON.parse(leader) ?? undefined) as SyncState['leader'] })
-    } else if (this.#followers.has(id)) this.#followers.get(id)!(members)
-    else if (shared === undefined) this.#requests.answer(id, members)
-    else if (members.has('snapshot')) this.#applyFrame(shared, members)
-    else if (members.has('error')) {
-      shared.fail(explained(errorIn(members.get('error')!), shared.pattern, this.#hello))
-    } else if (members.has('ended')) this.#resubscribe(shared)
+    } else if (this.#followers.has(id)) this.#followers.get(id)!(fields)
+    else if (shared === undefined) this.#requests.answer(id, fields)
+    else if (fields.has('snapshot')) this.#applyFrame(shared, fields)
+    else if (fields.has('error')) {
+      shared.fail(explained(errorIn(fields.get('error')!), shared.pattern, this.#hello))
+    } else if (fields.has('ended')) this.#resubscribe(shared)
     else if (shared.held !== undefined && !shared.isTaking) shared.setLive(true)
   }
 
   /** Applies a snapshot or patch to a watch. If a patch does not fit, asks the node for a new snapshot. */
-  #applyFrame(shared: SharedWatch, members: ReadonlyMap<string, string>): void {
+  #applyFrame(shared: SharedWatch, fields: ReadonlyMap<string, string>): void {
     try {
-      shared.take(members)
+      shared.take(fields)
     } catch (error) {
-      if (members.get('snapshot') === 'true') {
+      if (fields.get('snapshot') === 'true') {
         shared.fail(clientError('ANSWER_INVALID', String(error)))
         return
       }

@@ -1,6 +1,6 @@
 import { backoffSpanMs } from '../core/backoff.ts'
 import { Joining, separated } from '../core/joined.ts'
-import { membersIn } from '../core/json.ts'
+import { fieldsIn } from '../core/json.ts'
 import { dial, type Dialed, type DialTarget, type Tokens } from './dial.ts'
 import { clientError, type ClientError } from './error.ts'
 import type { LeaderStanding } from '../core/fleet/report.ts'
@@ -49,7 +49,7 @@ export interface Hello {
   readonly joins?: boolean
   /** True if the node supports batch writes and counter increments (`add`). */
   readonly batches?: boolean
-  /** The access rights of the client's token; omitted by nodes of older releases. */
+  /** The access permissions of the client's token; omitted by nodes of older releases. */
   readonly rights?: Rights
   readonly leader?: LeaderStanding
   /** True if the node supports conditions, ordering and paging when listing entries. */
@@ -66,7 +66,7 @@ export interface Hello {
   readonly alone?: boolean
   /** True if the node can send long messages in pieces. */
   readonly pieces?: boolean
-  /** True if the node takes restamped writes under a new client id, also below stamps that it has taken before. */
+  /** True if the node takes restamped writes under a new client id, also below timestamps that it has taken before. */
   readonly renames?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
@@ -91,7 +91,7 @@ export interface ConnectionHost {
 }
 
 export interface Target extends DialTarget, TokenSource {
-  /** True if the token identifies the device rather than a person. */
+  /** True if the token identifies the device rather than a user. */
   readonly device?: boolean
 }
 
@@ -198,7 +198,7 @@ export class Connection {
     this.#retries = 0
     this.#drop()
     this.#host.lost(undefined)
-    // At once, so that no later write gets into the outbox of the person before.
+    // At once, so that no later write gets into the outbox of the user before.
     this.#identify(tokens)
     void this.#dial()
   }
@@ -254,7 +254,7 @@ export class Connection {
     this.#dialing = true
     const target = this.#target
     this.#cancelTimer()
-    // A person's slow token may be that of somebody else than last time, so only a device's storage opens without it.
+    // A user's slow token may be that of somebody else than last time, so only a device's storage opens without it.
     const cancel = this.#platform.after(TOKEN_WAIT_MS, () => {
       if (this.#target.device) this.#host.identified(undefined)
     })
@@ -287,8 +287,8 @@ export class Connection {
   }
 
   #use({ socket, url, token, greeting }: Dialed, tokens: Tokens): void {
-    const members = membersIn(greeting.slice(2))
-    const hello = JSON.parse(members.get('hello')!) as Omit<Hello, 'time'>
+    const fields = fieldsIn(greeting.slice(2))
+    const hello = JSON.parse(fields.get('hello')!) as Omit<Hello, 'time'>
     this.#socket = socket
     this.#acceptedTokens.set(url, token)
     this.#ended = new AbortController()
@@ -323,7 +323,7 @@ export class Connection {
     if (url !== urls[0]) this.#returnLater(urls.slice(0, urls.indexOf(url)), tokens)
     // A browser shows nothing of a message before its end, so a long one would look like a dead line.
     if (hello.pieces) socket.send('{"id":0,"op":"ping","path":"pieces"}')
-    this.#host.opened({ ...hello, time: BigInt(members.get('time')!) })
+    this.#host.opened({ ...hello, time: BigInt(fields.get('time')!) })
   }
 
   #returnLater(urls: readonly string[], tokens: Tokens): void {

@@ -9,6 +9,6 @@ export interface Entry<T = unknown> extends StateEntry<T> {
 }
 
 /** Returns the later of an entry's `created` and `updated` times. This timestamp orders a path's versions. */
-export function stampOf({ created, updated }: Pick<Entry, 'created' | 'updated'>): bigint {
+export function timestampOf({ created, updated }: Pick<Entry, 'created' | 'updated'>): bigint {
   return created > updated ? created : updated
 }

@@ -1,4 +1,4 @@
-import { membersIn } from '../core/json.ts'
+import { fieldsIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
 import { type Found, type Source, withSource } from '../core/query/options.ts'
 import { NEWER_NODE, patternOf, targetOf } from '../core/query/target.ts'
@@ -30,9 +30,9 @@ export function partsOfAnswer(
   json: string,
 ): [entries: string, Source, hints: string[]] {
   if (target === patternOf(target)) return [json, 'scan', []]
-  const members = membersIn(json)
-  const hints = JSON.parse(members.get('hints') ?? '[]') as string[]
-  return [members.get('entries')!, JSON.parse(members.get('source')!) as Source, hints]
+  const fields = fieldsIn(json)
+  const hints = JSON.parse(fields.get('hints') ?? '[]') as string[]
+  return [fields.get('entries')!, JSON.parse(fields.get('source')!) as Source, hints]
 }
 
 /** Parses a node's response to a read. A path gives a list of one entry or none. */

@@ -6,12 +6,12 @@ import {
   type FollowOptions,
   followPages,
   isPassingStatus,
-  isRightsChange,
+  isPermissionsChange,
   isWithoutFeed,
   retryDelayMs,
 } from '../core/follow.ts'
 import { isGatewayAnswer } from '../core/gateway.ts'
-import { elementsIn, membersIn } from '../core/json.ts'
+import { elementsIn, fieldsIn } from '../core/json.ts'
 import { readEntry, serializable } from '../core/value.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
 import type { Endpoint } from './files/transport.ts'
@@ -61,7 +61,9 @@ export function follow(source: FeedSource, pattern: string, options: FollowOptio
 }
 
 function isPassing({ status, text }: { status: number; text: string }): boolean {
-  return isGatewayAnswer(status, text) || isPassingStatus(status) || isRightsChange(status, text)
+  return (
+    isGatewayAnswer(status, text) || isPassingStatus(status) || isPermissionsChange(status, text)
+  )
 }
 
 /** Sends one request. Resolves to undefined if the network fails, or the connection or the loop ends. */
@@ -117,7 +119,7 @@ function pause(
 function parsePage(text: string): FeedAnswer<FeedChange> {
   try {
     const { cursor, more } = JSON.parse(text) as FeedAnswer<unknown>
-    return { changes: elementsIn(membersIn(text).get('changes')!).map(parseChange), cursor, more }
+    return { changes: elementsIn(fieldsIn(text).get('changes')!).map(parseChange), cursor, more }
   } catch {
     throw clientError('ANSWER_INVALID', 'it is no page of the feed')
   }
@@ -125,13 +127,13 @@ function parsePage(text: string): FeedAnswer<FeedChange> {
 
 /** Parses a change. `JSON.parse` alone would round its times. */
 function parseChange(text: string): FeedChange {
-  const members = membersIn(text)
-  if (members.has('deleted')) return JSON.parse(text) as FeedChange
-  const cursor = JSON.parse(members.get('cursor')!) as string
+  const fields = fieldsIn(text)
+  if (fields.has('deleted')) return JSON.parse(text) as FeedChange
+  const cursor = JSON.parse(fields.get('cursor')!) as string
   return serializable({
     cursor,
     ...readEntry(text)!,
-    ...(members.has('deferred') && { deferred: true }),
+    ...(fields.has('deferred') && { deferred: true }),
   })
 }
 

@@ -36,8 +36,8 @@ export interface ClientOptions<Kept extends string | KeptList = string> {
    */
   readonly offline?: boolean | string
   /**
-   * True if the token identifies the device rather than a person. In `offline` mode, the client then also delivers
-   * writes queued by earlier users, with the device's rights. Default false.
+   * True if the token identifies the device rather than a user. In `offline` mode, the client then also delivers
+   * writes queued by earlier users, with the device's permissions. Default false.
    */
   readonly device?: boolean
   /** The directory for `offline` in Node; created if missing. Default `skerry-client`. */

@@ -31,15 +31,15 @@ export class Requests {
 
   /**
    * Sends a request to the server, or queues the request until there is a connection.
-   * @param members the request's JSON fields as text, without the braces and the `id`
+   * @param fields the request's JSON fields as text, without the braces and the `id`
    * @returns the result, as JSON text
    */
-  ask(members: string, repeatable: boolean): Promise<string> {
+  ask(fields: string, repeatable: boolean): Promise<string> {
     if (this.#waiting.size >= MAX_WAITING) {
       return Promise.reject(clientError('CLIENT_BUSY', MAX_WAITING))
     }
     const id = this.#nextId()
-    const text = `{"id":${id},${members}}`
+    const text = `{"id":${id},${fields}}`
     return new Promise((resolve, reject) => {
       const waiting = { text, repeatable, sent: this.#send(text), resolve, reject }
       this.#waiting.set(id, waiting)
@@ -48,15 +48,15 @@ export class Requests {
   }
 
   /** Resolves or rejects the pending request `id`. `members` holds the response's fields as JSON text. */
-  answer(id: number, members: ReadonlyMap<string, string>): void {
+  answer(id: number, fields: ReadonlyMap<string, string>): void {
     const waiting = this.#waiting.get(id)
     if (waiting === undefined) return
     this.#waiting.delete(id)
     // V8 keeps removed items of a map in memory while others are added. That took a quarter of the client's time.
     if (this.#waiting.size === 0) this.#waiting = new Map()
     waiting.cancel?.()
-    const error = members.get('error')
-    if (error === undefined) waiting.resolve(members.get('result') ?? 'null')
+    const error = fields.get('error')
+    if (error === undefined) waiting.resolve(fields.get('result') ?? 'null')
     else waiting.reject(errorIn(error))
   }
 

@@ -49,11 +49,11 @@ export class SharedWatch implements Watched<ClientError> {
   }
 
   /**
-   * Applies a snapshot or patch from the node, given by its JSON members.
+   * Applies a snapshot or patch from the node, given by its JSON fields.
    * @throws if a patch is out of sequence
    */
-  take(members: ReadonlyMap<string, string>): void {
-    this.#copy.take(members, this.held?.value ?? this.value)
+  take(fields: ReadonlyMap<string, string>): void {
+    this.#copy.take(fields, this.held?.value ?? this.value)
   }
 
   /** Forgets which version this client has, so that the node sends a full snapshot on the next subscription. */

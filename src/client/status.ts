@@ -149,7 +149,7 @@ export class SyncStatus {
 
   /**
    * Retries all refused writes, or only those matching `pattern`. Resolves once they are queued. Writes refused by
-   * access rights, filters or schemas are also retried automatically, with backoff and on each new connection,
+   * access permissions, filters or schemas are also retried automatically, with backoff and on each new connection,
    * unless they are `held`.
    * Also tries again to store what a full device had no room for.
    */

@@ -96,7 +96,7 @@ export type ValueAt<S, P> = string extends P
     ? ListAt<S, P>
     : TypedEntry<DataAt<S, P>> | null
 
-/** A merge patch: `null` removes an optional member, and arrays are replaced whole. */
+/** A merge patch: `null` removes an optional field, and arrays are replaced whole. */
 type Patch<T> = T extends readonly unknown[]
   ? T
   : T extends object

@@ -33,7 +33,7 @@ import {
 } from './stores.ts'
 import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
 
-/** A read-only ref for each member, so that the result can be destructured. */
+/** A read-only ref for each field, so that the result can be destructured. */
 export type Refs<T> = { readonly [Name in keyof T]: ComputedRef<T[Name]> }
 
 /** Becomes true once the current component is mounted; true at once outside of a component. */
@@ -132,7 +132,7 @@ export function useWatch(
 }
 
 /**
- * Returns the members of the client's sync state as refs.
+ * Returns the fields of the client's sync state as refs.
  *
  * @example const { online, pending } = useSync(client)
  */

@@ -3,7 +3,7 @@ import { isGlob } from '../core/path.ts'
 import type { Where } from '../core/query/options.ts'
 import { exactJson } from '../core/query/target.ts'
 import { jsonOf } from '../core/value.ts'
-import { type Entry, stampOf } from './entry.ts'
+import { type Entry, timestampOf } from './entry.ts'
 import { clientError, type Refusal } from './error.ts'
 import type { Requests } from './requests.ts'
 
@@ -72,7 +72,7 @@ export interface PendingWrite {
   readonly data?: unknown
   /** The time of the write by the client's hybrid clock, in nanoseconds; unique for this client. */
   readonly stamp: bigint
-  /** The nanoseconds by which the stamp was set back since the write was made. */
+  /** The nanoseconds by which the timestamp was set back since the write was made. */
   readonly setBack?: bigint
   /** The client id to send this write under. It is set for a retry, and for a write of another user of this device. */
   readonly client?: string
@@ -93,7 +93,7 @@ export interface RefusedWrite {
 /** A write that lost to a newer one. */
 export interface OverruledWrite {
   readonly write: PendingWrite
-  /** True if some of it stands: other members of a patch, or other writes of a batch. */
+  /** True if some of it stands: other fields of a patch, or other writes of a batch. */
   readonly partly: boolean
 }
 
@@ -130,11 +130,11 @@ export async function sendWrites(
   const { op, path } = drafts[0]!
   // Nodes of earlier releases would ignore a condition outside a batch.
   const isBatch = drafts.length > 1 || isConditional(drafts[0]!)
-  const members = isBatch ? `"op":"batch","data":${batchJson(drafts)}` : membersOf(drafts[0]!)
+  const fields = isBatch ? `"op":"batch","data":${batchJson(drafts)}` : fieldsOf(drafts[0]!)
   const tellsDeleted = (isBatch && drafts.some(isGlobDelete)) || undefined
-  assertSendable(members)
+  assertSendable(fields)
   const level = JSON.stringify({ commit, timeoutMs, tellsDeleted }).slice(1, -1)
-  const answer = await requests.ask(level ? `${members},${level}` : members, false)
+  const answer = await requests.ask(level ? `${fields},${level}` : fields, false)
   if (isBatch) {
     const told = JSON.parse(answer) as string[] | { paths: string[]; deleted: number[] }
     return Array.isArray(told)
@@ -162,12 +162,12 @@ function isGlobDelete({ op, path }: Draft): boolean {
 
 export function batchJson(drafts: readonly Draft[]): string {
   const texts = drafts.map(
-    (draft) => `{${membersOf(draft)}${draft.op === 'patch' ? ',"form":"merge-patch"' : ''}}`,
+    (draft) => `{${fieldsOf(draft)}${draft.op === 'patch' ? ',"form":"merge-patch"' : ''}}`,
   )
   return `[${texts.join()}]`
 }
 
-function membersOf({ op, path, data, ...rest }: Draft): string {
+function fieldsOf({ op, path, data, ...rest }: Draft): string {
   if (!OPS.includes(op)) throw clientError('CLIENT_OPTION_INVALID', 'op', 'it is unknown')
   assertText(path)
   const value = op === 'delete' ? '' : `,"data":${jsonText(data)}`
@@ -180,7 +180,7 @@ function conditionJson([name, value]: [string, unknown]): string {
   if (name === 'where') return `,"where":${jsonText(value, exactJson)}`
   const entry = value as Entry | null
   if (name === 'ifMatch' && typeof entry?.created === 'bigint' && !entry.pending)
-    return `,"ifMatch":"${stampOf(entry).toString(16).padStart(16, '0')}"`
+    return `,"ifMatch":"${timestampOf(entry).toString(16).padStart(16, '0')}"`
   if ([value].flat().every((each) => typeof each === 'string'))
     return `,"${name}":${jsonText(value)}`
   const why = "use '*' or a version id; ifMatch also takes an entry that is not pending"

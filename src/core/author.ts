@@ -18,8 +18,8 @@ export function withAuthor<T extends object>(target: T, { by, via }: AuthorField
   return via === undefined ? named : Object.assign({}, named, { via })
 }
 
-/** Serialises an author as members to append to a JSON object, such as `,"by":"ada"`. */
-export function authorMembers({ by, via }: Author): string {
+/** Serialises an author as fields to append to a JSON object, such as `,"by":"ada"`. */
+export function authorFields({ by, via }: Author): string {
   if (by === undefined && via === undefined) return ''
   return `,${JSON.stringify({ by, via }).slice(1, -1)}`
 }

@@ -78,12 +78,12 @@ export function readEntry(value: unknown): Entry {
   )
   const entry = {
     path: readText(path, 'path'),
-    created: readStamp(created, 'created'),
-    updated: readStamp(updated, 'updated'),
+    created: readTimestamp(created, 'created'),
+    updated: readTimestamp(updated, 'updated'),
     origin: readText(origin, 'origin'),
     data: data === null ? null : readText(data, 'data'),
   }
-  const marked = withMembers(
+  const marked = withMergeMetadata(
     overrules === true ? { ...entry, overrules } : entry,
     original ?? members,
   )
@@ -91,7 +91,7 @@ export function readEntry(value: unknown): Entry {
 }
 
 /** Attaches any merge metadata to an entry. Copies the bytes, so that the entry holds no whole network message. */
-export function withMembers(entry: Entry, members: unknown): Entry {
+export function withMergeMetadata(entry: Entry, members: unknown): Entry {
   if (members === undefined) return entry
   return Object.assign({}, entry, { members: new Uint8Array(readBytes(members, 'members')) })
 }
@@ -152,7 +152,7 @@ export function readCount(value: unknown, what: string): number {
 }
 
 /** Validates a decoded timestamp: a 64-bit integer of nanoseconds, as a bigint or a number. */
-export function readStamp(value: unknown, what: string): bigint {
+export function readTimestamp(value: unknown, what: string): bigint {
   if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value) return value
   if (typeof value === 'number' && Number.isSafeInteger(value)) return BigInt(value)
   throw skerryError('CODEC_INVALID', `${what} should be a stamp`)

@@ -1,4 +1,4 @@
-import { elementsIn, membersIn } from './json.ts'
+import { elementsIn, fieldsIn } from './json.ts'
 import { isGlob } from './path.ts'
 import { isObject, readEntry, readValue, type StateEntry, type Value } from './value.ts'
 
@@ -23,19 +23,19 @@ export class Copy {
 
   /**
    * Updates this local copy of watched data from a snapshot or patch message.
-   * @param members the message's fields, each as JSON text
+   * @param fields the message's fields, each as JSON text
    * @param before the previous value; its objects are reused wherever a snapshot has the same content
    * @throws if a patch is out of sequence or can't be applied; the copy is then unchanged
    */
-  take(members: ReadonlyMap<string, string>, before = this.#snapshot?.value): void {
-    const version = text(members.get('version'))
-    const data = members.get('data')!
-    if (members.get('snapshot') === 'true') {
+  take(fields: ReadonlyMap<string, string>, before = this.#snapshot?.value): void {
+    const version = text(fields.get('version'))
+    const data = fields.get('data')!
+    if (fields.get('snapshot') === 'true') {
       this.#snapshot = { version, value: sharedValue(before, readValue(this.#pattern, data)) }
       return
     }
     const held = this.#snapshot
-    if (held === undefined || text(members.get('previous')) !== held.version) {
+    if (held === undefined || text(fields.get('previous')) !== held.version) {
       throw new Error('a frame is missing')
     }
     let value: unknown = held.value
@@ -65,11 +65,11 @@ export function namesIn(pointer: string): string[] {
 
 /** Parses one JSON Patch operation. Entry timestamps in its value are read exactly, without rounding. */
 function readOperation(pattern: string, json: string): Operation {
-  const members = membersIn(json)
-  const names = namesIn(text(members.get('path')))
-  const value = members.get('value')
+  const fields = fieldsIn(json)
+  const names = namesIn(text(fields.get('path')))
+  const value = fields.get('value')
   return {
-    op: text(members.get('op')),
+    op: text(fields.get('op')),
     names,
     value:
       value === undefined ? undefined : readAt(isGlob(pattern) ? names : ['', ...names], value),
@@ -77,9 +77,9 @@ function readOperation(pattern: string, json: string): Operation {
 }
 
 /** Parses the value of a JSON Patch operation. Depending on the target, returns an entry, a timestamp or JSON. */
-function readAt([, member, inner]: readonly string[], json: string): unknown {
-  if (member === undefined) return readEntry(json)
-  const isTime = inner === undefined && (member === 'created' || member === 'updated')
+function readAt([, field, inner]: readonly string[], json: string): unknown {
+  if (field === undefined) return readEntry(json)
+  const isTime = inner === undefined && (field === 'created' || field === 'updated')
   return isTime ? BigInt(json) : (JSON.parse(json) as unknown)
 }
 

@@ -4,27 +4,27 @@ import {
   isObject,
   isSame,
   keyOf,
-  MAX_MEMBER_DEPTH,
+  MAX_FIELD_DEPTH,
   namesOf,
   valuesOf,
   versionIn,
 } from './merge/merge.ts'
 
-/** A member that differs between two values. A text is undefined where the member is missing. */
+/** A field that differs between two values. A text is undefined where the field is missing. */
 export interface Difference {
-  /** The member's key, as `core/merge` writes it; undefined for the whole value. */
+  /** The field's key, as `core/merge` writes it; undefined for the whole value. */
   readonly key: string | undefined
   readonly before: string | undefined
   readonly after: string | undefined
 }
 
-/** Lists the innermost members that differ between two JSON texts. An array is compared whole. */
+/** Lists the innermost fields that differ between two JSON texts. An array is compared whole. */
 export function differencesOf(before: string, after: string): Difference[] {
   const found: Difference[] = []
   const longer = before.length > after.length ? before : after
   const visit = (one: Difference, depth: number): void => {
     if (one.before === one.after) return
-    if (!isObject(one.before) || !isObject(one.after) || depth === MAX_MEMBER_DEPTH) {
+    if (!isObject(one.before) || !isObject(one.after) || depth === MAX_FIELD_DEPTH) {
       if (!isSame(one.before, one.after, longer)) found.push(one)
       return
     }
@@ -39,7 +39,7 @@ export function differencesOf(before: string, after: string): Difference[] {
   return found
 }
 
-/** Lists the keys of an entry's counts: the members that were added to since they were last set. */
+/** Lists the keys of an entry's counts: the fields that were added to since they were last set. */
 export function countsOf(entry: Entry | undefined): string[] {
   return entry?.members === undefined || entry.data === null ? [] : countedKeys(versionIn(entry))
 }
@@ -47,13 +47,13 @@ export function countsOf(entry: Entry | undefined): string[] {
 /** Lists the keys of the numbers in the value of a field, or of a whole entry. Any of them may be a counter at some node. */
 export function numbersIn(value: string | undefined, key?: string, depth = 0): string[] {
   if (!isObject(value)) return key !== undefined && /^[-\d]/.test(value ?? '') ? [key] : []
-  if (depth === MAX_MEMBER_DEPTH) return []
+  if (depth === MAX_FIELD_DEPTH) return []
   return [...valuesOf(value)].flatMap(([name, text]) =>
     numbersIn(text, keyOf(name, key), depth + 1),
   )
 }
 
-/** Writes an operation of a JSON Patch on the member with this key. */
+/** Writes an operation of a JSON Patch on the field with this key. */
 export function operationOn(op: string, key: string | undefined, value?: string): string {
   const names = key === undefined ? [] : namesOf(key)
   const pointer = names

@@ -29,7 +29,7 @@ export interface Entry extends Author {
 export type Hash = (text: string) => string
 
 /** Returns an entry's timestamp: the later of `created` and `updated`. Versions of a path are ordered by it. */
-export function stampOf(entry: Entry): bigint {
+export function timestampOf(entry: Entry): bigint {
   return entry.created > entry.updated ? entry.created : entry.updated
 }
 
@@ -42,8 +42,8 @@ export function isTombstone(entry: Entry): boolean {
   return entry.data === null
 }
 
-export function tombstone(path: string, stamp: bigint, origin: string): Entry {
-  return { path, created: 0n, updated: stamp, origin, data: null }
+export function tombstone(path: string, timestamp: bigint, origin: string): Entry {
+  return { path, created: 0n, updated: timestamp, origin, data: null }
 }
 
 /**
@@ -53,7 +53,7 @@ export function tombstone(path: string, stamp: bigint, origin: string): Entry {
  */
 export function compareVersions(a: Entry, b: Entry, hash: Hash): number {
   return (
-    compare(stampOf(a), stampOf(b)) ||
+    compare(timestampOf(a), timestampOf(b)) ||
     compare(isTombstone(a), isTombstone(b)) ||
     compare(a.origin, b.origin) ||
     (a.data === b.data ? 0 : compare(hash(a.data ?? ''), hash(b.data ?? ''))) ||
@@ -86,24 +86,24 @@ export function entryJson(entry: Entry): string {
 export const MISSING_ENTRY_JSON = '{"created":0,"updated":0,"index":"","data":{}}'
 
 /**
- * Reads an entry from the members of its JSON form, without rounding its times.
- * @param path the entry's path; if undefined, the members must have it
+ * Reads an entry from the fields of its JSON form, without rounding its times.
+ * @param path the entry's path; if undefined, the fields must have it
  * @param origin the id of the node that accepted the write
  * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
  */
 export function entryOf(
-  members: ReadonlyMap<string, string>,
+  fields: ReadonlyMap<string, string>,
   path: string | undefined,
   origin: string,
 ): Entry {
-  const named = members.get('path')
+  const named = fields.get('path')
   const at = path ?? (named === undefined ? undefined : (JSON.parse(named) as unknown))
   if (typeof at !== 'string') throw skerryError('JSON_INVALID', 'an entry needs a path')
   const fault = pathFault(at)
   if (fault !== undefined) throw skerryError('PATH_INVALID', at, fault)
-  const data = members.get('data')
+  const data = fields.get('data')
   if (data === undefined) throw skerryError('JSON_INVALID', 'an entry needs data')
-  const created = parseInt64(members.get('created') ?? '0')
-  const updated = parseInt64(members.get('updated') ?? '0')
+  const created = parseInt64(fields.get('created') ?? '0')
+  const updated = parseInt64(fields.get('updated') ?? '0')
   return { path: detached(at), created, updated, origin, data: detached(data) }
 }

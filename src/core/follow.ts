@@ -66,14 +66,14 @@ export function isPassingStatus(status: number): boolean {
 }
 
 /** Nodes of all releases say this, and their callers look for it. */
-export const RIGHTS_CHANGED = 'its rights have changed'
+export const PERMISSIONS_CHANGED = 'its rights have changed'
 
 /**
- * True for the answer by which a node ends a waiting request once its caller's rights change. The token may still be
+ * True for the answer by which a node ends a waiting request once its caller's permissions change. The token may still be
  * good, and the next request tells.
  */
-export function isRightsChange(status: number, message: string): boolean {
-  return status === 401 && message.includes(RIGHTS_CHANGED)
+export function isPermissionsChange(status: number, message: string): boolean {
+  return status === 401 && message.includes(PERMISSIONS_CHANGED)
 }
 
 export function retryDelayMs(failures: number): number {

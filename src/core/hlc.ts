@@ -23,7 +23,7 @@ export class HybridClock {
 
   /**
    * @param now wall clock in nanoseconds
-   * @param mark the highest stamp known before a restart; 0 for a new node
+   * @param mark the highest timestamp known before a restart; 0 for a new node
    */
   constructor(now: () => bigint, mark: bigint, maxClockDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS) {
     this.#now = now
@@ -31,7 +31,7 @@ export class HybridClock {
     this.#maxDrift = BigInt(maxClockDriftMs) * NS_PER_MS
   }
 
-  /** The highest stamp issued or observed so far. The store keeps it, so that stamps still rise after a restart. */
+  /** The highest timestamp issued or observed so far. The store keeps it, so that timestamps still rise after a restart. */
   get mark(): bigint {
     return this.#last
   }
@@ -56,13 +56,13 @@ export class HybridClock {
   }
 
   /** Advances the clock past a timestamp that was read or replicated. Ignores timestamps beyond the drift limit. */
-  observe(stamp: bigint): void {
-    if (stamp > this.#last && !this.isAhead(stamp)) this.#last = stamp
+  observe(timestamp: bigint): void {
+    if (timestamp > this.#last && !this.isAhead(timestamp)) this.#last = timestamp
   }
 
-  /** True if the stamp is further in the future than clocks may drift. */
-  isAhead(stamp: bigint): boolean {
-    return stamp > this.horizon()
+  /** True if the timestamp is further in the future than clocks may drift. */
+  isAhead(timestamp: bigint): boolean {
+    return timestamp > this.horizon()
   }
 
   /** Returns the highest acceptable timestamp: the cluster's estimated time plus the allowed drift. */

@@ -1,7 +1,7 @@
 import { SkerryError, skerryError } from './errors.ts'
 
-/** The most members of all objects in the data of one entry. */
-export const MAX_MEMBERS = 100_000
+/** The most fields of all objects in the data of one entry. */
+export const MAX_FIELDS = 100_000
 
 /** The most elements of all arrays in the data of one entry. */
 export const MAX_ELEMENTS = 500_000
@@ -9,7 +9,7 @@ export const MAX_ELEMENTS = 500_000
 /** The deepest nesting of objects and arrays in the data of one entry. */
 export const MAX_DEPTH = 128
 
-/** The limit on a member name, in characters. V8 hashes much longer strings by length alone, so they collide. */
+/** The limit on a field name, in characters. V8 hashes much longer strings by length alone, so they collide. */
 export const MAX_NAME = 16_000
 
 /** The most fields and array elements of a request outside its `data`. It allows 50 for each write of a full batch. */
@@ -24,10 +24,10 @@ interface JsonCounts {
 const NO_BOUNDS: JsonCounts = { members: Infinity, elements: Infinity, depth: Infinity }
 /** The limits on a request as a whole. It may nest four levels deeper than the entry data that it carries. */
 const REQUEST_BOUNDS: JsonCounts = { ...NO_BOUNDS, depth: MAX_DEPTH + 4 }
-const DATA_BOUNDS: JsonCounts = { members: MAX_MEMBERS, elements: MAX_ELEMENTS, depth: MAX_DEPTH }
+const DATA_BOUNDS: JsonCounts = { members: MAX_FIELDS, elements: MAX_ELEMENTS, depth: MAX_DEPTH }
 
 /**
- * Checks that a text is one JSON value (RFC 8259) without building it. With many members this takes a tenth of the
+ * Checks that a text is one JSON value (RFC 8259) without building it. With many fields this takes a tenth of the
  * time of `JSON.parse`, and deep nesting costs nothing extra.
  * @throws SKERRY_JSON_INVALID
  */
@@ -56,7 +56,7 @@ function tooManyParts(): SkerryError {
 }
 
 /**
- * Checks the data of an entry: one JSON value, within the limits on members, elements and depth. Reads, patches and
+ * Checks the data of an entry: one JSON value, within the limits on fields, elements and depth. Reads, patches and
  * filters rely on these limits.
  * @throws SKERRY_JSON_INVALID, SKERRY_DATA_TOO_COMPLEX
  */
@@ -84,7 +84,7 @@ const TEXT = /"[ !#-[\]-\uffff]{0,256}"/.source
 const SCALAR = `(?:-?(?:0|[1-9]\\d{0,30})(?:\\.\\d{1,30})?|${TEXT})`
 /** Matches up to 256 array elements (numbers or strings), each with its comma. Lets the scanner skip them fast. */
 const ELEMENTS = new RegExp(`(?:${SCALAR},){0,256}`, 'y')
-const MEMBERS = new RegExp(`(?:${TEXT}:${SCALAR},){0,256}`, 'y')
+const FIELDS = new RegExp(`(?:${TEXT}:${SCALAR},){0,256}`, 'y')
 export const BLANKS = /[ \t\r\n]*/y
 const DIGITS = /\d*/y
 
@@ -128,7 +128,7 @@ class JsonScan {
   readonly #tooLarge: (() => SkerryError) | undefined
   #isInData = false
   #envelopeParts = 0
-  #members = 0
+  #fields = 0
   #elements = 0
   #at = 0
 
@@ -154,7 +154,7 @@ class JsonScan {
         if (char !== COMMA) this.#fail()
         this.#at++
         if (skips)
-          this.#at = runEnd(close === CLOSE_ARRAY ? ELEMENTS : MEMBERS, this.#text, this.#at)
+          this.#at = runEnd(close === CLOSE_ARRAY ? ELEMENTS : FIELDS, this.#text, this.#at)
       }
       if (this.#tooLarge !== undefined && this.#exceedsEnvelope(close)) throw this.#tooLarge()
       if (close === CLOSE_OBJECT) this.#name()
@@ -190,7 +190,7 @@ class JsonScan {
   }
 
   #name(): void {
-    if (++this.#members > this.#bounds.members) this.#refuse('members', MAX_MEMBERS)
+    if (++this.#fields > this.#bounds.members) this.#refuse('members', MAX_FIELDS)
     if (this.#next() !== QUOTE) this.#fail()
     const from = this.#at + 2
     this.#string()

@@ -2,8 +2,8 @@ import { messageOf, skerryError } from './errors.ts'
 import { BLANKS, isWithinLimits, LONG_RUN, runEnd, scanJson } from './json-scan.ts'
 import { piecesOf } from './text.ts'
 
-// `JSON.parse` rounds integers beyond 2^53, and stamps are int64 nanoseconds. So JSON that carries
-// stamps is checked as a whole and then cut into the texts of its parts; data is never parsed and
+// `JSON.parse` rounds integers beyond 2^53, and timestamps are int64 nanoseconds. So JSON that carries
+// timestamps is checked as a whole and then cut into the texts of its parts; data is never parsed and
 // printed again on its way through.
 
 /** The text length, in characters, from which Skerry's JSON scanner validates faster than `JSON.parse`. */
@@ -23,37 +23,37 @@ export function assertJson(text: string): void {
 }
 
 /**
- * Splits a JSON object into the JSON text of each member, by name. If a name occurs twice, the last counts.
+ * Splits a JSON object into the JSON text of each field, by name. If a name occurs twice, the last counts.
  * @throws SKERRY_JSON_INVALID if the text is not a JSON object
  */
 export function jsonMembers(text: string): Map<string, string> {
   assertJson(text)
-  return splitMembers(text)
+  return splitFields(text)
 }
 
 /** The same as {@link jsonMembers} for text that is known to be valid JSON. */
-export function splitMembers(text: string): Map<string, string> {
+export function splitFields(text: string): Map<string, string> {
   if (text[skipSpace(text, 0)] !== '{') throw skerryError('JSON_INVALID', 'an object is expected')
-  return membersIn(text)
+  return fieldsIn(text)
 }
 
-/** Splits a valid JSON object into its members, without checking it. Stops after `most` names. */
-export function membersIn(text: string, most = Infinity): Map<string, string> {
-  const members = new Map<string, string>()
+/** Splits a valid JSON object into its fields, without checking it. Stops after `most` names. */
+export function fieldsIn(text: string, most = Infinity): Map<string, string> {
+  const fields = new Map<string, string>()
   let at = skipSpace(text, skipSpace(text, 0) + 1)
-  while (text[at] === '"' && members.size < most) {
+  while (text[at] === '"' && fields.size < most) {
     const nameEnd = stringEnd(text, at)
     const name = nameIn(text, at, nameEnd)
     const start = valueStart(text, nameEnd)
     const end = valueEnd(text, start)
-    members.set(name, text.slice(start, end))
+    fields.set(name, text.slice(start, end))
     at = nextPart(text, end)
   }
-  return members
+  return fields
 }
 
-/** Counts the members of a valid JSON object. Stops as soon as the count exceeds `most`. */
-export function countMembers(text: string, most: number): number {
+/** Counts the fields of a valid JSON object. Stops as soon as the count exceeds `most`. */
+export function countFields(text: string, most: number): number {
   let [count, at] = [0, skipSpace(text, skipSpace(text, 0) + 1)]
   for (; text[at] === '"' && count <= most; count++) {
     at = nextPart(text, valueEnd(text, valueStart(text, stringEnd(text, at))))
@@ -78,7 +78,7 @@ export function elementsIn(text: string): string[] {
   return Array.from(partsIn(text), ([, element]) => element)
 }
 
-/** Cuts a valid JSON object or array into its members or elements, as names and texts. An element has no name. */
+/** Cuts a valid JSON object or array into its fields or elements, as names and texts. An element has no name. */
 export function* partsIn(text: string): Generator<[string, string], void> {
   const open = skipSpace(text, 0)
   for (let at = skipSpace(text, open + 1); !']}'.includes(text[at] ?? ']');) {
@@ -90,9 +90,9 @@ export function* partsIn(text: string): Generator<[string, string], void> {
   }
 }
 
-/** The JSON text of an object with these members. */
-export function joinMembers(members: ReadonlyMap<string, string>): string {
-  return `{${Array.from(members, ([name, value]) => `${JSON.stringify(name)}:${value}`).join()}}`
+/** The JSON text of an object with these fields. */
+export function joinFields(fields: ReadonlyMap<string, string>): string {
+  return `{${Array.from(fields, ([name, value]) => `${JSON.stringify(name)}:${value}`).join()}}`
 }
 
 export type JsonKind = 'object' | 'array' | 'string' | 'number' | 'boolean' | 'null'
@@ -125,7 +125,7 @@ export function parseInt64(text: string): bigint {
   return value
 }
 
-/** Decodes the quoted member name between two offsets of valid JSON. */
+/** Decodes the quoted field name between two offsets of valid JSON. */
 export function nameIn(text: string, start: number, end: number): string {
   const name = text.slice(start + 1, end - 1)
   return name.includes('\\') ? (JSON.parse(text.slice(start, end)) as string) : name
@@ -136,7 +136,7 @@ export function valueStart(text: string, nameEnd: number): number {
   return skipSpace(text, skipSpace(text, nameEnd) + 1)
 }
 
-/** Skips from the end of a member or element to the next one, or to the closing bracket. */
+/** Skips from the end of a field or element to the next one, or to the closing bracket. */
 export function nextPart(text: string, end: number): number {
   const at = skipSpace(text, end)
   return text[at] === ',' ? skipSpace(text, at + 1) : at
@@ -214,7 +214,7 @@ function scalarEnd(text: string, at: number): number {
 type Container = unknown[] | Record<string, unknown>
 
 /**
- * Tests two valid JSON texts for the same value with members in the same order. Whitespace, escapes and the notation of
+ * Tests two valid JSON texts for the same value with fields in the same order. Whitespace, escapes and the notation of
  * numbers don't count. Integers of any size are compared exactly. Takes no memory, and stops at the first difference.
  */
 export function isSameInOrder(a: string, b: string): boolean {
@@ -239,7 +239,7 @@ function tokenEnd(text: string, at: number): number {
 }
 
 /**
- * Compares like {@link isSameInOrder}, but the order of members does not count either. It still counts beyond the
+ * Compares like {@link isSameInOrder}, but the order of fields does not count either. It still counts beyond the
  * limits of an entry, since parsing such texts could exhaust the heap.
  */
 export function isSameJson(left: string, right: string): boolean {
@@ -298,7 +298,7 @@ function parseComparable(text: string): unknown {
   return root[0]
 }
 
-/** Appends to an array, or sets a member of an object. Treats `__proto__` as an ordinary name, like `JSON.parse`. */
+/** Appends to an array, or sets a field of an object. Treats `__proto__` as an ordinary name, like `JSON.parse`. */
 function setPart(parent: Container, name: string, value: unknown): void {
   if (Array.isArray(parent)) parent.push(value)
   else if (name !== '__proto__') parent[name] = value

@@ -2,7 +2,7 @@ import { skerryError } from './errors.ts'
 
 // Paths name entries: `users/42`. Globs name sets of them: in `users/*` and `users/*/posts/*` each
 // `*` stands for exactly one segment. `**` names every path at any depth, and `users/**` all below
-// `users`: these two appear in keys, filters and rights, never in a request. In a read or delete, a `*` may also
+// `users`: these two appear in keys, filters and permissions, never in a request. In a read or delete, a `*` may also
 // stand for the rest of a segment, as in `log/2026*`.
 
 /** The longest path or glob, in characters. */

@@ -1,4 +1,4 @@
-import { elementsIn, membersIn } from './json.ts'
+import { elementsIn, fieldsIn } from './json.ts'
 import { isGlob } from './path.ts'
 
 /** An entry with its data as a plain value. */
@@ -18,9 +18,9 @@ export interface StateEntry<T = unknown> {
 /** The value of a path (an entry, or null if missing) or of a glob (a list). */
 export type Value = StateEntry | null | readonly StateEntry[]
 
-/** The numbers to add to members, nested as the data is: `{ left: -1, sizes: { m: -1 } }`. */
+/** The numbers to add to fields, nested as the data is: `{ left: -1, sizes: { m: -1 } }`. */
 export interface Amounts {
-  readonly [member: string]: number | Amounts
+  readonly [field: string]: number | Amounts
 }
 
 /**
@@ -41,15 +41,15 @@ const TO_JSON = {
 
 /** Parses an entry from valid JSON; null for the placeholder of a missing entry. */
 export function readEntry(text: string): StateEntry | null {
-  const members = membersIn(text)
-  const path = members.get('path')
+  const fields = fieldsIn(text)
+  const path = fields.get('path')
   if (path === undefined) return null
   return {
     path: JSON.parse(path) as string,
-    index: JSON.parse(members.get('index')!) as string,
-    created: BigInt(members.get('created')!),
-    updated: BigInt(members.get('updated')!),
-    data: JSON.parse(members.get('data')!) as unknown,
+    index: JSON.parse(fields.get('index')!) as string,
+    created: BigInt(fields.get('created')!),
+    updated: BigInt(fields.get('updated')!),
+    data: JSON.parse(fields.get('data')!) as unknown,
   }
 }
 
@@ -60,14 +60,14 @@ export function readValue(pattern: string, text: string): Value {
 }
 
 /**
- * Serializes a value as JSON. Undefined object members are left out, as by `JSON.stringify`. Any other part that
+ * Serializes a value as JSON. Undefined object fields are left out, as by `JSON.stringify`. Any other part that
  * `JSON.stringify` would silently change or drop causes an error.
  * @throws TypeError or RangeError for undefined, a function, a symbol, a BigInt, a non-finite number, a hole in an
  * array, a Map, a Set, a Blob, a buffer, a circular reference, or too deep nesting
  */
 export function jsonOf(value: unknown): string {
   if (isPlain(value, PLAIN_DEPTH)) return JSON.stringify(value)
-  // Arrays are checked as a whole, so an undefined part here is an object's member.
+  // Arrays are checked as a whole, so an undefined part here is an object's field.
   const text = JSON.stringify(asserted(value, 'it'), (name, part: unknown) =>
     part === undefined ? part : asserted(part, name === '' ? 'it' : `'${name}'`),
   ) as string | undefined
@@ -92,10 +92,10 @@ function isPlain(value: unknown, depth: number): boolean {
     return true
   }
   if (Object.getPrototypeOf(value) !== Object.prototype) return false
-  const members = value as Record<string, unknown>
-  for (const name in members) {
-    const member = members[name]
-    if (member !== undefined && !isPlain(member, depth - 1)) return false
+  const fields = value as Record<string, unknown>
+  for (const name in fields) {
+    const field = fields[name]
+    if (field !== undefined && !isPlain(field, depth - 1)) return false
   }
   return true
 }
@@ -133,7 +133,7 @@ function faultOfObject(value: object | null): string | undefined {
   const type = Object.prototype.toString.call(value).slice(8, -1)
   if (ArrayBuffer.isView(value) || /^(Blob|File|(Shared)?ArrayBuffer)$/.test(type))
     return `is binary (${type}); store it by files.put, and write its reference`
-  // Such objects of the platform keep their content in no member.
+  // Such objects of the platform keep their content in no field.
   const isOpaque = !/^(Object|Number|String|Boolean)$/.test(type) && Object.keys(value).length === 0
   return isOpaque ? `is of the type ${type}, which would be stored as {}` : undefined
 }

@@ -53,7 +53,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     return this.#watched.value !== undefined && this.#watched.complete !== false
   }
 
-  /** The error of a failed watch, such as missing rights; otherwise undefined. */
+  /** The error of a failed watch, such as missing permissions; otherwise undefined. */
   get failure(): E | undefined {
     return this.#watched.failure
   }

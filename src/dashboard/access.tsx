@@ -3,7 +3,7 @@ import { signIn } from '../client.ts'
 import { sessionToken } from '../core/session.ts'
 import { dropDrafts } from './data/drafts.ts'
 import { focus } from './parts.tsx'
-import { useRights } from './permissions.ts'
+import { usePermissions } from './permissions.ts'
 import { keepToken, keptToken, NODE_URL, requestErrorOf } from './session.ts'
 import { shortMoment } from './time.ts'
 
@@ -16,7 +16,7 @@ export interface AccessProps {
 
 /** Shows who is signed in, and lets the user sign in or out. */
 export function Access({ held, refusal, changed }: AccessProps) {
-  const rights = useRights()
+  const permissions = usePermissions()
   const [asked, setAsked] = useState(false)
   if (refusal !== undefined) return null
   if (asked) {
@@ -26,8 +26,8 @@ export function Access({ held, refusal, changed }: AccessProps) {
       </div>
     )
   }
-  // A visitor without a token may still have some rights.
-  if (!held && rights.may('admin')) return null
+  // A visitor without a token may still have some permissions.
+  if (!held && permissions.may('admin')) return null
   if (!held) {
     return (
       <button type="button" class="access" onClick={() => setAsked(true)}>
@@ -40,7 +40,7 @@ export function Access({ held, refusal, changed }: AccessProps) {
     keepToken(undefined)
     changed()
   }
-  const { answer } = rights
+  const { answer } = permissions
   // The token of a sign-in is renewed, so its expiry is not the end of the session.
   const endMs = sessionToken(keptToken()) ? undefined : answer?.expiresMs
   const until = endMs === undefined ? '' : `, until ${shortMoment(endMs)}`

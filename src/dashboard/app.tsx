@@ -11,7 +11,7 @@ import { useKeptFocus } from './focus.ts'
 import { type PolledStatus, useStatusLoader, useVerdict } from './look.ts'
 import { type Route, useRoute } from './route.ts'
 import { type Loaded, useLoaded, usePolled } from './poll.ts'
-import { Rights, RightsContext, rightsOf } from './permissions.ts'
+import { CallerPermissions, PermissionsContext, permissionsOf } from './permissions.ts'
 import { Rules } from './rules.tsx'
 import { keptToken, NODE_URL, Session } from './session.ts'
 import type { Status } from './status.ts'
@@ -45,7 +45,7 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
   }, [session])
   const loaded = usePolled(useStatusLoader(session), STATUS_INTERVAL_MS)
   const place = useRoute()
-  const { rights, refusal } = useRightsOf(session, refusals)
+  const { rights, refusal } = usePermissionsOf(session, refusals)
   useRecovery(loaded.error !== undefined)
   const status = loaded.value?.status
   const verdict = useVerdict(status)
@@ -58,7 +58,7 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
   const tabs = tabsOf(status, rights)
   const tab = tabs.includes(place.tab) ? place.tab : tabs[0]!
   return (
-    <RightsContext.Provider value={rights}>
+    <PermissionsContext.Provider value={rights}>
       <FleetContext.Provider value={fleet}>
         <Marks />
         <header class="top">
@@ -77,7 +77,7 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
           )}
         </main>
       </FleetContext.Provider>
-    </RightsContext.Provider>
+    </PermissionsContext.Provider>
   )
 }
 
@@ -86,12 +86,12 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
  * @param refusals counts the HTTP 401 responses so far. After the first one the permissions are loaded again, since the
  * user's token may have expired.
  */
-function useRightsOf(session: Session, refusals: number) {
-  const { value, error } = useLoaded(() => rightsOf(session), [session, refusals > 0])
-  const rights = useMemo(() => new Rights(value), [value])
-  const isNone = !rights.mayAny('read') && !rights.mayAny('monitor')
+function usePermissionsOf(session: Session, refusals: number) {
+  const { value, error } = useLoaded(() => permissionsOf(session), [session, refusals > 0])
+  const permissions = useMemo(() => new CallerPermissions(value), [value])
+  const isNone = !permissions.mayAny('read') && !permissions.mayAny('monitor')
   const refusal = error?.status === 401 ? error.message : isNone ? 'none' : undefined
-  return { rights, refusal }
+  return { rights: permissions, refusal }
 }
 
 /** Dispatches the browser event `online` when a failing node responds again, so the WebSocket reconnects at once. */
@@ -111,14 +111,14 @@ function useTitle(verdict: Verdict | undefined): void {
   }, [count, name])
 }
 
-/** Lists the tabs for the visitor's rights. A visitor without access to the status gets only the data tab. */
-function tabsOf(status: Status | undefined, rights: Rights): string[] {
+/** Lists the tabs for the visitor's permissions. A visitor without access to the status gets only the data tab. */
+function tabsOf(status: Status | undefined, permissions: CallerPermissions): string[] {
   if (status === undefined) return ['data']
   const own = ['fleet']
-  if (rights.mayAny('read')) own.push('data')
+  if (permissions.mayAny('read')) own.push('data')
   own.push('sync')
-  if (rights.may('admin')) own.push('rules')
-  if (rights.may('admin') && status.people?.managed) own.push('users')
+  if (permissions.may('admin')) own.push('rules')
+  if (permissions.may('admin') && status.people?.managed) own.push('users')
   return [...new Set([...own, ...viewsOf(status).map(({ tab }) => tab)])]
 }
 

@@ -17,7 +17,7 @@ export interface FleetView {
    * lost peers.
    */
   readonly cutOffFrom: readonly FleetNode[]
-  /** The lists of people of this node and its followers. */
+  /** The lists of users of this node and its followers. */
   readonly people?: Status['people']
 }
 

@@ -65,12 +65,12 @@ export function elementsOf(text: string): string[] {
   return elements
 }
 
-export function membersOf(text: string): Map<string, string> {
+export function fieldsOf(text: string): Map<string, string> {
   return new Map(
-    elementsOf(text).map((member) => {
-      const colon = stringEnd(member, 0)
-      const value = member.slice(member.indexOf(':', colon) + 1).trim()
-      return [JSON.parse(member.slice(0, colon)) as string, value]
+    elementsOf(text).map((field) => {
+      const colon = stringEnd(field, 0)
+      const value = field.slice(field.indexOf(':', colon) + 1).trim()
+      return [JSON.parse(field.slice(0, colon)) as string, value]
     }),
   )
 }

@@ -6,7 +6,7 @@ import { RequestError, Session } from './session.ts'
 export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 
 /** The answer of `GET /?api=rights`. */
-export interface RightsAnswer {
+export interface PermissionsAnswer {
   readonly name: string
   /** A user's name, if it differs from their id in `name`. */
   readonly userName?: string
@@ -16,12 +16,12 @@ export interface RightsAnswer {
   readonly expiresMs?: number
 }
 
-/** The rights of the visitor. The page hides actions that the node would refuse. */
-export class Rights {
-  readonly answer: RightsAnswer | undefined
+/** The permissions of the visitor. The page hides actions that the node would refuse. */
+export class CallerPermissions {
+  readonly answer: PermissionsAnswer | undefined
 
-  /** @param answer the user's rights as reported by the node; if undefined, the dashboard offers every action */
-  constructor(answer?: RightsAnswer) {
+  /** @param answer the user's permissions as reported by the node; if undefined, the dashboard offers every action */
+  constructor(answer?: PermissionsAnswer) {
     this.answer = answer
   }
 
@@ -36,13 +36,13 @@ export class Rights {
 }
 
 /**
- * Loads the visitor's rights.
+ * Loads the visitor's permissions.
  * @throws RequestError with status 401 if the token is missing or refused
  */
-export async function rightsOf(session: Session): Promise<RightsAnswer | undefined> {
+export async function permissionsOf(session: Session): Promise<PermissionsAnswer | undefined> {
   try {
-    // Uses a separate session, so that a refusal does not make the page ask for the rights again.
-    return await new Session(session.token, () => undefined).json<RightsAnswer>('?api=rights')
+    // Uses a separate session, so that a refusal does not make the page ask for the permissions again.
+    return await new Session(session.token, () => undefined).json<PermissionsAnswer>('?api=rights')
   } catch (error) {
     // Older nodes don't have this page.
     if (error instanceof RequestError && error.status === 400) return undefined
@@ -50,8 +50,8 @@ export async function rightsOf(session: Session): Promise<RightsAnswer | undefin
   }
 }
 
-export const RightsContext = createContext(new Rights())
+export const PermissionsContext = createContext(new CallerPermissions())
 
-export function useRights(): Rights {
-  return useContext(RightsContext)
+export function usePermissions(): CallerPermissions {
+  return useContext(PermissionsContext)
 }

@@ -25,18 +25,18 @@ const TEXTS = ['show', 'node', 'group', 'filter', 'sort', 'jump', 'open', 'at', 
 
 export function placeOf(hash: string): Route {
   const [tab = '', query = ''] = hash.replace(/^#/, '').split('?', 2)
-  const members = new URLSearchParams(query)
-  const page = Number(members.get('page'))
-  const texts = Object.fromEntries(TEXTS.map((name) => [name, members.get(name) ?? '']))
+  const fields = new URLSearchParams(query)
+  const page = Number(fields.get('page'))
+  const texts = Object.fromEntries(TEXTS.map((name) => [name, fields.get(name) ?? '']))
   return { ...texts, tab, page: Number.isSafeInteger(page) && page > 0 ? page : 1 } as Route
 }
 
 /** Builds the URL fragment for a navigation state, omitting defaults. */
 export function hashOf({ tab, page = 1, ...texts }: Partial<Route> & { tab: string }): string {
-  const members = new URLSearchParams()
-  for (const name of TEXTS) if (texts[name]) members.set(name, texts[name])
-  if (page > 1) members.set('page', String(page))
-  const query = members.toString()
+  const fields = new URLSearchParams()
+  for (const name of TEXTS) if (texts[name]) fields.set(name, texts[name])
+  if (page > 1) fields.set('page', String(page))
+  const query = fields.toString()
   return `#${tab}${query === '' ? '' : `?${query}`}`
 }
 

@@ -1,5 +1,5 @@
-// The members of GET /_skerry/status that the dashboard reads. A node may be older or newer than its page, so
-// members of later versions are optional.
+// The fields of GET /_skerry/status that the dashboard reads. A node may be older or newer than its page, so
+// fields of later versions are optional.
 
 import type { ComponentType } from 'preact'
 import type { FleetStatus } from '../features/status/overview.ts'

@@ -170,7 +170,7 @@ export class AccessControl {
     if (this.tokens === undefined) {
       return this.secrets !== undefined || this.#unsignedAddresses.has(socket.remoteAddress)
     }
-    // A token limits the link's rights even if the peer also has the cluster secret.
+    // A token limits the link's permissions even if the peer also has the cluster secret.
     return this.secrets !== undefined && !/^bearer /i.test(headers.authorization ?? '')
   }
 

@@ -64,14 +64,14 @@ export function logDamage(logger: Logger, part: string, damage: DamageHealth): v
 }
 
 /** The interval between progress messages while old data is converted, as a number of records. */
-const CONVERSION_NOTE = 100_000
+const CONVERSION_RECORD = 100_000
 
 /** Logs the progress of converting an earlier release's data. */
 export function logConversion(logger: Logger | undefined, part: string): ConversionListener {
   let next = 0
   return (records, isDone) => {
     if (!isDone && records < next) return
-    next = records + CONVERSION_NOTE
+    next = records + CONVERSION_RECORD
     const about = isDone ? 'was converted' : 'is being converted'
     logger?.info({ part, records }, `the data of an earlier version ${about}`)
   }

@@ -46,7 +46,7 @@ export interface Feature {
   readonly name: string
   /** Runs as soon as the feature is added to a node, for instance to register metrics. */
   setup?(node: FeatureNode): void
-  /** Adds routes. They need the right `admin` unless their `config.access` names other rights. */
+  /** Adds routes. They need the permission `admin` unless their `config.access` names other permissions. */
   routes?(app: FastifyInstance, node: FeatureNode): void
   /** OpenAPI descriptions of the feature's routes for `/openapi.json`, keyed by HTTP method and URL pattern. */
   readonly operations?: Readonly<Record<string, Operation>>

@@ -27,7 +27,7 @@ import {
   diagnoseKept,
   diagnoseReaders,
   diagnoseServer,
-  diagnoseStamps,
+  diagnoseTimestamps,
 } from './health/findings.ts'
 import { healthRoutes, type NodeStatus, storeStatus } from './health/health.ts'
 import { InFlight } from './health/inflight.ts'
@@ -236,7 +236,7 @@ export class Server {
       { name: 'server', diagnose: () => diagnoseServer(this.#facts(), this.#space.report) },
       { name: 'disk', diagnose: () => diagnoseDisk(this.id, this.store.disk) },
       { name: 'readers', diagnose: () => diagnoseReaders(this.id, this.store.disk) },
-      { name: 'clock', diagnose: () => diagnoseStamps(this.id, this.store.stampsAheadMs) },
+      { name: 'clock', diagnose: () => diagnoseTimestamps(this.id, this.store.stampsAheadMs) },
       { name: 'keep', diagnose: () => diagnoseKept(this.id, this.#text.keptFailures) },
       { name: 'links', diagnose: () => this.#links.diagnose() },
       ...this.#features,

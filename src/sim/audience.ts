@@ -228,7 +228,7 @@ export class Audience {
 }
 
 function visibleEntries(node: Node): Entry[] {
-  return records(node.disk.copy()).flatMap((held) => visible(held) ?? [])
+  return records(node.disk.copy()).flatMap((stored) => visible(stored) ?? [])
 }
 
 /** True if the subscriber has received data and is keeping up with the updates. */

@@ -1,4 +1,4 @@
-import { compareVersions, type Entry, fingerprint, stampOf } from '../core/entry.ts'
+import { compareVersions, type Entry, fingerprint, timestampOf } from '../core/entry.ts'
 import { matches } from '../core/path.ts'
 import { readCount, readTuple, unpack } from '../core/codec.ts'
 import { Digest } from '../store/digest.ts'
@@ -27,7 +27,7 @@ async function statesOf(nodes: readonly Node[]): Promise<State[]> {
   return Promise.all(
     copies.map(async ({ node, contents }) => {
       const horizons = await Horizons.load(contents)
-      const byPath = new Map(records(contents).map((held) => [held.entry.path, held]))
+      const byPath = new Map(records(contents).map((stored) => [stored.entry.path, stored]))
       return { node, contents, records: byPath, horizons }
     }),
   )
@@ -81,23 +81,24 @@ function checkMerged(
   for (const { entry, seq } of of.records.values()) {
     if (seq > position.seq || !matches(shared, entry.path)) continue
     if (cluster.plan.takes?.(by.node.name, entry.path) === false) continue
-    const held = by.records.get(entry.path)?.entry
-    if (held !== undefined && compareVersions(held, entry, sha256) >= 0) continue
+    const stored = by.records.get(entry.path)?.entry
+    if (stored !== undefined && compareVersions(stored, entry, sha256) >= 0) continue
     // The version was merged and then damaged, which the node will detect.
     if (by.node.disk.isFlipped(entry.path)) continue
     // After a tombstone is collected, an older one may arrive from another peer.
-    if (held?.data === null && isPurged(by, entry)) continue
-    if (held === undefined && isPurged(by, entry)) continue
+    if (stored?.data === null && isPurged(by, entry)) continue
+    if (stored === undefined && isPurged(by, entry)) continue
     // A node accepts a long-delayed write if it has purged the newer tombstone. A peer may resend that tombstone later.
-    const late = held !== undefined && cluster.history.cameLate(by.node, held)
+    const late = stored !== undefined && cluster.history.cameLate(by.node, stored)
     if (late && entry.data === null && isPurged(by, entry)) continue
     // An expired tombstone is collected even if an absent node still has the entry.
     const expires = cluster.plan.tombstoneTtlMs !== undefined
-    if (held === undefined && expires && stampOf(entry) <= by.horizons.at(entry.path)) continue
+    if (stored === undefined && expires && timestampOf(entry) <= by.horizons.at(entry.path))
+      continue
     cluster.world.fail(
       'checkpoints',
       `by its ${claim} ${by.node.name} has all of ${of.node.name} up to ${position.seq}, ` +
-        `but of ${say(entry)}, number ${seq}, it has ${say(held)}`,
+        `but of ${say(entry)}, number ${seq}, it has ${say(stored)}`,
     )
   }
 }
@@ -107,10 +108,10 @@ function checkMerged(
  * to review.
  */
 function isPurged({ node, horizons }: State, entry: Entry): boolean {
-  const stamp = stampOf(entry)
-  if (entry.data === null) return stamp <= horizons.at(entry.path)
+  const timestamp = timestampOf(entry)
+  if (entry.data === null) return timestamp <= horizons.at(entry.path)
   const withheld = node.disk.withheld(entry.path)
-  return withheld !== undefined && stamp <= stampOf(withheld)
+  return withheld !== undefined && timestamp <= timestampOf(withheld)
 }
 
 /**
@@ -200,7 +201,7 @@ export async function checkChangelogs({ world, nodes }: Cluster): Promise<void> 
 export async function anyDeferred(cluster: Cluster): Promise<boolean> {
   const states = await statesOf(cluster.nodes)
   return states.some((state) =>
-    [...state.records.values()].some((held) => held.visibleEntry !== undefined),
+    [...state.records.values()].some((stored) => stored.visibleEntry !== undefined),
   )
 }
 
@@ -236,9 +237,9 @@ export async function visibleDifference(cluster: Cluster): Promise<string | unde
   for (const edge of cluster.edges) {
     const { keys } = edge
     const [a, b] = [stateOf(states, edge.a), stateOf(states, edge.b)]
-    for (const [path, held] of a.records) {
+    for (const [path, stored] of a.records) {
       if (!keys.some((key) => matches(key, path))) continue
-      const [left, right] = [visible(held), visible(b.records.get(path))]
+      const [left, right] = [visible(stored), visible(b.records.get(path))]
       if (fingerprintOf(left) === fingerprintOf(right)) continue
       return `${edge.a.name} shows ${say(left)} at ${path}, ${edge.b.name} ${say(right)}`
     }

@@ -67,9 +67,9 @@ class CommitChecker {
       for (const name of committed) {
         // `History` checks the writer's own disk, and allows for corrected timestamps.
         if (name === entry!.origin) continue
-        const held = nodes.find((node) => node.name === name)!.disk.record(entry!.path)?.entry
-        if (held !== undefined && follows(held, entry!)) continue
-        world.fail('commit', `${name} is said to have ${say(entry)}, and has ${say(held)}`)
+        const stored = nodes.find((node) => node.name === name)!.disk.record(entry!.path)?.entry
+        if (stored !== undefined && follows(stored, entry!)) continue
+        world.fail('commit', `${name} is said to have ${say(entry)}, and has ${say(stored)}`)
       }
       const needed = neededFor(asked.level, counted)
       if (reached && committed.length < needed) {
@@ -84,9 +84,9 @@ class CommitChecker {
     const { world, nodes } = this.#cluster
     for (const [path, entry] of this.#kept) {
       for (const { name, disk } of nodes) {
-        const held = disk.record(path)?.entry
-        if (held !== undefined && follows(held, entry)) continue
-        world.fail('commit', `${say(entry)} was on enough nodes, and ${name} has ${say(held)}`)
+        const stored = disk.record(path)?.entry
+        if (stored !== undefined && follows(stored, entry)) continue
+        world.fail('commit', `${say(entry)} was on enough nodes, and ${name} has ${say(stored)}`)
       }
     }
   }
@@ -103,9 +103,9 @@ class CommitChecker {
  * True if the stored version `held` is at least as new as `entry`. A clock correction may have lowered a timestamp, so
  * two writes of one node are also compared by the serial number in their data.
  */
-function follows(held: Entry, entry: Entry): boolean {
-  if (compareVersions(held, entry, sha256) >= 0) return true
-  return held.origin === entry.origin && numberOf(held) >= numberOf(entry)
+function follows(stored: Entry, entry: Entry): boolean {
+  if (compareVersions(stored, entry, sha256) >= 0) return true
+  return stored.origin === entry.origin && numberOf(stored) >= numberOf(entry)
 }
 
 function numberOf({ data }: Entry): number {

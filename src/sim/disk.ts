@@ -3,13 +3,13 @@ import type { Entry } from '../core/entry.ts'
 import type { DamageListener, Loss, Trouble, TroubleListener } from '../store/engine.ts'
 import { unpackIdentity } from '../store/epochs/identity.ts'
 import { type StoredVersion, visible } from '../store/stored-version.ts'
-import { heldKey, IDENTITY_KEY, withheldKey } from '../store/layout.ts'
+import { versionKey, IDENTITY_KEY, withheldKey } from '../store/layout.ts'
 import { MemoryEngine } from '../store/memory.ts'
 import { deletedBy } from '../store/range-delete.ts'
-import { isHeldStep, type StoreEngine, type StoreStep } from '../store/store-engine.ts'
+import { isVersionStep, type StoreEngine, type StoreStep } from '../store/store-engine.ts'
 import type { Process } from './process.ts'
 import type { Random } from './random.ts'
-import { effectiveRecord, heldBy, rangeDeletes } from './records.ts'
+import { effectiveRecord, storedBy, rangeDeletes } from './records.ts'
 
 export interface DiskOptions {
   /** Range of the duration of a write, including its fsync. */
@@ -156,7 +156,7 @@ export class Disk {
     return {
       durable: true,
       get: (key) => whole(this.#contents.get(key), key),
-      held: (path) => whole(this.#contents.held(path), heldKey(path)),
+      held: (path) => whole(this.#contents.held(path), versionKey(path)),
       lengthOf: (path) => (this.isLong(path) ? LONG : 0),
       unchecked: (path) => this.#contents.held(path),
       scan: ({ damaged, ...range }) =>
@@ -165,8 +165,8 @@ export class Disk {
         }),
       walk: ({ damaged, ...walk }) => {
         if (walk.by === 'path' && this.isLong(walk.pattern)) this.#loads++
-        return this.#read(process, this.#contents.walk(walk), (held) => {
-          return whole(held, heldKey(held.entry.path), damaged) !== undefined
+        return this.#read(process, this.#contents.walk(walk), (stored) => {
+          return whole(stored, versionKey(stored.entry.path), damaged) !== undefined
         })
       },
       collections: (glob, limit) => this.#contents.collections(glob, limit),
@@ -189,7 +189,7 @@ export class Disk {
     this.#pending = undefined
     if (pending === undefined || this.#random.chance(0.5)) return []
     this.#apply(pending)
-    return heldBy(pending)
+    return storedBy(pending)
   }
 
   /** Loses some of the newest writes, as a disk that ignores fsync does in a power cut. */
@@ -210,14 +210,17 @@ export class Disk {
    * digit.
    */
   flip(path: string): void {
-    const held = this.#contents.held(path)!
-    const { data } = held.entry
+    const stored = this.#contents.held(path)!
+    const { data } = stored.entry
     const digit = data?.search(/\d\D*$/) ?? -1
     if (digit === -1) return
     const flipped = String.fromCharCode(data!.charCodeAt(digit) ^ 1)
-    const entry = { ...held.entry, data: data!.slice(0, digit) + flipped + data!.slice(digit + 1) }
-    const damaged = { ...held, entry }
-    this.#damage(damaged, { path, held: damaged, old: held }, { path, old: damaged })
+    const entry = {
+      ...stored.entry,
+      data: data!.slice(0, digit) + flipped + data!.slice(digit + 1),
+    }
+    const damaged = { ...stored, entry }
+    this.#damage(damaged, { path, held: damaged, old: stored }, { path, old: damaged })
   }
 
   /** Marks a metadata record as corrupt. */
@@ -229,8 +232,8 @@ export class Disk {
 
   /** True if the entry stored at the path is corrupt. */
   isFlipped(path: string): boolean {
-    const held = this.#contents.held(path)
-    return held !== undefined && this.#damaged.has(held)
+    const stored = this.#contents.held(path)
+    return stored !== undefined && this.#damaged.has(stored)
   }
 
   wipe(): void {
@@ -241,7 +244,7 @@ export class Disk {
   copy(): MemoryEngine {
     const copy = this.#contents.copy()
     for (const [item, removal] of this.#damaged) {
-      const found = isHeldStep(removal) ? copy.held(removal.path) : copy.get(removal.key)
+      const found = isVersionStep(removal) ? copy.held(removal.path) : copy.get(removal.key)
       if (found === item) void copy.write([removal])
     }
     return copy
@@ -261,9 +264,9 @@ export class Disk {
    * corrupt.
    */
   record(path: string): StoredVersion | undefined {
-    const held = this.#contents.held(path)
-    if (held === undefined || this.#damaged.has(held)) return undefined
-    return effectiveRecord(held, this.#contents)
+    const stored = this.#contents.held(path)
+    if (stored === undefined || this.#damaged.has(stored)) return undefined
+    return effectiveRecord(stored, this.#contents)
   }
 
   /** Reads the entry that clients see at the path; undefined if it is missing or deleted. */
@@ -280,7 +283,7 @@ export class Disk {
   get dueTombstones(): string[] {
     const ranges = rangeDeletes(this.#contents)
     if (ranges.length === 0) return []
-    const due = this.#contents.all.filter((held) => deletedBy(held, ranges) !== undefined)
+    const due = this.#contents.all.filter((stored) => deletedBy(stored, ranges) !== undefined)
     return due.map(({ entry }) => entry.path)
   }
 

@@ -1,4 +1,4 @@
-import { stampOf } from '../core/entry.ts'
+import { timestampOf } from '../core/entry.ts'
 import type { FindingKind } from '../core/fleet/findings.ts'
 import { LocalStore } from '../store/local.ts'
 import type { Commit } from '../store/store.ts'
@@ -159,8 +159,8 @@ class Eviction {
     for (const { entry, evicted } of changes) {
       if (!evicted) continue
       const { path } = entry
-      const held = this.#office.disk.shown(path)
-      const isThere = held !== undefined && stampOf(held) >= stampOf(entry)
+      const stored = this.#office.disk.shown(path)
+      const isThere = stored !== undefined && timestampOf(stored) >= timestampOf(entry)
       if (!isThere && world.nowMs - this.#lastLossMs > IN_FLIGHT_MS)
         world.fail('eviction', `${name} has evicted ${path}, which the office does not have`)
       if (this.#day - this.#arrivals.get(path)! < this.#plan.ageDays)

@@ -1,4 +1,10 @@
-import { compareVersions, type Entry, fingerprint, isTombstone, stampOf } from '../core/entry.ts'
+import {
+  compareVersions,
+  type Entry,
+  fingerprint,
+  isTombstone,
+  timestampOf,
+} from '../core/entry.ts'
 import { matches } from '../core/path.ts'
 import { type StoredVersion, visible } from '../store/stored-version.ts'
 import type { Change, Commit } from '../store/store.ts'
@@ -75,10 +81,10 @@ export class History {
   cloned(original: Witness, twin: Witness): void {
     this.#expectDueTombstones(twin)
     for (const [path, published] of this.#published.get(original.name)!) {
-      const held = twin.disk.record(path)
-      if (held === undefined) continue
+      const stored = twin.disk.record(path)
+      if (stored === undefined) continue
       this.#published.get(twin.name)!.set(path, published)
-      this.#restored.add(fingerprint(held.entry, sha256))
+      this.#restored.add(fingerprint(stored.entry, sha256))
     }
   }
 
@@ -141,13 +147,13 @@ export class History {
    */
   acknowledgedWrite(witness: Witness, entry: Entry, sinceMs: number): void {
     this.#acknowledged++
-    const held = witness.disk.record(entry.path)?.entry
+    const stored = witness.disk.record(entry.path)?.entry
     // If the write was restamped before its answer, the guarantee applies to the new version.
     const restamp = this.#restamped.get(witness.name)!.get(entry.path)
     const moved = restamp && restamp.atMs >= sinceMs
-    if (held && moved && compareVersions(entry, restamp.from, sha256) <= 0) entry = held
-    if (held === undefined || compareVersions(held, entry, sha256) < 0) {
-      this.#fail('durability', witness, `acknowledged ${say(entry)}, its disk has ${say(held)}`)
+    if (stored && moved && compareVersions(entry, restamp.from, sha256) <= 0) entry = stored
+    if (stored === undefined || compareVersions(stored, entry, sha256) < 0) {
+      this.#fail('durability', witness, `acknowledged ${say(entry)}, its disk has ${say(stored)}`)
     }
     const floor = this.#floors.get(entry.path)
     if (!floor || compareVersions(entry, floor, sha256) > 0) this.#floors.set(entry.path, entry)
@@ -156,7 +162,8 @@ export class History {
   /** Returns a write with its lowered timestamp, if its node has corrected that since `sinceMs`. */
   corrected({ name }: Witness, entry: Entry, sinceMs: number): Entry {
     const restamp = this.#restamped.get(name)!.get(entry.path)
-    const isLowered = restamp && restamp.atMs >= sinceMs && stampOf(restamp.to) < stampOf(entry)
+    const isLowered =
+      restamp && restamp.atMs >= sinceMs && timestampOf(restamp.to) < timestampOf(entry)
     return isLowered ? { ...restamp.to, data: entry.data } : entry
   }
 
@@ -182,12 +189,12 @@ export class History {
 
   /** Runs the callback `lose`, which erases a node's latest writes. Later checks tolerate the resulting loss. */
   lostTail(witness: Witness, lose: () => void): void {
-    const held = (path: string): Entry | undefined => witness.disk.record(path)?.entry
-    const before = [...this.#paths].map((path) => [path, held(path)] as const)
+    const stored = (path: string): Entry | undefined => witness.disk.record(path)?.entry
+    const before = [...this.#paths].map((path) => [path, stored(path)] as const)
     lose()
     this.#expectDueTombstones(witness)
     for (const [path, entry] of before) {
-      const left = held(path)
+      const left = stored(path)
       if (entry === undefined ? left === undefined : isSame(left, entry)) continue
       this.#resetToDisk(witness, path)
       const floor = this.#floors.get(path)
@@ -204,12 +211,12 @@ export class History {
   #resetToDisk(witness: Witness, path: string): void {
     const published = this.#published.get(witness.name)!
     const newest = published.get(path)?.newest
-    const held = witness.disk.record(path)
-    if (newest && !isSame(held?.entry, newest)) this.#lostDeletes.lose(witness.name, newest)
-    if (held === undefined) published.delete(path)
+    const stored = witness.disk.record(path)
+    if (newest && !isSame(stored?.entry, newest)) this.#lostDeletes.lose(witness.name, newest)
+    if (stored === undefined) published.delete(path)
     else {
-      published.set(path, { newest: held.entry, shown: visible(held) })
-      this.#restored.add(fingerprint(held.entry, sha256))
+      published.set(path, { newest: stored.entry, shown: visible(stored) })
+      this.#restored.add(fingerprint(stored.entry, sha256))
     }
   }
 
@@ -274,10 +281,12 @@ export class History {
       const newest = this.#published.get(witness.name)!.get(path)?.newest
       if (newest === undefined || !isTombstone(newest)) return false
       const reached = compareVersions(newest, floor, sha256) >= 0
-      const held = witness.disk.record(path)?.entry
+      const stored = witness.disk.record(path)?.entry
       const older =
-        held !== undefined && isTombstone(held) && this.#contacts.hasCollected(witness.name, path)
-      return reached && (held === undefined || older)
+        stored !== undefined &&
+        isTombstone(stored) &&
+        this.#contacts.hasCollected(witness.name, path)
+      return reached && (stored === undefined || older)
     })
     if (collectors.length === 0) return false
     const published = (name: string): Entry => this.#published.get(name)!.get(path)!.newest
@@ -306,9 +315,10 @@ export class History {
    * entry restored from a backup does not count, since peers can't know of it.
    */
   #isHolder(witness: Witness, path: string): boolean {
-    const held = witness.disk.record(path)?.entry
-    if (held === undefined || isTombstone(held) || this.#isUnreplicated(witness, held)) return false
-    return !this.#restored.has(fingerprint(held, sha256))
+    const stored = witness.disk.record(path)?.entry
+    if (stored === undefined || isTombstone(stored) || this.#isUnreplicated(witness, stored))
+      return false
+    return !this.#restored.has(fingerprint(stored, sha256))
   }
 
   /** Records that the sender and the receiver of a change know each other as peers. */
@@ -326,7 +336,7 @@ export class History {
   /** True for a tombstone past its time to live. */
   #isExpired(entry: Entry): boolean {
     if (this.#tombstoneTtlMs === Infinity) return false
-    return stampOf(entry) <= wallNs(this.#world.nowMs - this.#tombstoneTtlMs)
+    return timestampOf(entry) <= wallNs(this.#world.nowMs - this.#tombstoneTtlMs)
   }
 
   /** True if the version has not left the node that wrote it. */

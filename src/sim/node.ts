@@ -22,7 +22,7 @@ import { checkDeleted, DISK_ERRORS, stopwatch } from './node-checks.ts'
 import { override } from './override.ts'
 import { Process } from './process.ts'
 import type { Random } from './random.ts'
-import { heldBy } from './records.ts'
+import { storedBy } from './records.ts'
 import { OpenScans } from './scans.ts'
 import type { World } from './world.ts'
 
@@ -323,9 +323,9 @@ export class Node {
       if (typeof path !== 'string') return write
       // A range delete calls no `decide`.
       if (write.expansion) this.#shared.history.deleting(this, path)
-      const noted: Write['decide'] = (held, isDamaged) => {
-        const data = decide(held, isDamaged)
-        if (data === null && (held !== undefined || isDamaged))
+      const noted: Write['decide'] = (stored, isDamaged) => {
+        const data = decide(stored, isDamaged)
+        if (data === null && (stored !== undefined || isDamaged))
           this.#shared.history.deleting(this, path)
         return data
       }
@@ -413,7 +413,7 @@ export class Node {
       walk: (order: Walk) => scans.track(plain.walk(order)),
       write: (steps: readonly StoreStep[], shown?: () => void) =>
         plain.write(steps, () => {
-          if (isOpening()) this.#shared.history.kept(this, heldBy(steps))
+          if (isOpening()) this.#shared.history.kept(this, storedBy(steps))
           shown?.()
         }),
     })

@@ -94,15 +94,15 @@ class Chain {
 
   /** Describes the first price or sale not yet replicated between the simulated head office and a shop, if any. */
   left(): string | undefined {
-    const held = (node: Node, path: string) => node.disk.record(path)?.entry
+    const stored = (node: Node, path: string) => node.disk.record(path)?.entry
     for (const shop of this.shops) {
       for (let n = 0; n < PATHS; n++) {
-        const [price, shown] = [this.office, shop].map((node) => held(node, `prices/${n}`))
+        const [price, shown] = [this.office, shop].map((node) => stored(node, `prices/${n}`))
         if ((price?.data ?? null) !== (shown?.data ?? null)) {
           return `${shop.name} has ${say(shown)}, the office ${say(price)}`
         }
-        const sold = held(shop, `sales/${shop.name}/${n}`)
-        const got = held(this.office, `sales/${shop.name}/${n}`)
+        const sold = stored(shop, `sales/${shop.name}/${n}`)
+        const got = stored(this.office, `sales/${shop.name}/${n}`)
         if (sold === undefined || isTombstone(sold)) continue
         if (got !== undefined && compareVersions(got, sold, sha256) >= 0) continue
         return `${shop.name} has ${say(sold)}, the office ${say(got)}`
@@ -167,8 +167,9 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   }
   await agree(chain)
   for (const path of sold.filter((each) => each.endsWith('0'))) {
-    const held = office.disk.record(path)?.entry
-    if (held && !isTombstone(held)) world.fail('direction', `the office has ${say(held)} again`)
+    const stored = office.disk.record(path)?.entry
+    if (stored && !isTombstone(stored))
+      world.fail('direction', `the office has ${say(stored)} again`)
   }
   await world.run(0)
   await stopAll(cluster)
@@ -184,7 +185,7 @@ async function missDelete(chain: Chain): Promise<void> {
   await world.run(OFFERED_MS)
   office.forget(shop.name, () => chain.put(office, path, true))
   await world.runUntil(() => office.disk.record(path) === undefined, OFFERED_MS)
-  // The shop deletes the price under its own stamp, which no write of the history explains.
+  // The shop deletes the price under its own timestamp, which no write of the history explains.
   history.decided(path)
   cluster.isolate(shop, false)
   await agree(chain)

@@ -145,7 +145,7 @@ const oldWritesWin = scenario(
   },
 )
 
-const stoppedByFutureStamp = scenario(
+const stoppedByFutureTimestamp = scenario(
   'stopped-by-future-stamp',
   'one write stamped an hour ahead stops nothing else from spreading, and is shown in its time',
   async (world) => {
@@ -346,7 +346,7 @@ export const pivotDefects: readonly Scenario[] = [
   deletedAfterError,
   lostInRace,
   oldWritesWin,
-  stoppedByFutureStamp,
+  stoppedByFutureTimestamp,
   hiddenBySlowClock,
   staleAfterRecreate,
   deletesUndone,

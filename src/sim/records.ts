@@ -5,16 +5,16 @@ import type { StoredVersion } from '../store/stored-version.ts'
 import { IDENTITY_KEY } from '../store/layout.ts'
 import type { MemoryEngine } from '../store/memory.ts'
 import { deletedBy, type RangeDelete, unpackRangeDelete } from '../store/range-delete.ts'
-import { isHeldStep, type StoreStep } from '../store/store-engine.ts'
+import { isVersionStep, type StoreStep } from '../store/store-engine.ts'
 
 /** Extracts the entries from a batch of storage operations. */
-export function heldBy(steps: readonly StoreStep[]): StoredVersion[] {
-  return steps.flatMap((step) => (isHeldStep(step) && step.held) || [])
+export function storedBy(steps: readonly StoreStep[]): StoredVersion[] {
+  return steps.flatMap((step) => (isVersionStep(step) && step.held) || [])
 }
 
 /** Reads the stored record of every path from a copy of a disk. */
 export function records(contents: MemoryEngine): StoredVersion[] {
-  return contents.all.map((held) => effectiveRecord(held, contents))
+  return contents.all.map((stored) => effectiveRecord(stored, contents))
 }
 
 export function rangeDeletes(contents: MemoryEngine): RangeDelete[] {
@@ -22,14 +22,14 @@ export function rangeDeletes(contents: MemoryEngine): RangeDelete[] {
 }
 
 /** Returns a path's record as readers see it: a tombstone if a pending range delete covers it. */
-export function effectiveRecord(held: StoredVersion, contents: MemoryEngine): StoredVersion {
-  const range = deletedBy(held, rangeDeletes(contents))
-  if (range === undefined) return held
-  const { path } = held.entry
+export function effectiveRecord(stored: StoredVersion, contents: MemoryEngine): StoredVersion {
+  const range = deletedBy(stored, rangeDeletes(contents))
+  if (range === undefined) return stored
+  const { path } = stored.entry
   // A copy of a disk lacks the identity if that record is corrupt.
   const identity = contents.get(IDENTITY_KEY)
   const nodeId = identity === undefined ? '' : unpackIdentity(identity).nodeId
-  const floor = ceilingOf(held)
-  const stamp = floor < range.stamp ? range.stamp : floor + 1n
-  return { entry: tombstone(path, stamp, nodeId), seq: Infinity, from: '' }
+  const floor = ceilingOf(stored)
+  const timestamp = floor < range.stamp ? range.stamp : floor + 1n
+  return { entry: tombstone(path, timestamp, nodeId), seq: Infinity, from: '' }
 }

@@ -1,4 +1,4 @@
-import { stampOf } from '../core/entry.ts'
+import { timestampOf } from '../core/entry.ts'
 import {
   hasApplied,
   type Rollout,
@@ -198,7 +198,7 @@ class RolloutRun {
       if (state === 'applied') this.#applied.add(`${name} ${version}`)
       if (path === PATH) this.#outcomes.delete(name)
       const report = {
-        version: this.#isCareless ? undefined : stampOf(entry),
+        version: this.#isCareless ? undefined : timestampOf(entry),
         error: state === 'refused' ? 'no paper' : undefined,
       }
       void rollouts.report(path, report).then(() => {

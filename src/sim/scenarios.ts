@@ -2,7 +2,7 @@ import { flapping, unforgotten } from './comebacks.ts'
 import { commitScenario } from './commits.ts'
 import { deletionScenarios } from './deletion.ts'
 import { laterScenario } from './later.ts'
-import { peopleScenario } from './users.ts'
+import { userScenario } from './users.ts'
 import { pivotDefects } from './pivot-defects.ts'
 import { oneWayScenario } from './one-way.ts'
 import { replacementScenario } from './replacement/scenario.ts'
@@ -19,7 +19,7 @@ import { drift } from './scenes/drift.ts'
 import { following } from './scenes/following.ts'
 import { mixedLeaders } from './scenes/leaders.ts'
 import { returning } from './scenes/returning.ts'
-import { rights } from './scenes/permissions.ts'
+import { permissions } from './scenes/permissions.ts'
 import { rotationScene } from './scenes/rotation.ts'
 import { thin } from './scenes/thin.ts'
 import { topologyScene } from './scenes/topologies.ts'
@@ -65,7 +65,7 @@ export const scenes: readonly Scene[] = [
 
 export const scenarios: ReadonlyMap<string, Scenario> = new Map(
   [
-    ...[...scenes, rights, backups, following].map((scene) => played(scene)),
+    ...[...scenes, permissions, backups, following].map((scene) => played(scene)),
     ...pivotDefects,
     ...deletionScenarios(),
     flapping,
@@ -79,7 +79,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     carersScenario,
     replacementScenario(),
     rolloutScenario(),
-    peopleScenario,
+    userScenario,
     seasonScenario('season', { shops: 40 }),
     seasonScenario('small-season', { shops: 4 }),
     seasonScenario('stocktakes', { shops: 6, takesStock: true }),

@@ -1,7 +1,7 @@
 import { NS_PER_MS } from '../core/env.ts'
 import { Handout } from '../features/users/handout.ts'
-import { HeldList } from '../features/users/stored-list.ts'
-import { Parts, type PeopleList } from '../features/users/places.ts'
+import { StoredUserList } from '../features/users/stored-list.ts'
+import { Parts, type SharedUserList } from '../features/users/places.ts'
 import { Receiver } from '../features/users/receiver.ts'
 import { LONGEST_SILENCE_MS } from '../sync/link/wire.ts'
 import type { SyncOptions } from '../sync/options.ts'
@@ -22,10 +22,10 @@ const CALM_MS = LONGEST_ABSENCE_MS + 120_000
 /** A list may seem newer than it is by the time that it takes to notice a dead link, at each level. */
 const SLACK_MS = PLACES.length * LONGEST_SILENCE_MS + STEP_MS
 
-export const peopleScenario: Scenario = {
+export const userScenario: Scenario = {
   name: 'people',
   summary: 'people go from an office through a region to a shop, which crash and are cut off',
-  run: (world) => new PeopleRun(world).play(),
+  run: (world) => new UserRun(world).play(),
 }
 
 /** One process of a node. The list of version N has the role `vN`. */
@@ -38,7 +38,7 @@ interface Running {
   agesMs(): [own: number | undefined, follower: number | undefined]
 }
 
-class PeopleRun {
+class UserRun {
   readonly #world: World
   readonly #cluster: Cluster
   readonly #running = new WeakMap<Links, Running>()
@@ -79,12 +79,12 @@ class PeopleRun {
     const sync = new Sync(options)
     const accept = sync.accept.bind(sync)
     sync.accept = (channel) => accept(channel, { place: PLACES[level] })
-    let received: PeopleList | undefined
+    let received: SharedUserList | undefined
     const list = () => (level === 0 ? officeList(this.#version) : received)
     const version = () => Number(list()?.people![0]!.roles![0]!.slice(1) ?? 0)
-    const held = new HeldList(store, env.hash, (text) => {
+    const stored = new StoredUserList(store, env.hash, (text) => {
       if (text.includes('south')) this.#world.fail('people-place', `n${level} got ${text}`)
-      received = JSON.parse(text) as PeopleList
+      received = JSON.parse(text) as SharedUserList
       if (version() < this.#saved[level]!)
         this.#world.fail('people-back', `n${level} went back to version ${version()}`)
       this.#applied[level] = Math.max(this.#applied[level]!, version())
@@ -92,16 +92,18 @@ class PeopleRun {
     // Only the disk of a process that has crashed fails here.
     const failed = () => undefined
     const changed = () => void handout.changed()
-    const receiver = sync.use(new Receiver(sync, { held, isPrivate: () => true, changed, failed }))
-    const asOfMs = () => (receiver.isCurrent ? undefined : held.asOfMs)
+    const receiver = sync.use(
+      new Receiver(sync, { stored, isPrivate: () => true, changed, failed }),
+    )
+    const asOfMs = () => (receiver.isCurrent ? undefined : stored.asOfMs)
     const parts = () => list() && new Parts(list()!, env.hash)
     const handout: Handout = sync.use(new Handout(sync.context, { parts, asOfMs, failed }))
-    Promise.all([held.load(), handout.load()]).then(changed, failed)
+    Promise.all([stored.load(), handout.load()]).then(changed, failed)
     const ageOf = (ms: number | undefined) => ms && Number(env.now() / NS_PER_MS) - ms
     this.#running.set(sync, {
-      ...{ handout, version, isSaved: () => held.digest !== '' },
+      ...{ handout, version, isSaved: () => stored.digest !== '' },
       agesMs: () => [
-        receiver.isCurrent ? 0 : ageOf(held.asOfMs),
+        receiver.isCurrent ? 0 : ageOf(stored.asOfMs),
         ageOf(handout.followers[0]?.asOfMs),
       ],
     })
@@ -155,8 +157,8 @@ class PeopleRun {
   }
 }
 
-function officeList(version: number): PeopleList {
+function officeList(version: number): SharedUserList {
   const role = `v${version}`
-  const people = [['north/*', 'south/shop'], ['south/*']].map((at) => ({ at, roles: [role] }))
-  return { roles: { [role]: [] }, people }
+  const users = [['north/*', 'south/shop'], ['south/*']].map((at) => ({ at, roles: [role] }))
+  return { roles: { [role]: [] }, people: users }
 }

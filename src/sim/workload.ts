@@ -80,12 +80,15 @@ export class Workload {
 
   #edit(path: string): Write {
     const n = this.#number++
-    return { path, decide: (held) => (held ? `{"n":${n},"of":${held.data!.length}}` : undefined) }
+    return {
+      path,
+      decide: (stored) => (stored ? `{"n":${n},"of":${stored.data!.length}}` : undefined),
+    }
   }
 
   #push(): Write {
     // Push equal data each time, since a value that travels in parts is named by its hash.
-    return { path: (stamp) => `log/${stamp.toString(16)}`, decide: () => '{"door":"open"}' }
+    return { path: (timestamp) => `log/${timestamp.toString(16)}`, decide: () => '{"door":"open"}' }
   }
 
   #deleteGlob(node: Node): void {

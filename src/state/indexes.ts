@@ -13,8 +13,8 @@ export interface SecondaryIndexes {
   readonly uniqueness: Uniqueness | undefined
   /** True if the query can use an index, for one of its conditions or for the sort order of a limited result. */
   serves(glob: string, query: Query): boolean
-  /** Returns a few values of each type that the glob's entries have in an indexed member; none if it can't tell. */
-  examples(glob: string, member: string): readonly Key[]
+  /** Returns a few values of each type that the glob's entries have in an indexed field; none if it can't tell. */
+  examples(glob: string, field: string): readonly Key[]
   /** Visits the entries that may match a query. May stop at `selection.last`, the last entry of a full page. */
   select(
     glob: string,
@@ -26,7 +26,7 @@ export interface SecondaryIndexes {
   each(
     glob: string,
     query: Query,
-    members: readonly string[],
+    fieldNames: readonly string[],
     visitor: (place: Position, fields: Fields) => void,
   ): Promise<boolean>
 }

@@ -11,7 +11,7 @@ import type { SecondaryIndexes } from './indexes.ts'
 export interface StateOptions {
   readonly store: EntryStore & HistoryStore & Partial<Pick<Store, 'notes' | 'saveNotes'>>
   readonly env: Env
-  /** Secondary indexes. Default: queries scan, and no member is unique. */
+  /** Secondary indexes. Default: queries scan, and no field is unique. */
   readonly indexes?: SecondaryIndexes | undefined
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
@@ -33,7 +33,7 @@ export interface StateOptions {
   readonly evictAfterMs?: ReadonlyMap<string, number>
   /** Called for each hook that throws. */
   readonly hookFailed?: (failure: HookFailure) => void
-  /** Called once for a glob that is scanned, since no index serves these fields of a conditional right. */
+  /** Called once for a glob that is scanned, since no index serves these fields of a conditional permission. */
   readonly scannedByRight?: (glob: string, fields: readonly string[]) => void
   /** Waits for other nodes to acknowledge a write that asks for a commit level. Default: only this node counts. */
   readonly committer?: Committer

@@ -1,5 +1,5 @@
 import { differencesOf, numbersIn } from '../core/differences.ts'
-import { type Entry, stampOf } from '../core/entry.ts'
+import { type Entry, timestampOf } from '../core/entry.ts'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { SkerryError, skerryError } from '../core/errors.ts'
 import {
@@ -10,12 +10,12 @@ import {
   type HistoryBreak,
   isRevert,
   type Mistake,
-  MemberTree,
+  FieldTree,
   type PastVersion,
   type PathHistory,
   planRevert,
   type Restoration,
-  wholeStamp,
+  wholeTimestamp,
 } from '../core/merge/merge.ts'
 import { assertKey, intersect, isGlob, matches } from '../core/path.ts'
 import type { PeerWriters, RevertedPath, RevertPage } from '../core/revert-report.ts'
@@ -232,10 +232,10 @@ export class Reverter {
     if (!isGlob(pattern)) return [pattern]
     let paths: string[] = []
     const first = () => [...new Set(paths)].sort().slice(0, PAGE_PATHS)
-    const see = (path: string, stamp: bigint): void => {
-      if (stamp >= since && path > after && paths.push(path) > 2 * PAGE_PATHS) paths = first()
+    const see = (path: string, timestamp: bigint): void => {
+      if (timestamp >= since && path > after && paths.push(path) > 2 * PAGE_PATHS) paths = first()
     }
-    await store.visit(pattern, (entry) => see(entry.path, stampOf(entry)), slice)
+    await store.visit(pattern, (entry) => see(entry.path, timestampOf(entry)), slice)
     // Until then, the entries of a large delete by glob are neither visible nor among the deletions.
     if ((await store.settleDeletes?.()) === false)
       throw skerryError('WRITE_FAILED', 'a delete by glob is not finished; try again')
@@ -343,13 +343,14 @@ export class Reverter {
     }
     const writes = plans.map(({ left, current, restoration }, at): Write => {
       const { path } = left
-      const decide: Decide = (held, _isDamaged, _isDeferred, restored) => {
+      const decide: Decide = (stored, _isDamaged, _isDeferred, restored) => {
         assertDone(at)
         if (at === 0 && plans.length > 1) uniqueness!.vacate(plans.map((plan) => plan.left.path))
         // An edit since the plan would be deleted with the entry.
-        if (restored!.data === null) versions.assert(path, held, { ifMatch: versions.of(current) })
-        const data = planner.admit(restored!, by, held)
-        done[at] = reportOf(left, restoration!, held, restored!)
+        if (restored!.data === null)
+          versions.assert(path, stored, { ifMatch: versions.of(current) })
+        const data = planner.admit(restored!, by, stored)
+        done[at] = reportOf(left, restoration!, stored, restored!)
         return isDryRun ? undefined : data
       }
       return { path, decide, restoration: restoration!, by, caller: from?.caller }
@@ -395,7 +396,7 @@ export class Reverter {
       }
       for (const { entry, kind, keptAt, place, gapUntil } of versions) {
         take({ entry, isOverruled: kind === 'overruled', keptAt, gapUntil })
-        if (kind === 'superseded' && stampOf(entry) < start)
+        if (kind === 'superseded' && timestampOf(entry) < start)
           return { versions: history.reverse(), isTrimmed: true }
         isTrimmed = place > 0
       }
@@ -410,7 +411,7 @@ export class Reverter {
     const { rules, history } = this.#parts
     if (rules.reader(path) === undefined) return () => true
     const { versions } = await history.read(path)
-    const trees = versions.map(({ entry }) => new MemberTree(entry.data))
+    const trees = versions.map(({ entry }) => new FieldTree(entry.data))
     const isShown = (name: string) => trees.some((tree) => tree.has(name.replaceAll('.', '\n')))
     return versions.length === 0 ? undefined : isShown
   }
@@ -438,7 +439,7 @@ function reportOf(
 ): RevertedPath {
   if (after.data === null) return { ...left, outcome: 'deleted' }
   // A number that the revert removes may be a counter too, whose first addition is still on its way.
-  const replaced = new MemberTree(before?.data ?? null)
+  const replaced = new FieldTree(before?.data ?? null)
   const values = [
     { key: undefined, value: whole?.data ?? undefined },
     ...fields,
@@ -452,7 +453,7 @@ function reportOf(
     const changed = differencesOf(before.data!, after.data).flatMap(({ key }) => key ?? [])
     return { ...left, outcome: 'restored', numbers, fields: changed.map(dotted) }
   }
-  const isLate = wholeStamp(after) > whole!.over.stamp + 1n
+  const isLate = wholeTimestamp(after) > whole!.over.stamp + 1n
   const caveats = isLate ? [...left.caveats, 'stamped-now' as const] : left.caveats
   return { ...left, outcome: 'undeleted', numbers, caveats }
 }

@@ -274,9 +274,9 @@ export class State extends Queries {
    * Applies writes that a client has timestamped itself, possibly while offline. The newest version of a path wins.
    * Sending the same writes again changes nothing.
    * @param client the client's id, 32 hex digits
-   * @param writes ordered by their stamps, which must also grow across deliveries
+   * @param writes ordered by their timestamps, which must also grow across deliveries
    * @returns the outcome or error of each write, in order; a refused one does not block the others
-   * @throws SKERRY_REQUEST_INVALID for an invalid id or stamps; SKERRY_WRITE_FAILED
+   * @throws SKERRY_REQUEST_INVALID for an invalid id or timestamps; SKERRY_WRITE_FAILED
    */
   deliver(
     client: string,

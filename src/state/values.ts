@@ -193,8 +193,8 @@ export class ValueState {
   }
 
   /**
-   * Changes the data at a path in one atomic step, so concurrent patches of different members all apply. By default,
-   * `changes` is a JSON Merge Patch (RFC 7396), in which null removes a member. The option `form` selects other
+   * Changes the data at a path in one atomic step, so concurrent patches of different fields all apply. By default,
+   * `changes` is a JSON Merge Patch (RFC 7396), in which null removes a field. The option `form` selects other
    * formats.
    * @returns the entry as written
    * @throws SKERRY_NOT_FOUND, SKERRY_PATCH_INVALID, SKERRY_PATCH_TEST_FAILED, and what {@link ValueState.set} throws
@@ -213,7 +213,7 @@ export class ValueState {
   }
 
   /**
-   * Adds to numbers in the data at a path; a missing member counts as 0. Additions of all nodes are summed.
+   * Adds to numbers in the data at a path; a missing field counts as 0. Additions of all nodes are summed.
    * @returns the entry as written
    * @throws what {@link ValueState.patch} throws
    * @example await state.add('stock/lamp', { left: -1 })
@@ -292,9 +292,9 @@ export class ValueState {
   }
 
   /**
-   * Takes back the change that made a version. Other members, and all additions since, stay as they are.
+   * Takes back the change that made a version. Other fields, and all additions since, stay as they are.
    * @returns the entry as written
-   * @throws SKERRY_UNDO_IMPOSSIBLE if one of its members has changed again, or the version before it is not kept
+   * @throws SKERRY_UNDO_IMPOSSIBLE if one of its fields has changed again, or the version before it is not kept
    * @throws what {@link ValueState.restore} throws
    */
   async undo<T = unknown>(

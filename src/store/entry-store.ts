@@ -9,11 +9,11 @@ import type { RangeDelete } from './range-delete.ts'
 /**
  * Computes a write from the current entry: JSON text to store, null to delete, undefined to change nothing.
  * @param isDamaged true if the path has a record that is corrupt and unreadable
- * @param isDeferred true if the path has a future-dated version, which `held` does not show yet
+ * @param isDeferred true if the path has a future-dated version, which `stored` does not show yet
  * @param restored for a write with a `restoration`, the entry that would result
  */
 export type Decide = (
-  held: Entry | undefined,
+  stored: Entry | undefined,
   isDamaged?: boolean,
   isDeferred?: boolean,
   restored?: Entry,
@@ -39,20 +39,20 @@ export function authorName(writer: Writer | undefined): string | undefined {
 
 /** A write made on this node. The store assigns its timestamp. */
 export interface Write {
-  /** The caller that makes the write. Listeners may check its rights. Default: this process. */
+  /** The caller that makes the write. Listeners may check its permissions. Default: this process. */
   readonly by?: Writer | undefined
   /**
    * The path to write, or a function that generates it from a timestamp. The store retries the function while its path
    * is taken, and counts that in `collisions`. Without `collisions`, the caller only wants a sample path.
    */
-  readonly path: string | ((stamp: bigint, collisions?: number) => string)
+  readonly path: string | ((timestamp: bigint, collisions?: number) => string)
   readonly decide: Decide
   /** @deprecated Skerry no longer calls it. */
   readonly prepare?:
-    ((held: Entry | undefined, path: string) => Generator<void, void, void>) | undefined
+    ((stored: Entry | undefined, path: string) => Generator<void, void, void>) | undefined
   /** The remote caller that asks for the write. When a commit is full, callers take turns. Default: this process. */
   readonly caller?: string | undefined
-  /** Returns the JSON members that this write changes, so that they merge singly. Default: replace the entry. */
+  /** Returns the JSON fields that this write changes, so that they merge singly. Default: replace the entry. */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /** Makes an addition count once, however often its writer repeats it under this key. */
   readonly idempotencyKey?: string | undefined
@@ -127,7 +127,7 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare' | 'caller' | 'e
   readonly by?: Writer | undefined
   readonly path: string
   readonly stamp: bigint
-  /** How far the client has corrected the stamp. An addition is known by the one that it had first. */
+  /** How far the client has corrected the timestamp. An addition is known by the one that it had first. */
   readonly setBack?: bigint | undefined
   readonly decide: Decide
   /** Computes the data to record in the path's history if this write loses a conflict. Default: record nothing. */
@@ -165,7 +165,7 @@ export interface Delivered {
   /**
    * The result of an offline client's write:
    * - `written`: applied.
-   * - `partly`: applied, but for members that were set later.
+   * - `partly`: applied, but for fields that were set later.
    * - `overruled`: not applied, because a newer version exists.
    * - `known`: a duplicate of an earlier delivery. That of an overruled one is `overruled` again.
    * - `partly-known`: a duplicate of a write or batch that was applied in part.

@@ -1,21 +1,21 @@
 import { pack } from '../core/codec.ts'
-import { type Hash, stampOf } from '../core/entry.ts'
+import { type Hash, timestampOf } from '../core/entry.ts'
 import { pathHash } from './digest.ts'
 import type { EngineOp } from './engine.ts'
 import type { StoredVersion } from './stored-version.ts'
 import { creationKey, deferredKey, escapePath, INDEX_KIND } from './layout.ts'
-import type { HeldStep } from './store-engine.ts'
+import type { VersionStep } from './store-engine.ts'
 
 // The keys of secondary indexes in a key-value layout, as on Redis and in backups for earlier releases:
 //
 //   h <path hash> <path>      by hash, for repair
 //   i <depth> <parent> <created> <segment>   by creation
-//   a <stamp> <path>          paths whose newest version is deferred until that time
+//   a <timestamp> <path>          paths whose newest version is deferred until that time
 //   t <seq> <path>            tombstones, in the order of the feed
 
 const NOTHING = new Uint8Array(0)
 
-export function indexOps({ path, held, old }: HeldStep, hash: Hash): EngineOp[] {
+export function indexOps({ path, held, old }: VersionStep, hash: Hash): EngineOp[] {
   const ops: EngineOp[] = []
   const hashed = hashKey(pathHash(path, hash), path)
   if (held === undefined) ops.push({ key: hashed })
@@ -36,13 +36,13 @@ export function creationKeys({ entry, visibleEntry }: StoredVersion): string[] {
 }
 
 /** Returns a record's keys in the indexes of creation times, tombstones and future-dated versions. */
-function keysOf(held: StoredVersion): Required<EngineOp>[] {
-  const { entry, seq, visibleEntry } = held
+function keysOf(stored: StoredVersion): Required<EngineOp>[] {
+  const { entry, seq, visibleEntry } = stored
   const { path, data } = entry
-  const keys: Required<EngineOp>[] = creationKeys(held).map((key) => ({ key, value: NOTHING }))
-  if (data === null) keys.push({ key: tombstoneKey(seq, path), value: pack(stampOf(entry)) })
+  const keys: Required<EngineOp>[] = creationKeys(stored).map((key) => ({ key, value: NOTHING }))
+  if (data === null) keys.push({ key: tombstoneKey(seq, path), value: pack(timestampOf(entry)) })
   if (visibleEntry !== undefined) {
-    keys.push({ key: deferredKey(stampOf(entry), path), value: NOTHING })
+    keys.push({ key: deferredKey(timestampOf(entry), path), value: NOTHING })
   }
   return keys
 }

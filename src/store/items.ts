@@ -1,9 +1,9 @@
 import type { EngineItem } from './engine.ts'
-import { heldKey, packHeld, pathOfHeldKey, unpackHeld } from './layout.ts'
+import { versionKey, packStored, pathOfVersionKey, unpackStored } from './layout.ts'
 import type { StoreStep } from './store-engine.ts'
 import type { StoredVersion } from './stored-version.ts'
 
-// Backups and earlier releases keep everything as keys and values, with entries under `heldKey`.
+// Backups and earlier releases keep everything as keys and values, with entries under `versionKey`.
 
 /** Matches the storage keys of secondary indexes in LevelDB data. They are not copied, since SQLite builds its own. */
 const INDEX = /^([shiat]|mchangelog$|mcreations$)/
@@ -12,16 +12,16 @@ export function isIndex(key: string): boolean {
   return INDEX.test(key)
 }
 
-export function itemOf(held: StoredVersion): EngineItem {
-  return [heldKey(held.entry.path), packHeld(held)]
+export function itemOf(stored: StoredVersion): EngineItem {
+  return [versionKey(stored.entry.path), packStored(stored)]
 }
 
 /** Converts the key-value pairs of a backup or an old database into writes for an empty engine. Skips indexes. */
 export function stepsOf(items: readonly EngineItem[]): StoreStep[] {
   const steps: StoreStep[] = []
   for (const [key, value] of items) {
-    const path = pathOfHeldKey(key)
-    if (path !== undefined) steps.push({ path, held: unpackHeld(value), old: undefined })
+    const path = pathOfVersionKey(key)
+    if (path !== undefined) steps.push({ path, held: unpackStored(value), old: undefined })
     else if (!isIndex(key)) steps.push({ key, value })
   }
   return steps

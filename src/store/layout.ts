@@ -4,7 +4,7 @@ import {
   type Packable,
   readCount,
   readEntry,
-  readStamp,
+  readTimestamp,
   readText,
   readTuple,
   unpack,
@@ -75,19 +75,19 @@ export function unescapePath(escaped: string): string {
   )
 }
 
-export function heldKey(path: string): string {
+export function versionKey(path: string): string {
   return `e${depthKey(depthOf(path))}${escapePath(path)}`
 }
 
 /** Extracts the path from an entry's storage key; undefined for other kinds of key. */
-export function pathOfHeldKey(key: string): string | undefined {
+export function pathOfVersionKey(key: string): string | undefined {
   return /^e\d/.test(key) ? unescapePath(key.slice(1 + MAX_SEGMENTS.toString().length)) : undefined
 }
 
 /** The index key that sorts an entry among its siblings by creation time. */
 export function creationKey(path: string, created: bigint): string {
   const segment = path.lastIndexOf('/') + 1
-  return `${creationPrefix(path, segment)}${stampKey(created)}${escapePath(path.slice(segment))}`
+  return `${creationPrefix(path, segment)}${timestampKey(created)}${escapePath(path.slice(segment))}`
 }
 
 /** The key range in the creation-time index for a glob `<parent>/*`. Both time bounds are inclusive. */
@@ -96,28 +96,28 @@ export function creationRange(
   { from = 0n, to, reverse = false }: CreationRange,
 ): EngineRange {
   const prefix = creationPrefix(glob, glob.length - 1)
-  const end = to === undefined ? '~' : stampKey(to + 1n)
-  return { from: `${prefix}${stampKey(from)}`, to: `${prefix}${end}`, reverse }
+  const end = to === undefined ? '~' : timestampKey(to + 1n)
+  return { from: `${prefix}${timestampKey(from)}`, to: `${prefix}${end}`, reverse }
 }
 
-export const STAMP_DIGITS = 16
+export const TIMESTAMP_DIGITS = 16
 
 function creationPrefix(path: string, segment: number): string {
   return INDEX_KIND.creation + depthKey(depthOf(path)) + escapePath(path.slice(0, segment))
 }
 
-export const deferredKey = (stamp: bigint, path: string) =>
-  INDEX_KIND.deferred + stampKey(stamp) + escapePath(path)
-export const overruledKey = (stamp: bigint, path: string) =>
-  KIND.overruled + stampKey(stamp) + escapePath(path)
+export const deferredKey = (timestamp: bigint, path: string) =>
+  INDEX_KIND.deferred + timestampKey(timestamp) + escapePath(path)
+export const overruledKey = (timestamp: bigint, path: string) =>
+  KIND.overruled + timestampKey(timestamp) + escapePath(path)
 export const checkpointKey = (peer: string, key: string) =>
   `${KIND.checkpoint}${peer} ${escapePath(key)}`
 export const acknowledgementKey = (peer: string, key: string) =>
   `${KIND.acknowledgement}${peer} ${escapePath(key)}`
-export const noteKey = (name: string) => KIND.note + escapePath(name)
+export const metadataKey = (name: string) => KIND.note + escapePath(name)
 export const horizonKey = (key: string) => KIND.horizon + escapePath(key)
 export const withheldKey = (path: string) => KIND.withheld + escapePath(path)
-export const rangeDeleteKey = (stamp: bigint) => KIND.rangeDelete + stampKey(stamp)
+export const rangeDeleteKey = (timestamp: bigint) => KIND.rangeDelete + timestampKey(timestamp)
 export const clockSampleKey = (seq: number) => KIND.clockSample + seq.toString(16).padStart(14, '0')
 
 export const RANGE_DELETE_KEY = /^r[0-9a-f]{16}$/
@@ -156,7 +156,7 @@ export function patternRange(pattern: string): EngineRange {
 /** Marks an encoded record as having no future-dated version. Needed as a placeholder when further fields follow. */
 const NOT_DEFERRED = false
 
-export function packHeld(
+export function packStored(
   { entry, seq, from, visibleEntry, replaced }: StoredVersion,
   tupleOf = entryTuple,
 ): Uint8Array {
@@ -169,16 +169,16 @@ export function packHeld(
   return pack(tuple)
 }
 
-export function unpackHeld(bytes: Uint8Array): StoredVersion {
+export function unpackStored(bytes: Uint8Array): StoredVersion {
   const [entry, seq, from, shown, replaced] = readTuple(unpack(bytes), 'record')
-  const held = {
+  const stored = {
     entry: readEntry(entry),
     seq: readCount(seq, 'sequence'),
     from: readText(from, 'peer'),
     ...(replaced !== undefined && { replaced: readReplaced(replaced) }),
   }
-  if (shown === undefined || shown === NOT_DEFERRED) return held
-  return { ...held, visibleEntry: shown === null ? null : readEntry(shown) }
+  if (shown === undefined || shown === NOT_DEFERRED) return stored
+  return { ...stored, visibleEntry: shown === null ? null : readEntry(shown) }
 }
 
 export function replacedTuple({ known, own }: Replaced): Packable {
@@ -186,10 +186,13 @@ export function replacedTuple({ known, own }: Replaced): Packable {
 }
 
 export function readReplaced(value: unknown): Replaced {
-  const [highest, seq, stamp] = readTuple(value, 'replaced')
-  const known = readStamp(highest, 'stamp')
+  const [highest, seq, timestamp] = readTuple(value, 'replaced')
+  const known = readTimestamp(highest, 'stamp')
   if (seq === undefined) return { known }
-  return { known, own: { seq: readCount(seq, 'sequence'), stamp: readStamp(stamp, 'stamp') } }
+  return {
+    known,
+    own: { seq: readCount(seq, 'sequence'), stamp: readTimestamp(timestamp, 'stamp') },
+  }
 }
 
 function depthKey(depth: number): string {
@@ -198,6 +201,6 @@ function depthKey(depth: number): string {
 }
 
 /** Encodes a timestamp as fixed-width hex, so that keys sort by time. */
-export function stampKey(stamp: bigint): string {
-  return stamp.toString(16).padStart(STAMP_DIGITS, '0')
+export function timestampKey(timestamp: bigint): string {
+  return timestamp.toString(16).padStart(TIMESTAMP_DIGITS, '0')
 }

@@ -3,7 +3,7 @@ import type { Env } from '../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
 import { EVERYTHING, intersect } from '../core/path.ts'
 import { TimeSlice } from '../core/time-slice.ts'
-import { Archive, deletionsIn } from './history/version-history.ts'
+import { VersionHistory, deletionsIn } from './history/version-history.ts'
 import { NO_HISTORY } from './history/policy.ts'
 import { DeferredVersions } from './clock/deferred.ts'
 import { backupBytes } from './disk/backup.ts'
@@ -56,7 +56,7 @@ export class LocalStore implements port.Store {
   readonly #deferred: DeferredVersions
   readonly #horizons: Opened['horizons']
   readonly #withheld: Opened['withheld']
-  readonly #archive: Archive
+  readonly #archive: VersionHistory
   readonly creations: Reader
   readonly lengthOf = (path: string, least?: number): number => this.#engine.lengthOf(path, least)
   readonly #knowledge: Knowledge
@@ -140,7 +140,7 @@ export class LocalStore implements port.Store {
       node: this,
       time: () => this.#clock.time(),
     }
-    this.#archive = new Archive(archived, options.history ?? NO_HISTORY, opened.archived)
+    this.#archive = new VersionHistory(archived, options.history ?? NO_HISTORY, opened.archived)
     this.#knowledge = { nodeId: this.nodeId, acknowledged: this.wasAcknowledged.bind(this) }
   }
 
@@ -193,9 +193,9 @@ export class LocalStore implements port.Store {
   }
 
   readNow(path: string): Entry | undefined {
-    const held = this.pages.get(path)
-    this.disk.damage.assertWhole(path, held)
-    return this.pages.visible(held)
+    const stored = this.pages.get(path)
+    this.disk.damage.assertWhole(path, stored)
+    return this.pages.visible(stored)
   }
 
   async newest(path: string): Promise<Entry | undefined> {
@@ -296,13 +296,13 @@ export class LocalStore implements port.Store {
     return this.#submit((group) => this.#ledger.keepAcknowledgements(group, acknowledgements))
   }
 
-  async notes(prefix: string): Promise<Required<port.Note>[]> {
-    const records = await layout.recordsAt(this.#engine, layout.noteKey(prefix))
+  async notes(prefix: string): Promise<Required<port.MetadataRecord>[]> {
+    const records = await layout.recordsAt(this.#engine, layout.metadataKey(prefix))
     return records.map(([key, value]) => ({ name: layout.nameInKey(key), value }))
   }
 
-  saveNotes(notes: readonly port.Note[]): Promise<void> {
-    const ops = notes.map(({ name, ...note }) => ({ key: layout.noteKey(name), ...note }))
+  saveNotes(records: readonly port.MetadataRecord[]): Promise<void> {
+    const ops = records.map(({ name, ...note }) => ({ key: layout.metadataKey(name), ...note }))
     return this.#submit((group) => ops.forEach((op) => group.keep(op)))
   }
 
@@ -331,9 +331,13 @@ export class LocalStore implements port.Store {
     return collected
   }
 
-  evict(versions: readonly port.SequencedEntry[], notes: readonly port.Note[]): Promise<number> {
+  evict(
+    versions: readonly port.SequencedEntry[],
+    records: readonly port.MetadataRecord[],
+  ): Promise<number> {
     return this.#submit((group) => {
-      for (const { name, ...note } of notes) group.keep({ key: layout.noteKey(name), ...note })
+      for (const { name, ...note } of records)
+        group.keep({ key: layout.metadataKey(name), ...note })
       return versions.filter(({ entry, seq }) => group.evict(entry.path, seq)).length
     })
   }

@@ -1,4 +1,4 @@
-import { type Hash, stampOf } from '../core/entry.ts'
+import { type Hash, timestampOf } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { collectionOf } from '../core/path.ts'
 import { BTree } from '../core/tree.ts'
@@ -7,9 +7,9 @@ import { mergedByCreation } from './creation-merge.ts'
 import { pathHash } from './digest.ts'
 import { chunkLength, type EngineItem, type EngineRange, type Extent } from './engine.ts'
 import { type StoredVersion, visible } from './stored-version.ts'
-import { creationKey, creationRange, deferredKey, heldKey, patternRange } from './layout.ts'
+import { creationKey, creationRange, deferredKey, versionKey, patternRange } from './layout.ts'
 import {
-  isHeldStep,
+  isVersionStep,
   type Order,
   type StoreEngine,
   type StoreStep,
@@ -58,7 +58,7 @@ export class MemoryEngine implements StoreEngine {
   }
 
   held(path: string): StoredVersion | undefined {
-    return this.#paths.get(heldKey(path))
+    return this.#paths.get(versionKey(path))
   }
 
   scan(range: EngineRange): AsyncIterable<readonly EngineItem[]> {
@@ -75,11 +75,11 @@ export class MemoryEngine implements StoreEngine {
       walk.by === 'creations'
         ? mergedByCreation(
             walk.globs.map((glob) => pairsIn(tree, creationRange(glob, walk))),
-            ([, held]) => visible(held)!.created,
+            ([, stored]) => visible(stored)!.created,
             walk.reverse,
           )
         : pairsIn(tree, rangeOf(walk, tree))
-    return this.#chunksOf(pairs, ([, held]) => held, walk)
+    return this.#chunksOf(pairs, ([, stored]) => stored, walk)
   }
 
   collections(glob: string, limit: number): string[] | undefined {
@@ -149,9 +149,9 @@ export class MemoryEngine implements StoreEngine {
   }
 
   #apply(step: StoreStep): void {
-    if (!isHeldStep(step)) return put(this.#records, step.key, step.value)
+    if (!isVersionStep(step)) return put(this.#records, step.key, step.value)
     const old = this.held(step.path)
-    put(this.#paths, heldKey(step.path), step.held)
+    put(this.#paths, versionKey(step.path), step.held)
     for (const { order, tree } of this.#indexes) {
       put(tree, old && keyOf(order, old), undefined)
       put(tree, step.held && keyOf(order, step.held), step.held)
@@ -165,7 +165,7 @@ export class MemoryEngine implements StoreEngine {
     return async (slice) => {
       if (this.#indexOf(order)) return
       const tree = newTree<StoredVersion>()
-      await slice.each(this.#paths.values(), (held) => put(tree, keyOf(order, held), held))
+      await slice.each(this.#paths.values(), (stored) => put(tree, keyOf(order, stored), stored))
       this.#indexes.push({ order, tree })
     }
   }
@@ -175,7 +175,7 @@ export class MemoryEngine implements StoreEngine {
     const known = this.#indexOf(order)
     if (known) return known
     const tree = newTree<StoredVersion>()
-    for (const held of this.#paths.values()) put(tree, keyOf(order, held), held)
+    for (const stored of this.#paths.values()) put(tree, keyOf(order, stored), stored)
     this.#indexes.push({ order, tree })
     return tree
   }
@@ -196,12 +196,12 @@ function* pairsIn<Value>(
 }
 
 /** A record's sort key in an index; undefined if the index excludes the record. */
-function keyOf(order: TreeOrder, held: StoredVersion): Key | undefined {
-  const { entry, seq, visibleEntry } = held
-  const seen = visible(held)
+function keyOf(order: TreeOrder, stored: StoredVersion): Key | undefined {
+  const { entry, seq, visibleEntry } = stored
+  const seen = visible(stored)
   switch (order.by) {
     case 'path':
-      return heldKey(entry.path)
+      return versionKey(entry.path)
     case 'change':
       return seq
     case 'deletion':
@@ -209,7 +209,7 @@ function keyOf(order: TreeOrder, held: StoredVersion): Key | undefined {
     case 'creation':
       return seen && creationKey(entry.path, seen.created)
     case 'due':
-      return visibleEntry === undefined ? undefined : deferredKey(stampOf(entry), entry.path)
+      return visibleEntry === undefined ? undefined : deferredKey(timestampOf(entry), entry.path)
     case 'hash':
       return `${pathHash(entry.path, order.hash)} ${entry.path}`
   }
@@ -219,7 +219,7 @@ function rangeOf(order: TreeOrder, tree: Tree<StoredVersion>): Range {
   switch (order.by) {
     case 'path': {
       const { from, to } = patternRange(order.pattern)
-      const after = order.after === undefined ? from : `${heldKey(order.after)}\0`
+      const after = order.after === undefined ? from : `${versionKey(order.after)}\0`
       return { from: after > from ? after : from, to }
     }
     case 'change':

@@ -1,5 +1,5 @@
-import { pack, readCount, readStamp, readText, readTuple, unpack } from '../core/codec.ts'
-import { wholeStamp } from '../core/merge/merge.ts'
+import { pack, readCount, readTimestamp, readText, readTuple, unpack } from '../core/codec.ts'
+import { wholeTimestamp } from '../core/merge/merge.ts'
 import { matches } from '../core/path.ts'
 import type { EngineOp } from './engine.ts'
 import { type StoredVersion, visible } from './stored-version.ts'
@@ -19,25 +19,26 @@ export interface RangeDelete {
 
 /** Finds the oldest range delete that matches the record's path and happened after the record was written. */
 export function coveredBy(
-  held: StoredVersion,
+  stored: StoredVersion,
   deletes: readonly RangeDelete[],
 ): RangeDelete | undefined {
-  const { path } = held.entry
+  const { path } = stored.entry
   return deletes.find(
     ({ pattern, seq, client }) =>
-      held.seq <= seq &&
+      stored.seq <= seq &&
       matches(pattern, path) &&
-      (client === undefined || wholeStamp(held.entry) < client.stamp),
+      (client === undefined || wholeTimestamp(stored.entry) < client.stamp),
   )
 }
 
 /** Returns the unfinished delete of a glob that hides this record's entry, if any. A tombstone needs no hiding. */
 export function deletedBy(
-  held: StoredVersion | undefined,
+  stored: StoredVersion | undefined,
   deletes: readonly RangeDelete[],
 ): RangeDelete | undefined {
-  if (deletes.length === 0 || held === undefined || visible(held) === undefined) return undefined
-  return coveredBy(held, deletes)
+  if (deletes.length === 0 || stored === undefined || visible(stored) === undefined)
+    return undefined
+  return coveredBy(stored, deletes)
 }
 
 export function rangeDeleteOp({ pattern, stamp, seq, by, client }: RangeDelete): EngineOp {
@@ -46,17 +47,20 @@ export function rangeDeleteOp({ pattern, stamp, seq, by, client }: RangeDelete):
 }
 
 export function unpackRangeDelete(bytes: Uint8Array): RangeDelete {
-  const [pattern, stamp, seq, by = null, origin, clientStamp] = readTuple(
+  const [pattern, timestamp, seq, by = null, origin, clientTimestamp] = readTuple(
     unpack(bytes),
     'range delete',
   )
   return {
     pattern: readText(pattern, 'pattern'),
-    stamp: readStamp(stamp, 'stamp'),
+    stamp: readTimestamp(timestamp, 'stamp'),
     seq: readCount(seq, 'sequence'),
     by: by === null ? undefined : readText(by, 'by'),
     ...(origin !== undefined && {
-      client: { origin: readText(origin, 'origin'), stamp: readStamp(clientStamp, 'stamp') },
+      client: {
+        origin: readText(origin, 'origin'),
+        stamp: readTimestamp(clientTimestamp, 'stamp'),
+      },
     }),
   }
 }

@@ -18,11 +18,11 @@ export async function* feedPages(
 }
 
 /** Reads the metadata record with exactly this name; undefined if there is none. */
-export async function readNote(
+export async function readMetadata(
   store: Pick<Store, 'notes'>,
   name: string,
 ): Promise<Uint8Array | undefined> {
-  return (await store.notes(name)).find((note) => note.name === name)?.value
+  return (await store.notes(name)).find((record) => record.name === name)?.value
 }
 
 /** Yields all withheld versions, in the order of their paths. */

@@ -86,9 +86,9 @@ export interface Cutoff {
 export interface StoredConflict {
   readonly winner: Entry
   readonly loser: Entry
-  /** The names of the JSON members that lost the conflict. Absent if the whole version lost. */
+  /** The names of the JSON fields that lost the conflict. Absent if the whole version lost. */
   readonly members?: readonly string[]
-  /** True if the timestamps of single JSON members prove that neither writer had seen the other's change. */
+  /** True if the timestamps of single JSON fields prove that neither writer had seen the other's change. */
   readonly isCertain?: true
   /** The change feed sequence number of this node's own version in the conflict. */
   readonly seq: number

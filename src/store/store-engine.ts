@@ -8,7 +8,7 @@ import type { StoredVersion } from './stored-version.ts'
 export const LONG_CHARACTERS = 256 * 1024
 
 /** An operation that sets or removes a path's record. A transaction has at most one per path. */
-export interface HeldStep {
+export interface VersionStep {
   readonly path: string
   /** The path's new record; absent to remove the path. */
   readonly held?: StoredVersion
@@ -16,7 +16,7 @@ export interface HeldStep {
   readonly old: StoredVersion | undefined
 }
 
-export type StoreStep = EngineOp | HeldStep
+export type StoreStep = EngineOp | VersionStep
 
 /**
  * The selection and order of a scan:
@@ -110,6 +110,6 @@ export interface StoreEngine extends Engine {
   write(steps: readonly StoreStep[], shown?: () => void, slice?: TimeSlice): Promise<void>
 }
 
-export function isHeldStep(step: StoreStep): step is HeldStep {
+export function isVersionStep(step: StoreStep): step is VersionStep {
   return 'path' in step
 }

@@ -10,7 +10,7 @@ export * from './replication.ts'
 /* eslint-enable no-restricted-syntax */
 
 /** A small, durable metadata record that a feature keeps in the store. It is not replicated. */
-export interface Note {
+export interface MetadataRecord {
   /** The record's name: 1 to 2,048 printable ASCII characters, with no space at either end. */
   readonly name: string
   /** The record's content. Omit it when saving to delete the record. */
@@ -19,7 +19,7 @@ export interface Note {
 
 /** Notes that are committed together with a write. */
 export interface Annotation {
-  readonly notes: readonly Note[]
+  readonly notes: readonly MetadataRecord[]
   /** Called once they are durable. */
   readonly saved: () => void
 }
@@ -65,14 +65,14 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   /** Forwards requests to the leader among the servers that share this store. Absent if the store is not shared. */
   readonly relay?: LeaderRelay
   /** The metadata records (notes) whose names begin with `prefix`, sorted by name. */
-  notes(prefix: string): Promise<Required<Note>[]>
+  notes(prefix: string): Promise<Required<MetadataRecord>[]>
   /** Saves metadata records atomically; the last of each name wins. A shared store needs its lease, or `by`. */
-  saveNotes(notes: readonly Note[], by?: 'any server'): Promise<void>
+  saveNotes(records: readonly MetadataRecord[], by?: 'any server'): Promise<void>
   /**
    * Removes these versions and their history from this store alone, without tombstones, and saves the notes with that.
    * Skips those that were replaced meanwhile. Resolves to the number of removed entries. Absent on Redis.
    */
-  evict?(versions: readonly SequencedEntry[], notes: readonly Note[]): Promise<number>
+  evict?(versions: readonly SequencedEntry[], records: readonly MetadataRecord[]): Promise<number>
   /** Sets the one annotator of the store. */
   annotate?(annotator: Annotator): void
   /** Streams a snapshot of the store as a backup. Absent if the backend, such as Redis, has its own backups. */

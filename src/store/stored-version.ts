@@ -30,8 +30,8 @@ export interface StoredVersion {
 }
 
 /** Returns a record's entry as readers see it; undefined if it is deleted, or has only a future-dated version. */
-export function visible(held: StoredVersion | undefined): Entry | undefined {
-  if (held === undefined) return undefined
-  if (held.visibleEntry !== undefined) return held.visibleEntry ?? undefined
-  return held.entry.data === null ? undefined : held.entry
+export function visible(stored: StoredVersion | undefined): Entry | undefined {
+  if (stored === undefined) return undefined
+  if (stored.visibleEntry !== undefined) return stored.visibleEntry ?? undefined
+  return stored.entry.data === null ? undefined : stored.entry
 }

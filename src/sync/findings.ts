@@ -86,8 +86,8 @@ function unsharedKeys(node: string, link: LinkStatus): Finding[] {
   const { peer, bounded, keys, unshared, untaken = [], stranded } = link
   const kind = bounded ? 'no-rights' : 'not-shared'
   const about = { kind, urgency: 'now', node, action: 'What to check' } as const
-  const remedy = (rights: string) =>
-    `${bounded ? `Give its token ${rights} at ${peer} and share` : 'Share'} the pattern there. If it is not meant for ${peer}, name it by --local-key here.`
+  const remedy = (permissions: string) =>
+    `${bounded ? `Give its token ${permissions} at ${peer} and share` : 'Share'} the pattern there. If it is not meant for ${peer}, name it by --local-key here.`
   const advice = remedy('the permissions write and delete')
   const found: Finding[] = []
   const left = unshared.filter((key) => !keys.some((shared) => intersect(key, shared)))

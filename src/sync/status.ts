@@ -30,7 +30,7 @@ export interface LinkStatus {
   readonly pushed: readonly string[]
   /** The paths and globs that this node offers to replicate, but the peer refuses wholly or in part. */
   readonly unshared: readonly string[]
-  /** The keys of which the peer sends nothing, though they are pulled or a missing right is the cause. Absent if none. */
+  /** The keys of which the peer sends nothing, though they are pulled or a missing permission is the cause. Absent if none. */
   readonly untaken?: readonly string[]
   /** The entries under `unshared` that stay here for that reason, counted up to 1,000. Absent if there are none. */
   readonly stranded?: CountedEntries
@@ -38,7 +38,7 @@ export interface LinkStatus {
   readonly surplus?: CountedEntries
   /** Set with `surplus` if the leader's release can't take those back by `skerry recover`. */
   readonly lacksRecover?: true
-  /** True if the peer restricts the replicated paths, because this node's token has limited rights. */
+  /** True if the peer restricts the replicated paths, because this node's token has limited permissions. */
   readonly bounded?: true
   /** The number of this node's changes that the peer has not acknowledged, replicated or not; 0 means caught up. */
   readonly unacknowledged: number

@@ -38,7 +38,7 @@ import { Confirmations } from './retention/eviction/confirmations.ts'
 import { LocalEvictor } from './retention/eviction/evictor.ts'
 import { FollowerRanges } from './retention/eviction/follower-ranges.ts'
 import { EmptyStart } from './retention/recovery/empty-start.ts'
-import { Recovery, type RecoveryRequest } from './retention/recovery/recovery.ts'
+import { PulledEntryRecovery, type RecoveryRequest } from './retention/recovery/recovery.ts'
 import { PushedEntryRefill } from './retention/recovery/refill.ts'
 import { awaitedPeers } from './retention/recovery/restore.ts'
 import type { UnrecoveredEntry } from './retention/status.ts'
@@ -202,7 +202,7 @@ export class Sync {
 
   /**
    * Accepts a connection opened by another node.
-   * @param holder the rights in the peer's access token. A peer without a token must know the cluster secret, if one is
+   * @param holder the permissions in the peer's access token. A peer without a token must know the cluster secret, if one is
    * set.
    */
   accept(channel: Channel, holder?: TokenHolder): Link | undefined {
@@ -299,7 +299,7 @@ export class Sync {
   recover(request: RecoveryRequest): Promise<RecoveryReport> {
     return this.#oneRecoveryAtATime(async () => {
       await this.context.metadata.load()
-      return new Recovery(this.context, request, this.#options.directions).run()
+      return new PulledEntryRecovery(this.context, request, this.#options.directions).run()
     })
   }
 

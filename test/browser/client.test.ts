@@ -76,8 +76,8 @@ test('in Chromium: what is written offline survives a reload offline, and is del
   await expect
     .poll(async () => (await after.call('value', 'box/*'))![0])
     .toEqual({ ...own, pending: false })
-  const held = await scene.server.state.text.list('box/*')
-  expect(held.map(({ path, created }) => [path, `${created}`])[0]).toEqual([
+  const stored = await scene.server.state.text.list('box/*')
+  expect(stored.map(({ path, created }) => [path, `${created}`])[0]).toEqual([
     own!.path,
     own!.created,
   ])

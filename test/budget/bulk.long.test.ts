@@ -70,8 +70,8 @@ test('a batch of large deletes by glob with history stays within the heap', PATI
 })
 
 test('long lists for several callers at once stay within the heap', PATIENCE, async () => {
-  const [data, rights] = [await directory(), [{ verbs: ['read'], paths: ['many/*'] }]]
-  const tokens = [...'abcd'].map((name) => ({ name, token: name.repeat(32), rights }))
+  const [data, permissions] = [await directory(), [{ verbs: ['read'], paths: ['many/*'] }]]
+  const tokens = [...'abcd'].map((name) => ({ name, token: name.repeat(32), rights: permissions }))
   const tokenFile = `${await directory()}/tokens.json`
   await writeFile(tokenFile, JSON.stringify({ tokens }))
   const node = await CappedNode.scaled({ memory: false, data, tokenFile })

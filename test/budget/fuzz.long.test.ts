@@ -2,11 +2,11 @@ import { env } from 'node:process'
 import { expect, test } from 'vitest'
 import type { NodeStatus } from '../../src/server/health/health.ts'
 import { OPERATIONS } from '../../src/server/sockets/operations.ts'
-import { person, signedIn, tokenFileWith } from '../features/users/fleet.ts'
+import { account, signedIn, tokenFileWith } from '../features/users/fleet.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { CappedNode, IS_BY_HAND, pipeline, startRedis, WITH_EVENTS } from './node.ts'
-import { type Ask, MAX_MANY, PATHS, PERSON, Requests } from './requests.ts'
+import { type Ask, MAX_MANY, PATHS, USER, Requests } from './requests.ts'
 import { LARGEST } from './shapes.ts'
 
 const WAYS = Object.keys(new Requests(0).ways)
@@ -142,10 +142,10 @@ function described(ask: Ask): string {
   return `${text.slice(0, 90).replaceAll('\n', ' ')} (${text.length})`
 }
 
-test('a node with people refuses a flood of wrong sign-ins, and stays up', async () => {
-  const { path } = await tokenFileWith({ people: [await person(PERSON)] })
+test('a node with users refuses a flood of wrong sign-ins, and stays up', async () => {
+  const { path } = await tokenFileWith({ people: [await account(USER)] })
   const node = await CappedNode.start({ tokenFile: path })
-  await signedIn(node, PERSON)
+  await signedIn(node, USER)
   const requests = new Requests(SEED, IS_AT_LIMITS)
   const guesses = Array.from({ length: AT_ONCE }, () => requests.signIns().herd).flat()
   const statuses = await Promise.all(guesses.map((guess) => node.status(...guess)))

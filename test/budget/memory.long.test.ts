@@ -16,7 +16,7 @@ const SHORT = '{"name":"longer than thirteen"}'
 const ENTRY = `{"kept":${SHORT},"text":"${LONG}"}`
 const pathOf = (at: number) => `box/longer-than-thirteen-${at}`
 
-const stamp = () => BigInt(Date.now()) * 1_000_000n
+const timestamp = () => BigInt(Date.now()) * 1_000_000n
 
 type Way = (node: CappedNode, path: string) => Promise<unknown>
 
@@ -25,8 +25,8 @@ const post = async (node: CappedNode, ...request: [string, string]) =>
 
 const RESULT = /^1\n\{"result":(?!.*error)/
 
-const tell = async (node: CappedNode, members: string) =>
-  expect(await node.tell(`{"id":1,${members}}`)).toMatch(RESULT)
+const tell = async (node: CappedNode, fields: string) =>
+  expect(await node.tell(`{"id":1,${fields}}`)).toMatch(RESULT)
 
 /** Watches the targets on one socket, and waits until each has its snapshot or is refused. */
 async function watch(node: CappedNode, targets: string[]) {
@@ -56,15 +56,15 @@ const PARTS: Record<string, Way> = {
     post(node, '_skerry/batch', `[{"op":"set","path":"${path}","data":${SHORT}}${BLANK}]`),
   'a message': (node, path) => tell(node, `"op":"set","path":"${path}",${BLANK}"data":${SHORT}`),
   'an offline write': (node, path) => {
-    const write = `{"kind":"set","path":"${path}","stamp":${stamp()},"data":${SHORT}}`
+    const write = `{"kind":"set","path":"${path}","stamp":${timestamp()},"data":${SHORT}}`
     return tell(node, `"op":"deliver","client":"${'a'.repeat(32)}","data":[${write}${BLANK}]`)
   },
   'an import': (node, path) => {
-    const times = `"created":${stamp()},"updated":0,"origin":"longer-than-thirteen"`
+    const times = `"created":${timestamp()},"updated":0,"origin":"longer-than-thirteen"`
     return post(node, '_skerry/import', `{"path":"${path}",${times},"data":${SHORT}${BLANK}}\n`)
   },
   'a pivot write': (node, path) =>
-    post(node, `_pivot/pivot/${path}`, `{"created":${stamp()},"data":${SHORT}${BLANK}}`),
+    post(node, `_pivot/pivot/${path}`, `{"created":${timestamp()},"data":${SHORT}${BLANK}}`),
   'a patch that keeps one member': async (node, path) => {
     await post(node, path, ENTRY)
     const patch = '[{"op":"move","from":"/kept","path":""}]'

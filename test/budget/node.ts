@@ -22,7 +22,7 @@ export const WITH_EVENTS = {
   replicationFactor: 1,
 }
 
-/** An object with so many members. */
+/** An object with so many fields. */
 export function members(count: number, prefix = 'm'): string {
   return `{${Array.from({ length: count }, (_, at) => `"${prefix}${at}":1`).join()}}`
 }
@@ -53,7 +53,7 @@ export type Plain = [method: string, path: string, body?: string, type?: string]
 export interface CappedOptions extends ServerOptions {
   /** The number of entries in `small/*` before the node listens or links. */
   readonly entries?: number
-  /** The stamp up to which tombstones count as collected. A peer's older versions are withheld. */
+  /** The timestamp up to which tombstones count as collected. A peer's older versions are withheld. */
   readonly horizon?: number
   /** The address of a Redis that keeps the data. */
   readonly redis?: string

@@ -34,7 +34,7 @@ test(
   },
 )
 
-test('patches of many members, in a batch or not, are applied', PATIENCE, async () => {
+test('patches of many fields, in a batch or not, are applied', PATIENCE, async () => {
   const node = await CappedNode.start()
   const forms = ['application/json', 'application/merge-patch+json', 'application/json-patch+json']
   expect((await node.send('POST', 'wide', members(99_000))).status).toBe(200)
@@ -135,7 +135,7 @@ test.each([
 )
 
 test(
-  'data with more members, elements or levels than stated is refused at once',
+  'data with more fields, elements or levels than stated is refused at once',
   PATIENCE,
   async () => {
     const node = await CappedNode.start()

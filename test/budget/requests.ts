@@ -21,7 +21,7 @@ export const MAX_MANY = 100_000
 export const PATHS = ['box/a', 'box/b', 'box/c', 'listed/a', 'filtered/a', 'ranked/a', 'unique/a']
 
 /** The name for which {@link Requests.signIns} guesses passwords. */
-export const PERSON = 'ada'
+export const USER = 'ada'
 
 const GLOBS = ['box/*', 'filtered/*', 'ranked/*', 'unique/*', 'many/*', 'many/*']
 
@@ -77,7 +77,7 @@ export class Requests {
   readonly #isAtLimits: boolean
   readonly #deck: (() => Ask)[] = []
   readonly #second = new Date().toISOString().replace(/[-:]|\..*/g, '')
-  #stamp = 0n
+  #timestamp = 0n
   /** The last entry that was sent by the pivot protocol. */
   #posted = '{"created":1,"data":[]}'
 
@@ -141,7 +141,7 @@ export class Requests {
     'GET /_skerry/files/{path}': () => ['GET', `_skerry/files/box/a?file=${'a'.repeat(64)}`],
     'POST /_skerry/applied/{path}': () => ['POST', '_skerry/applied/box/a'],
     'POST /_pivot/pivot/{path}': () => {
-      this.#posted = `{"created":${this.#nextStamp()},"data":${this.#unbounded()}}`
+      this.#posted = `{"created":${this.#nextTimestamp()},"data":${this.#unbounded()}}`
       return ['POST', '_pivot/pivot/foreign/a', this.#posted]
     },
     'POST /_pivot/pivot/{path}, again': () => {
@@ -274,10 +274,10 @@ export class Requests {
     return path === undefined ? undefined : ['POST', path, this.#data()]
   }
 
-  /** Sign-ins at once, of {@link PERSON} and of unknown names, with bodies up to the limit of the route. */
+  /** Sign-ins at once, of {@link USER} and of unknown names, with bodies up to the limit of the route. */
   signIns(): { readonly herd: Plain[] } {
     const guess = (at: number): Plain => {
-      const name = this.#pick([PERSON, `${at}${'€'.repeat(this.#upTo(1300))}`])
+      const name = this.#pick([USER, `${at}${'€'.repeat(this.#upTo(1300))}`])
       const password = this.#pick(['"', 'é', 'x']).repeat(this.#upTo(2000))
       return ['POST', '_skerry/sign-in', JSON.stringify({ name, password })]
     }
@@ -376,7 +376,7 @@ export class Requests {
     return this.#pick(SHAPES)((limit) => this.#upTo(limit))
   }
 
-  /** Data of events and of peers, whose members and depth have no limit. */
+  /** Data of events and of peers, whose fields and depth have no limit. */
   #unbounded(): string {
     const depth = 1 + this.#upTo(4_000_000)
     return this.#pick([
@@ -445,7 +445,7 @@ export class Requests {
 
   #lines(): string {
     const line = (path: string, data: string) =>
-      `{"path":"${path}","created":${this.#nextStamp()},"updated":0,"origin":"old","data":${data.split(/[\r\n]+/).join(' ')}}\n`
+      `{"path":"${path}","created":${this.#nextTimestamp()},"updated":0,"origin":"old","data":${data.split(/[\r\n]+/).join(' ')}}\n`
     if (this.#random.chance(0.5)) return line(this.#path(), this.#data())
     if (this.#random.chance(0.3)) return line('foreign/a', this.#unbounded())
     const data = (at: number) => `{"name7":${at},"text":"${'z'.repeat(this.#pick([1, 900]))}"}`
@@ -455,17 +455,17 @@ export class Requests {
   }
 
   #offline(kind: string, data: string, path = this.#path()): string {
-    return `{"kind":"${kind}","path":"${path}","stamp":${this.#nextStamp()},"data":${data}}`
+    return `{"kind":"${kind}","path":"${path}","stamp":${this.#nextTimestamp()},"data":${data}}`
   }
 
   #delivery(writes: string): string {
-    const client = this.#stamp.toString(16).padStart(32, 'a')
+    const client = this.#timestamp.toString(16).padStart(32, 'a')
     return `{"id":1,"op":"deliver","client":"${client}","data":[${writes}]}`
   }
 
-  #nextStamp(): bigint {
+  #nextTimestamp(): bigint {
     const now = BigInt(Date.now()) * 1_000_000n
-    return (this.#stamp = now > this.#stamp ? now : this.#stamp + 1n)
+    return (this.#timestamp = now > this.#timestamp ? now : this.#timestamp + 1n)
   }
 }
 

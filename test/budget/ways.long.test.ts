@@ -115,7 +115,7 @@ test('events and bodies of the cluster stay within the heap', PATIENCE, async ()
   }
 })
 
-test('a watched entry whose members all change is sent whole', PATIENCE, async () => {
+test('a watched entry whose fields all change is sent whole', PATIENCE, async () => {
   const node = await CappedNode.start()
   await node.send('POST', 'wide', members(100_000))
   const socket = await node.socket()
@@ -197,8 +197,8 @@ test(
     const long = (last: number) => `{"list":[${'{},'.repeat(400_000)}${last}]}`
     await node.send('POST', 'a', long(1))
     expect((await node.send('PATCH', 'a', members(1000), 'application/add+json')).status).toBe(200)
-    const stamp = BigInt(Date.now() + 1000) * 1_000_000n
-    const line = `{"path":"a","created":${stamp},"updated":0,"origin":"peer","data":${long(2)}}\n`
+    const timestamp = BigInt(Date.now() + 1000) * 1_000_000n
+    const line = `{"path":"a","created":${timestamp},"updated":0,"origin":"peer","data":${long(2)}}\n`
     expect((await node.send('POST', '_skerry/import', line)).status).toBe(200)
     expect((await node.send('GET', 'a')).text).toContain('{},2]')
     await node.assertAlive()

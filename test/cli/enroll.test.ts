@@ -17,7 +17,7 @@ async function desk(leader = 'https://office.example') {
   return { dir, tokenFile, out, enroll, tokens: () => readFile(tokenFile, 'utf8') }
 }
 
-test('an enrolled shop has a private token with just its rights, and a configuration that links', async () => {
+test('an enrolled shop has a private token with just its permissions, and a configuration that links', async () => {
   const { tokenFile, out, enroll, tokens } = await desk()
   const { code, stdout } = await enroll(
     'shop-7',

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { Journal, type Write } from '../../src/cli/demo/journal.ts'
 import { readListing } from '../../src/cli/demo/listing.ts'
 
-const at = (stamp: bigint): readonly [bigint, bigint] => [stamp, stamp]
+const at = (timestamp: bigint): readonly [bigint, bigint] => [timestamp, timestamp]
 const older: Write = { path: 'a', by: 'north', kind: 'created', stamp: at(10n), data: '1' }
 const newer: Write = { path: 'a', by: 'south', kind: 'edited', stamp: at(20n), data: '2' }
 const deleted: Write = { path: 'a', by: 'leader', kind: 'deleted', stamp: [30n, 40n] }
@@ -13,10 +13,10 @@ function journalOf(...writes: Write[]): Journal {
   return journal
 }
 
-/** A list that shows value and stamp at path a, or nothing. */
+/** A list that shows value and timestamp at path a, or nothing. */
 function showing(...values: [data: number, stamp: bigint][]) {
   return readListing(
-    `[${values.map(([data, stamp]) => `{"created":${stamp},"updated":0,"path":"a","data":${data}}`).join()}]`,
+    `[${values.map(([data, timestamp]) => `{"created":${timestamp},"updated":0,"path":"a","data":${data}}`).join()}]`,
   )
 }
 
@@ -54,7 +54,7 @@ describe('what the demo takes for lost', () => {
     expect(outcome?.standing).toEqual([])
   })
 
-  test('another value under the right stamp', () => {
+  test('another value under the right timestamp', () => {
     const [outcome] = journalOf(older).outcomes([showing([3, 10n])])
     expect(outcome?.standing).toEqual([])
   })
@@ -64,7 +64,7 @@ describe('what the demo takes for lost', () => {
   })
 })
 
-test('stamps are read exactly, beyond what a number can hold', () => {
+test('timestamps are read exactly, beyond what a number can hold', () => {
   const { entries } = showing([1, 1767602580000000001n])
   expect(entries.get('a')?.stamp).toBe(1767602580000000001n)
 })

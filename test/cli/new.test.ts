@@ -19,8 +19,8 @@ test('a new project in a fresh repository gets a copy of Skerry that npm need no
   expect(
     (await readdir(`${copy}/dist/src`)).filter((name) => name.startsWith('index.')).sort(),
   ).toEqual(['index.d.ts', 'index.js'])
-  const members = Object.keys(JSON.parse(await readFile(`${copy}/package.json`, 'utf8')) as object)
-  expect(
-    ['exports', 'scripts', 'devDependencies'].filter((name) => members.includes(name)),
-  ).toEqual(['exports'])
+  const fields = Object.keys(JSON.parse(await readFile(`${copy}/package.json`, 'utf8')) as object)
+  expect(['exports', 'scripts', 'devDependencies'].filter((name) => fields.includes(name))).toEqual(
+    ['exports'],
+  )
 })

@@ -78,8 +78,8 @@ test('an office on an empty directory is not well until the operator accepts its
   await office.saysSoon(ALL_IS_WELL)
 })
 
-test('a recovery needs admin, and the rights to change the pulled keys', async () => {
-  const rights = {
+test('a recovery needs admin, and the permissions to change the pulled keys', async () => {
+  const permissions = {
     writer: [{ verbs: ['read', 'write', 'delete'] }],
     blind: [{ verbs: ['admin'] }],
     reader: [{ verbs: ['admin', 'read'] }],
@@ -88,10 +88,10 @@ test('a recovery needs admin, and the rights to change the pulled keys', async (
     loader: [{ verbs: ['admin', 'write', 'delete'] }],
     shop: [{ verbs: ['admin', 'read', 'write', 'delete'] }],
   }
-  const tokens = Object.entries(rights).map(([name, rights]) => ({
+  const tokens = Object.entries(permissions).map(([name, permissions]) => ({
     name,
     token: tokenOf(name),
-    rights,
+    rights: permissions,
   }))
   const [tokenFile, peerTokenFile] = [join(scratchDir(), 'tokens'), join(scratchDir(), 'token')]
   writeFileSync(tokenFile, JSON.stringify({ tokens }), { mode: 0o600 })

@@ -11,7 +11,7 @@ import { createServer, type Server } from '../../src/index.ts'
 import { type Ending, MAIN, scratchDir, SkerryCommand } from './command.ts'
 import { run } from './in-process.ts'
 
-// The command line as people type it: slips must neither overwrite data nor call anybody else.
+// The command line as users type it: slips must neither overwrite data nor call anybody else.
 
 let node: Server
 

@@ -75,6 +75,6 @@ test.each([
   ['no outbox', `"stamp":2,"data":[${part}]`],
   ['a stamp below that of a write', `"stamp":1,"data":[${part}],${place}`],
   ['too many writes', `"stamp":2,"data":[${Array(1001).fill(part).join()}],${place}`],
-])('a delivered batch with %s is refused', (_name, members) => {
-  expect(() => readDelivery(`[{"kind":"batch",${members}}]`)).toThrow(/batch/)
+])('a delivered batch with %s is refused', (_name, fields) => {
+  expect(() => readDelivery(`[{"kind":"batch",${fields}}]`)).toThrow(/batch/)
 })

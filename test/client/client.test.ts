@@ -26,10 +26,10 @@ test('reads and writes go over one socket, and times are exact', async () => {
   })
   await client.patch('users/ada', { born: 1815, name: null })
   const entry = await client.get('users/ada')
-  const held = await server.state.text.get('users/ada')
+  const stored = await server.state.text.get('users/ada')
   expect(entry).toEqual({
     ...{ path: 'users/ada', index: 'ada', data: { born: 1815 } },
-    ...{ created: held!.created, updated: held!.updated },
+    ...{ created: stored!.created, updated: stored!.updated },
   })
   const pushed = await client.push('users/*', 'x')
   expect(pushed.path).toBe(`users/${pushed.index}`)

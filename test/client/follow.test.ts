@@ -24,7 +24,7 @@ function firstChange(...answers: Response[]) {
   }).next()
 }
 
-test('follow() goes on however often the rights of its token change', async () => {
+test('follow() goes on however often the permissions of its token change', async () => {
   const page = Response.json({
     changes: [{ path: 'a/1', deleted: true }],
     cursor: 'd',

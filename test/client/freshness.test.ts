@@ -29,8 +29,11 @@ test('a client tells since when its node has heard nothing of its leader, and wh
 test('a client tells who is signed in, and what they may do', async () => {
   const token = 'ada-0123456789abcdef'
   const tokenFile = `${await directory()}/tokens.json`
-  const rights = [{ verbs: ['read'], paths: ['prices/*'] }]
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
+  const permissions = [{ verbs: ['read'], paths: ['prices/*'] }]
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'ada', token, rights: permissions }] }),
+  )
   const client = connected((await runningNode({ tokenFile })).url, { token })
   await untilOnline(client)
   expect(client.sync.state).toMatchObject({

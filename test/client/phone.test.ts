@@ -9,7 +9,7 @@ import type * as Skerry from '../../src/client.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
 import { arrives, photo, stored } from '../features/files/scene.ts'
-import { officeWith, passwordOf, person } from '../features/users/fleet.ts'
+import { officeWith, passwordOf, account } from '../features/users/fleet.ts'
 import { root } from '../repo/sources.ts'
 import { logbook } from '../server/logbook.ts'
 import { runningNode } from '../server/running.ts'
@@ -133,7 +133,7 @@ test("a phone puts its platform's Blobs, and Expo's files", async () => {
 })
 
 test('a phone signs in, and causes no warning', async () => {
-  const { office } = await officeWith({ people: [await person('ada')] })
+  const { office } = await officeWith({ people: [await account('ada')] })
   const { connect, warn } = phone()
   const client = connect(office.url)
   await client.signIn({ name: 'ada', password: passwordOf('ada') })
@@ -143,7 +143,7 @@ test('a phone signs in, and causes no warning', async () => {
 
 test('a phone sends no password to an address that redirects', async () => {
   const { logger, lines } = logbook()
-  const { office: elsewhere } = await officeWith({ people: [await person('ada')] }, { logger })
+  const { office: elsewhere } = await officeWith({ people: [await account('ada')] }, { logger })
   const portal = createServer(({ url }, response) => {
     response.writeHead(307, { location: elsewhere.url + url! }).end()
   }).listen(0, '127.0.0.1')

@@ -59,9 +59,9 @@ export const mistakes = (client: TypedClient<Paths>) => [
   client.watch('sale/*'),
   // @ts-expect-error a typo in the path
   useWatch(client, 'sale/*'),
-  // @ts-expect-error a member is missing
+  // @ts-expect-error a field is missing
   client.set('sales/1', {}),
-  // @ts-expect-error a required member can't be removed
+  // @ts-expect-error a required field can't be removed
   client.patch('sales/1', { cents: null }),
   // @ts-expect-error only numbers add up
   client.add('sales/1', { note: 1 }),
@@ -88,7 +88,7 @@ export async function byThePathOfAnEntry(client: TypedClient<Paths>, text: strin
   ])
   // @ts-expect-error a wrong type
   await client.patch(sale.path, { cents: '2' })
-  // @ts-expect-error a member is missing
+  // @ts-expect-error a field is missing
   await client.set((await client.push('sales/*', { cents: 1 })).path, {})
   // @ts-expect-error a wrong type
   await client.batch([{ op: 'patch', path: sale.path, data: { cents: '2' } }])

@@ -250,7 +250,7 @@ describe('the state of a registry', () => {
     expect(registry.checkCheckpoint('b', { slot: 0, epoch: 9 }, 'k')).toBe('moved')
   })
 
-  test('changes the stamp of its keys exactly when they change', () => {
+  test('changes the timestamp of its keys exactly when they change', () => {
     const registry = state()
     const keys = new Map([[0, ['k']]])
     const changes = (['addKeys', 'addKeys', 'removeKeys', 'removeKeys'] as const).map((verb) => {

@@ -128,7 +128,9 @@ test('leases that workers brought back to an empty registry are awaited after it
 test("a restore from an earlier release's backup puts the epochs a year ahead", async () => {
   const { engine, again, tamper } = await stopped(false)
   const earlier = (text: string) => text.replace('"followsClock":true,', '')
-  await tamper((store) => store.write([{ path: TABLE, decide: (held) => earlier(held!.data!) }]))
+  await tamper((store) =>
+    store.write([{ path: TABLE, decide: (stored) => earlier(stored!.data!) }]),
+  )
   const leastMs = Date.now() + 365 * 86_400_000
   await plugin.restored!(new Map([['cluster', engine]]))
   const registry = await again()
@@ -153,7 +155,7 @@ test.each([
   'a damaged %s is reported once, and the registry takes no change until it has recovered',
   async (path, damaged, told) => {
     const { env, again, tamper } = await stopped()
-    await tamper((store) => store.write([{ path, decide: (held) => damaged(held!.data!) }]))
+    await tamper((store) => store.write([{ path, decide: (stored) => damaged(stored!.data!) }]))
     const { cluster, registry, errors, pass } = await started({}, env, await again())
     expect(await registry.commit({ ...JOINING, base: 1 })).toBe('recovering')
     vi.spyOn(registry, 'changesAfter').mockResolvedValue(undefined)

@@ -8,7 +8,7 @@ import {
   readBytes,
   readCount,
   readEntry,
-  readStamp,
+  readTimestamp,
   readText,
   readTuple,
   unpack,
@@ -53,8 +53,8 @@ describe('packing', () => {
 
   test('keeps 64-bit integers exact', () => {
     fc.assert(
-      fc.property(int64, (stamp) => {
-        expect(readStamp(unpack(pack(stamp)), 'stamp')).toBe(stamp)
+      fc.property(int64, (timestamp) => {
+        expect(readTimestamp(unpack(pack(timestamp)), 'stamp')).toBe(timestamp)
       }),
     )
   })
@@ -172,7 +172,11 @@ describe('a field', () => {
       ['text', readText, [null, 1, [], new Uint8Array(0), undefined]],
       ['bytes', readBytes, [null, 1, [], 'a', undefined]],
       ['count', readCount, [-1, 1.5, NaN, Infinity, 2 ** 53, -1n, 2n ** 53n, '1', null, undefined]],
-      ['stamp', readStamp, [1.5, NaN, 2 ** 53, 2n ** 63n, -(2n ** 63n) - 1n, '1', null, undefined]],
+      [
+        'stamp',
+        readTimestamp,
+        [1.5, NaN, 2 ** 53, 2n ** 63n, -(2n ** 63n) - 1n, '1', null, undefined],
+      ],
     ]
   test.each(fields)('that is no %s is refused by name', (_, read, wrong) => {
     for (const value of wrong) {
@@ -184,7 +188,7 @@ describe('a field', () => {
   test('is read as what it is', () => {
     expect(readCount(5n, 'count')).toBe(5)
     expect(readCount(0, 'count')).toBe(0)
-    expect(readStamp(-5, 'stamp')).toBe(-5n)
+    expect(readTimestamp(-5, 'stamp')).toBe(-5n)
     expect(readBytes(Uint8Array.of(1), 'bytes')).toEqual(Uint8Array.of(1))
   })
 
@@ -234,7 +238,7 @@ function plain(value: unknown): unknown {
   return Object.is(value, -0) ? 0 : value
 }
 
-describe('the author and members of an entry', () => {
+describe('the author and fields of an entry', () => {
   const plainEntry: Entry = { path: 'a', created: 1n, updated: 0n, origin: 'n', data: '1' }
 
   test.each<Partial<Entry>>([

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Copy } from '../../src/core/copy.ts'
-import { membersIn } from '../../src/core/json.ts'
+import { fieldsIn } from '../../src/core/json.ts'
 import type { StateEntry } from '../../src/core/value.ts'
 
 const entry = (index: string, data: unknown): string =>
@@ -8,13 +8,13 @@ const entry = (index: string, data: unknown): string =>
 
 function held(...entries: string[]): Copy {
   const copy = new Copy('box/*')
-  copy.take(membersIn(`{"snapshot":true,"version":"1","data":[${entries.join(',')}]}`))
+  copy.take(fieldsIn(`{"snapshot":true,"version":"1","data":[${entries.join(',')}]}`))
   return copy
 }
 
 function patch(copy: Copy, ...operations: object[]): readonly StateEntry[] {
   const data = JSON.stringify(operations)
-  copy.take(membersIn(`{"snapshot":false,"version":"2","previous":"1","data":${data}}`))
+  copy.take(fieldsIn(`{"snapshot":false,"version":"2","previous":"1","data":${data}}`))
   return copy.held!.value as readonly StateEntry[]
 }
 

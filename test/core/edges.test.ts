@@ -4,7 +4,7 @@ import { Copy, sharedValue } from '../../src/core/copy.ts'
 import { momentIn } from '../../src/core/moment.ts'
 import { fieldsOf } from '../../src/core/query/fields.ts'
 import { COMPOSITE, keyJson } from '../../src/core/query/key.ts'
-import { memberOf } from '../../src/core/query/field-name.ts'
+import { fieldOf } from '../../src/core/query/field-name.ts'
 import { optionsIn, parseExact } from '../../src/core/query/parse.ts'
 import { Query } from '../../src/core/query/query.ts'
 import { Tally } from '../../src/core/query/tally.ts'
@@ -95,8 +95,8 @@ test.each([
   expect(optionsIn(target, invalidRange)?.after).toEqual({ path: 'a/1', created: 1n, key })
 })
 
-test('lists and texts have no members, and keys without JSON have a text', () => {
-  expect([memberOf([1], '0'), memberOf('ab', 'length')]).toEqual([undefined, undefined])
+test('lists and texts have no fields, and keys without JSON have a text', () => {
+  expect([fieldOf([1], '0'), fieldOf('ab', 'length')]).toEqual([undefined, undefined])
   expect([keyJson(undefined), keyJson(COMPOSITE), exactJson([Infinity])]).toEqual([
     '',
     '{}',

@@ -8,7 +8,7 @@ import {
   fingerprint,
   isTombstone,
   entryOf,
-  stampOf,
+  timestampOf,
   tombstone,
 } from '../../src/core/entry.ts'
 import { jsonMembers } from '../../src/core/json.ts'
@@ -79,9 +79,9 @@ describe('the order of versions', () => {
 })
 
 describe('an entry', () => {
-  test('as a tombstone has its stamp in updated', () => {
+  test('as a tombstone has its timestamp in updated', () => {
     const deleted = tombstone('a', 7n, 'n')
-    expect(stampOf(deleted)).toBe(7n)
+    expect(timestampOf(deleted)).toBe(7n)
     expect(isTombstone(deleted)).toBe(true)
     expect(isTombstone({ ...deleted, data: 'null' })).toBe(false)
   })

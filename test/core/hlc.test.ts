@@ -97,7 +97,7 @@ describe('a hybrid clock', () => {
     expect(clock.mark).toBe(NOON + 60n * MINUTE + 1n)
   })
 
-  test('mints strictly growing stamps, above all it observed, whatever the wall clock does', () => {
+  test('mints strictly growing timestamps, above all it observed, whatever the wall clock does', () => {
     const steps = fc.array(
       fc.oneof(
         fc.record({
@@ -121,14 +121,14 @@ describe('a hybrid clock', () => {
           if (kind === 'step') wall.now += ns
           else if (kind === 'correct') clock.correct(ns)
           else if (kind === 'mint') {
-            const stamp = clock.next()
-            expect(stamp).toBeGreaterThan(floor)
-            expect(clock.mark).toBe(stamp)
-            floor = stamp
+            const timestamp = clock.next()
+            expect(timestamp).toBeGreaterThan(floor)
+            expect(clock.mark).toBe(timestamp)
+            floor = timestamp
           } else {
-            const stamp = wall.now + ns
-            if (!clock.isAhead(stamp) && stamp > floor) floor = stamp
-            clock.observe(stamp)
+            const timestamp = wall.now + ns
+            if (!clock.isAhead(timestamp) && timestamp > floor) floor = timestamp
+            clock.observe(timestamp)
           }
         }
         expect(clock.next()).toBeGreaterThan(floor)

@@ -3,12 +3,12 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   assertJson,
-  countMembers,
+  countFields,
   isSameInOrder,
   isSameJson,
   jsonElements,
   jsonMembers,
-  membersIn,
+  fieldsIn,
   parseInt64,
 } from '../../src/core/json.ts'
 
@@ -26,15 +26,15 @@ const spaced = fc
 
 const hostile = 'a,]}{["\\" \u2028'
 
-describe('members of an object', () => {
+describe('fields of an object', () => {
   test('agree with JSON.parse', () => {
     const values = fc.dictionary(
       fc.oneof(fc.string(), fc.constantFrom('', '__proto__', hostile)),
       spaced,
     )
     fc.assert(
-      fc.property(values, fc.constantFrom('', ' ', '\n'), (members, blank) => {
-        const text = `{${Object.entries(members)
+      fc.property(values, fc.constantFrom('', ' ', '\n'), (fields, blank) => {
+        const text = `{${Object.entries(fields)
           .map(([key, value]) => `${blank}${JSON.stringify(key)}${blank}:${blank}${value}${blank}`)
           .join(',')}}`
         const found = jsonMembers(text)
@@ -46,8 +46,8 @@ describe('members of an object', () => {
   })
 
   test('keep the text of their values', () => {
-    const members = jsonMembers(' { "a" : 1.50 , "b":[ 1,{"c":"]}" } ] ,"d":-0}')
-    expect([...members]).toEqual([
+    const fields = jsonMembers(' { "a" : 1.50 , "b":[ 1,{"c":"]}" } ] ,"d":-0}')
+    expect([...fields]).toEqual([
       ['a', '1.50'],
       ['b', '[ 1,{"c":"]}" } ]'],
       ['d', '-0'],
@@ -55,8 +55,8 @@ describe('members of an object', () => {
   })
 
   test('keep integers that JSON.parse would round', () => {
-    const stamp = '1795207420889258771'
-    expect(jsonMembers(`{"created":${stamp}}`).get('created')).toBe(stamp)
+    const timestamp = '1795207420889258771'
+    expect(jsonMembers(`{"created":${timestamp}}`).get('created')).toBe(timestamp)
   })
 
   test('of the same name: the last one counts, escapes and all', () => {
@@ -199,14 +199,14 @@ describe('comparing', () => {
 
   test('agrees with the comparison of parsed values', () => {
     const { json } = fc.letrec<{ json: string }>((tie) => {
-      const member = fc.tuple(fc.constantFrom('a', '\\u0061', 'b'), tie('json'))
+      const field = fc.tuple(fc.constantFrom('a', '\\u0061', 'b'), tie('json'))
       return {
         json: fc.oneof(
           { maxDepth: 4 },
           fc.constantFrom('1', ' 1.0 ', '"1"'),
           fc.array(tie('json'), { maxLength: 2 }).map((all) => `[${all.join()}]`),
           fc
-            .array(member, { maxLength: 2 })
+            .array(field, { maxLength: 2 })
             .map((all) => `{${all.map((one) => `"${one.join('":')}`).join()}}`),
         ),
       }
@@ -228,13 +228,13 @@ describe('comparing', () => {
   })
 })
 
-test('members are counted and split only up to a bound', () => {
+test('fields are counted and split only up to a bound', () => {
   const text = ' { "a":[1], "b":{"c":2}, "d":3 }'
-  expect([1, 2, 3].map((most) => countMembers(text, most))).toEqual([2, 3, 3])
-  expect([...membersIn(text, 2).keys()]).toEqual(['a', 'b'])
+  expect([1, 2, 3].map((most) => countFields(text, most))).toEqual([2, 3, 3])
+  expect([...fieldsIn(text, 2).keys()]).toEqual(['a', 'b'])
 })
 
-test('a comparison in order ignores spelling, but not the order of members', () => {
+test('a comparison in order ignores spelling, but not the order of fields', () => {
   const inOrder = (a: string, b: string) => isSameInOrder(a, b)
   expect(
     inOrder('{"a":[1,"<",{}],"b":-0.5}', ' { "\\u0061": [1e0, "\\u003c", { }], "b": -5e-1 } '),
@@ -253,7 +253,7 @@ test('a comparison in order ignores spelling, but not the order of members', () 
   }
 })
 
-test('the order of members counts only beyond the limits of an entry', () => {
+test('the order of fields counts only beyond the limits of an entry', () => {
   const nested = (levels: number, core: string) => '['.repeat(levels) + core + ']'.repeat(levels)
   const reordered = (levels: number) =>
     equalJson(nested(levels, '{"a":1,"b":2}'), nested(levels, '{"b":2,"a":1}'))

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { fieldsOf } from '../../src/core/query/fields.ts'
 import { keyOf, keyOfJson } from '../../src/core/query/key.ts'
-import { memberOf } from '../../src/core/query/field-name.ts'
+import { fieldOf } from '../../src/core/query/field-name.ts'
 import { optionsIn, parseExact } from '../../src/core/query/parse.ts'
 import { Query } from '../../src/core/query/query.ts'
 import { Tally } from '../../src/core/query/tally.ts'
@@ -58,7 +58,7 @@ test('options nest six levels deep, and an object is not quoted in an error', ()
   expect(parseExact('where', ' [[[[[[1]]]]]] ', invalidRange)).toEqual([[[[[[1]]]]]])
   expect(() => parseExact('where', '[[[[[[[1]]]]]]]', invalidRange)).toThrow('with dots')
   expect(() => invalidRange('after', { secret: 1 }, 'no')).toThrow("can't be this object or list")
-  expect(memberOf({}, 'toString')).toBeUndefined()
+  expect(fieldOf({}, 'toString')).toBeUndefined()
 })
 
 test('a value has the same key as its JSON', () => {

@@ -1,7 +1,7 @@
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { addressAt, httpUrl, shownAddresses, shownOption } from '../../src/core/address.ts'
-import { authorMembers } from '../../src/core/author.ts'
+import { authorFields } from '../../src/core/author.ts'
 import { crc32, crc32OfAscii } from '../../src/core/crc32.ts'
 import { excerpt, naming, quoted } from '../../src/core/errors/excerpt.ts'
 import { skerryError } from '../../src/core/errors.ts'
@@ -38,7 +38,7 @@ test.each([
 
 test('an author is written with the names that it has', () => {
   const authors = [{}, { by: 'a"' }, { via: 'n' }]
-  expect(authors.map(authorMembers)).toEqual(['', ',"by":"a\\""', ',"via":"n"'])
+  expect(authors.map(authorFields)).toEqual(['', ',"by":"a\\""', ',"via":"n"'])
 })
 
 test('checksums are those of zlib, in parts too', () => {

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { jsonOf } from '../../src/core/value.ts'
 
-test('a plain value is written as JSON, without members that are undefined', () => {
+test('a plain value is written as JSON, without fields that are undefined', () => {
   const values = fc.object({
     values: [
       fc.string(),

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Dashboard } from '../../src/features/dashboard/server/bundle.ts'
 import { shareChromium } from '../browser/chromium.ts'
 import { scratchDir, serve } from '../cli/command.ts'
-import { passwordOf, person, ROLES } from '../features/users/fleet.ts'
+import { passwordOf, account, ROLES } from '../features/users/fleet.ts'
 import { runningNode } from '../server/running.ts'
 import { builtNode, write } from '../server/built-node.ts'
 import { Visitor } from './page.ts'
@@ -216,7 +216,7 @@ test(
       JSON.stringify({
         tokens,
         roles: ROLES,
-        people: [await person('boss', undefined, 'operator')],
+        people: [await account('boss', undefined, 'operator')],
       }),
     )
     const { url } = await serve('--memory', `--token-file=${tokenFile}`)

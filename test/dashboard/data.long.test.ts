@@ -193,7 +193,7 @@ test('in Chromium: all that was deleted together is restored together, and a ref
   expect(visitor.complaints).toEqual([])
 })
 
-test('in Chromium: headings sort, each contested member is chosen, and only changed members are sent', async (context) => {
+test('in Chromium: headings sort, each contested field is chosen, and only changed fields are sent', async (context) => {
   const visitor = await Visitor.open(context)
   const { url } = await builtNode({})
   await write(url, 'prices/jam', '{"price":10,"unit":"jar"}')
@@ -214,7 +214,7 @@ test('in Chromium: headings sort, each contested member is chosen, and only chan
   expect(visitor.complaints).toEqual([])
 })
 
-test('in Chromium: where members are merged apart, a conflict shows and restores only the member that lost', async (context) => {
+test('in Chromium: where fields are merged apart, a conflict shows and restores only the field that lost', async (context) => {
   const visitor = await Visitor.open(context)
   const shops = new Shops(builtNode)
   const options = { merge: ['stock/*'], history: { '**': 9 } }

@@ -5,7 +5,7 @@ import {
   MAX_VALUE_CHARACTERS,
 } from '../../src/features/dashboard/server/journal/conflicts.ts'
 import { Incidents } from '../../src/features/dashboard/server/journal/incidents.ts'
-import { NoteLog } from '../../src/features/dashboard/server/journal/record-log.ts'
+import { RecordLog } from '../../src/features/dashboard/server/journal/record-log.ts'
 import { Samples } from '../../src/features/dashboard/server/journal/samples.ts'
 import {
   Matcher,
@@ -35,7 +35,7 @@ const inspector = {
 describe('the journal', () => {
   test('keeps what changes while it loads or saves', async () => {
     const store = await opened()
-    const log = new NoteLog<number>(store, 'log')
+    const log = new RecordLog<number>(store, 'log')
     for (const key of ['a', 'b']) log.set(key, 1)
     const saving = log.save()
     log.set('a', 2)
@@ -107,7 +107,7 @@ describe('a page', () => {
     )
   }
 
-  test('of keys keeps to rights and search also where read filters leave it no index', async () => {
+  test('of keys keeps to permissions and search also where read filters leave it no index', async () => {
     const keys = (_: string, { accepts }: { accepts: (path: string) => boolean }) =>
       ['a/1', 'a/2', 'b/1'].filter(accepts)
     const source = { state: { assertOpen: vi.fn(), keys }, inspector: { paths: vi.fn() } }

@@ -96,7 +96,7 @@ test('in Chromium: a count in doubt is marked, and confirming it is a stocktake'
   ])
 })
 
-test('in Chromium: a file is uploaded into a new member, and replaced', async (context) => {
+test('in Chromium: a file is uploaded into a new field, and replaced', async (context) => {
   const visitor = await Visitor.open(context)
   const { url } = await builtNode({})
   await write(url, 'checks/1', '{"note":"dent"}')

@@ -3,7 +3,7 @@ import { type JournalPage, SAMPLE_MS } from '../../src/features/dashboard/journa
 import { Inspector } from '../../src/features/dashboard/server/inspector.ts'
 import { Incidents } from '../../src/features/dashboard/server/journal/incidents.ts'
 import { Journal } from '../../src/features/dashboard/server/journal/journal.ts'
-import { NoteLog } from '../../src/features/dashboard/server/journal/record-log.ts'
+import { RecordLog } from '../../src/features/dashboard/server/journal/record-log.ts'
 import { Samples } from '../../src/features/dashboard/server/journal/samples.ts'
 import type { FleetNode, FleetOverview } from '../../src/features/status/overview.ts'
 import { silent } from '../../src/server/log.ts'
@@ -127,7 +127,7 @@ test('a restart keeps since when each node is tracked, also if the clock went ba
 
 test('a log keeps its order and more records than one write holds, also after a failed save', async () => {
   const store = await opened()
-  const [log, again] = [new NoteLog<number>(store, 'log'), new NoteLog<number>(store, 'log')]
+  const [log, again] = [new RecordLog<number>(store, 'log'), new RecordLog<number>(store, 'log')]
   const numbers = Array.from({ length: 250 }, (_, n) => n)
   for (const n of numbers) log.add(7, n)
   vi.spyOn(store, 'saveNotes').mockRejectedValueOnce(new Error('full'))

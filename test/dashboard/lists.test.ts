@@ -22,7 +22,7 @@ async function paths(node: Server, query: string): Promise<string> {
   return (await page(node, query))['entries']!.map(({ path }) => path).join(' ')
 }
 
-/** The pages of a store without a server, for a caller with all rights. */
+/** The pages of a store without a server, for a caller with all permissions. */
 async function sourced(filters = {}) {
   const env = new VirtualEnv()
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'n' })
@@ -42,7 +42,7 @@ test('a search box is split into words, globs and conditions', () => {
   expect(termsOf('A/* "B/*" "" n<2 "Open end')).toEqual({
     words: ['b/*', 'open end'],
     globs: ['A/*'],
-    conditions: [{ member: 'n', text: 'n<2' }],
+    conditions: [{ field: 'n', text: 'n<2' }],
   })
 })
 
@@ -267,16 +267,16 @@ test('the cache of paths is kept while in use, and dropped after a failure or a 
 test('a peer that is away is shown with the version of the moment it left, for up to 20 peers', async () => {
   const node = await runningNode({ history: { a: 5 } })
   const { store, state } = node
-  const stamps: number[] = []
+  const timestamps: number[] = []
   for (const n of [1, 2, 3, 4]) {
     await state.set('a', n)
-    stamps.push(Date.now())
-    await expect.poll(() => Date.now(), { interval: 1 }).toBeGreaterThan(stamps.at(-1)! + 1)
+    timestamps.push(Date.now())
+    await expect.poll(() => Date.now(), { interval: 1 }).toBeGreaterThan(timestamps.at(-1)! + 1)
   }
   const peers = Array.from({ length: 21 }, (_, n) => ({
     peer: `p${n}`,
     durable: true,
-    endedMs: stamps[1]! + 1,
+    endedMs: timestamps[1]! + 1,
   }))
   const source = {
     ...{ store, state: state.text, inspector: new Inspector(state.text.parts) },
@@ -289,7 +289,7 @@ test('a peer that is away is shown with the version of the moment it left, for u
   })
 })
 
-test('the page of the node has its identity and progress, and that of rights their expiry', async () => {
+test('the page of the node has its identity and progress, and that of permissions their expiry', async () => {
   const node = await runningNode()
   const { id, url, epoch, run, seq } = node.status()
   expect(await page(node, 'info')).toEqual({

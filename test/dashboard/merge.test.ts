@@ -1,6 +1,11 @@
 import { expect, test } from 'vitest'
 import { faultOf } from '../../src/core/json-syntax.ts'
-import { compare, jsonPatchOf, mergePatchOf, withCurrentCounts } from '../../src/dashboard/data/merge.ts'
+import {
+  compare,
+  jsonPatchOf,
+  mergePatchOf,
+  withCurrentCounts,
+} from '../../src/dashboard/data/merge.ts'
 
 test.each([
   ['', 1, 1, 'a value should'],
@@ -31,7 +36,7 @@ test('JSON has no fault, whatever is in it', () => {
 
 const BEFORE = '{"price": 4.95, "offer": null, "at": {"town": "Oban", "zip": 1}}'
 
-test('changes of different members are both kept, with their digits', () => {
+test('changes of different fields are both kept, with their digits', () => {
   const theirs = BEFORE.replace('4.95', '5.250')
   const mine = BEFORE.replace('null', '"2 for 9"').replace('"zip": 1', '"zip": 9007199254740993')
   expect(compare(BEFORE, theirs, mine)).toEqual({
@@ -44,7 +49,7 @@ test('changes of different members are both kept, with their digits', () => {
   })
 })
 
-test('members that one added or removed are added or removed', () => {
+test('fields that one added or removed are added or removed', () => {
   const { both } = compare('{"a":1,"b":2}', '{"b":2,"new":3}', '{"a":1,"b":2,"mine":[4]}')
   expect(both).toBe('{"b":2,"new":3,"mine":[4]}')
 })
@@ -72,7 +77,7 @@ test.each([
   expect(mergePatchOf(before, after)).toBe(patch)
 })
 
-test('a JSON Patch sets null, and names only the members that changed', () => {
+test('a JSON Patch sets null, and names only the fields that changed', () => {
   expect(jsonPatchOf('{"left":3,"a/b":{"c":1,"d":2}}', '{"left":3,"a/b":{"c":null}}')).toBe(
     '[{"op":"add","path":"/a~1b/c","value":null},{"op":"remove","path":"/a~1b/d"}]',
   )

@@ -88,8 +88,11 @@ test('the page of filters shows all that each is made of, limits and ttl include
 test('who may read some paths is shown those, and nothing of the node', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const token = 'ada-0123456789abcdef'
-  const rights = [{ verbs: ['read'], paths: ['users/*'] }]
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
+  const permissions = [{ verbs: ['read'], paths: ['users/*'] }]
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'ada', token, rights: permissions }] }),
+  )
   const {
     url,
     state: { text: state },
@@ -153,8 +156,11 @@ test('of a page with large values the first ones are read, and the others named'
 test('what was deleted of late is told newest first, with what can be restored, to who may read it', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const token = 'ada-0123456789abcdef'
-  const rights = [{ verbs: ['read'], paths: ['docs/*'] }]
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
+  const permissions = [{ verbs: ['read'], paths: ['docs/*'] }]
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'ada', token, rights: permissions }] }),
+  )
   const history = { 'docs/*': 2 }
   const filters = { 'docs/secret': { read: () => undefined } }
   const { url, id, state } = await runningNode({ tokenFile, history, filters })

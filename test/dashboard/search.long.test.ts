@@ -121,7 +121,7 @@ test('all deleted entries are listed and searched, also once their tombstones ar
 const CLERK = 'clerk-0123456789abcdef'
 const READER = 'reader-0123456789abcdef'
 
-/** Tokens that read only `open/*`, and filters that hide `open/hidden…` and the member `cost`. */
+/** Tokens that read only `open/*`, and filters that hide `open/hidden…` and the field `cost`. */
 async function guarded(): Promise<ServerOptions> {
   const tokenFile = `${await directory()}/tokens.json`
   const reads = { verbs: ['read'], paths: ['open/*'] }
@@ -143,7 +143,7 @@ async function guarded(): Promise<ServerOptions> {
   }
 }
 
-test('conflicts and differences show both values after a restart, within rights and read filters', async () => {
+test('conflicts and differences show both values after a restart, within permissions and read filters', async () => {
   const shops = new Shops(runningNode)
   const { state } = await shops.open('office', {
     history: { '**': 5 },

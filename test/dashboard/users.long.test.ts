@@ -5,7 +5,7 @@ import { Browser, shareChromium } from '../browser/chromium.ts'
 import {
   followerOf,
   passwordOf,
-  person,
+  account,
   statusWith,
   tokenFileWith,
   trySignIn,
@@ -33,8 +33,8 @@ async function setPassword(page: Page, password: string, repeated = password): P
 /** An office whose manager has opened the Users page. */
 async function usersPage(context: TestContext) {
   const visitor = await Visitor.open(context)
-  const people = [await person('mia', undefined, 'operator'), await person('<b>sam', 'north/*')]
-  const { path: tokenFile } = await tokenFileWith({ people, tokens: TOKENS })
+  const users = [await account('mia', undefined, 'operator'), await account('<b>sam', 'north/*')]
+  const { path: tokenFile } = await tokenFileWith({ people: users, tokens: TOKENS })
   const office = await builtNode({ id: 'office', tokenFile, managePeople: true })
   const manager = await visitor.visit(office.url)
   await signIn(manager.page, 'mia')

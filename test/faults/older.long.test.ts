@@ -4,7 +4,7 @@ import { machineEnv } from '../../src/server/machine/env.ts'
 import { stepsOf } from '../../src/store/items.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
-import { isHeldStep } from '../../src/store/store-engine.ts'
+import { isVersionStep } from '../../src/store/store-engine.ts'
 import { directory } from '../server/directory.ts'
 
 /** Enough for each reader to take many chunks. */
@@ -34,7 +34,7 @@ async function* snapshotReader(chunks: AsyncIterable<readonly Entry[]>, model: M
 async function* backedUp(store: LocalStore): AsyncGenerator<Entry[]> {
   const { backupPieces } = await import('../../src/store/backup/reader.ts')
   for await (const [, items] of backupPieces(store.backup())) {
-    yield stepsOf(items).flatMap((step) => (isHeldStep(step) ? step.held!.entry : []))
+    yield stepsOf(items).flatMap((step) => (isVersionStep(step) ? step.held!.entry : []))
   }
 }
 

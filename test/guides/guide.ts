@@ -102,7 +102,7 @@ export function environment(dir: string, port: number): NodeJS.ProcessEnv {
   }
 }
 
-/** A shell as a person has it: what runs in the background goes on, and ends with the shell. */
+/** A shell as a user has it: what runs in the background goes on, and ends with the shell. */
 export class Shell {
   readonly #dir: string
   readonly #bash

@@ -84,7 +84,7 @@ class Fleet {
     const deliveries: (() => Promise<unknown>)[] = []
     for (const [place, { kind, at: number, n }] of all.entries()) {
       const at = this.#machines[number]!
-      // An earlier release knows neither nested members nor the rows of others, and keeps few times of its own.
+      // An earlier release knows neither nested fields nor the rows of others, and keeps few times of its own.
       const isAllNew = this.#machines.every(({ isNew }) => isNew)
       const mayNest = at.isNew && office.isNew
       if (place === all[0]!.n % 30) await this.write(isAllNew ? at : office, 'patch', { left: 500 })

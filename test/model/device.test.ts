@@ -108,13 +108,13 @@ class Tablet extends SocketCaller {
     }
   }
 
-  /** @param before the newest stamps that were shown when the read began */
+  /** @param before the newest timestamps that were shown when the read began */
   #saw(value: unknown, before: ReadonlyMap<string, bigint>): void {
     for (const { path, created, updated } of entriesIn(value).filter(({ pending }) => !pending)) {
-      const stamp = created > updated ? created : updated
-      if (stamp < (before.get(path) ?? 0n))
-        this.steppedBack.push(`${path}: ${stamp} after ${before.get(path)}`)
-      if (stamp > (this.#newest.get(path) ?? 0n)) this.#newest.set(path, stamp)
+      const timestamp = created > updated ? created : updated
+      if (timestamp < (before.get(path) ?? 0n))
+        this.steppedBack.push(`${path}: ${timestamp} after ${before.get(path)}`)
+      if (timestamp > (this.#newest.get(path) ?? 0n)) this.#newest.set(path, timestamp)
     }
   }
 }

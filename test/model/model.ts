@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 
 export type Data = Readonly<Record<string, unknown>>
 
-/** Conditions by member and operator, such as `{ n: { lt: 5 } }`. */
+/** Conditions by field and operator, such as `{ n: { lt: 5 } }`. */
 export type Where = Readonly<Record<string, Data>>
 
 export interface Query {
@@ -178,8 +178,8 @@ export function select(state: State, pattern: string, query: Query = {}): Row[] 
   const { where = {}, orderBy, order, limit } = query
   const paths = new RegExp(`^${pattern.replaceAll('*', '[^/]+')}$`)
   const fits = (data: Data): boolean =>
-    Object.entries(where).every(([member, tests]) =>
-      Object.entries(tests).every(([op, given]) => OPERATORS[op]!(data[member], given as never)),
+    Object.entries(where).every(([field, tests]) =>
+      Object.entries(tests).every(([op, given]) => OPERATORS[op]!(data[field], given as never)),
     )
   const rows = [...state]
     .map(([path, { data }]): Row => [path, data])

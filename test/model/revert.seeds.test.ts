@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
 import { hasFailed } from '../../src/cli/data/revert.ts'
 import { entryTuple, pack, readEntry, unpack } from '../../src/core/codec.ts'
-import { membersFault, type Mistake } from '../../src/core/merge/merge.ts'
+import { mergeMetadataFault, type Mistake } from '../../src/core/merge/merge.ts'
 import type { RevertedPath } from '../../src/core/revert-report.ts'
 import type { WriteRequest } from '../../src/state/writes/writing.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
@@ -102,7 +102,7 @@ class Fleet {
     for (const path of PATHS) {
       const entry = await from.store.newest(path)
       if (entry === undefined) continue
-      expect(membersFault(entry)).toBeUndefined()
+      expect(mergeMetadataFault(entry)).toBeUndefined()
       await to.store.merge([readEntry(unpack(pack(entryTuple(entry))))], { peer: 'peer' })
     }
     for (const [at, write] of this.writes.entries()) {
@@ -131,7 +131,7 @@ class Fleet {
       if (wrong && this.random() < 0.5) {
         const at = this.pick(wrong)
         await this.write(at, path, this.pick(['set', 'patch', 'patch', 'delete'] as const), true)
-        // This sale is stamped 1 ns after the mistake.
+        // This sale is timestamped 1 ns after the mistake.
         if (this.random() < 0.3) await this.write(at, path, 'add')
       } else await this.write(node, path, this.pick(ops))
       if (this.random() < chance) await this.sync()
@@ -195,7 +195,7 @@ async function revert(
   return report
 }
 
-/** Puts periods in a random order. If no right write lies between them, one over all may replace the last. */
+/** Puts periods in a random order. If no permission write lies between them, one over all may replace the last. */
 function inAnyOrder(fleet: Fleet, periods: readonly Mistake[], mayJoin: boolean): Mistake[] {
   const rest = [...periods]
   const order = periods.map(() => rest.splice(Math.floor(fleet.random() * rest.length), 1)[0]!)

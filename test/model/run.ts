@@ -4,7 +4,7 @@ import { type Call, type Command, isRead, type Read, type Write } from './model.
 import type { Node } from './node.ts'
 import { type Entry, Wire } from './wire.ts'
 
-/** Any step that is no command, such as a fault. A failure prints its other members. */
+/** Any step that is no command, such as a fault. A failure prints its other fields. */
 export interface Action {
   readonly op: string
   play(run: Run, caller: Caller): Promise<void> | void

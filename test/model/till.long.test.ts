@@ -59,7 +59,7 @@ class Till extends SocketCaller {
     }
   }
 
-  /** Takes one step after the other, as a person does. */
+  /** Takes one step after the other, as a user does. */
   step(take: (count: number) => Promise<unknown>): Promise<void> {
     return (this.#steps = this.#steps.then(async () => {
       try {

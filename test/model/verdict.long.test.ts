@@ -328,9 +328,11 @@ class Fleet {
       { verbs: ['read', 'write', 'delete'], paths: ['stock/*'] },
       { verbs, paths: ['north/*'] },
     ]
-    const tokens = Object.entries({ operator: all, south: all, north }).map(([name, rights]) => {
-      return { name, token: tokenOf(name), rights }
-    })
+    const tokens = Object.entries({ operator: all, south: all, north }).map(
+      ([name, permissions]) => {
+        return { name, token: tokenOf(name), rights: permissions }
+      },
+    )
     writeFileSync(join(this.#folder, 'tokens.json'), JSON.stringify({ tokens }), { mode: 0o600 })
   }
 }

@@ -18,7 +18,7 @@ export interface Entry {
 }
 
 /**
- * Translates between the model and a node. On the node, each run has a prefix of its own. In the model, the member
+ * Translates between the model and a node. On the node, each run has a prefix of its own. In the model, the field
  * `text` is only the recipe of a text: `40000 of #7`.
  */
 export class Wire {

@@ -42,13 +42,15 @@ function fileOf(text: string): string {
 
 const TOKEN = 't'.repeat(64)
 
-/** A shop whose office knows one token, with rights to prices only. */
+/** A shop whose office knows one token, with permissions to prices only. */
 async function shopWith(fleet: WatchedFleet, options: ServerOptions): Promise<Server[]> {
-  const rights = [
+  const permissions = [
     { verbs: ['read'], paths: ['prices/*'] },
     { verbs: ['admin'], paths: ['link'] },
   ]
-  const tokenFile = fileOf(JSON.stringify({ tokens: [{ name: 'shop', token: TOKEN, rights }] }))
+  const tokenFile = fileOf(
+    JSON.stringify({ tokens: [{ name: 'shop', token: TOKEN, rights: permissions }] }),
+  )
   const office = await fleet.start('office', { tokenFile })
   return [await fleet.start('shop', { leader: office.url, ...options })]
 }

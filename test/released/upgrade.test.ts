@@ -40,8 +40,8 @@ test('release 0.1.0 stays in step, and gets all but the paths that it does not t
   await old.state.set('people/3', 1)
   await expect.poll(() => old.state.get('people/2')).not.toBeNull()
   await expect.poll(() => node.state.get('people/3')).not.toBeNull()
-  const held = await old.state.list('people/*')
-  expect(held.map(({ path }) => path).toSorted()).toEqual(['people/1', 'people/2', 'people/3'])
+  const stored = await old.state.list('people/*')
+  expect(stored.map(({ path }) => path).toSorted()).toEqual(['people/1', 'people/2', 'people/3'])
   const status = JSON.parse(await textOf(`${node.url}/_skerry/status`)) as { sync: SyncStatus }
   const { unsupportedPaths } = status.sync.links[0]!
   expect(unsupportedPaths.named.toSorted()).toEqual(['people/Zoë', 'people/mia@example.org'])

@@ -3,16 +3,16 @@ import { RECORD } from '../../src/store/records.ts'
 import { declarationsOf, nodeSources, recordRows } from './records.ts'
 
 const USES_RECORDS =
-  /\b(saveNotes|notes|noteKey|readNote|readDecodedNote|noted|notedBelow)(\?\.|!|<\w+>)?\(/
+  /\b(saveNotes|notes|metadataKey|readMetadata|readDecodedMetadata|readRecord|readRecords)(\?\.|!|<\w+>)?\(/
 
 /** Matches the start of an expression that names a record: a quote, or an identifier. */
 const NAME =
-  /(?:\b(?:notes|noteKey|noteOf)(?:\?\.|!)?\(|\b(?:readNote|readDecodedNote|noted|notedBelow)(?:<\w+>)?\([\w.#]+, |\{\s+name: )(?:`\$\{)?(['`][^'`]*|[\w.#]+)/g
+  /(?:\b(?:notes|metadataKey|recordOf)(?:\?\.|!)?\(|\b(?:readMetadata|readDecodedMetadata|readRecord|readRecords)(?:<\w+>)?\([\w.#]+, |\{\s+name: )(?:`\$\{)?(['`][^'`]*|[\w.#]+)/g
 
 /** These files take every name from their callers. */
 const GENERIC = [
-  'src/features/users/records.ts',
   'src/features/redis/store/store.ts',
+  'src/features/users/records.ts',
   'src/store/commit/group.ts',
   'src/store/local.ts',
   'src/store/reading.ts',
@@ -40,10 +40,10 @@ test('every metadata record takes its name from the declarations', () => {
 
 test.each([
   "store.saveNotes([{ name: 'new', value }])",
-  'noteKey(`new ${id}`)',
+  'metadataKey(`new ${id}`)',
   "const PREFIX = 'new/'\nstore.notes(PREFIX)",
-  'this.#name = `new/${id}`\nreadNote(this.#store, this.#name)',
-  'function nameOf(id) {\n  return `new ${id}`\n}\nreadNote(store, nameOf(1))',
+  'this.#name = `new/${id}`\nreadMetadata(this.#store, this.#name)',
+  'function nameOf(id) {\n  return `new ${id}`\n}\nreadMetadata(store, nameOf(1))',
 ])('an undeclared record is found in %j', (text) => {
   expect(literalNames(text)).toHaveLength(1)
 })

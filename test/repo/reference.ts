@@ -19,7 +19,7 @@ import { operations as transfer } from '../../src/features/transfer/plugin.ts'
 import { operations } from '../../src/server/openapi/operations.ts'
 import { defaultText, type Option } from '../../src/server/options/option.ts'
 import { operations as files } from '../../src/features/files/server/routes.ts'
-import { operations as people } from '../../src/features/users/server/route.ts'
+import { operations as users } from '../../src/features/users/server/route.ts'
 import { operations as rollouts } from '../../src/features/rollouts/server/feature.ts'
 import { read, root } from './sources.ts'
 
@@ -97,7 +97,7 @@ export function routesPage(): string {
     ...dashboard,
     ...rollouts,
     ...files,
-    ...people,
+    ...users,
   })
   const rows = routes.map(([route, { summary, query, answers, errors }]) => [
     code(openapiPath(route)),

@@ -7,12 +7,12 @@ import { directory } from '../server/directory.ts'
 
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
 
-/** Writes a token file with the rights of each name. */
+/** Writes a token file with the permissions of each name. */
 export async function tokenFileOf(callers: Record<string, readonly object[]>): Promise<string> {
-  const tokens = Object.entries(callers).map(([name, rights]) => ({
+  const tokens = Object.entries(callers).map(([name, permissions]) => ({
     name,
     token: tokenOf(name),
-    rights,
+    rights: permissions,
   }))
   const path = `${await directory()}/tokens.json`
   await writeFile(path, JSON.stringify({ tokens }))

@@ -9,7 +9,7 @@ import { Caller, tokenFileOf } from './caller.ts'
 import { COUNTED, FOUND, QUERIES, waysThatTell } from './reading.ts'
 import { DATA, OTHERS, PATH, WAYS, type Writing } from './writing.ts'
 
-// Each way to the data either enforces the conditions of a right, or takes a conditional right for none.
+// Each way to the data either enforces the conditions of a permission, or takes a conditional permission for none.
 
 const postgres = withPostgres()
 
@@ -24,14 +24,14 @@ const CALLERS = {
   stranger: [{ verbs: VERBS, where: { $or: [{ owner: '{sub}' }, { level: { gt: 5 } }] } }],
   any: [{ verbs: VERBS, where: { count: { gte: 0 } } }],
   small: [{ verbs: VERBS, where: { count: { lt: 5 } } }],
-  // Each right holds on one side of the write only.
+  // Each permission holds on one side of the write only.
   split: [0, 7].map((count) => ({ verbs: ['write'], where: { count } })),
   large: [{ verbs: VERBS, where: { count: { gt: 5 } } }],
   counter: [{ verbs: ['read', 'write'], fields: ['count'] }],
   noter: [{ verbs: ['read', 'write'], fields: ['note'] }],
 }
 
-/** The ways to write that no conditional right opens. */
+/** The ways to write that no conditional permission opens. */
 const UNCONDITIONAL = /glob delete$|^POST \/_skerry\/(history|revert)/
 
 const codeIn = (answer: string) => /SKERRY_\w+/.exec(answer)?.[0]
@@ -70,7 +70,7 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     return node
   }
 
-  test('a right whose condition holds opens the current entries, and no other way', async () => {
+  test('a permission whose condition holds opens the current entries, and no other way', async () => {
     const urls = QUERIES.flatMap((query) =>
       ['wages/*', '*/*', 'wages/ada'].map((path) => `/${path}${query}`),
     )
@@ -105,7 +105,7 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     expect(await waysThatTell(await office(options), 'stranger', LEAK)).toEqual([])
   })
 
-  test('a device that keeps a glob gets no entry, count or stamp of others', async () => {
+  test('a device that keeps a glob gets no entry, count or timestamp of others', async () => {
     const node = await office()
     const answersOf = async (name: string) => {
       const caller = new Caller(node, name)
@@ -140,7 +140,7 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     return found
   }
 
-  test('each way to write needs one right that holds before and after it', async () => {
+  test('each way to write needs one permission that holds before and after it', async () => {
     const node = await started()
     const allowed: Record<string, RegExp> = {
       any: /./,
@@ -171,7 +171,7 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     expect(await changes(null)).toEqual(await changes('{"count":0}'))
   })
 
-  test('the routes of operators and peers take a conditional right for none', async () => {
+  test('the routes of operators and peers take a conditional permission for none', async () => {
     const node = await office()
     const routes = [...node.routes.keys].filter(
       (route) => !/^GET |files$/.test(route) && OTHERS.some((other) => other.test(route)),

@@ -52,12 +52,12 @@ async function waysTo(node: Server): Promise<Record<string, Way>> {
   const { socket } = await caller.open('/_skerry/live')
   const device = connected(node.url, { offline: true })
   await untilOnline(device)
-  const members = (options: object) => JSON.stringify(options).slice(1, -1)
+  const fields = (options: object) => JSON.stringify(options).slice(1, -1)
   const tell = (op: string, path: string, json: string, options: object = { t: 1 }) =>
-    caller.tell(op, path, `${json},${members(options)}`, socket.removeAllListeners('message'))
+    caller.tell(op, path, `${json},${fields(options)}`, socket.removeAllListeners('message'))
   const queued = ({ op, path }: Write, options = {}) => {
     const write = op === 'push' ? { kind: 'set', path: 'x/2' } : { kind: op, path }
-    return `[{"stamp":${node.store.time() + 1n},${members({ ...write, data, ...options })}}]`
+    return `[{"stamp":${node.store.time() + 1n},${fields({ ...write, data, ...options })}}]`
   }
   return {
     ...methodsOf('embedded', node.state),
@@ -114,7 +114,7 @@ test('no way in ignores what narrows a write', async () => {
         expect(node.store.seq, about).toBe(seq)
         expect(String(answer), about).not.toContain('SKERRY_INTERNAL')
       }
-      // An offline client stamps its writes itself, so a plain one may lose.
+      // An offline client timestamps its writes itself, so a plain one may lose.
       if (name.startsWith('offline')) continue
       await way(
         write,

@@ -5,7 +5,7 @@ import { withhold } from '../server/withheld.ts'
 import { Caller, tokenFileOf } from './caller.ts'
 import { COUNTED, FOUND, QUERIES, waysThatTell } from './reading.ts'
 
-// Each way to read asks for the right and the filters. The ways come from the routes, pages and messages of the node.
+// Each way to read asks for the permission and the filters. The ways come from the routes, pages and messages of the node.
 
 /** Stands in data and paths that no request names. Counts and times of changes tell of entries too; the count of withheld versions is status. */
 const LEAK = /CLASSIFIED|^(1\n\{"result":)?\{"(count|lastEntry)":[1-9](?!.*withheld)/
@@ -44,7 +44,7 @@ async function office(options: ServerOptions = {}): Promise<Server> {
 
 const leaks = (node: Server, name: string) => waysThatTell(node, name, LEAK)
 
-test('the right to read opens each way to read', async () => {
+test('the permission to read opens each way to read', async () => {
   expect(await leaks(await office(), 'operator')).toEqual(
     expect.arrayContaining([
       ...['/', '/wages/ada', ...QUERIES.map((query) => `/wages/*${query}`)],

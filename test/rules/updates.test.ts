@@ -7,7 +7,7 @@ import { VirtualEnv } from '../../src/testing/env.ts'
 
 // An update that meets earlier state keeps the right part of each: nothing stale, nothing twice.
 
-test('a watched value loses a removed member, though all others are unchanged', () => {
+test('a watched value loses a removed field, though all others are unchanged', () => {
   const entryOf = (data: unknown) => ({ path: 'a', index: 'a', created: 1n, updated: 2n, data })
   for (const [before, after] of [
     [{ kept: 1, removed: 2 }, { kept: 1 }],
@@ -17,7 +17,7 @@ test('a watched value loses a removed member, though all others are unchanged', 
   }
 })
 
-test('neither stamp nor sequence number of a horizon falls when the other rises', () => {
+test('neither timestamp nor sequence number of a horizon falls when the other rises', () => {
   const horizons = new Horizons()
   horizons.set([{ key: 'a/*', stamp: 10n, seq: 10 }])
   horizons.set([{ key: 'a/*', stamp: 20n, seq: 5 }])

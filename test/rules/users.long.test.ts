@@ -5,14 +5,14 @@ import {
   bearer,
   linkToken,
   officeWith,
-  person,
+  account,
   shopOf,
   signedIn,
   tokenOf,
 } from '../features/users/fleet.ts'
 import { Caller } from './caller.ts'
 
-// On each route, socket and message, the token of a person counts like a token of the file with the same rights at its
+// On each route, socket and message, the token of a user counts like a token of the file with the same permissions at its
 // own node, and like an unknown one anywhere else. test/server/tokens/matrix.test.ts says what those may do.
 
 const SOCKETS = ['/', '/sales/*', '/wages/*', '/_skerry/live', '/pivot/status']
@@ -21,7 +21,7 @@ const FEATURES = { cluster: {}, events: {}, keys: ['sales/*'], history: { '**': 
 
 /** An office, and a shop at which `ada` and the token `twin` have one role. */
 async function fleetWith(role: string) {
-  const ada = await person('ada', 'north/*', role)
+  const ada = await account('ada', 'north/*', role)
   const twin = { name: 'twin', token: tokenOf('twin'), at: ['north/*'], roles: [role] }
   const { office, change } = await officeWith({
     people: [ada],
@@ -63,14 +63,14 @@ async function verdicts(node: Server, token: string): Promise<Record<string, str
 test.each([
   ['cashier', { 'POST /sales/1': 'in', 'get wages/1': '403', 'GET /_skerry/status': '403' }],
   ['operator', { 'POST /wages/1': 'in', 'GET /_skerry/backup': 'in' }],
-])('a person with the role %s is let in wherever a token with that role is', async (role, some) => {
+])('a user with the role %s is let in wherever a token with that role is', async (role, some) => {
   const { shop, token } = await fleetWith(role)
   const found = await verdicts(shop, token)
   expect(found).toMatchObject(some)
   expect(found).toEqual(await verdicts(shop, tokenOf('twin')))
 })
 
-test("a person's token opens nothing at another node, and nothing after the removal", async () => {
+test("a user's token opens nothing at another node, and nothing after the removal", async () => {
   const { office, shop, change, token } = await fleetWith('operator')
   expect(await verdicts(office, token)).toEqual(await verdicts(office, tokenOf('unknown')))
   expect(await verdicts(shop, token)).toMatchObject({

@@ -2,12 +2,12 @@ import { Ajv } from 'ajv'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { describe, expect, test } from 'vitest'
 import { adminOperations } from '../../src/features/users/server/admin/operations.ts'
-import { bearer, officeWith, person, signedIn } from '../features/users/fleet.ts'
+import { bearer, officeWith, account, signedIn } from '../features/users/fleet.ts'
 import { AdminApi, managedOffice, TOKENS } from '../features/users/managed.ts'
 
 // Each route of user management has a limit, answers as described, shows no hash, and changes nothing when it refuses.
 
-const ada = await person('ada', 'north/*')
+const ada = await account('ada', 'north/*')
 
 /** For each route, the limit of its body and a valid one. */
 const ROUTES: Record<string, [maxBytes?: number, body?: (code: string) => object]> = {
@@ -69,7 +69,7 @@ describe.each(Object.entries(ROUTES))('%s', (route, [maxBytes, bodyOf]) => {
 test('at most 32 edits wait, and those of an administrator who is removed meanwhile fail', async () => {
   const { office, api, path, change } = await managedOffice([
     ada,
-    await person('boss', undefined, 'operator'),
+    await account('boss', undefined, 'operator'),
   ])
   const headers = bearer(await signedIn(office, 'boss'))
   await writeFile(`${path}.lock`, '')

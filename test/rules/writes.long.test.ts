@@ -10,7 +10,7 @@ import { DATA, OTHERS, PATH, request, WAYS, type Writing } from './writing.ts'
 
 // Each way to write keeps each rule of writes.
 
-const RIGHTS = {
+const PERMISSIONS = {
   ada: [{ verbs: ['read', 'write', 'delete'], paths: ['stock/*'] }],
   operator: [{ verbs: ['read', 'write', 'admin'] }],
   admin: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
@@ -21,7 +21,7 @@ const RIGHTS = {
 /** Starts a node; the result puts the stock back, and prepares a write of the caller. */
 async function shop(options: ServerOptions = {}) {
   const node = await runningNode({
-    tokenFile: await tokenFileOf(RIGHTS),
+    tokenFile: await tokenFileOf(PERMISSIONS),
     history: { '**': 1 },
     ...options,
   })
@@ -93,7 +93,7 @@ describe('each way to write', () => {
     }
   })
 
-  test('needs its own right on its own path', async () => {
+  test('needs its own permission on its own path', async () => {
     const prepare = await shop()
     for (const [name] of ways())
       await expectRefusal(
@@ -134,10 +134,10 @@ describe('each way to write', () => {
     ] as [ServerOptions, RegExp][]) {
       const { node, caller } = await (await shop(options))('admin')
       const { seq } = node.store
-      const stamp = node.store.readNow!(PATH)!.updated
-      const since = new Date(Number(stamp / 1_000_000n))
+      const timestamp = node.store.readNow!(PATH)!.updated
+      const since = new Date(Number(timestamp / 1_000_000n))
         .toISOString()
-        .replace('Z', `${String(stamp).slice(-6)}Z`)
+        .replace('Z', `${String(timestamp).slice(-6)}Z`)
       expect
         .soft(await caller.ask('POST', '/_skerry/revert', JSON.stringify({ key: PATH, since })))
         .toMatch(said)

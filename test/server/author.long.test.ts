@@ -13,8 +13,8 @@ const tokenOf = (name: string) => `${name}-0123456789abcdef`
 
 async function shopWith(options: ServerOptions = {}): Promise<Server> {
   const tokenFile = `${await directory()}/tokens.json`
-  const rights = [{ verbs: ['read', 'write', 'delete', 'admin'], paths: ['**'] }]
-  const tokens = ['ada', 'bob'].map((name) => ({ name, token: tokenOf(name), rights }))
+  const permissions = [{ verbs: ['read', 'write', 'delete', 'admin'], paths: ['**'] }]
+  const tokens = ['ada', 'bob'].map((name) => ({ name, token: tokenOf(name), rights: permissions }))
   await writeFile(tokenFile, JSON.stringify({ tokens }))
   return runningNode({ id: 'shop', tokenFile, history: { '**': 5 }, ...options })
 }
@@ -108,7 +108,7 @@ test('a delete of more entries than one step takes names its author in each tomb
 const plain: Entry = { path: 'a', created: 1n, updated: 2n, origin: 'shop', data: '1' }
 
 test.each([{ by: 'Zoë' }, { via: 'shop' }, { by: 'ada', via: 'shop' }])(
-  'the author %j survives the codec and a new stamp, and changes no digest',
+  'the author %j survives the codec and a new timestamp, and changes no digest',
   (author) => {
     const entry = { ...plain, ...author }
     expect(readEntry(unpack(pack(entryTuple(entry))))).toStrictEqual(entry)

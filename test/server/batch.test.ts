@@ -106,11 +106,14 @@ test('what is not a batch, or too large a one, is refused', async () => {
   expect(await (await post(url, '[]')).text()).toBe('[]')
 })
 
-test('each write of a batch takes its own right: who may write but not delete deletes nothing with it', async () => {
+test('each write of a batch takes its own permission: who may write but not delete deletes nothing with it', async () => {
   const token = 'ada-0123456789abcdef'
   const tokenFile = `${await directory()}/tokens.json`
-  const rights = [{ verbs: ['read', 'write'], paths: ['users/*'] }]
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
+  const permissions = [{ verbs: ['read', 'write'], paths: ['users/*'] }]
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'ada', token, rights: permissions }] }),
+  )
   const { url, state, store } = await runningNode({ tokenFile })
   await state.text.set('users/ada', '1')
   const headers = { authorization: `Bearer ${token}` }

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { END_HEADER } from '../../src/core/headers.ts'
 import type { Server } from '../../src/index.ts'
-import { heldKey } from '../../src/store/layout.ts'
+import { versionKey } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { Caller } from '../rules/caller.ts'
@@ -101,7 +101,7 @@ test('a node names its full disk when asked whether it is ready, and its damaged
     memory: undefined,
     store: { open: (env, given) => LocalStore.open(engine, env, given) },
   })
-  damaged(heldKey('a'))
+  damaged(versionKey('a'))
   for (const write of [node.state.patch('a', {}), node.state.set('a', 1, { ifNoneMatch: '*' })])
     await expect(write).rejects.toMatchObject({ code: 'SKERRY_ENTRY_DAMAGED' })
   expect(node.status()).toMatchObject({ damagedCount: 1, damaged: ['a'] })

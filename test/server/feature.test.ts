@@ -35,7 +35,7 @@ test('a feature shows in status, metrics and the description of routes', async (
   expect(await text('/openapi.json')).toContain('Names its node.')
 })
 
-test('routes of a feature are for operators, unless they name other rights', async () => {
+test('routes of a feature are for operators, unless they name other permissions', async () => {
   const tokenFile = join(scratchDir(), 'tokens.json')
   const token = 'till-0123456789abcdef'
   const tokens = [{ name: 'till', token, rights: [{ verbs: ['read'], paths: ['sales/*'] }] }]

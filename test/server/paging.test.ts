@@ -102,7 +102,7 @@ test('pages are full of what read filters show', async () => {
   expect(found.flat()).toEqual(await whole(`${url}/log/*`))
 })
 
-test('a page leads on with the rights that it was read with, and no further', async () => {
+test('a page leads on with the permissions that it was read with, and no further', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const anonymous = [{ verbs: ['read'], paths: ['log/*'] }]
   await writeFile(tokenFile, JSON.stringify({ tokens: [], anonymous }))

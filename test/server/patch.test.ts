@@ -25,8 +25,8 @@ test('O5: 100 concurrent patches of distinct fields all land', async () => {
   )
   expect(answers.map(({ status }) => status)).toEqual(Array.from({ length: 100 }, () => 200))
   const { data } = (await state.get('form'))!
-  const members = JSON.parse(data!) as Record<string, number>
-  for (let n = 0; n < 100; n++) expect(members[`f${n}`]).toBe(n)
+  const fields = JSON.parse(data!) as Record<string, number>
+  for (let n = 0; n < 100; n++) expect(fields[`f${n}`]).toBe(n)
   expect(data).toContain('"untouched":9007199254740993')
 })
 

@@ -66,7 +66,7 @@ test('a secret is replaced while nodes run: files are read again', async () => {
   await expect.poll(() => text(leader, 'a')).toBe('1')
 })
 
-test('a peer without the right admin shares what its token may read, write and delete', async () => {
+test('a peer without the permission admin shares what its token may read, write and delete', async () => {
   const token = 'a-token-of-the-edge-number-7'
   const rights = [
     { verbs: ['read', 'write', 'delete'], paths: ['edge/*'] },

@@ -5,7 +5,7 @@ import { skerryError } from '../../src/core/errors.ts'
 import { createServer, type ServerOptions } from '../../src/index.ts'
 import { LinkProxy } from '../../src/testing.ts'
 import { scratchDir } from '../cli/command.ts'
-import { bearer, person, ROLES, tokenOf } from '../features/users/fleet.ts'
+import { bearer, account, ROLES, tokenOf } from '../features/users/fleet.ts'
 import { runningNode } from './running.ts'
 
 // A valid setup that can lose or expose data says so.
@@ -113,11 +113,11 @@ test.for<[object, number]>([
 })
 
 test('a removed user who is back in the token file causes one warning, also after a stop', async () => {
-  const [ada, sam] = await Promise.all([person('ada'), person('sam')])
-  const textOf = (...people: object[]) =>
+  const [ada, sam] = await Promise.all([account('ada'), account('sam')])
+  const textOf = (...users: object[]) =>
     JSON.stringify({
       roles: { all: [readAll] },
-      people: people.map((one) => ({ ...one, roles: ['all'] })),
+      people: users.map((one) => ({ ...one, roles: ['all'] })),
     })
   const tokenFile = fileWith(textOf(ada, sam))
   const data = scratchDir()
@@ -158,8 +158,8 @@ test('a user who left before the node kept ids is recognised as the author of an
   writeFileSync(tokenFile, JSON.stringify({ roles: ROLES, tokens: tokens.slice(1) }))
   const { node, count } = await created({ ...options, tokenFile })
   await node.listen()
-  const people = await Promise.all(['ada', 'kim', 'sam'].map((name) => person(name)))
-  writeFileSync(tokenFile, JSON.stringify({ roles: ROLES, people }))
+  const users = await Promise.all(['ada', 'kim', 'sam'].map((name) => account(name)))
+  writeFileSync(tokenFile, JSON.stringify({ roles: ROLES, people: users }))
   await expect.poll(() => count('old data: sam;')).toBe(1)
 })
 

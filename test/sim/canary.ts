@@ -2,7 +2,7 @@ import type { Entry } from '../../src/core/entry.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import type { CollectionRule } from '../../src/store/replication.ts'
 import type { Merged, MergeSource, Store } from '../../src/store/store.ts'
-import { isHeldStep } from '../../src/store/store-engine.ts'
+import { isVersionStep } from '../../src/store/store-engine.ts'
 import type { NodePlan } from '../../src/sim/node.ts'
 import { override, type Overrides } from '../../src/sim/override.ts'
 
@@ -18,8 +18,8 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
   'origin decides before time': broken(async (store, entries, source) => {
     const winners: Entry[] = []
     for (const entry of entries) {
-      const held = await store.newest(entry.path)
-      if (held === undefined || held.origin <= entry.origin) winners.push(entry)
+      const stored = await store.newest(entry.path)
+      if (stored === undefined || stored.origin <= entry.origin) winners.push(entry)
     }
     return store.merge(winners, source)
   }),
@@ -54,7 +54,7 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
   'a delete by glob is not recorded': (engine, env, options) => {
     const write: typeof engine.write = (steps, shown) =>
       engine.write(
-        steps.filter((step) => isHeldStep(step) || !step.key.startsWith(RANGE_DELETES)),
+        steps.filter((step) => isVersionStep(step) || !step.key.startsWith(RANGE_DELETES)),
         shown,
       )
     return LocalStore.open({ ...engine, write }, env, options)

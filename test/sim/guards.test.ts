@@ -1,5 +1,5 @@
 import { backups } from '../../src/sim/scenes/backups.ts'
-import { rights } from '../../src/sim/scenes/permissions.ts'
+import { permissions } from '../../src/sim/scenes/permissions.ts'
 import { shareOfSeeds } from './seeds.ts'
 
-shareOfSeeds([rights, backups])
+shareOfSeeds([permissions, backups])

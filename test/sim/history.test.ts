@@ -35,7 +35,7 @@ async function deletedInBackup(
 test.each<[how: string, forget: (stage: Stage) => void | Promise<void>]>([
   ['was collected', (stage) => stage.collects('a', [])],
   ['went with a disk', (stage) => stage.loses('a')],
-])('a delete that %s and is back with an old disk may be stamped anew', async (_, forget) => {
+])('a delete that %s and is back with an old disk may be timestamped anew', async (_, forget) => {
   const { stage, backup } = await deletedInBackup(forget)
   stage.loses('a', backup)
   await stage.makes('a', version(40, 'a', null))
@@ -81,7 +81,7 @@ async function overruledByBackup(): Promise<{ stage: Stage; backup: ReturnType<D
   return { stage, backup }
 }
 
-test('what went with all its disks is owed no more, though what is left is stamped below it', async () => {
+test('what went with all its disks is owed no more, though what is left is timestamped below it', async () => {
   const { stage, backup } = await overruledByBackup()
   stage.loses('a')
   stage.loses('b', backup)
@@ -145,7 +145,7 @@ test('an older delete in the place of a newer one that is not collected is found
   expect(await stage.verdict()).toBe('order')
 })
 
-test('a delete that nobody else had binds nobody once it is collected, also if what came meanwhile is stamped lower', async () => {
+test('a delete that nobody else had binds nobody once it is collected, also if what came meanwhile is timestamped lower', async () => {
   const stage = new Stage('a', 'b')
   await stage.writes('a', version(50, 'a', null))
   await stage.has('b', version(60, 'b'))
@@ -332,7 +332,7 @@ test('a late write is known as such only where a delete was forgotten', async ()
   expect(stage.history.cameLate(stage.witness('a'), version(6, 'b'))).toBe(false)
 })
 
-test('a delete that a peer gives back after a loss may be stamped anew in the same commit', async () => {
+test('a delete that a peer gives back after a loss may be timestamped anew in the same commit', async () => {
   const stage = new Stage('a', 'b')
   await stage.writes('a', version(50, 'a', null))
   await stage.has('b', version(50, 'a', null), 'a')

@@ -6,10 +6,10 @@ import { randomPlan } from '../../src/sim/plans.ts'
 import type { Scene } from '../../src/sim/scene.ts'
 import type { Code } from '../../src/sim/season-machine.ts'
 import { meteredPlan, thin } from '../../src/sim/scenes/thin.ts'
-import { pathOfHeldKey, unpackHeld } from '../../src/store/layout.ts'
+import { pathOfVersionKey, unpackStored } from '../../src/store/layout.ts'
 import type { LocalStore } from '../../src/store/local.ts'
 import type { Store } from '../../src/store/store.ts'
-import { isHeldStep, type StoreEngine, type StoreStep } from '../../src/store/store-engine.ts'
+import { isVersionStep, type StoreEngine, type StoreStep } from '../../src/store/store-engine.ts'
 import { nodeZlib } from '../../src/sync/link/zlib.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
 import type { LinkStatus } from '../../src/sync/status.ts'
@@ -117,10 +117,10 @@ export async function releasedCode(release: Release): Promise<Build> {
 function mirrored(engine: StoreEngine): StoreEngine {
   const write = engine.write.bind(engine)
   const copyOf = (step: StoreStep): StoreStep[] => {
-    if (isHeldStep(step)) return []
-    const path = pathOfHeldKey(step.key)
+    if (isVersionStep(step)) return []
+    const path = pathOfVersionKey(step.key)
     if (path === undefined) return []
-    return [{ path, old: engine.held(path), ...(step.value && { held: unpackHeld(step.value) }) }]
+    return [{ path, old: engine.held(path), ...(step.value && { held: unpackStored(step.value) }) }]
   }
   return Object.assign(engine, {
     write: (steps: readonly StoreStep[], shown?: () => void) =>

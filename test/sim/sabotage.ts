@@ -22,7 +22,7 @@ import { damage } from '../../src/sim/scenes/damage.ts'
 import { drift } from '../../src/sim/scenes/drift.ts'
 import { mixedLeaders } from '../../src/sim/scenes/leaders.ts'
 import { returning } from '../../src/sim/scenes/returning.ts'
-import { rights, withTokens } from '../../src/sim/scenes/permissions.ts'
+import { permissions, withTokens } from '../../src/sim/scenes/permissions.ts'
 import { rotationScene } from '../../src/sim/scenes/rotation.ts'
 import { topologyScene } from '../../src/sim/scenes/topologies.ts'
 import { watching } from '../../src/sim/scenes/watching.ts'
@@ -61,10 +61,16 @@ const acksRefusedWrites: NonNullable<NodePlan['open']> = async (engine, env, opt
     write: (store, writes: readonly Write[]) =>
       store.write(writes).catch(() =>
         writes.map(({ path, decide }): Written => {
-          const stamp = env.now()
-          const at = typeof path === 'string' ? path : path(stamp)
+          const timestamp = env.now()
+          const at = typeof path === 'string' ? path : path(timestamp)
           const data = decide(undefined) ?? null
-          const entry = { path: at, created: stamp, updated: stamp, origin: options.nodeId, data }
+          const entry = {
+            path: at,
+            created: timestamp,
+            updated: timestamp,
+            origin: options.nodeId,
+            data,
+          }
           return { entry, changed: true, seq: store.seq + 1 }
         }),
       ),
@@ -104,8 +110,8 @@ const showsOldestVersion = replaced({
 
 /** Defect: the store does not verify checksums. */
 const noChecksums: NonNullable<NodePlan['open']> = (engine, env, options) => {
-  const held = (path: string) => (engine as SimulatedEngine).unchecked(path)
-  return LocalStore.open({ ...engine, held }, env, options)
+  const stored = (path: string) => (engine as SimulatedEngine).unchecked(path)
+  return LocalStore.open({ ...engine, held: stored }, env, options)
 }
 
 /** Defect: a commit is not atomic, but written to the disk in two halves. */
@@ -225,7 +231,7 @@ const leaksBackupScan = replaced({
 
 /**
  * Defect: a node believes what any client with a token reports about other nodes. It should believe only cluster
- * members.
+ * fields.
  */
 const trustsHearsay = withTokens(({ fleet: { gossip } }) => {
   const receive = gossip.receive.bind(gossip)
@@ -408,7 +414,7 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
     rule: 'sealed',
   },
   'A11: a node with a token reports for others': {
-    scene: rights,
+    scene: permissions,
     plan: { build: () => trustsHearsay },
     rule: 'hearsay',
   },

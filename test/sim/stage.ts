@@ -17,14 +17,15 @@ const TTL_MS = 3_600_000
 /** Older than tombstones are kept. */
 export const OLD = wallNs(-2 * TTL_MS)
 
-/** A version by `origin`, so many nanoseconds after the start, or at a stamp; null data is a delete. */
+/** A version by `origin`, so many nanoseconds after the start, or at a timestamp; null data is a delete. */
 export function version(
   at: number | bigint,
   origin: string,
   data: string | null = `"${at}"`,
 ): Entry {
-  const stamp = typeof at === 'bigint' ? at : wallNs(0) + BigInt(at)
-  const times = data === null ? { created: 0n, updated: stamp } : { created: stamp, updated: 0n }
+  const timestamp = typeof at === 'bigint' ? at : wallNs(0) + BigInt(at)
+  const times =
+    data === null ? { created: 0n, updated: timestamp } : { created: timestamp, updated: 0n }
   return { path: PATH, origin, data, ...times }
 }
 
@@ -110,8 +111,8 @@ export class Stage {
     this.history.committed(witness, { changes: [change], seq })
   }
 
-  async #put({ name, disk }: Witness, held: StoredVersion | undefined): Promise<void> {
-    const step = { path: PATH, old: disk.record(PATH), ...(held && { held }) }
+  async #put({ name, disk }: Witness, stored: StoredVersion | undefined): Promise<void> {
+    const step = { path: PATH, old: disk.record(PATH), ...(stored && { held: stored }) }
     void disk.open(new Process(this.world, name)).write([step])
     await this.world.run(FAST_DISK.writeMs[1])
   }

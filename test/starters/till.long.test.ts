@@ -13,7 +13,7 @@ import {
   linkToken,
   officeWith,
   passwordOf,
-  person,
+  account,
   shopOf,
   tokenFileWith,
   trySignIn,
@@ -94,7 +94,7 @@ async function builtPage(): Promise<string> {
 }
 
 test(
-  'in Chromium: a person of the office signs in at a cut-off shop, sells, and is locked out once the removal arrives',
+  'in Chromium: a user of the office signs in at a cut-off shop, sells, and is locked out once the removal arrives',
   TIMEOUT,
   async (context) => {
     const why = whyNoChromium()
@@ -197,8 +197,8 @@ test(
   async (context) => {
     const why = whyNoChromium()
     if (why !== undefined) context.skip(why)
-    const people = [await person('ada', undefined, 'operator')]
-    const { office: shop } = await officeWith({ people }, { app: await builtPage() })
+    const users = [await account('ada', undefined, 'operator')]
+    const { office: shop } = await officeWith({ people: users }, { app: await builtPage() })
     await addArticles(shop, 50_000)
     const { url } = shop
     const browser = await Browser.open()
@@ -233,8 +233,8 @@ test(
     if (why !== undefined) context.skip(why)
     let hours = 0n
     const env = { ...machineEnv, now: () => machineEnv.now() + hours * 3_600_000_000_000n }
-    const people = [await person('Ada', undefined, 'operator')]
-    const { office: shop } = await officeWith({ people }, { app: await builtPage() }, env)
+    const users = [await account('Ada', undefined, 'operator')]
+    const { office: shop } = await officeWith({ people: users }, { app: await builtPage() }, env)
     await shop.state.set('articles/tea', { name: 'Tea', cents: 280 })
     await shop.state.set('stock/tea', { left: 20 })
     const browser = await Browser.open()

@@ -18,7 +18,7 @@ test('a patch is refused once its work is four times the largest entry', () => {
   )
 })
 
-test('up to 20,000 changed members are compared', () => {
+test('up to 20,000 changed fields are compared', () => {
   const object = (length: number, value: number) =>
     `{${Array.from({ length }, (_, n) => `"${n}":${value}`).join()}}`
   expect(differenceOf(object(20_000, 1), object(20_000, 2))?.[1].size).toBe(20_000)

@@ -49,9 +49,9 @@ test('the answer to a delivery has each outcome', () => {
 
 async function delivering() {
   const made = await scene()
-  let stamp = made.env.now()
+  let timestamp = made.env.now()
   const write = (kind: ClientWrite['kind'], path: string, data = '{}') => {
-    return { kind, path, data, stamp: ++stamp }
+    return { kind, path, data, stamp: ++timestamp }
   }
   return { ...made, write }
 }

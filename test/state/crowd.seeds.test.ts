@@ -33,7 +33,7 @@ const PATHS = ['a', 'b', 'box/1', 'box/2', 'box/3', 'box/4', 'box/1/x', 'box/2/x
 /** Over the bound of what may wait for a subscriber. */
 const STALLED_BYTES = 2 ** 21
 
-interface Member {
+interface Field {
   readonly pattern: string
   readonly watcher: Watcher
   readonly subscription: Subscription
@@ -56,7 +56,7 @@ class Crowd {
   readonly #random = new Random(SEED)
   readonly #store: LocalStore
   readonly #state: State
-  #members: Member[] = []
+  #fields: Field[] = []
   readonly #gone: { pattern: string; watcher: Watcher }[] = []
   readonly #pending: Promise<unknown>[] = []
   readonly tally: Tally = {
@@ -110,11 +110,11 @@ class Crowd {
   async settle(): Promise<void> {
     await this.#inTurns(Promise.all(this.#pending.splice(0)))
     // Who was given up as stuck comes back later, like all others who left.
-    const stuck = this.#members.filter(({ watcher }) => watcher.reason === 'stuck')
-    this.#members = this.#members.filter((member) => !stuck.includes(member))
-    for (const member of stuck) this.#left(member)
+    const stuck = this.#fields.filter(({ watcher }) => watcher.reason === 'stuck')
+    this.#fields = this.#fields.filter((field) => !stuck.includes(field))
+    for (const field of stuck) this.#left(field)
     this.tally.stuck += stuck.length
-    for (const { pattern, watcher, subscription } of this.#members) {
+    for (const { pattern, watcher, subscription } of this.#fields) {
       if (watcher.bufferedBytes > 0 && watcher.version !== undefined) this.tally.collapsed++
       watcher.bufferedBytes = 0
       subscription.drained()
@@ -168,29 +168,29 @@ class Crowd {
   }
 
   #join(): void {
-    if (this.#members.length >= MAX_SUBSCRIBERS) return this.#drop()
+    if (this.#fields.length >= MAX_SUBSCRIBERS) return this.#drop()
     this.#watch(this.#random.pick(PATTERNS), new Watcher())
   }
 
   #drop(): void {
-    const [member] = this.#members.splice(this.#random.below(this.#members.length), 1)
-    if (member === undefined) return
-    member.subscription.close()
-    this.#left(member)
+    const [field] = this.#fields.splice(this.#random.below(this.#fields.length), 1)
+    if (field === undefined) return
+    field.subscription.close()
+    this.#left(field)
   }
 
-  #left(member: Member): void {
-    for (const text of member.watcher.texts) {
+  #left(field: Field): void {
+    for (const text of field.watcher.texts) {
       this.tally[text.startsWith('{"snapshot":true') ? 'snapshots' : 'patches']++
     }
-    if (member.watcher.version !== undefined) this.#gone.push(member)
+    if (field.watcher.version !== undefined) this.#gone.push(field)
     if (this.#gone.length > MAX_SUBSCRIBERS) this.#gone.shift()
   }
 
   /** Somebody comes back with the version that they left with. */
   #resume(): void {
     const [gone] = this.#gone.splice(this.#random.below(this.#gone.length), 1)
-    if (gone === undefined || this.#members.length >= MAX_SUBSCRIBERS) return
+    if (gone === undefined || this.#fields.length >= MAX_SUBSCRIBERS) return
     const back = gone.watcher.successor()
     this.#watch(gone.pattern, back, gone.watcher.version)
     const [first] = back.texts
@@ -201,23 +201,23 @@ class Crowd {
 
   #watch(pattern: string, watcher: Watcher, version?: string): void {
     const subscription = this.#state.watch(pattern, watcher, version)
-    this.#members.push({ pattern, watcher, subscription })
+    this.#fields.push({ pattern, watcher, subscription })
   }
 
   #stall(): void {
-    const member = this.#someone()
-    if (member !== undefined) member.watcher.bufferedBytes = STALLED_BYTES
+    const field = this.#someone()
+    if (field !== undefined) field.watcher.bufferedBytes = STALLED_BYTES
   }
 
   #drain(): void {
-    const member = this.#someone()
-    if (member === undefined) return
-    member.watcher.bufferedBytes = 0
-    member.subscription.drained()
+    const field = this.#someone()
+    if (field === undefined) return
+    field.watcher.bufferedBytes = 0
+    field.subscription.drained()
   }
 
-  #someone(): Member | undefined {
-    return this.#members[this.#random.below(this.#members.length)]
+  #someone(): Field | undefined {
+    return this.#fields[this.#random.below(this.#fields.length)]
   }
 
   #path(): string {
@@ -231,8 +231,8 @@ class Crowd {
     if (random.chance(0.1)) return random.pick(['null', '[]', '"text"', '-1.5e3', 'true', '{}'])
     if (random.chance(0.8)) return `{"n":${n}}`
     // Large enough for a patch to look inside.
-    const member = random.pick(['a', 'b/c', 'd~e', '', '__proto__'])
-    return `{"${member}":${n},"list":[${n},${n % 7}],"filler":"${'x'.repeat(300)}"}`
+    const field = random.pick(['a', 'b/c', 'd~e', '', '__proto__'])
+    return `{"${field}":${n},"list":[${n},${n % 7}],"filler":"${'x'.repeat(300)}"}`
   }
 }
 

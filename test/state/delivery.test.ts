@@ -12,15 +12,15 @@ function set(path: string, data: string, stamp: bigint): ClientWrite {
   return { kind: 'set', path, data, stamp }
 }
 
-test('a delivery takes the place in time that its stamp gives it, under the origin of its client', async () => {
+test('a delivery takes the place in time that its timestamp gives it, under the origin of its client', async () => {
   const {
     state: { text: state },
   } = await runningNode({}, new ManualEnv())
-  const held = await state.set('a', '"node"')
+  const stored = await state.set('a', '"node"')
   const results = await state.deliver(CLIENT, [
     set('a', '"too old"', NOW - 5n),
     set('b', '"b"', NOW - 4n),
-    set('a', '"newer"', held.created + 1n),
+    set('a', '"newer"', stored.created + 1n),
   ])
   expect(results).toEqual(['overruled', 'written', 'written'])
   const origin = `client.${CLIENT}`
@@ -80,7 +80,7 @@ test('a delete by glob deletes what is older, and what the same delivery wrote b
   expect((await state.list('x/*')).map(({ path }) => path)).toEqual(['x/newer', 'x/b'])
 })
 
-test('a delivery by no client, or with stamps that do not grow, is refused whole', async () => {
+test('a delivery by no client, or with timestamps that do not grow, is refused whole', async () => {
   const {
     state: { text: state },
   } = await runningNode()
@@ -129,7 +129,7 @@ test('what a client delivers too late is kept in the history of its path, and it
   ).not.toContain(CLIENT)
 })
 
-test('after a delivery from a clock that is ahead, whatever the node writes is stamped later, to any path', async () => {
+test('after a delivery from a clock that is ahead, whatever the node writes is timestamped later, to any path', async () => {
   const { state } = await runningNode({}, new ManualEnv())
   const ahead = NOW + 30_000_000_000n
   expect(await state.text.deliver(CLIENT, [set('a', '1', ahead)])).toEqual(['written'])

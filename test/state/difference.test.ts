@@ -3,18 +3,15 @@ import { expect, test } from 'vitest'
 import { differenceOf } from '../../src/state/live/difference.ts'
 import { dataPatch } from './data-patch.ts'
 
-test('the difference of two objects has every changed member, even of names that occur twice', () => {
-  const member = fc.tuple(
-    fc.constantFrom(...'abcde'),
-    fc.constantFrom('1', '11', '{"a":1}', '"1,"'),
-  )
-  const members = fc.array(member, { maxLength: 3 })
+test('the difference of two objects has every changed field, even of names that occur twice', () => {
+  const field = fc.tuple(fc.constantFrom(...'abcde'), fc.constantFrom('1', '11', '{"a":1}', '"1,"'))
+  const fields = fc.array(field, { maxLength: 3 })
   const text = (...parts: (readonly [string, string])[][]) =>
     `{${parts
       .flat()
       .map(([name, value]) => `"${name}":${value}`)
       .join()}}`
-  const check = fc.property(members, members, members, members, (head, one, two, tail) => {
+  const check = fc.property(fields, fields, fields, fields, (head, one, two, tail) => {
     const [before, after] = [text(head, one, tail), text(head, two, tail)]
     const [old, changed] = differenceOf(before, after)!
     const patched = JSON.parse(before) as Record<string, unknown>
@@ -25,7 +22,7 @@ test('the difference of two objects has every changed member, even of names that
   fc.assert(check, { numRuns: 2000 })
 })
 
-test('only the members between the common start and end of two objects are compared', () => {
+test('only the fields between the common start and end of two objects are compared', () => {
   const text = (n: number) => `{"a":1,"b":${n},"c":3}`
   expect(differenceOf(text(1), text(22))).toEqual([new Map([['b', '1']]), new Map([['b', '22']])])
 })

@@ -58,7 +58,7 @@ const OTHER = { from: { caller: 'other', ended: new Set<() => void>() } }
 
 const play = fc.record({
   missing: fc.subarray(PATHS, { maxLength: 3 }),
-  /** Written after the offline client's writes were stamped. */
+  /** Written after the offline client's writes were timestamped. */
   later: requests,
   /** Written between the listing of the first glob and the commit. */
   meanwhile: requests,
@@ -86,7 +86,7 @@ async function outcomeOf(
   }
   await state.batch(PATHS.filter((at) => !missing.includes(at)).map((at) => set(at)))
   env.advance(1000)
-  const stamp = store.time()
+  const timestamp = store.time()
   env.advance(1000)
   await each(later)
   let firstSeen: string[] | undefined
@@ -98,7 +98,7 @@ async function outcomeOf(
     })
   })
   const queued = batch.map(({ op, path, data = '' }: WriteRequest & { data?: string }, at) => {
-    return { kind: op as 'set', path, data, stamp: stamp + BigInt(at) }
+    return { kind: op as 'set', path, data, stamp: timestamp + BigInt(at) }
   })
   const answer = isOffline
     ? (await state.deliver(CLIENT, [queued])).map((one) =>

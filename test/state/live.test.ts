@@ -144,12 +144,12 @@ test('a change that readers do not see sends nothing', async () => {
   const { state, store, env } = await opened()
   await state.set('a', '1')
   const watcher = await watching(state, 'a')
-  const held = (await state.get('a'))!
+  const stored = (await state.get('a'))!
   // The same times and data from another origin: another version, but it reads the same.
-  await store.merge([{ ...held, origin: 'zzz' }], { peer: 'zzz' })
+  await store.merge([{ ...stored, origin: 'zzz' }], { peer: 'zzz' })
   // Too far in the future: deferred for now.
   const future = env.now() + 3_600_000_000_000n
-  await store.merge([{ ...held, updated: future, data: '2' }], { peer: 'zzz' })
+  await store.merge([{ ...stored, updated: future, data: '2' }], { peer: 'zzz' })
   expect(await state.delete('b')).toBe(0)
   expect(watcher.texts).toHaveLength(1)
 

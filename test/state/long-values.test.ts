@@ -5,9 +5,9 @@ import { WebSocket } from 'ws'
 import { runThrough } from '../../src/core/backlog.ts'
 import { scanJson } from '../../src/core/json-scan.ts'
 import { valueEnd } from '../../src/core/json.ts'
-import { fieldsOf, memberJson } from '../../src/core/query/fields.ts'
+import { fieldsOf, fieldJson } from '../../src/core/query/fields.ts'
 import { keyOf } from '../../src/core/query/key.ts'
-import { memberOf } from '../../src/core/query/field-name.ts'
+import { fieldOf } from '../../src/core/query/field-name.ts'
 import { textOf } from '../../src/runtime/utf8.ts'
 import { comparingEntries, ListContents } from '../../src/state/live/contents.ts'
 import { View } from '../../src/state/live/view.ts'
@@ -47,29 +47,29 @@ test('long strings, numbers and blanks are judged as JSON.parse judges them', ()
   )
 })
 
-test('a member is found in long data as in short data', () => {
+test('a field is found in long data as in short data', () => {
   const name = fc.constantFrom('a', 'ba', '\\u0061', 'b', '\\/', '\\u00e9', '\\"')
-  const member = fc.tuple(name, fc.constantFrom('1', '2', '"a"', '{"a":3}', '{"b":{"a":4}}'))
+  const field = fc.tuple(name, fc.constantFrom('1', '2', '"a"', '{"a":3}', '{"b":{"a":4}}'))
   const path = fc.constantFrom(['a'], ['b', 'a'], [''], ['/'], ['é'], ['"'])
-  const check = fc.property(fc.array(member, { maxLength: 4 }), path, (all, names) => {
+  const check = fc.property(fc.array(field, { maxLength: 4 }), path, (all, names) => {
     const text = `{${all.map(([one, value]) => `"${one}":${value}`).join()}}`
-    expect(memberJson(text + ' '.repeat(40_000), names)).toBe(memberJson(text, names))
+    expect(fieldJson(text + ' '.repeat(40_000), names)).toBe(fieldJson(text, names))
   })
   fc.assert(check, { numRuns: 300 })
 })
 
-test('members that are read together have the values that a parser finds, also with repeated names', () => {
+test('fields that are read together have the values that a parser finds, also with repeated names', () => {
   const { object } = fc.letrec<{ object: string; value: string }>((tie) => ({
     value: fc.oneof({ maxDepth: 3 }, fc.constantFrom('1', '2', '"a"', '[{"a":3}]'), tie('object')),
     object: fc
       .array(fc.tuple(fc.constantFrom('a', 'b', '\\u0061', 'a.b'), tie('value')), { maxLength: 4 })
       .map((all) => `{ ${all.map(([name, value]) => `"${name}" : ${value} `).join()}}`),
   }))
-  const members = fc.subarray(['a', 'b', 'a.a', 'a.b', 'b.a', 'a.b.a', 'a.a.b'])
-  const check = fc.property(object, members, (data, all) => {
+  const fieldNames = fc.subarray(['a', 'b', 'a.a', 'a.b', 'b.a', 'a.b.a', 'a.a.b'])
+  const check = fc.property(object, fieldNames, (data, all) => {
     const fields = fieldsOf({ path: 'a', data })
-    expect(all.map((member) => fields(member, all))).toEqual(
-      all.map((member) => keyOf(memberOf(JSON.parse(data), member))),
+    expect(all.map((field) => fields(field, all))).toEqual(
+      all.map((field) => keyOf(fieldOf(JSON.parse(data), field))),
     )
   })
   fc.assert(check, { numRuns: 300 })
@@ -127,8 +127,8 @@ test('a filter’s result is printed as JSON.stringify prints it', () => {
 test('long data keeps the same original text as short data', () => {
   const scalar = fc.constantFrom('1', '1.0', '12345678901234567891', '"\\u00e9"', '1e999', 'null')
   const { json } = fc.letrec<{ json: string }>((tie) => {
-    const member = fc.tuple(fc.constantFrom('a', 'b', '2', '1'), tie('json'))
-    const objects = fc.array(member, { maxLength: 3 })
+    const field = fc.tuple(fc.constantFrom('a', 'b', '2', '1'), tie('json'))
+    const objects = fc.array(field, { maxLength: 3 })
     return {
       json: fc.oneof(
         { maxDepth: 3 },

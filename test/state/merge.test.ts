@@ -56,7 +56,7 @@ test.each([
   expect(applyMergePatch(data, patch)).toBe(patched)
 })
 
-test('a merge patch keeps, changes and removes members wherever they stand', () => {
+test('a merge patch keeps, changes and removes fields wherever they stand', () => {
   const names = ['a', 'b', 'c', 'd']
   const json = (values: readonly unknown[]) =>
     JSON.stringify(Object.fromEntries(names.map((name, at) => [name, values[at]])))

@@ -245,7 +245,7 @@ test('a history is cleared once the features have dropped their copies too', asy
   expect(await outcomeOf(() => values.clearHistory('a//b'))).toBe('PATH_INVALID')
 })
 
-test('a version names its times, its author and the last change of each member', async () => {
+test('a version names its times, its author and the last change of each field', async () => {
   const { state, values } = await scene({ versions: 9, merge: ['a'] })
   const by = { name: 'ada', authenticated: true, may: () => true }
   const { created } = await values.set('a', { n: 1 })

@@ -22,7 +22,7 @@ test.each<[string, Required<Filter>['schema']]>([
     z.toJSONSchema(z.object({ user: z.object({ email: z.string() }) })),
   ],
   ['valibot', v.object({ user: v.strictObject({ email: v.string() }) })],
-])('%s names a member that must not be there', (_, given) => {
+])('%s names a field that must not be there', (_, given) => {
   const schema = new Schema('schema', given)
   expect(schema.faultOf('{"user":{"email":"a"}}')).toBeUndefined()
   expect(schema.faultOf('{"user":{"email":"a","emial":"a"}}')).toMatch(/'\/user.*emial/)

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
-import { Holder, type Right } from '../../src/server/tokens/permissions.ts'
+import { Holder, type Permission } from '../../src/server/tokens/permissions.ts'
 import { readableErrors, WriteGuard } from '../../src/state/writes/guard.ts'
 import { outcomeOf, scene } from './scene.ts'
 
-const OWN: Right = { verbs: ['read', 'write', 'delete'], where: { carer: '{sub}' } }
-const STATUS: Right = { ...OWN, fields: ['status', 'reports.{sub}'] }
-const WRITE_ALL: Right = { verbs: ['write', 'delete'] }
-const READ_OWN: Right = { ...OWN, verbs: ['read'] }
-const OPEN: Right = { verbs: ['write'], where: { open: true } }
+const OWN: Permission = { verbs: ['read', 'write', 'delete'], where: { carer: '{sub}' } }
+const STATUS: Permission = { ...OWN, fields: ['status', 'reports.{sub}'] }
+const WRITE_ALL: Permission = { verbs: ['write', 'delete'] }
+const READ_OWN: Permission = { ...OWN, verbs: ['read'] }
+const OPEN: Permission = { verbs: ['write'], where: { open: true } }
 
 const STORED = {
   own: { carer: 'ada', status: 'due', fee: 1, reports: { bob: 'early' } },
@@ -17,7 +17,7 @@ const STORED = {
   list: [1],
 }
 
-const ada = (...rights: Right[]) => new Holder('ada', rights, { subject: 'ada' })
+const ada = (...permissions: Permission[]) => new Holder('ada', permissions, { subject: 'ada' })
 const set = (path: string, value: unknown) =>
   ({ op: 'set', path, data: JSON.stringify(value) }) as const
 const patch = (path: string, value: unknown) => ({ ...set(path, value), op: 'patch' }) as const
@@ -35,7 +35,7 @@ async function visits() {
 
 const TEST_FEE = { op: 'test', path: '/fee', value: 1 }
 
-test.each<[string, Right[], object]>([
+test.each<[string, Permission[], object]>([
   ['a set of an own entry', [OWN], set('own', { carer: 'ada' })],
   ['a new own entry', [OWN], set('new', { carer: 'ada' })],
   ['a pushed own entry', [OWN], push({ carer: 'ada' })],
@@ -70,12 +70,12 @@ test.each<[string, Right[], object]>([
     [WRITE_ALL, READ_OWN],
     jsonPatch('other', { op: 'add', path: '/a', value: 1 }),
   ],
-])('row-level permissions allow %s', async (_, rights, request) => {
+])('row-level permissions allow %s', async (_, permissions, request) => {
   const { write } = await visits()
-  expect(await outcomeOf(() => write(request, ada(...rights)))).toBe('ok')
+  expect(await outcomeOf(() => write(request, ada(...permissions)))).toBe('ok')
 })
 
-test.each<[string, Right[], object]>([
+test.each<[string, Permission[], object]>([
   ["a set that takes over another user's entry", [OWN], set('other', { carer: 'ada' })],
   ["a delete of another user's entry", [OWN], remove('other')],
   ['that delete by a user who may write all', [OWN, { verbs: ['write'] }], remove('other')],
@@ -112,10 +112,10 @@ test.each<[string, Right[], object]>([
   ],
   ['a JSON Patch that tests a hidden entry', [WRITE_ALL, READ_OWN], jsonPatch('other', TEST_FEE)],
   ['a JSON Patch that tests a missing entry', [WRITE_ALL, READ_OWN], jsonPatch('new', TEST_FEE)],
-])('row-level permissions refuse %s', async (_, rights, request) => {
+])('row-level permissions refuse %s', async (_, permissions, request) => {
   const { store, write } = await visits()
   const { seq } = store
-  expect(await outcomeOf(() => write(request, ada(...rights)))).toBe('FORBIDDEN')
+  expect(await outcomeOf(() => write(request, ada(...permissions)))).toBe('FORBIDDEN')
   expect(store.seq).toBe(seq)
 })
 
@@ -154,14 +154,17 @@ test.each([
   expect([shown(false), shown(true)]).toEqual([entry.data, isReadable ? entry.data : null])
 })
 
-test.each<[string, Right[], string, boolean, boolean]>([
+test.each<[string, Permission[], string, boolean, boolean]>([
   ['a missing entry', [OWN], 'new', true, true],
   ['a hidden entry', [OWN], 'other', true, true],
   ['an entry that a read filter hides', [OWN, { verbs: ['read'] }], 'other', false, true],
   ["another user's readable entry", [OWN, { verbs: ['read'] }], 'other', true, false],
   ['an own entry that its user may not read', [{ ...OWN, verbs: ['delete'] }], 'own', true, false],
-])('a queued delete takes %s for absent or not', async (...[, rights, path, isShown, isAbsent]) => {
-  const { store } = await visits()
-  const guard = WriteGuard.of({ ...remove(path), by: ada(...rights) })!
-  expect(guard.isAbsent(await store.newest(path), () => isShown)).toBe(isAbsent)
-})
+])(
+  'a queued delete takes %s for absent or not',
+  async (...[, permissions, path, isShown, isAbsent]) => {
+    const { store } = await visits()
+    const guard = WriteGuard.of({ ...remove(path), by: ada(...permissions) })!
+    expect(guard.isAbsent(await store.newest(path), () => isShown)).toBe(isAbsent)
+  },
+)

@@ -10,15 +10,15 @@ import { PatchEdit } from '../../src/state/writes/patch-edit.ts'
 import type { WriteRequest } from '../../src/state/writes/writing.ts'
 import { code, outcomeOf, scene } from './scene.ts'
 
-const members = (length: number) =>
+const fields = (length: number) =>
   Object.fromEntries(Array.from({ length }, (_, n) => [`m${n}`, 1]))
 
-test('writes add to at most 1,024 members, and only to an object', async () => {
+test('writes add to at most 1,024 fields, and only to an object', async () => {
   const { values } = await scene()
   await Promise.all([values.set('a', {}), values.set('b', [])])
-  for (const added of [values.add('a', members(1025)), values.add('b', { n: 1 })])
+  for (const added of [values.add('a', fields(1025)), values.add('b', { n: 1 })])
     await expect(added).rejects.toMatchObject(code('PATCH_INVALID'))
-  expect((await values.add('a', members(1024))).data).toEqual(members(1024))
+  expect((await values.add('a', fields(1024))).data).toEqual(fields(1024))
 })
 
 test.each([
@@ -262,7 +262,7 @@ test.each<[WriteRequest, string]>([
   expect(await outcomeOf(() => state.batch([request]))).toBe(outcome)
 })
 
-test('a JSON Patch of a merged entry changes the members that it names, but not those that it tests', () => {
+test('a JSON Patch of a merged entry changes the fields that it names, but not those that it tests', () => {
   const data = '[{"op":"test","path":"/a","value":1},{"op":"remove","path":"/b~1~01/c"}]'
   const held = { path: 'a', created: 1n, updated: 0n, origin: 'n', data: '{}' }
   const edit = new PatchEdit({ data, form: 'json-patch' }, false).of(held)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { stampOf } from '../../src/core/entry.ts'
+import { timestampOf } from '../../src/core/entry.ts'
 import { NS_PER_MS, type Uptime } from '../../src/core/env.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
@@ -28,10 +28,10 @@ function opened(env: SteppingEnv, engine = new MemoryEngine()): Promise<LocalSto
 
 async function edited(store: LocalStore, data: string): Promise<bigint> {
   const [written] = await store.write([{ path: 'a', decide: () => data }])
-  return stampOf(written!.entry!)
+  return timestampOf(written!.entry!)
 }
 
-test('O9: a clock that was a month behind is right with the first stamp after it was set, not years later', async () => {
+test('O9: a clock that was a month behind is right with the first timestamp after it was set, not years later', async () => {
   const env = new SteppingEnv(1, NOON)
   env.offsetMs = -MONTH_MS
   const store = await opened(env)
@@ -40,7 +40,7 @@ test('O9: a clock that was a month behind is right with the first stamp after it
   expect(await edited(store, '2')).toBe(NOON)
 })
 
-test('O9: a node that learns of its leader that it is a month off stamps by the right time at once', async () => {
+test('O9: a node that learns of its leader that it is a month off timestamps by the right time at once', async () => {
   for (const wrongMs of [-MONTH_MS, MONTH_MS]) {
     const env = new SteppingEnv(1, NOON)
     env.offsetMs = wrongMs
@@ -48,8 +48,8 @@ test('O9: a node that learns of its leader that it is a month off stamps by the 
     await edited(store, '1')
     store.correctClock(-BigInt(wrongMs) * NS_PER_MS)
     await store.restamp()
-    const stamp = await edited(store, '2')
-    expect([stamp >= NOON, stamp < NOON + NS_PER_MS]).toEqual([true, true])
+    const timestamp = await edited(store, '2')
+    expect([timestamp >= NOON, timestamp < NOON + NS_PER_MS]).toEqual([true, true])
     expect((await store.read('a'))?.data).toBe('2')
   }
 })
@@ -83,8 +83,8 @@ test('what was written before a restart gets the time at which it was made, howe
   env.advance(600_000)
   store.correctClock(0n)
   expect(await store.restamp()).toBe(1)
-  const held = await store.read('a')
-  expect([held?.data, held && stampOf(held)]).toEqual(['1', NOON])
+  const stored = await store.read('a')
+  expect([stored?.data, stored && timestampOf(stored)]).toEqual(['1', NOON])
 })
 
 test('clock samples of an earlier boot are removed by the next write', async () => {

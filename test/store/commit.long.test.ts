@@ -103,7 +103,7 @@ describe.each(['memory', 'SQLite'])('group commit on %s', (kind) => {
     expect([store.seq, store.epoch, commits.length]).toEqual([1, epoch, 0])
     expect(store.checkpoint('p', 'a')).toBeUndefined()
     expect(store.acknowledged('p', 'a')).toBeUndefined()
-    await store.write([{ path: 'a', decide: (held) => `[${held?.data}]` }, put('b', null)])
+    await store.write([{ path: 'a', decide: (stored) => `[${stored?.data}]` }, put('b', null)])
     expect(seen(await store.list('**'))).toEqual({ a: '["old"]' })
     expect((await feedAfter(store, 0)).map(({ seq }) => seq)).toEqual([2])
   })

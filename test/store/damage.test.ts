@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { DamageListener } from '../../src/store/engine.ts'
 import type { StoredVersion } from '../../src/store/stored-version.ts'
-import { CLOCK_KEY, FORMAT_KEY, heldKey, IDENTITY_KEY } from '../../src/store/layout.ts'
+import { CLOCK_KEY, FORMAT_KEY, versionKey, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -22,7 +22,7 @@ class DamagedEngine extends MemoryEngine {
 
   override held(path: string): StoredVersion | undefined {
     if (path !== this.#path) return super.held(path)
-    this.#found(heldKey(path))
+    this.#found(versionKey(path))
     return undefined
   }
 }

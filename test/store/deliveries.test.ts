@@ -24,7 +24,7 @@ test.each([
 test('a span has its end but not its start, and beyond 10,001 spans the oldest is dropped', () => {
   const full = Array.from({ length: 10_001 }, (_, n): Span => [BigInt(3 * n), BigInt(3 * n + 2)])
   const spans = joined(full, [40_000n, 40_001n])
-  expect([2n, 3n, 4n, 5n, 6n, 40_001n].filter((stamp) => includes(spans, stamp))).toEqual([
+  expect([2n, 3n, 4n, 5n, 6n, 40_001n].filter((timestamp) => includes(spans, timestamp))).toEqual([
     4n,
     5n,
     40_001n,
@@ -45,7 +45,7 @@ function queued(after: bigint, stamp: bigint, data: string | undefined = '1'): D
   return { path: `a/${stamp}`, stamp, decide: () => data, place }
 }
 
-test('a delivery may be stamped ahead by the allowed drift, and no further', async () => {
+test('a delivery may be timestamped ahead by the allowed drift, and no further', async () => {
   const { env, outcomes } = await scene()
   const last = env.now() + 1_000_000_000n
   expect(await outcomes('first', queued(0n, last), queued(last, last + 1n))).toEqual([

@@ -1,12 +1,12 @@
 import { describe, expect, test, vi } from 'vitest'
-import { type Entry, stampOf } from '../../src/core/entry.ts'
+import { type Entry, timestampOf } from '../../src/core/entry.ts'
 import type {
   DamageListener,
   LossListener,
   Trouble,
   TroubleListener,
 } from '../../src/store/engine.ts'
-import { heldKey, packHeld, unpackHeld } from '../../src/store/layout.ts'
+import { versionKey, packStored, unpackStored } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -98,7 +98,7 @@ describe('a store whose disk', () => {
     const { store, engine, pass } = await scene()
     await set(store, 'whole')
     const [{ epoch }, { damage }, told] = [store, store.disk, vi.fn()]
-    for (const path of ['a', 'b', 'whole']) engine.damaged(heldKey(path))
+    for (const path of ['a', 'b', 'whole']) engine.damaged(versionKey(path))
     damage.watch(told)
     await expect(store.read('a')).rejects.toMatchObject(code('ENTRY_DAMAGED'))
     expect([damage.list(2), told.mock.calls.length]).toEqual([['a', 'b'], 1])
@@ -150,12 +150,14 @@ describe('a store whose disk', () => {
   test('has lost its identity and clock rebuilds them from its own visible entries', async () => {
     const { store, engine, env } = await scene()
     await set(store, 'a')
-    const stamp = env.now() + MINUTE_NS / 2n
-    await store.merge([version('y', stamp), version('z', stamp + 9n * MINUTE_NS)], { peer: 'b' })
+    const timestamp = env.now() + MINUTE_NS / 2n
+    await store.merge([version('y', timestamp), version('z', timestamp + 9n * MINUTE_NS)], {
+      peer: 'b',
+    })
     await engine.write([{ key: 'midentity' }, { key: 'mclock' }])
     const again = await LocalStore.open(engine, env)
     expect([again.nodeId, again.seq]).toEqual(['own', 3])
-    expect((await set(again, 'b'))[0]!.entry!.created).toBe(stamp + 1n)
+    expect((await set(again, 'b'))[0]!.entry!.created).toBe(timestamp + 1n)
   })
 })
 
@@ -256,9 +258,12 @@ describe('deferred versions', () => {
   test.each([null, version('a', 1n)])(
     'keep the shown version %o in a backup record',
     (visibleEntry) => {
-      const held = { entry: version('a', 9n), seq: 1, from: 'b', visibleEntry }
-      for (const each of [held, { ...held, replaced: { known: 5n, own: { seq: 1, stamp: 4n } } }])
-        expect(unpackHeld(packHeld(each))).toEqual(each)
+      const stored = { entry: version('a', 9n), seq: 1, from: 'b', visibleEntry }
+      for (const each of [
+        stored,
+        { ...stored, replaced: { known: 5n, own: { seq: 1, stamp: 4n } } },
+      ])
+        expect(unpackStored(packStored(each))).toEqual(each)
     },
   )
 })
@@ -305,12 +310,12 @@ test('a collection removes at most 500 tombstones, and none that was written sin
 test('of two withheld versions of a path the newer one stays', async () => {
   const { store } = await scene()
   await store.raiseHorizons([{ key: '**', stamp: 100n }])
-  for (const [peer, stamp] of [
+  for (const [peer, timestamp] of [
     ['b', 9n],
     ['c', 5n],
   ] as const)
-    await store.merge([version('a', stamp)], { peer, doubted: new Set(['a']) })
-  expect((await store.withheld(9)).map(({ entry }) => stampOf(entry))).toEqual([9n])
+    await store.merge([version('a', timestamp)], { peer, doubted: new Set(['a']) })
+  expect((await store.withheld(9)).map(({ entry }) => timestampOf(entry))).toEqual([9n])
 })
 
 test('a digest whose scan has failed is built again', async () => {

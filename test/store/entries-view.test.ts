@@ -49,9 +49,9 @@ test('the view leaves out deleted and deferred versions, and those under a pendi
     { entry: entry('deferred/over', '2'), visibleEntry: entry('deferred/over', '1') },
   ]
   await engine.write([
-    ...versions.map((held, at) => ({
-      path: held.entry.path,
-      held: { ...held, seq: at + 1, from: '' },
+    ...versions.map((stored, at) => ({
+      path: stored.entry.path,
+      held: { ...stored, seq: at + 1, from: '' },
       old: undefined,
     })),
     rangeDeleteOp({ pattern: '[a]?/*', stamp: 9n, seq: 3 }),

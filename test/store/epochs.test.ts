@@ -11,7 +11,7 @@ import {
   startRun,
   unpackIdentity,
 } from '../../src/store/epochs/identity.ts'
-import { PeerLedger } from '../../src/store/epochs/peer-positions.ts'
+import { PeerPositions } from '../../src/store/epochs/peer-positions.ts'
 import { acknowledgementKey } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
@@ -95,7 +95,7 @@ describe('an identity', () => {
 })
 
 describe('the ledger of peers', () => {
-  const acknowledged = (ledger: PeerLedger, path = 'a/1') =>
+  const acknowledged = (ledger: PeerPositions, path = 'a/1') =>
     [1, 2, 3, 4, 5, 6, 7, 8, 9].filter((seq) => ledger.wasAcknowledged(path, seq))
 
   test.each([
@@ -105,7 +105,7 @@ describe('the ledger of peers', () => {
     ['a range around the last', ['2-4', '1-5'], [2, 3, 4, 5]],
     ['the later of two ranges with a gap', ['2-4', '5-7'], [6, 7]],
   ])('counts as acknowledged %s', (_, ranges, seqs) => {
-    const ledger = new PeerLedger(0)
+    const ledger = new PeerPositions(0)
     for (const range of ranges) {
       const [after, upTo] = range.split('-').map(Number) as [number, number]
       ledger.hear({ peer: 'p', key: 'a/*', after, upTo })
@@ -118,7 +118,7 @@ describe('the ledger of peers', () => {
     const store = await LocalStore.open(engine, env)
     await store.saveAcknowledgements([{ ...said('p', 'a/*', 4), ever: 0 }])
     await store.saveAcknowledgements([said('p', 'a/*', 2)])
-    const ledger = await PeerLedger.load(engine, 1)
+    const ledger = await PeerPositions.load(engine, 1)
     const expected = { ...said('p', 'a/*', 2), ever: 4 }
     expect([store, ledger].map((each) => each.acknowledged('p', 'a/*'))).toEqual([
       expected,
@@ -132,7 +132,7 @@ describe('the ledger of peers', () => {
   test('reads an acknowledgement of an earlier release, which names no own epoch', async () => {
     const engine = new MemoryEngine()
     await engine.write([{ key: acknowledgementKey('p', 'ä/*'), value: pack(['e', 2, 2]) }])
-    const ledger = await PeerLedger.load(engine, 0)
+    const ledger = await PeerPositions.load(engine, 0)
     expect(ledger.acknowledged('p', 'ä/*')).toEqual({ ...said('p', 'ä/*', 2), ownEpoch: '' })
   })
 })

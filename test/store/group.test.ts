@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type Entry, stampOf } from '../../src/core/entry.ts'
+import { type Entry, timestampOf } from '../../src/core/entry.ts'
 import { HybridClock } from '../../src/core/hlc.ts'
 import { TimeSlice } from '../../src/core/time-slice.ts'
 import { Group } from '../../src/store/commit/group.ts'
@@ -35,10 +35,10 @@ function collecting(): Group {
   return group
 }
 
-test('a write in the step that collects a delete at its path is stamped above that', () => {
+test('a write in the step that collects a delete at its path is timestamped above that', () => {
   const group = collecting()
   const written = group.write({ path: tombstone.path, decide: () => '1' })
-  expect(stampOf(written.entry!)).toBeGreaterThan(ahead)
+  expect(timestampOf(written.entry!)).toBeGreaterThan(ahead)
 })
 
 test('what may be from before a delete is withheld also in the step that collects it', async () => {

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInThisContext } from 'node:vm'
 import { expect, onTestFinished, test } from 'vitest'
-import { packHeld, unpackHeld } from '../../src/store/layout.ts'
+import { packStored, unpackStored } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import type { Change } from '../../src/store/store.ts'
@@ -37,7 +37,7 @@ test('the objects of many entries share their hidden classes', async () => {
   await write('2')
   const written = changes.splice(0)
   const read = paths.map((path) => engine.held(path)!)
-  const unpacked = read.map((held) => unpackHeld(packHeld(held)))
+  const unpacked = read.map((stored) => unpackStored(packStored(stored)))
   await store.deleteAll('box/*', () => undefined, by)
   await expect.poll(() => changes.length).toBe(paths.length)
   const kinds = {

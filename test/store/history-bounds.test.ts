@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { stampOf } from '../../src/core/entry.ts'
+import { timestampOf } from '../../src/core/entry.ts'
 import { MAX_GONE_PATHS } from '../../src/store/history/policy.ts'
 import { goneKey } from '../../src/store/history/record.ts'
 import { type Seen, wasSeen, withSeen } from '../../src/store/history/seen-writes.ts'
@@ -12,7 +12,7 @@ import { directory } from '../server/directory.ts'
 import { kept, leftOver, open } from './version-history.ts'
 
 const NOBODY: CollectionRule = { waitFor: [], expired: 0n, keys: [], linked: false }
-const stampAt = (ms: number) => stampOf(version('', ms, null))
+const timestampAt = (ms: number) => timestampOf(version('', ms, null))
 
 test('the writes seen at a path are the last of 16 nodes, and 16 without an origin', () => {
   const named = Array.from({ length: 17 }, (_, n) => version('a', 5, '1', `n${n}`))
@@ -65,7 +65,7 @@ test('a deleted path is listed once, by its latest delete, unless it is written 
     expect((await deletions()).map(({ path }) => path)).toEqual(['none'])
     const tombstone = version('a', ms + 10, null)
     await merge(store, tombstone)
-    const deletion = { path: 'a', stamp: stampOf(tombstone) }
+    const deletion = { path: 'a', stamp: timestampOf(tombstone) }
     expect((await deletions()).slice(1)).toEqual([{ ...deletion, tombstone }])
     await store.collect(NOBODY)
     expect(await deletions()).toEqual([deletion])
@@ -82,18 +82,18 @@ test('a long entry whose path was once deleted is not read for the list of delet
   await store.collect(NOBODY)
   expect(await allOf(store.deletions())).toHaveLength(1)
   await set(store, 'a', `"${'x'.repeat(1_000_000)}"`)
-  const held = vi.spyOn(engine, 'held')
-  expect([await allOf(store.deletions()), held.mock.calls]).toEqual([[], []])
+  const stored = vi.spyOn(engine, 'held')
+  expect([await allOf(store.deletions()), stored.mock.calls]).toEqual([[], []])
 })
 
 test('the history of a deleted path ends exactly at the expiry, unless the path has returned', async () => {
   const store = await open({ '*': 9 })
   const paths = Array.from({ length: 102 }, (_, n) => `${n}`)
   await merge(store, ...paths.flatMap((path) => [version(path, 1, '1'), version(path, 2, null)]))
-  await store.collect({ ...NOBODY, expired: stampAt(2) - 1n })
+  await store.collect({ ...NOBODY, expired: timestampAt(2) - 1n })
   await merge(store, version('0', 3, '2'))
   expect(await allOf(store.deletions())).toHaveLength(101)
-  await store.collect({ ...NOBODY, expired: stampAt(2) })
+  await store.collect({ ...NOBODY, expired: timestampAt(2) })
   expect([await allOf(store.deletions()), await kept(store, '99')]).toEqual([[], []])
   expect(await kept(store, '0')).toEqual(['null superseded', '1 superseded'])
 })
@@ -102,8 +102,8 @@ test('beyond 100,000 deleted paths, the oldest lose their history', async () => 
   const engine = new MemoryEngine()
   const store = await open({ '*': 9 }, { engine })
   await merge(store, ...[1, 2].flatMap((n) => [version(`${n}`, 0, '1'), version(`${n}`, n, null)]))
-  const [stamp, value] = [stampAt(3), new Uint8Array(0)]
-  const others = Array.from({ length: MAX_GONE_PATHS - 1 }, (_, n) => goneKey(stamp, `x${n}`))
+  const [timestamp, value] = [timestampAt(3), new Uint8Array(0)]
+  const others = Array.from({ length: MAX_GONE_PATHS - 1 }, (_, n) => goneKey(timestamp, `x${n}`))
   await engine.write(others.map((key) => ({ key, value })))
   await store.collect(NOBODY)
   expect([await kept(store, '1'), await kept(store, '2')]).toMatchObject([[], { length: 2 }])

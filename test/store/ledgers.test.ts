@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { State } from '../../src/state/state.ts'
 import { checkSqlite } from '../../src/store/backup/database.ts'
-import { heldKey } from '../../src/store/layout.ts'
+import { versionKey } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
@@ -97,9 +97,9 @@ test.each([
     const { entry, seq } = (await store.placed(PATH))!
     await store.close()
     sql(dir, `${statement} WHERE key = (SELECT min(key) ${CHUNKS})`)
-    expect((await checkSqlite(dir)).keys).toEqual([heldKey(PATH)])
+    expect((await checkSqlite(dir)).keys).toEqual([versionKey(PATH)])
     const { engine, damaged } = await opened(dir)
-    expect([engine.held(PATH), damaged]).toEqual([undefined, [heldKey(PATH)]])
+    expect([engine.held(PATH), damaged]).toEqual([undefined, [versionKey(PATH)]])
     // A store that has cached the record names it as the old one.
     const old = { entry, seq, from: '' }
     await engine.write([{ path: PATH, held: { ...old, seq: seq + 1 }, old }])

@@ -29,7 +29,7 @@ test.for<[string, (store: LocalStore) => Promise<{ data: string | null } | undef
     'a write that replaces it',
     async (store) => {
       let seen: { data: string | null } | undefined
-      await store.write([{ path: 'long', decide: (held) => void (seen = held) }])
+      await store.write([{ path: 'long', decide: (stored) => void (seen = stored) }])
       return seen
     },
   ],

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { Damage } from '../../src/store/disk/damage.ts'
 import type { DamageListener, Loss, LossListener, TroubleListener } from '../../src/store/engine.ts'
-import { CLOCK_KEY, FORMAT_KEY, heldKey, IDENTITY_KEY } from '../../src/store/layout.ts'
+import { CLOCK_KEY, FORMAT_KEY, versionKey, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -40,7 +40,7 @@ test('records that are found damaged within 100 ms are mended together, and each
   const told = vi.fn()
   damage.watch(told)
   await engine.write([{ key: 'nwhole', value: pack(1) }])
-  for (const key of [heldKey('a'), 'nbroken', 'nwhole']) {
+  for (const key of [versionKey('a'), 'nbroken', 'nwhole']) {
     engine.damaged(key)
     await passTime(env, 99)
   }
@@ -81,7 +81,7 @@ test('a loss at the start leaves no timer, and is told to listeners that come la
 
 test('a merge takes no damaged path for a deleted one, and still suspects the others', () => {
   const { engine, damage } = scene()
-  engine.damaged(heldKey('a'))
+  engine.damaged(versionKey('a'))
   const [both, other] = [new Set(['a', 'b']), new Set(['b'])]
   expect(damage.expecting({ peer: 'p', deleted: both })).toMatchObject({ deleted: other })
   expect(damage.expecting({ peer: 'p', doubted: both })).toMatchObject({ doubted: other })
@@ -131,7 +131,7 @@ test('a decision is told whether its path is damaged', async () => {
   const engine = new ReportingEngine()
   const store = await LocalStore.open(engine, new VirtualEnv())
   await set(store, 'whole', '1')
-  for (const path of ['broken', 'whole']) engine.damaged(heldKey(path))
+  for (const path of ['broken', 'whole']) engine.damaged(versionKey(path))
   const decide = vi.fn<(held: unknown, isDamaged?: boolean) => undefined>()
   await store.write(['broken', 'whole', 'missing'].map((path) => ({ path, decide })))
   expect(decide.mock.calls.map(([, isDamaged]) => isDamaged)).toEqual([true, false, false])

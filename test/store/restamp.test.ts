@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { stampOf } from '../../src/core/entry.ts'
+import { timestampOf } from '../../src/core/entry.ts'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import { CommitQueue } from '../../src/store/commit/queue.ts'
 import { LocalStore } from '../../src/store/local.ts'
@@ -17,13 +17,14 @@ async function scene() {
   return { env, open, start: env.now(), store: await open() }
 }
 
-const stampIn = async (store: LocalStore, path: string) => stampOf((await store.newest(path))!)
+const timestampIn = async (store: LocalStore, path: string) =>
+  timestampOf((await store.newest(path))!)
 
 test.each([
   ['less the error of a clock that is still fast', 0, -HOUR_NS, 0],
   ['of now if the clock was right again at the start', -HOUR_MS, 0n, 5000],
   ['of now if the error of the clock explains only a part', -HOUR_MS / 2, -HOUR_NS / 2n, 5000],
-])('a write from before a restart gets the stamp %s', async (_, stepMs, correction, ms) => {
+])('a write from before a restart gets the timestamp %s', async (_, stepMs, correction, ms) => {
   const { env, open, start, store: before } = await scene()
   env.stepClock(HOUR_MS)
   await set(before, 'a', '1')
@@ -31,7 +32,7 @@ test.each([
   env.stepClock(stepMs)
   const store = await open()
   store.correctClock(correction)
-  expect([await store.restamp(), await stampIn(store, 'a')]).toEqual([
+  expect([await store.restamp(), await timestampIn(store, 'a')]).toEqual([
     1,
     start + BigInt(ms) * NS_PER_MS,
   ])
@@ -46,7 +47,7 @@ test('a write keeps its real time if the clock is corrected in several steps', a
     store.correctClock(-hours * HOUR_NS)
     await store.restamp()
   }
-  expect(await stampIn(store, 'a')).toBe(start)
+  expect(await timestampIn(store, 'a')).toBe(start)
 })
 
 test('writes of a slow clock get their real times, once, and later writes stay as they are', async () => {
@@ -58,7 +59,7 @@ test('writes of a slow clock get their real times, once, and later writes stay a
   env.stepClock(HOUR_MS)
   const { entry } = await set(store, 'mended', '2')
   const { epoch } = store
-  expect([await store.restamp(), await stampIn(store, 'slow')]).toEqual([1, start])
+  expect([await store.restamp(), await timestampIn(store, 'slow')]).toEqual([1, start])
   expect([await store.newest('mended'), store.formerly]).toEqual([entry, [epoch]])
   expect([await store.restamp(), store.formerly]).toEqual([0, [epoch]])
 })
@@ -74,7 +75,7 @@ test('a wrong clock starts no epoch if peers have acknowledged all its writes, b
   expect((await set(store, 'b', '1')).entry!.created).toBe(start + 30_000n * NS_PER_MS + 1n)
 })
 
-test('a write that overruled a hidden version keeps its high stamp', async () => {
+test('a write that overruled a hidden version keeps its high timestamp', async () => {
   const { env, store } = await scene()
   await merge(store, version('a', 2 * HOUR_MS, '1'))
   env.stepClock(HOUR_MS)
@@ -110,10 +111,10 @@ test('a write that shares the commit of the correction is corrected too', async 
     void set(store, 'b', '1')
     return this.submit(run)
   })
-  expect([await store.restamp(), await stampIn(store, 'b')]).toEqual([2, env.now() + 1n])
+  expect([await store.restamp(), await timestampIn(store, 'b')]).toEqual([2, env.now() + 1n])
 })
 
-test('own members keep their stamps once they have come back from a peer', async () => {
+test('own fields keep their timestamps once they have come back from a peer', async () => {
   const [{ env, store }, other] = [await scene(), await scene()]
   await set(other.store, 'a', '{}')
   other.env.stepClock(HOUR_MS)

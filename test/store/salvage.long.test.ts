@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { allOf } from '../../src/store/engine.ts'
 import type { StoredVersion } from '../../src/store/stored-version.ts'
-import { heldKey } from '../../src/store/layout.ts'
+import { versionKey } from '../../src/store/layout.ts'
 import { checkSqlite } from '../../src/store/backup/database.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { salvage } from '../../src/store/sqlite/salvage.ts'
@@ -14,7 +14,7 @@ import { edit } from '../faults/files.ts'
 import { directory } from '../server/directory.ts'
 import { opened, pathsIn } from './sqlite-faults.ts'
 
-const held = (path: string, seq: number, data: string | null = '1'): StoredVersion => {
+const stored = (path: string, seq: number, data: string | null = '1'): StoredVersion => {
   return { entry: version(path, seq, data), seq, from: '' }
 }
 const write = (engine: StoreEngine, ...records: StoredVersion[]) =>
@@ -47,10 +47,10 @@ test.each(['database', 'log'])('a salvage copies every kind of row from the %s',
   const numbers = [2 ** 8, 2 ** 16, 2 ** 24, 2 ** 32, 2 ** 48]
   await write(
     engine,
-    ...[...lengths, 20_000].map((length) => held(`long/${length}`, length, '7'.repeat(length))),
-    ...numbers.map((seq) => ({ ...held(`number/${seq}`, 1), seq })),
-    held('ä/deleted', 1, null),
-    { ...held('deferred', 2), visibleEntry: version('deferred', 0, '0') },
+    ...[...lengths, 20_000].map((length) => stored(`long/${length}`, length, '7'.repeat(length))),
+    ...numbers.map((seq) => ({ ...stored(`number/${seq}`, 1), seq })),
+    stored('ä/deleted', 1, null),
+    { ...stored('deferred', 2), visibleEntry: version('deferred', 0, '0') },
   )
   await engine.write([{ key: 'note', value: Uint8Array.of(0, 255) }])
   const before = await contentOf(engine)
@@ -67,7 +67,7 @@ test.each(['database', 'log'])('a salvage copies every kind of row from the %s',
 test('a salvage brings back no removed rows from free pages', async () => {
   const dir = await directory()
   const first = await opened(dir)
-  const records = Array.from({ length: 900 }, (_, n) => held(`a/${n}`, n + 1, '7'.repeat(1100)))
+  const records = Array.from({ length: 900 }, (_, n) => stored(`a/${n}`, n + 1, '7'.repeat(1100)))
   await write(first.engine, ...records)
   await first.engine.compact!({ from: '', to: '~' })
   await first.engine.write(records.slice(1).map((old) => ({ path: old.entry.path, old })))
@@ -82,10 +82,10 @@ test.each([
 ])('a salvage ignores %s at the end of the log', async (_, damage) => {
   const dir = await directory()
   const { engine } = await opened(dir)
-  await write(engine, held('kept', 1))
+  await write(engine, stored('kept', 1))
   let end = 0
   await edit(join(await killed(dir), 'data.sqlite-wal'), (log) => ((end = log.length), log))
-  await write(engine, held('unfinished', 2))
+  await write(engine, stored('unfinished', 2))
   const left = await killed(dir)
   await edit(join(left, 'data.sqlite-wal'), (log) => damage(log, end))
   await salvage(left)
@@ -95,7 +95,7 @@ test.each([
 test('a salvage drops rows with a damaged key, and the hidden versions of those rows', async () => {
   const dir = await directory()
   const first = await opened(dir)
-  await write(first.engine, held('kept', 1), { ...held('broken', 2), visibleEntry: null })
+  await write(first.engine, stored('kept', 1), { ...stored('broken', 2), visibleEntry: null })
   await first.engine.write([{ key: 'note', value: Uint8Array.of(1) }])
   await first.engine.close()
   change(dir, "UPDATE versions SET depth = 5 WHERE path = 'broken'; UPDATE records SET key = x'00'")
@@ -104,7 +104,7 @@ test('a salvage drops rows with a damaged key, and the hidden versions of those 
   expect((await checkSqlite(dir)).keys).toEqual([])
   const { engine } = await opened(dir)
   // The new row takes the id of the dropped one.
-  await write(engine, held('new', 3))
+  await write(engine, stored('new', 3))
   expect([await pathsIn(engine), await allOf(engine.walk({ by: 'due' }))]).toEqual([
     ['kept', 'new'],
     [],
@@ -114,7 +114,7 @@ test('a salvage drops rows with a damaged key, and the hidden versions of those 
 test('a salvage that was cut off between its renames is finished by the next start', async () => {
   const dir = await directory()
   const first = await opened(dir)
-  await write(first.engine, held('kept', 1))
+  await write(first.engine, stored('kept', 1))
   await first.engine.close()
   await rename(join(dir, 'data.sqlite'), join(dir, 'data.salvaged'))
   expect(await pathsIn((await opened(dir)).engine)).toEqual(['kept'])
@@ -130,14 +130,14 @@ test.each([
 ])('the checksums notice: %s', async (sql) => {
   const dir = await directory()
   const { engine, damaged } = await opened(dir)
-  await write(engine, { ...held('a', 2), visibleEntry: version('a', 1, '0') })
+  await write(engine, { ...stored('a', 2), visibleEntry: version('a', 1, '0') })
   change(dir, sql)
-  expect([engine.held('a'), damaged]).toEqual([undefined, [heldKey('a')]])
+  expect([engine.held('a'), damaged]).toEqual([undefined, [versionKey('a')]])
 })
 
 test('a lone surrogate is stored as the replacement character, and is no damage', async () => {
   const { engine, damaged } = await opened(await directory())
-  await write(engine, { ...held('a', 2, '"\ud800"'), visibleEntry: version('a', 1, '"\udc00"') })
+  await write(engine, { ...stored('a', 2, '"\ud800"'), visibleEntry: version('a', 1, '"\udc00"') })
   expect([engine.held('a'), damaged]).toMatchObject([
     { entry: { data: '"\ufffd"' }, visibleEntry: { data: '"\ufffd"' } },
     [],

@@ -226,9 +226,9 @@ test('the inspection finds a row that any index hides, and passes a whole databa
 test('a hidden version keeps the mark that it overrules another', async () => {
   const { engine } = await scene()
   const entry = { ...version('a', 1, '1'), overrules: true as const }
-  const held = { entry, seq: 1, from: 'p', visibleEntry: null }
-  await engine.write([{ path: 'a', held, old: undefined }])
-  expect(engine.held('a')).toEqual(held)
+  const stored = { entry, seq: 1, from: 'p', visibleEntry: null }
+  await engine.write([{ path: 'a', held: stored, old: undefined }])
+  expect(engine.held('a')).toEqual(stored)
 })
 
 test.each([

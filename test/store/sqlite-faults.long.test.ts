@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import type { Trouble } from '../../src/store/engine.ts'
-import { heldKey } from '../../src/store/layout.ts'
+import { versionKey } from '../../src/store/layout.ts'
 import { checkSqlite } from '../../src/store/backup/database.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
@@ -73,7 +73,7 @@ describe('a flipped bit', () => {
     await flipAll(file, distinctText(7))
     const { engine, damaged, losses } = await opened(dir)
     expect(engine.held(pathOf(7))).toBeUndefined()
-    expect(damaged).toEqual([heldKey(pathOf(7))])
+    expect(damaged).toEqual([versionKey(pathOf(7))])
     const missing: string[] = []
     const walk = {
       by: 'path',
@@ -83,7 +83,7 @@ describe('a flipped bit', () => {
     let count = 0
     for await (const chunk of engine.walk(walk)) count += chunk.length
     expect(count).toBe(COUNT - 1)
-    expect(missing).toEqual([heldKey(pathOf(7))])
+    expect(missing).toEqual([versionKey(pathOf(7))])
     expect(losses).toEqual([])
     await engine.write([stepOf(7, COUNT + 1)])
     expect(engine.held(pathOf(7))?.seq).toBe(COUNT + 1)
@@ -271,7 +271,7 @@ describe('a check', () => {
     for (const at of [3, 9, -1]) await flipAll(file, distinctText(at))
     expect(await checkSqlite(dir)).toEqual({
       files: [],
-      keys: [heldKey(pathOf(3)), heldKey(pathOf(9)), 'mclock'],
+      keys: [versionKey(pathOf(3)), versionKey(pathOf(9)), 'mclock'],
     })
     await truncate(file, 20_000)
     expect((await checkSqlite(dir)).files).toEqual(['data.sqlite has only 20000 bytes'])

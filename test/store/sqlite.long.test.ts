@@ -45,7 +45,7 @@ test('the list of changes stays in proportion to the data, and in order, however
       for (const each of chunk) found.push(each.seq)
     }
     const expected = [...last.values()]
-      .map((held) => held.seq)
+      .map((stored) => stored.seq)
       .filter((each) => each > after)
       .sort((a, b) => a - b)
     expect(found).toEqual(expected)
@@ -83,7 +83,9 @@ test('collected deletes leave nothing but a bounded rest in the list of changes'
       }
       return { entry, seq: first + at, from: '' }
     })
-    await engine.write(tombstones.map((held) => ({ path: held.entry.path, held, old: undefined })))
+    await engine.write(
+      tombstones.map((stored) => ({ path: stored.entry.path, held: stored, old: undefined })),
+    )
     await engine.write(tombstones.map((old) => ({ path: old.entry.path, old })))
   }
   await engine.close()

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { stampOf } from '../../src/core/entry.ts'
+import { timestampOf } from '../../src/core/entry.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { CollectionRule } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { merge, put, said, version } from '../../src/testing/store/scene.ts'
 
-const stampAt = (ms: number) => stampOf(version('', ms, null))
+const timestampAt = (ms: number) => timestampOf(version('', ms, null))
 const NOBODY: CollectionRule = { waitFor: [], expired: 0n, keys: ['**'], linked: true }
 
 async function scene() {
@@ -29,12 +29,12 @@ test.each([
   expect(await store.collect({ ...NOBODY, waitFor })).toBe(collected)
 })
 
-test('a tombstone expires exactly at the stamp of the rule', async () => {
+test('a tombstone expires exactly at the timestamp of the rule', async () => {
   const { store } = await scene()
   await merge(store, version('a', 1, null))
   const rule = { ...NOBODY, waitFor: [{ peer: 'p', epoch: 'e', keys: ['**'] }] }
-  expect(await store.collect({ ...rule, expired: stampAt(1) - 1n })).toBe(0)
-  expect(await store.collect({ ...rule, expired: stampAt(1) })).toBe(1)
+  expect(await store.collect({ ...rule, expired: timestampAt(1) - 1n })).toBe(0)
+  expect(await store.collect({ ...rule, expired: timestampAt(1) })).toBe(1)
 })
 
 test('a tombstone stays if a peer that needs it links during the scan', async () => {
@@ -55,13 +55,13 @@ test('a whole batch of own deletes that must stay does not hold up later tombsto
   expect(await store.newest('theirs')).toBeUndefined()
 })
 
-test('each horizon has the highest stamp and number among the tombstones of its own key', async () => {
+test('each horizon has the highest timestamp and number among the tombstones of its own key', async () => {
   const { store } = await scene()
   await merge(store, version('a/1', 9, null), version('a/2', 3, null), version('b/1', 5, null))
   await store.collect({ ...NOBODY, keys: ['a/*', 'b/*', 'c/*'] })
   expect(store.horizons()).toEqual([
-    { key: 'a/*', stamp: stampAt(9), seq: 2 },
-    { key: 'b/*', stamp: stampAt(5), seq: 3 },
+    { key: 'a/*', stamp: timestampAt(9), seq: 2 },
+    { key: 'b/*', stamp: timestampAt(5), seq: 3 },
   ])
 })
 
@@ -74,7 +74,7 @@ test('a horizon does not fall on the disk when one commit raises it twice', asyn
 
 test('a version is withheld though the same merge ends the wait of an older one', async () => {
   const { store, open } = await scene()
-  await store.raiseHorizons([{ key: '**', stamp: stampAt(100) }])
+  await store.raiseHorizons([{ key: '**', stamp: timestampAt(100) }])
   const source = { peer: 'p', doubted: new Set(['a']) }
   await store.merge([version('a', 10, '1')], source)
   await Promise.all([
@@ -87,7 +87,7 @@ test('a version is withheld though the same merge ends the wait of an older one'
 
 test('a version is not withheld if the same commit stores a newer one', async () => {
   const { store } = await scene()
-  await store.raiseHorizons([{ key: '**', stamp: stampAt(100) }])
+  await store.raiseHorizons([{ key: '**', stamp: timestampAt(100) }])
   const doubted = store.merge([version('a', 10, '1')], { peer: 'p', doubted: new Set(['a']) })
   await Promise.all([doubted, merge(store, version('a', 20, '2'))])
   expect([await store.withheld(9), store.withheldCount]).toEqual([[], 0])
@@ -95,7 +95,7 @@ test('a version is not withheld if the same commit stores a newer one', async ()
 
 test('withheld versions are listed in pages by path', async () => {
   const { store } = await scene()
-  await store.raiseHorizons([{ key: '**', stamp: stampAt(100) }])
+  await store.raiseHorizons([{ key: '**', stamp: timestampAt(100) }])
   const paths = ['a', 'aa', 'b', 'ä']
   const entries = paths.map((path) => version(path, 1, '1'))
   await store.merge(entries, { peer: 'p', doubted: new Set(paths) })

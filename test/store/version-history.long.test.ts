@@ -3,7 +3,7 @@ import type { Entry } from '../../src/core/entry.ts'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 import type { Filters } from '../../src/state/rules/filters.ts'
 import { MAX_HISTORY_BYTES } from '../../src/store/history/policy.ts'
-import { isHeldStep, type StoreEngine } from '../../src/store/store-engine.ts'
+import { isVersionStep, type StoreEngine } from '../../src/store/store-engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { CollectionRule } from '../../src/store/replication.ts'
@@ -62,7 +62,7 @@ test('where nothing is configured, a write reads and writes the very same as wit
       scan: (range) => memory.scan(range),
       walk: (walk) => memory.walk(walk),
       write: (steps, shown) => {
-        seen.push(...steps.map((step) => `step ${isHeldStep(step) ? step.path : step.key}`))
+        seen.push(...steps.map((step) => `step ${isVersionStep(step) ? step.path : step.key}`))
         return memory.write(steps, shown)
       },
       close: () => memory.close(),
@@ -142,7 +142,7 @@ describe('merges', () => {
     expect(await kept(store, 'a')).toEqual(['1 superseded'])
   })
 
-  test('stamping anew what a wild clock stamped makes no version', async () => {
+  test('timestamping anew what a wild clock timestamped makes no version', async () => {
     const env = new VirtualEnv(1)
     const store = await open({ a: 5 }, { env })
     env.stepClock(3_600_000)
@@ -356,14 +356,14 @@ test.each(Array.from({ length: 20 }, (_, n) => n + 1))(
     const follow = () =>
       store.watch(({ changes }) => {
         for (const { entry, before } of changes) {
-          const left = held.get(entry.path)
+          const left = stored.get(entry.path)
           if (left !== undefined)
             model.set(entry.path, [left.data, ...(model.get(entry.path) ?? [])].slice(0, most))
-          held.set(entry.path, entry)
+          stored.set(entry.path, entry)
           expect(before?.data ?? null).toBe(left?.data ?? null)
         }
       })
-    const held = new Map<string, Entry>()
+    const stored = new Map<string, Entry>()
     let stop = follow()
     const pick = <T>(of: readonly T[]): T => of[Math.floor(chance.random() * of.length)]!
     for (let step = 0; step < 120; step++) {
@@ -385,9 +385,9 @@ test.each(Array.from({ length: 20 }, (_, n) => n + 1))(
         )
       } else if (dice < 0.9) {
         await store.collect(ALL)
-        for (const [at, entry] of held) {
+        for (const [at, entry] of stored) {
           if (entry.data !== null || (await store.newest(at)) !== undefined) continue
-          held.delete(at)
+          stored.delete(at)
           if (model.has(at)) model.set(at, [null, ...model.get(at)!.slice(0, most)])
         }
       } else {

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { type Entry, stampOf, tombstone } from '../../src/core/entry.ts'
+import { type Entry, timestampOf, tombstone } from '../../src/core/entry.ts'
 import { collectionOf, depthOf, matches } from '../../src/core/path.ts'
 import { pathHash } from '../../src/store/digest.ts'
 import { type StoredVersion, visible } from '../../src/store/stored-version.ts'
-import type { HeldStep, StoreEngine, Walk } from '../../src/store/store-engine.ts'
+import type { VersionStep, StoreEngine, Walk } from '../../src/store/store-engine.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import type { EnginePlace } from '../../src/testing.ts'
 
@@ -19,7 +19,7 @@ function expected(model: ReadonlyMap<string, StoredVersion>, walk: Walk): Stored
   const all = [...model.values()]
   const sorted = <Key extends string | number | bigint>(
     of: StoredVersion[],
-    key: (held: StoredVersion) => Key,
+    key: (stored: StoredVersion) => Key,
   ) => of.sort((a, b) => (key(a) < key(b) ? -1 : 1))
   switch (walk.by) {
     case 'path': {
@@ -36,7 +36,9 @@ function expected(model: ReadonlyMap<string, StoredVersion>, walk: Walk): Stored
         ({ seq }) => seq,
       )
     case 'deletion': {
-      const deleted = all.filter((held) => held.entry.data === null && !('visibleEntry' in held))
+      const deleted = all.filter(
+        (stored) => stored.entry.data === null && !('visibleEntry' in stored),
+      )
       return sorted(
         deleted.filter(({ seq }) => seq > walk.after),
         ({ seq }) => seq,
@@ -46,25 +48,25 @@ function expected(model: ReadonlyMap<string, StoredVersion>, walk: Walk): Stored
     case 'creations': {
       const { from = 0n, to = 1n << 62n, reverse } = walk
       const globs = walk.by === 'creation' ? [walk.glob] : walk.globs
-      const seen = all.filter((held) => {
-        const entry = visible(held)
-        const isListed = globs.some((glob) => matches(glob, held.entry.path))
+      const seen = all.filter((stored) => {
+        const entry = visible(stored)
+        const isListed = globs.some((glob) => matches(glob, stored.entry.path))
         return entry && isListed && entry.created >= from && entry.created <= to
       })
-      const found = sorted(seen, (held) => visible(held)!.created)
+      const found = sorted(seen, (stored) => visible(stored)!.created)
       return reverse ? found.reverse() : found
     }
     case 'hash': {
       const hash = ({ entry }: StoredVersion) => pathHash(entry.path, walk.hash)
       return sorted(
-        all.filter((held) => hash(held) >= walk.from && hash(held) < walk.to),
+        all.filter((stored) => hash(stored) >= walk.from && hash(stored) < walk.to),
         hash,
       )
     }
     case 'due':
       return sorted(
-        all.filter((held) => held.visibleEntry !== undefined),
-        ({ entry }) => stampOf(entry),
+        all.filter((stored) => stored.visibleEntry !== undefined),
+        ({ entry }) => timestampOf(entry),
       )
   }
 }
@@ -122,21 +124,21 @@ export function walkSuite(place: () => Promise<StoreEnginePlace>): void {
     const model = new Map<string, StoredVersion>()
     let seq = 0
     const entryAt = (path: string): Entry => {
-      const stamp = BigInt(1000 + seq * 2)
+      const timestamp = BigInt(1000 + seq * 2)
       const before = model.get(path)?.entry
-      if (chance.random() < 0.25) return tombstone(path, stamp, 'n')
-      const created = before?.data ? before.created : stamp
-      const updated = created === stamp ? 0n : stamp
+      if (chance.random() < 0.25) return tombstone(path, timestamp, 'n')
+      const created = before?.data ? before.created : timestamp
+      const updated = created === timestamp ? 0n : timestamp
       return { path, created, updated, origin: pick(['n', 'm', '']), data: `{"n":${seq}}` }
     }
-    const stepAt = (path: string): HeldStep => {
+    const stepAt = (path: string): VersionStep => {
       const old = model.get(path)
       if (old !== undefined && chance.random() < 0.1) return { path, old }
-      const held: StoredVersion = { entry: entryAt(path), seq: ++seq, from: pick(['', 'peer']) }
+      const stored: StoredVersion = { entry: entryAt(path), seq: ++seq, from: pick(['', 'peer']) }
       const dice = chance.random()
-      if (dice < 0.15) return { path, old, held: { ...held, visibleEntry: visible(old) ?? null } }
-      if (dice < 0.3) return { path, old, held: { ...held, replaced: { known: 7n } } }
-      return { path, old, held }
+      if (dice < 0.15) return { path, old, held: { ...stored, visibleEntry: visible(old) ?? null } }
+      if (dice < 0.3) return { path, old, held: { ...stored, replaced: { known: 7n } } }
+      return { path, old, held: stored }
     }
     for (let write = 0; write < 40; write++) {
       const paths = new Set(
@@ -192,11 +194,15 @@ export function walkSuite(place: () => Promise<StoreEnginePlace>): void {
   test('a walk goes on in the moment in which it began', async () => {
     const where = await place()
     const engine = await where.open()
-    const held = (path: string, seq: number, data: string): StoredVersion => {
+    const stored = (path: string, seq: number, data: string): StoredVersion => {
       return { entry: { path, created: 5n, updated: 0n, origin: 'n', data }, seq, from: '' }
     }
     const paths = Array.from({ length: 2500 }, (_, at) => `many/${at}`)
-    const first = paths.map((path, at) => ({ path, held: held(path, at + 1, '1'), old: undefined }))
+    const first = paths.map((path, at) => ({
+      path,
+      held: stored(path, at + 1, '1'),
+      old: undefined,
+    }))
     await engine.write(first)
     const walks: Walk[] = [
       { by: 'path', pattern: '**' },
@@ -211,7 +217,7 @@ export function walkSuite(place: () => Promise<StoreEnginePlace>): void {
     const begun = await Promise.all(iterators.map((iterator) => iterator.next()))
     await engine.write(
       first.map(({ path, held: old }, at) =>
-        at % 3 === 0 ? { path, old } : { path, old, held: held(path, 3000 + at, '2') },
+        at % 3 === 0 ? { path, old } : { path, old, held: stored(path, 3000 + at, '2') },
       ),
     )
     for (const [at, iterator] of iterators.entries()) {

@@ -19,9 +19,9 @@ function version(created: number, more: Partial<Entry> = {}): Entry {
 }
 
 const deletion = (created: number) => version(created, { data: null })
-const evictedUpTo = (stamp: number, more = {}): MergeSource => ({
+const evictedUpTo = (timestamp: number, more = {}): MergeSource => ({
   peer: 'shop',
-  evicted: [{ glob: 'sales/*', stamp: BigInt(stamp), ...more }],
+  evicted: [{ glob: 'sales/*', stamp: BigInt(timestamp), ...more }],
 })
 
 async function office() {

@@ -39,7 +39,7 @@ test.each([
 })
 
 test.each([true, false])(
-  'a stamp of a wrong clock gets the time of its write (uptime known: %s)',
+  'a timestamp of a wrong clock gets the time of its write (uptime known: %s)',
   (knowsUptime) => {
     const { env, times, savedCount, start } = scene(knowsUptime)
     times.note(2)
@@ -52,14 +52,14 @@ test.each([true, false])(
     const right = start + ns(5000)
     expect([times.anyWrong, savedCount()]).toEqual([true, knowsUptime ? 2 : 0])
     // The first write has no sample, and the fourth had the right clock.
-    expect([1, 4, 5].map((seq) => times.rightStamp(seq, wrong))).toEqual([
+    expect([1, 4, 5].map((seq) => times.correctedTimestamp(seq, wrong))).toEqual([
       undefined,
       undefined,
       right,
     ])
-    // Stamps from outside the sample's second keep only their order.
+    // Timestamps from outside the sample's second keep only their order.
     const offsets = [-1n, 0n, ns(1000), ns(1000) + 1n]
-    expect(offsets.map((by) => times.rightStamp(8, wrong + by)! - right)).toEqual([
+    expect(offsets.map((by) => times.correctedTimestamp(8, wrong + by)! - right)).toEqual([
       3n,
       0n,
       ns(1000),
@@ -80,7 +80,7 @@ test('beyond 4,096 samples, every other one is dropped and they are taken half a
   for (let seq = 1; seq < 4096; seq++) write(seq)
   expect([4096, 4097, 4098, 4099].map(write)).toEqual([4096, 2049, 2049, 2050])
   env.stepClock(HOUR_MS)
-  expect(times.rightStamp(2, start + ns(1500))).toBe(start + ns(HOUR_MS + 1500))
+  expect(times.correctedTimestamp(2, start + ns(1500))).toBe(start + ns(HOUR_MS + 1500))
   times.clear()
   expect(savedCount()).toBe(0)
 })

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { MAX_AUTHOR_LENGTH } from '../../src/core/author.ts'
-import { type Entry, stampOf } from '../../src/core/entry.ts'
+import { type Entry, timestampOf } from '../../src/core/entry.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import { ONE } from '../../src/core/merge/rule/amount.ts'
 import { versionIn } from '../../src/core/merge/entries.ts'
@@ -11,21 +11,21 @@ import { dataAt, merge, put, set, version } from '../../src/testing/store/scene.
 import { kept, open } from './version-history.ts'
 
 const HOUR_MS = 3_600_000
-const stampAt = (ms: number) => stampOf(version('', ms, null))
+const timestampAt = (ms: number) => timestampOf(version('', ms, null))
 const ada = { name: 'ada', authenticated: true, may: () => true }
 const fields = (entry?: Entry) => JSON.parse(entry!.data!) as Record<string, number>
 
-/** Adds 1 to the member `n` of the entry `a`. */
+/** Adds 1 to the field `n` of the entry `a`. */
 const increment = {
   path: 'a',
-  decide: (held?: Entry) => JSON.stringify({ ...fields(held), n: fields(held)['n']! + 1 }),
+  decide: (stored?: Entry) => JSON.stringify({ ...fields(stored), n: fields(stored)['n']! + 1 }),
   edit: () => new Map([['n', ONE]]),
 }
 
-/** Sets one member of the entry `a`. */
+/** Sets one field of the entry `a`. */
 const assign = (name: string, value: number) => ({
   path: 'a',
-  decide: (held?: Entry) => JSON.stringify({ ...fields(held), [name]: value }),
+  decide: (stored?: Entry) => JSON.stringify({ ...fields(stored), [name]: value }),
   edit: () => new Map([[name, undefined]]),
 })
 
@@ -64,7 +64,7 @@ test('a restated write is barely newer than its version, keeps the author, and a
   const first = await write({ ...put('a', '1'), by: ada })
   env.advance(5000)
   const again = await write({ ...put('a', '1'), restated: true })
-  expect([stampOf(again), again.by]).toEqual([stampOf(first) + 1n, 'ada'])
+  expect([timestampOf(again), again.by]).toEqual([timestampOf(first) + 1n, 'ada'])
   expect(await kept(store, 'a')).toHaveLength(1)
   await write({ ...put('a', '2'), restated: true })
   expect(await kept(store, 'a')).toHaveLength(2)
@@ -84,33 +84,33 @@ test('an automatic delete may be declined, and does nothing where nothing is vis
   ])
 })
 
-test('the clock follows delivered stamps and raised horizons', async () => {
+test('the clock follows delivered timestamps and raised horizons', async () => {
   const { store, write, deliver } = await scene()
-  await deliver({ path: 'b', stamp: stampAt(10), decide: () => '1' })
-  expect(stampOf(await write(put('c', '1')))).toBe(stampAt(10) + 1n)
-  await store.raiseHorizons([{ key: 'other/*', stamp: stampAt(20) }])
-  expect(stampOf(await write(put('d', '1')))).toBe(stampAt(20) + 1n)
+  await deliver({ path: 'b', stamp: timestampAt(10), decide: () => '1' })
+  expect(timestampOf(await write(put('c', '1')))).toBe(timestampAt(10) + 1n)
+  await store.raiseHorizons([{ key: 'other/*', stamp: timestampAt(20) }])
+  expect(timestampOf(await write(put('d', '1')))).toBe(timestampAt(20) + 1n)
 })
 
-describe('a write to single members', () => {
+describe('a write to single fields', () => {
   test('is restated without losing its increments', async () => {
     const { write } = await scene()
     const before = await write(increment)
     const again = await write({ ...put('a', before.data), restated: true })
-    expect([stampOf(again), versionIn(again).pages]).toEqual([
-      stampOf(before) + 1n,
+    expect([timestampOf(again), versionIn(again).pages]).toEqual([
+      timestampOf(before) + 1n,
       versionIn(before).pages,
     ])
   })
 
-  test('from a fast clock is shown at once, and a local change of that member still wins', async () => {
+  test('from a fast clock is shown at once, and a local change of that field still wins', async () => {
     const [here, fast] = [await scene(), await scene()]
     fast.env.stepClock(HOUR_MS)
     await fast.deliver({ ...assign('x', 1), stamp: fast.env.now() })
     await merge(here.store, (await fast.store.newest('a'))!)
     expect(fields(await here.store.read('a'))).toEqual({ n: 0, x: 1 })
     const entry = await here.write(assign('x', 2))
-    expect([fields(entry), stampOf(entry) > fast.env.now(), entry.overrules]).toEqual([
+    expect([fields(entry), timestampOf(entry) > fast.env.now(), entry.overrules]).toEqual([
       { n: 0, x: 2 },
       true,
       true,
@@ -131,7 +131,7 @@ describe('a write to single members', () => {
   test('that is joined with the write of a peer has no sender, and goes back to that peer', async () => {
     const [one, other] = [await scene(), await scene()]
     await one.write(assign('x', 1))
-    await other.deliver({ ...assign('y', 1), stamp: stampAt(1) })
+    await other.deliver({ ...assign('y', 1), stamp: timestampAt(1) })
     const merged = await one.store.merge([(await other.store.newest('a'))!], { peer: 'p' })
     expect(merged).toMatchObject({
       changed: 1,
@@ -141,12 +141,12 @@ describe('a write to single members', () => {
     expect(fields(await one.store.read('a'))).toEqual({ n: 0, x: 1, y: 1 })
   })
 
-  test('of a client is overruled by a later write of its member, and kept in the history', async () => {
+  test('of a client is overruled by a later write of its field, and kept in the history', async () => {
     const { store, write, deliver } = await scene()
     await write(assign('x', 2))
     expect([
-      await deliver({ ...assign('x', 1), stamp: stampAt(-2), lost: () => '"lost"' }),
-      await deliver({ ...assign('y', 1), stamp: stampAt(-1) }),
+      await deliver({ ...assign('x', 1), stamp: timestampAt(-2), lost: () => '"lost"' }),
+      await deliver({ ...assign('y', 1), stamp: timestampAt(-1) }),
     ]).toEqual(['overruled', 'written'])
     expect(fields(await store.read('a'))).toEqual({ n: 0, x: 2, y: 1 })
     expect(await kept(store, 'a')).toContain('"lost" overruled')
@@ -154,7 +154,7 @@ describe('a write to single members', () => {
 
   test('of a client counts once when it comes by a peer and from the client', async () => {
     const [one, other] = [await scene(), await scene()]
-    const delivery = { ...increment, stamp: stampAt(1) }
+    const delivery = { ...increment, stamp: timestampAt(1) }
     await other.deliver(delivery)
     await merge(one.store, (await other.store.newest('a'))!)
     expect([await one.deliver(delivery), await dataAt(one.store, 'a')]).toEqual([
@@ -182,7 +182,7 @@ test('each request may load a limited amount: evictions are skipped, and only a 
   const fill = () => Promise.all(paths.map((path) => set(store, path, '1'.repeat(1000))))
   await fill()
   const deletes = paths.map((path) => version(path, 1, null))
-  const deliveries = paths.map((path) => ({ path, stamp: stampAt(1), decide: vi.fn() }))
+  const deliveries = paths.map((path) => ({ path, stamp: timestampAt(1), decide: vi.fn() }))
   const heavy = { code: 'SKERRY_WRITE_TOO_HEAVY' }
   await expect(store.deliver('client.c', deliveries)).rejects.toMatchObject(heavy)
   await expect(store.merge(deletes, { peer: '' })).rejects.toMatchObject(heavy)
@@ -193,10 +193,10 @@ test('each request may load a limited amount: evictions are skipped, and only a 
   expect(await merge(store, ...paths.map((path) => version(path, 9, null)))).toBe(2)
 })
 
-test('a withheld version with members is released as a merged one, not as a write of this node', async () => {
+test('a withheld version with fields is released as a merged one, not as a write of this node', async () => {
   const [one, other] = [await scene(), await scene()]
   const entry = { ...(await other.write(increment)), path: 'b' }
-  await one.store.raiseHorizons([{ key: '*', stamp: stampAt(9) }])
+  await one.store.raiseHorizons([{ key: '*', stamp: timestampAt(9) }])
   await one.store.merge([entry], { peer: 'p', doubted: new Set(['b']) })
   expect(await one.store.resolveWithheld(['b', 'unknown'], 'release')).toBe(1)
   expect(await one.store.placed('b')).toMatchObject({ entry, from: '+' })
@@ -205,7 +205,7 @@ test('a withheld version with members is released as a merged one, not as a writ
 test('a delivery that loses a tie leaves no history at a path that keeps none', async () => {
   const { store, deliver } = await scene()
   await merge(store, version('b', 1, '1', 'z'))
-  expect(await deliver({ path: 'b', stamp: stampAt(1), decide: () => '2' })).toBe('overruled')
+  expect(await deliver({ path: 'b', stamp: timestampAt(1), decide: () => '2' })).toBe('overruled')
   expect(await store.clearHistory('b')).toBe(0)
 })
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { stampOf } from '../../src/core/entry.ts'
+import { timestampOf } from '../../src/core/entry.ts'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import type { SyncEvent } from '../../src/sync/event.ts'
 import { MAX_CLOCK_RETRIES, PING_INTERVAL_MS } from '../../src/sync/link/wire.ts'
@@ -51,7 +51,7 @@ test('a peer whose clock jumps while the link stands is noticed, and so is that 
   ])
 })
 
-test('a node whose own clock jumps while links stand goes by its leader, and puts right what it stamped', async () => {
+test('a node whose own clock jumps while links stand goes by its leader, and puts right what it timestamped', async () => {
   const loop = new Loop()
   const lead = await loopNode(loop, 'lead', { keys: ['users/*'] })
   const node = await loopNode(loop, 'node', { leader: 'lead' })
@@ -59,14 +59,14 @@ test('a node whose own clock jumps while links stand goes by its leader, and put
   node.env.stepClock(HOUR_MS)
   await put(node, 'own/1', 1)
   await put(node, 'own/2', 2)
-  const ahead = stampOf((await node.store.newest('own/1'))!)
+  const ahead = timestampOf((await node.store.newest('own/1'))!)
   expect(ahead - lead.env.now()).toBeGreaterThan(BigInt(HOUR_MS - 1000) * NS_PER_MS)
 
   await pass(loop, PING_INTERVAL_MS, lead, node)
   expect(node.store.time()).toBe(lead.env.now())
   const [one, two] = [await node.store.newest('own/1'), await node.store.newest('own/2')]
-  expect(stampOf(two!)).toBeGreaterThan(stampOf(one!))
-  expect(stampOf(two!)).toBeLessThanOrEqual(lead.env.now() + NS_PER_MS)
+  expect(timestampOf(two!)).toBeGreaterThan(timestampOf(one!))
+  expect(timestampOf(two!)).toBeLessThanOrEqual(lead.env.now() + NS_PER_MS)
   // The new epoch has it link anew, and the leader takes what it writes from now on.
   await pass(loop, PING_INTERVAL_MS, lead, node)
   await put(node, 'users/1', 1)
@@ -74,7 +74,7 @@ test('a node whose own clock jumps while links stand goes by its leader, and put
   expect(await lead.store.read('users/1')).toBeDefined()
 })
 
-test('what a peer has just acknowledged is not stamped anew', async () => {
+test('what a peer has just acknowledged is not timestamped anew', async () => {
   const loop = new Loop()
   const lead = await loopNode(loop, 'lead')
   const node = await loopNode(loop, 'node', { leader: 'lead' })
@@ -231,8 +231,8 @@ test.each([
     loop.cut(false)
     await pass(loop, 60_000, lead, node)
     for (const { store } of [lead, node]) {
-      const held = await Promise.all(['node-first', 'lead-first'].map((path) => store.read(path)))
-      expect(held.map((entry) => entry?.data)).toEqual(['"newer"', '"newer"'])
+      const stored = await Promise.all(['node-first', 'lead-first'].map((path) => store.read(path)))
+      expect(stored.map((entry) => entry?.data)).toEqual(['"newer"', '"newer"'])
     }
   },
 )

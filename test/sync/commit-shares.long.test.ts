@@ -35,8 +35,8 @@ test('a shop whose node hangs takes no places of others, and none once it is gon
   onTestFinished(() => void hanging.close())
   const dir = await directory()
   const tokens = ['shop1', 'shop2'].map((name) => {
-    const rights = [{ verbs: ['write'], paths: [`${name}/*`] }]
-    return { name, token: tokenOf(name), rights }
+    const permissions = [{ verbs: ['write'], paths: [`${name}/*`] }]
+    return { name, token: tokenOf(name), rights: permissions }
   })
   await writeFile(`${dir}/tokens.json`, JSON.stringify({ tokens }))
   const warnings: string[] = []

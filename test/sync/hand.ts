@@ -1,7 +1,7 @@
 import type { Refer } from '../../src/sync/protocol/fields.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
 import { decodeFrame } from '../../src/sim/frames.ts'
-import type { PeerRights } from '../../src/sync/protocol/sharing.ts'
+import type { PeerPermissions } from '../../src/sync/protocol/sharing.ts'
 import type { Hello, Message } from '../../src/sync/protocol/messages.ts'
 import { type Loop, LoopChannel, type LoopNode } from './loop.ts'
 
@@ -40,7 +40,7 @@ export class HandPeer {
   #closed = false
 
   /** @param remoteAddress where the node finds it */
-  constructor(loop: Loop, node: LoopNode, rights?: PeerRights, remoteAddress?: string) {
+  constructor(loop: Loop, node: LoopNode, permissions?: PeerPermissions, remoteAddress?: string) {
     const [mine, its] = LoopChannel.pair(loop)
     its.remoteAddress = remoteAddress
     this.#channel = mine
@@ -51,7 +51,7 @@ export class HandPeer {
       frame: (bytes) => this.#hear(decodeFrame(bytes).message),
       closed: () => (this.#closed = true),
     })
-    node.sync.accept(its, rights && { rights })
+    node.sync.accept(its, permissions && { rights: permissions })
   }
 
   get closed(): boolean {

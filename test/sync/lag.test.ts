@@ -232,7 +232,7 @@ test('a peer that was taken back behind what was counted counts anew', async () 
   expect(survey.of(standing)).toMatchObject({ entries: 0, more: true })
 })
 
-test('a stamp ahead of the clock is no negative age', async () => {
+test('a timestamp ahead of the clock is no negative age', async () => {
   const { env, write, look } = await surveyed()
   await write(['rows/1'])
   env.stepClock(-3_600_000)

@@ -120,17 +120,20 @@ describe('a write that waits for other nodes', () => {
   test.each([
     [true, ['peer']],
     [false, []],
-  ])('misses a peer that refuses its path for lack of rights: %s', async (bounded, missing) => {
-    const { node, linked, write } = await alone()
-    const keys = ['users/1']
-    await linked({ keys, features: [], offer: bothWays(keys), bounded })
-    expect(node.sync.status().links[0]?.bounded).toBe(bounded || undefined)
-    await write(['users/2'])
-    const place = await node.sync.reserve({ level: 'ALL', timeoutMs: 1000 })
-    const waiting = place.wait(new Map([['users/2', 1]]))
-    node.env.advance(1000)
-    expect(await waiting).toEqual({ reached: !bounded, committed: ['node'], missing })
-  })
+  ])(
+    'misses a peer that refuses its path for lack of permissions: %s',
+    async (bounded, missing) => {
+      const { node, linked, write } = await alone()
+      const keys = ['users/1']
+      await linked({ keys, features: [], offer: bothWays(keys), bounded })
+      expect(node.sync.status().links[0]?.bounded).toBe(bounded || undefined)
+      await write(['users/2'])
+      const place = await node.sync.reserve({ level: 'ALL', timeoutMs: 1000 })
+      const waiting = place.wait(new Map([['users/2', 1]]))
+      node.env.advance(1000)
+      expect(await waiting).toEqual({ reached: !bounded, committed: ['node'], missing })
+    },
+  )
 
   test('takes one of the places of its caller until it is answered', () => {
     const commits = new Commits(new VirtualEnv(), () => false)

@@ -214,8 +214,8 @@ test('under a pulled key a streamed version of the leader replaces a newer one a
   await shop.store.write([{ path: 'users/revived', decide: () => null }])
   await write(['users/edited', 'users/revived'], '2').then(() => write(['users/deleted'], null))
   for (const { store } of [node, shop]) {
-    const held = await Promise.all(paths.map((path) => store.read(path)))
-    expect(held.map((one) => one?.data)).toEqual(['2', undefined, '2'])
+    const stored = await Promise.all(paths.map((path) => store.read(path)))
+    expect(stored.map((one) => one?.data)).toEqual(['2', undefined, '2'])
   }
 })
 

@@ -158,7 +158,7 @@ test('a node that was taken back itself still tells a peer that it is back under
   expect(back.all('resume')[0]!.positions).toMatchObject([{ epoch: 'epoch', run: 'next' }])
 })
 
-test('a copy that stamped its writes anew before it met anybody is found out by its former epoch', async () => {
+test('a copy that timestamped its writes anew before it met anybody is found out by its former epoch', async () => {
   const loop = new Loop()
   const engine = new MemoryEngine()
   const original = await loopNode(loop, 'node', { engine })

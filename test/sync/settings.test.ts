@@ -75,11 +75,11 @@ test('one-way keys hold towards every leader, and peers can not change a pulled 
   ])
 })
 
-test('a peer with a token is offered only what it asks for and has the right to', () => {
+test('a peer with a token is offered only what it asks for and has the permission to', () => {
   const theirs = { sends: ['a', 'b'], takes: ['c', 'd'], follows: ['c'] }
-  const rights = { read: ['a', 'c', 'x'], write: ['b', 'd', 'x'] }
+  const permissions = { read: ['a', 'c', 'x'], write: ['b', 'd', 'x'] }
   const offer = { sends: ['c'], takes: ['b'], follows: [] }
-  expect(offerWithin(bothWays(['**']), theirs, rights)).toEqual(offer)
+  expect(offerWithin(bothWays(['**']), theirs, permissions)).toEqual(offer)
 })
 
 test('a peer with a token greets first, and can not have nodes forgotten', async () => {

@@ -182,21 +182,18 @@ async function restore(dir: string, flags: RestoreFlags): Promise<void> {
     'Never run its old data directory beside it: both would claim to be the same node.',
   ])
   // Over ssh or in a container, an operator often has no terminal.
-  if (isForPerson(flags)) return
+  if (isForUser(flags)) return
   if (lacking > 0) writeErr(`${gaps}\n`)
   if (hasFollowers) writeErr(`${OLD_FOLLOWERS}\n`)
 }
 
-function isForPerson({ json }: AnswerFlags): boolean {
+function isForUser({ json }: AnswerFlags): boolean {
   return process.stdout.isTTY && json !== true
 }
 
-/** Answers a person in words, and a script with one line of JSON. */
+/** Answers a user in words, and a script with one line of JSON. */
 function answer(flags: AnswerFlags, facts: object, words: readonly string[]): void {
-  writeOut(
-    `${isForPerson(flags) ? words.join('\n') : JSON.stringify(facts)}\n`,
-    !isForPerson(flags),
-  )
+  writeOut(`${isForUser(flags) ? words.join('\n') : JSON.stringify(facts)}\n`, !isForUser(flags))
 }
 
 function contentsOf({ records, node }: BackupManifest): string {

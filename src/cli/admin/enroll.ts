@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { skerryError } from '../../core/errors.ts'
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../../core/mode.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
-import type { Right } from '../../server/tokens/permissions.ts'
+import type { Permission } from '../../server/tokens/permissions.ts'
 import { fileFailure } from '../file.ts'
 import {
   assertThere,
@@ -81,7 +81,7 @@ async function enroll(id: string, given: EnrollFlags): Promise<void> {
         const why = `'${id}' has a token already; for a new machine, copy its files, or run 'skerry token remove ${taken.name}' first`
         throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
       }
-      const record = { name: id, sha256, nodes: [id], place, rights: rightsOf(flags) }
+      const record = { name: id, sha256, nodes: [id], place, rights: permissionsOf(flags) }
       return { ...rest, tokens: [...tokens, record] }
     })
   } catch (error) {
@@ -117,11 +117,11 @@ async function checkedConfig(id: string, flags: EnrollFlags) {
 }
 
 /** A follower reads its pushed keys too, since a new machine gets them back. */
-function rightsOf({ pullKey = [], pushKey = [], key = [] }: EnrollFlags): Right[] {
-  const rights: Right[] = [
+function permissionsOf({ pullKey = [], pushKey = [], key = [] }: EnrollFlags): Permission[] {
+  const permissions: Permission[] = [
     { verbs: ['read'], paths: pullKey },
     { verbs: ['read', 'write', 'delete'], paths: [...pushKey, ...key] },
     { verbs: ['admin'], paths: ['link'] },
   ]
-  return rights.filter(({ paths }) => paths!.length > 0)
+  return permissions.filter(({ paths }) => paths!.length > 0)
 }

@@ -5,7 +5,7 @@ import { INVITATION_HOURS, invitationLink } from '../../features/users/admin-api
 import { reaches } from '../../features/users/places.ts'
 import type { Accounts } from '../../features/users/server/accounts/accounts.ts'
 import { credentialOf, hashPassword, unusableHash } from '../../server/tokens/password.ts'
-import type { PersonRecord } from '../../server/tokens/schema.ts'
+import type { UserRecord } from '../../server/tokens/schema.ts'
 import { table } from '../table.ts'
 import { readPassword } from './password.ts'
 import {
@@ -20,7 +20,7 @@ import {
 } from './token-file.ts'
 import { writeErr, writeOut } from '../output.ts'
 
-interface PersonFlags extends UpgradeFlags {
+interface UserFlags extends UpgradeFlags {
   readonly id?: string
   readonly name?: string
   readonly role?: string[]
@@ -28,7 +28,7 @@ interface PersonFlags extends UpgradeFlags {
   readonly passwordStdin?: true
 }
 
-interface InviteFlags extends PersonFlags {
+interface InviteFlags extends UserFlags {
   readonly office?: string
   readonly revokePassword?: true
 }
@@ -39,9 +39,9 @@ const AT = ['--at <place>', 'where the user signs in, such as north/*; again for
 const STDIN = ['--password-stdin', 'read the password from stdin, instead of asking'] as const
 const UPGRADE = ['--upgrade-file', 'confirm that no node on 0.3.0 reads the token file'] as const
 
-export function addPerson(program: Command): void {
-  const person = program.command('person').description('manage the people of a token file')
-  fileCommand(person, 'add', 'add a user; without --at, for the node that reads the file')
+export function addUserCommands(program: Command): void {
+  const user = program.command('person').description('manage the people of a token file')
+  fileCommand(user, 'add', 'add a user; without --at, for the node that reads the file')
     .argument(...NAME)
     .requiredOption(...ROLE)
     .option(...AT, collect)
@@ -49,7 +49,7 @@ export function addPerson(program: Command): void {
     .option('--id <id>', 'the user id, such as the former one of somebody who returns')
     .action(add)
   fileCommand(
-    person,
+    user,
     'invite',
     'print a one-time code with which a user sets a password; with --role, add the user',
   )
@@ -60,37 +60,33 @@ export function addPerson(program: Command): void {
     .option('--revoke-password', 'end the current password and its sessions now')
     .option(...UPGRADE)
     .action(invite)
-  fileCommand(person, 'password', "set a new password, which also ends the user's tokens")
+  fileCommand(user, 'password', "set a new password, which also ends the user's tokens")
     .argument(...NAME)
     .option(...STDIN)
     .action(setPassword)
-  fileCommand(person, 'change', "replace a user's roles, places or name")
+  fileCommand(user, 'change', "replace a user's roles, places or name")
     .argument(...NAME)
     .option(...ROLE)
     .option(...AT, collect)
     .option('--name <name>', 'a new name; the user id stays')
     .option(...UPGRADE)
     .action(change)
-  fileCommand(person, 'unlock', "reset the count of a user's wrong passwords, at every node")
+  fileCommand(user, 'unlock', "reset the count of a user's wrong passwords, at every node")
     .argument(...NAME)
     .option(...UPGRADE)
     .action(unlock)
-  fileCommand(person, 'remove', 'remove a user')
+  fileCommand(user, 'remove', 'remove a user')
     .argument(...NAME)
     .action(remove)
-  fileCommand(person, 'list', 'list the users, with their roles and places')
+  fileCommand(user, 'list', 'list the users, with their roles and places')
     .option('--at <place>', 'only those whose password hashes the node at this place has')
     .action(list)
-  fileCommand(
-    person,
-    'accept',
-    'accept a restored token file, with any removed users that it lists',
-  )
+  fileCommand(user, 'accept', 'accept a restored token file, with any removed users that it lists')
     .argument('<revision>', "the revision that 'skerry status' names")
     .action(accept)
 }
 
-async function add(name: string, flags: PersonFlags): Promise<void> {
+async function add(name: string, flags: UserFlags): Promise<void> {
   const { tokenFile, id, role: roles = [], at } = flags
   const record = { name, id, roles, at, password: await newHash(flags) }
   // Scripts for 0.3.0 add a removed name again, so this command only warns.
@@ -128,9 +124,9 @@ async function invite(name: string, flags: InviteFlags): Promise<void> {
     const found = roles
       ? accounts.add({ name, roles, at, password: unusableHash() })
       : named(accounts, name, tokenFile)
-    const person = flags.revokePassword ? accounts.revokePassword(found) : found
-    const notes = placeWarning(accounts.file, person.at) + (roles ? newIdNote(person) : '')
-    return { code: accounts.invite(person, Date.now()).code, notes }
+    const user = flags.revokePassword ? accounts.revokePassword(found) : found
+    const notes = placeWarning(accounts.file, user.at) + (roles ? newIdNote(user) : '')
+    return { code: accounts.invite(user, Date.now()).code, notes }
   })
   writeOut(`${url ? invitationLink(url, code) : code}\n`)
   writeErr(
@@ -139,12 +135,12 @@ async function invite(name: string, flags: InviteFlags): Promise<void> {
   )
 }
 
-function newIdNote({ id }: PersonRecord): string {
+function newIdNote({ id }: UserRecord): string {
   return id === undefined ? '' : `The name was used before, so this user has the id '${id}'.\n`
 }
 
 async function unlock(name: string, flags: UpgradeFlags): Promise<void> {
-  await edit(flags, name, (accounts, person) => accounts.unlock(person))
+  await edit(flags, name, (accounts, user) => accounts.unlock(user))
   writeErr(`Changed in ${flags.tokenFile}. At a shop on 0.3.0, only a new password unlocks.\n`)
 }
 
@@ -161,28 +157,28 @@ async function accept(given: string, { tokenFile }: FileFlags): Promise<void> {
   )
 }
 
-async function setPassword(name: string, flags: PersonFlags): Promise<void> {
+async function setPassword(name: string, flags: UserFlags): Promise<void> {
   const password = await newHash(flags)
-  await edit(flags, name, (accounts, person) => accounts.change(person, { password }))
+  await edit(flags, name, (accounts, user) => accounts.change(user, { password }))
   writeErr(`Changed in ${flags.tokenFile}.\n`)
 }
 
-async function change(current: string, flags: PersonFlags): Promise<void> {
+async function change(current: string, flags: UserFlags): Promise<void> {
   const { tokenFile, name, role: roles, at } = flags
   if ((roles ?? at ?? name) === undefined)
     throw skerryError('OPTION_INVALID', 'name', current, 'give --role or --at, or a new --name')
   const fields = { ...(name !== undefined && { name }), ...(roles && { roles }), ...(at && { at }) }
-  const file = await edit(flags, current, (accounts, person) => {
-    accounts.change(person, fields)
+  const file = await edit(flags, current, (accounts, user) => {
+    accounts.change(user, fields)
     return accounts.file
   })
   writeErr(`Changed in ${tokenFile}.\n${placeWarning(file, at)}`)
 }
 
 async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
-  const token = await edit({ tokenFile }, name, (accounts, person) => {
-    accounts.remove(person)
-    return accounts.file.tokens?.find((each) => [person.name, person.id].includes(each.name))
+  const token = await edit({ tokenFile }, name, (accounts, user) => {
+    accounts.remove(user)
+    return accounts.file.tokens?.find((each) => [user.name, user.id].includes(each.name))
   })
   writeErr(`Removed from ${tokenFile}. 'skerry status' names shops that lack this.\n`)
   if (token !== undefined)
@@ -201,7 +197,7 @@ async function list({ tokenFile, at: place }: FileFlags & { at?: string }): Prom
   writeOut(`${table([heads, ...rows]).join('\n')}\n`)
 }
 
-async function newHash({ passwordStdin }: PersonFlags): Promise<string> {
+async function newHash({ passwordStdin }: UserFlags): Promise<string> {
   return hashPassword(await readPassword(passwordStdin === true))
 }
 
@@ -209,16 +205,16 @@ async function newHash({ passwordStdin }: PersonFlags): Promise<string> {
 function edit<T>(
   flags: UpgradeFlags,
   name: string,
-  apply: (accounts: Accounts, person: PersonRecord) => T,
+  apply: (accounts: Accounts, user: UserRecord) => T,
 ): Promise<T> {
   const { tokenFile } = flags
   assertThere(tokenFile)
   return changeAccounts(flags, (accounts) => apply(accounts, named(accounts, name, tokenFile)))
 }
 
-function named(accounts: Accounts, name: string, tokenFile: string): PersonRecord {
-  const person = accounts.named(name)
-  if (person !== undefined) return person
+function named(accounts: Accounts, name: string, tokenFile: string): UserRecord {
+  const user = accounts.named(name)
+  if (user !== undefined) return user
   const why = `it has no person '${name}'; 'skerry person list' shows the names`
   throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
 }

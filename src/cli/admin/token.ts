@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { momentIn } from '../../core/moment.ts'
 import { reaches } from '../../features/users/places.ts'
-import type { Right } from '../../server/tokens/permissions.ts'
+import type { Permission } from '../../server/tokens/permissions.ts'
 import type { TokenRecord } from '../../server/tokens/schema.ts'
 import { table } from '../table.ts'
 import {
@@ -55,14 +55,14 @@ export function addToken(program: Command): void {
 
 async function add(name: string, flags: TokenFlags): Promise<void> {
   const { tokenFile, expires, node: nodes, role: roles, place, at } = flags
-  const rights = (['read', 'write', 'delete', 'monitor', 'admin'] as const).flatMap(
-    (verb): Right[] => {
+  const permissions = (['read', 'write', 'delete', 'monitor', 'admin'] as const).flatMap(
+    (verb): Permission[] => {
       const paths = flags[verb] === true ? ['**'] : flags[verb]
       return paths === undefined ? [] : [{ verbs: [verb], paths }]
     },
   )
-  if (nodes !== undefined) rights.push({ verbs: ['admin'], paths: ['link'] })
-  if (rights.length === 0 && roles === undefined) {
+  if (nodes !== undefined) permissions.push({ verbs: ['admin'], paths: ['link'] })
+  if (permissions.length === 0 && roles === undefined) {
     throw skerryError('OPTION_INVALID', 'name', name, "give it a right, such as --read 'prices/*'")
   }
   if (expires !== undefined && Date.parse(momentIn(expires) ?? '') <= Date.now()) {
@@ -70,10 +70,10 @@ async function add(name: string, flags: TokenFlags): Promise<void> {
     throw skerryError('OPTION_INVALID', 'expires', expires, why)
   }
   const { token, sha256 } = newToken()
-  const record = { name, sha256, expires, nodes, place, at, roles, rights }
+  const record = { name, sha256, expires, nodes, place, at, roles, rights: permissions }
   const before = await editTokenFile(tokenFile, (file) => {
     // A token's name fills `{sub}`, so it would open the data of whoever had that name first.
-    const id = file.people?.find((person) => person.name === name)?.id ?? name
+    const id = file.people?.find((user) => user.name === name)?.id ?? name
     if (id === name) return { ...file, tokens: [...(file.tokens ?? []), record] }
     const why = `the user '${name}' has the id '${id}'; give a token of theirs that name`
     throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
@@ -87,13 +87,13 @@ async function list({ tokenFile }: FileFlags): Promise<void> {
   const { tokens = [] } = await readTokenFile(tokenFile)
   const rows = tokens.map((token) => {
     const { name, at = ['here'], place = '-', expires = 'never' } = token
-    return [name, at.join(), place, expires, rightsText(token)]
+    return [name, at.join(), place, expires, permissionsText(token)]
   })
   const lines = table([['NAME', 'AT', 'PLACE', 'EXPIRES', 'RIGHTS'], ...rows])
   writeOut(`${lines.join('\n')}\n`)
 }
 
-function rightsText({ roles = [], rights = [] }: TokenRecord): string {
+function permissionsText({ roles = [], rights = [] }: TokenRecord): string {
   const own = rights.map(({ verbs, paths = ['**'], where, fields }) =>
     [
       verbs.join(),
@@ -121,7 +121,7 @@ async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
   const places = removed.flatMap(({ place }) => place ?? [])
   const exposed = people
     .filter(({ at }) => at?.some((pattern) => places.some((place) => reaches(pattern, place))))
-    .map((person) => person.name)
+    .map((user) => user.name)
   if (exposed.length > 0)
     writeErr(`If its machine was stolen, give new passwords to: ${exposed.join(', ')}\n`)
 }

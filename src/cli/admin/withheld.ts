@@ -105,10 +105,10 @@ async function withheldUnderGoLeaders(remote: Remote): Promise<number> {
 }
 
 function readPage(answer: string): Page {
-  const members = jsonMembers(answer)
+  const fields = jsonMembers(answer)
   return {
-    versions: jsonElements(members.get('withheld') ?? '[]').map(readVersion),
-    horizons: jsonElements(members.get('horizons') ?? '[]').map((text) => {
+    versions: jsonElements(fields.get('withheld') ?? '[]').map(readVersion),
+    horizons: jsonElements(fields.get('horizons') ?? '[]').map((text) => {
       const horizon = jsonMembers(text)
       return {
         key: JSON.parse(horizon.get('key')!) as string,
@@ -119,28 +119,31 @@ function readPage(answer: string): Page {
 }
 
 function readVersion(text: string): Version {
-  const members = jsonMembers(text)
-  const [path, peer] = ['path', 'peer'].map((name) => JSON.parse(members.get(name)!) as string)
-  const [created, updated] = ['created', 'updated'].map((name) => BigInt(members.get(name)!))
+  const fields = jsonMembers(text)
+  const [path, peer] = ['path', 'peer'].map((name) => JSON.parse(fields.get(name)!) as string)
+  const [created, updated] = ['created', 'updated'].map((name) => BigInt(fields.get(name)!))
   const written = created! > updated! ? created! : updated!
   return {
     path: path!,
     peer: peer!,
-    data: members.get('data')!,
+    data: fields.get('data')!,
     written,
-    replacesEvicted: members.has('replacesEvicted'),
+    replacesEvicted: fields.has('replacesEvicted'),
   }
 }
 
 function lineOf({ path, peer, data, written }: Version, { horizons }: Page): string {
-  const stamps = horizons.filter(({ key }) => matches(key, path)).map(({ stamp }) => stamp)
-  const deleted = stamps.reduce((latest, stamp) => (stamp > latest ? stamp : latest), 0n)
+  const timestamps = horizons.filter(({ key }) => matches(key, path)).map(({ stamp }) => stamp)
+  const deleted = timestamps.reduce(
+    (latest, timestamp) => (timestamp > latest ? timestamp : latest),
+    0n,
+  )
   const times = [written, ...(deleted > 0n ? [deleted] : [])].map(dateOf)
   return `${[path, peer, data, ...times].join('\t')}\n`
 }
 
-function dateOf(stamp: bigint): string {
-  return new Date(Number(stamp / 1_000_000n)).toISOString()
+function dateOf(timestamp: bigint): string {
+  return new Date(Number(timestamp / 1_000_000n)).toISOString()
 }
 
 async function decide(remote: Remote, flags: WithheldFlags): Promise<void> {

@@ -9,7 +9,7 @@ import { type Side, startBare, startNode } from './side.ts'
 import { writeErr, writeOut } from '../output.ts'
 
 /** A route that every authenticated caller may use, to test address and token before measuring. */
-const RIGHTS = '/?api=rights'
+const PERMISSIONS = '/?api=rights'
 
 const MEASUREMENTS = ['writes', 'reads', 'deliveries'] as const
 
@@ -23,7 +23,7 @@ interface Comparison {
 export async function bench(main: string, flags: BenchFlags): Promise<void> {
   const { against, seconds } = flags
   const remote = against === undefined ? undefined : new Remote({ ...flags, url: against })
-  await remote?.ask('GET', RIGHTS)
+  await remote?.ask('GET', PERMISSIONS)
   const token = remote?.token
   const stop = new AbortController()
   void stopRequest().then(() => stop.abort())

@@ -26,9 +26,9 @@ async function count(glob: string, flags: CountFlags): Promise<void> {
   if (json) return printData(answer)
   const groups = jsonMembers(answer).get('groups')
   for (const total of groups === undefined ? [answer] : jsonElements(groups)) {
-    const members = jsonMembers(total)
-    const value = groups && (members.get('value') ?? '(none)')
-    const cells = [value, members.get('count'), members.get('sum')]
+    const fields = jsonMembers(total)
+    const value = groups && (fields.get('value') ?? '(none)')
+    const cells = [value, fields.get('count'), fields.get('sum')]
     await printData(cells.filter((cell) => cell !== undefined).join('\t'))
   }
 }

@@ -9,7 +9,7 @@ import {
   feedTarget,
   followPages,
   isPassingStatus,
-  isRightsChange,
+  isPermissionsChange,
   isWithoutFeed,
   retryDelayMs,
 } from '../../core/follow.ts'
@@ -74,7 +74,7 @@ async function follow(glob: string, flags: FollowFlags): Promise<void> {
 }
 
 function isPassing({ code, status, message }: SkerryError): boolean {
-  if (isRightsChange(status, message)) return true
+  if (isPermissionsChange(status, message)) return true
   return code !== 'SKERRY_NODE_FOREIGN' && isPassingStatus(status)
 }
 

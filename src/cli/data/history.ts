@@ -117,7 +117,7 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
   const versions = jsonElements(jsonMembers(answer).get('versions')!)
   const rows = versions.flatMap((text, at) => [
     versionRow(text),
-    ...memberRows(text, versions[at + 1]),
+    ...fieldRows(text, versions[at + 1]),
   ])
   if (rows.length === 0) {
     writeErr(`Nothing is known of '${path}'.\n`)
@@ -149,19 +149,19 @@ function withoutPreview(error: unknown): string {
 }
 
 function additionRow(text: string): string[] {
-  const members = jsonMembers(text)
-  return [members.get('amount')!, excerptOf(members.get('name')!), ...timeAndWriter(members)]
+  const fields = jsonMembers(text)
+  return [fields.get('amount')!, excerptOf(fields.get('name')!), ...timeAndWriter(fields)]
 }
 
 function versionRow(text: string): string[] {
-  const members = jsonMembers(text)
-  const [version, kind] = textsIn(members, ['version', 'kind'])
-  const data = members.get('deleted') === 'true' ? 'deleted' : excerptOf(members.get('data')!)
-  return [version!, kind!, ...timeAndWriter(members), data]
+  const fields = jsonMembers(text)
+  const [version, kind] = textsIn(fields, ['version', 'kind'])
+  const data = fields.get('deleted') === 'true' ? 'deleted' : excerptOf(fields.get('data')!)
+  return [version!, kind!, ...timeAndWriter(fields), data]
 }
 
 /** Formats a table row for each JSON field that changed in `version`. `below` is the entry's previous version. */
-function memberRows(version: string, below = '{}'): string[][] {
+function fieldRows(version: string, below = '{}'): string[][] {
   const changesIn = (text: string) => jsonElements(jsonMembers(text).get('members') ?? '[]')
   const earlier = new Set(changesIn(below))
   const changes = changesIn(version).filter((change) => !earlier.has(change))
@@ -171,18 +171,18 @@ function memberRows(version: string, below = '{}'): string[][] {
   })
 }
 
-function timeAndWriter(members: ReadonlyMap<string, string>): [time: string, writer: string] {
-  const [origin, by, via] = textsIn(members, ['origin', 'by', 'via'])
-  const stamps = [members.get('created') ?? '0', members.get('updated')!].map(BigInt)
-  const newest = stamps[0]! > stamps[1]! ? stamps[0]! : stamps[1]!
+function timeAndWriter(fields: ReadonlyMap<string, string>): [time: string, writer: string] {
+  const [origin, by, via] = textsIn(fields, ['origin', 'by', 'via'])
+  const timestamps = [fields.get('created') ?? '0', fields.get('updated')!].map(BigInt)
+  const newest = timestamps[0]! > timestamps[1]! ? timestamps[0]! : timestamps[1]!
   const written = new Date(Number(newest / 1_000_000n)).toISOString()
   const name = escapeLine(by!)
   const writer = via ? [name || origin, via] : [name, origin]
   return [written, writer.filter(Boolean).join(' at ') || '-']
 }
 
-function textsIn(members: ReadonlyMap<string, string>, names: readonly string[]): string[] {
-  return names.map((name) => JSON.parse(members.get(name) ?? '""') as string)
+function textsIn(fields: ReadonlyMap<string, string>, names: readonly string[]): string[] {
+  return names.map((name) => JSON.parse(fields.get(name) ?? '""') as string)
 }
 
 function excerptOf(data: string): string {

@@ -20,9 +20,9 @@ export async function until(what: string, holds: () => Promise<boolean>): Promis
   return performance.now() - startMs
 }
 
-/** Waits a few milliseconds, so that earlier and later writes get distinguishable stamps. */
+/** Waits a few milliseconds, so that earlier and later writes get distinguishable timestamps. */
 export async function laterMillisecond(): Promise<void> {
-  // A deletion's stamp is known to two milliseconds only.
+  // A deletion's timestamp is known to two milliseconds only.
   const dueMs = Date.now() + 3
   while (Date.now() < dueMs) await pause(1)
 }

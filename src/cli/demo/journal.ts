@@ -59,7 +59,7 @@ function newest(writes: readonly Write[]): Write[] {
   return writes.filter(({ stamp: [, to] }) => to >= latest)
 }
 
-function shows(entry: ListedEntry | undefined, { data, stamp: [stamp] }: Write): boolean {
+function shows(entry: ListedEntry | undefined, { data, stamp: [timestamp] }: Write): boolean {
   if (data === undefined || entry === undefined) return data === undefined && entry === undefined
-  return entry.stamp === stamp && JSON.stringify(entry.data) === data
+  return entry.stamp === timestamp && JSON.stringify(entry.data) === data
 }

@@ -4,7 +4,7 @@ import { type Item, type Verdict, verdictOf } from '../../features/status/verdic
 import type { NodeStatus } from '../../index.ts'
 import { count, writeOut } from '../output.ts'
 import { fileWords } from '../../features/status/format.ts'
-import { peopleRows } from './users.ts'
+import { userRows } from './users.ts'
 import { relocationRows } from './relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
@@ -79,7 +79,7 @@ function statusLines(status: NodeStatus): string[] {
         return ['in doubt', `${path}: ${JSON.stringify(member)} may be wrong; take stock`]
       }),
       ...relocationRows(sync),
-      ...peopleRows(status),
+      ...userRows(status),
       ...accessErrors.map((error) => ['not read', error]),
       ...(deferred === 0 ? [] : [['deferred', `${count(deferred, 'version')} stamped ahead`]]),
       ...(diskError === undefined ? [] : [['disk', diskError]]),

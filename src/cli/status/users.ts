@@ -4,8 +4,8 @@ import type { NodeStatus } from '../../index.ts'
 /** The most followers whose lists `skerry status` prints, oldest first; `--json` has all. */
 const MAX_ROWS = 50
 
-/** Says how many people sign in at a node, and how old its list and those of its followers are. */
-export function peopleRows({ people }: NodeStatus, nowMs = Date.now()): string[][] {
+/** Says how many users sign in at a node, and how old its list and those of its followers are. */
+export function userRows({ people }: NodeStatus, nowMs = Date.now()): string[][] {
   if (people === undefined) return []
   const { count, list, followers } = people
   const ageOf = ({ asOfMs, current }: { asOfMs: number | undefined; current: boolean }): string => {

@@ -10,7 +10,7 @@ const MAX_BYTES = 256 * 1024 * 1024
 const PIECE_CHARACTERS = 64 * 1024
 
 /**
- * Converts the NDJSON of an export to a table with a column for each member, ordered by path.
+ * Converts the NDJSON of an export to a table with a column for each field, ordered by path.
  * @throws SKERRY_FILE_FAILED beyond the limits
  */
 export async function* tablePieces(
@@ -43,16 +43,16 @@ async function entriesIn(
     pieces.push(piece)
   }
   const bytes = Buffer.concat(pieces)
-  const [entries, stamps] = [new Map<string, string>(), new Map<string, bigint>()]
+  const [entries, timestamps] = [new Map<string, string>(), new Map<string, bigint>()]
   for (let at = 0; at < length;) {
     const end = bytes.indexOf(NEWLINE, at) + 1 || length
     const entry = jsonMembers(bytes.toString('utf8', at, end))
     const path = JSON.parse(entry.get('path')!) as string
     entries.set(path, entry.get('data')!)
-    stamps.set(path, lastWriteOf(entry) ?? 0n)
+    timestamps.set(path, lastWriteOf(entry) ?? 0n)
     at = end
   }
-  return { entries: new Map([...entries].sort(([a], [b]) => (a < b ? -1 : 1))), stamps }
+  return { entries: new Map([...entries].sort(([a], [b]) => (a < b ? -1 : 1))), stamps: timestamps }
 }
 
 function tooLarge(file: string, limit: string): Error {

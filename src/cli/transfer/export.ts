@@ -19,7 +19,7 @@ import { DAMAGED_HEADER, TOTAL_HEADER } from '../../features/transfer/headers.ts
 import { syncUpwards } from '../../runtime/fsync.ts'
 import { tablePieces } from './export-table.ts'
 
-const FILE_MEMBER = '"$file"'
+const FILE_FIELD = '"$file"'
 
 interface ExportFlags extends RemoteFlags {
   readonly key?: readonly string[]
@@ -100,14 +100,17 @@ class Export {
 
   #lookForFiles(piece: Uint8Array): void {
     const bytes = Buffer.concat([this.#tail, piece])
-    this.hasFiles ||= bytes.includes(FILE_MEMBER)
-    this.#tail = bytes.subarray(-FILE_MEMBER.length)
+    this.hasFiles ||= bytes.includes(FILE_FIELD)
+    this.#tail = bytes.subarray(-FILE_FIELD.length)
   }
 
-  /** @param hasMembers true asks for the record of patches and additions, by which an import merges */
-  async *pieces(hasMembers = false): AsyncGenerator<Uint8Array> {
+  /** @param hasMergeMetadata true asks for the record of patches and additions, by which an import merges */
+  async *pieces(hasMergeMetadata = false): AsyncGenerator<Uint8Array> {
     for (const key of this.#keys) {
-      const target = withQuery('/_skerry/export', { key, members: hasMembers ? 'true' : undefined })
+      const target = withQuery('/_skerry/export', {
+        key,
+        members: hasMergeMetadata ? 'true' : undefined,
+      })
       const headers = { [END_HEADER]: randomUUID() }
       const answer = await this.#remote.ask('GET', target, { unhurried: true, headers })
       const total = Number(answer.headers[TOTAL_HEADER])

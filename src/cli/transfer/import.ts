@@ -170,7 +170,7 @@ function listPaths(label: string, paths: readonly string[] = []): number {
 }
 
 async function bookmarkOf(file: string, remote: Remote, { key }: ImportFlags): Promise<Bookmark> {
-  // A token may import without the right to read the status. Any other error comes again from the import itself.
+  // A token may import without the permission to read the status. Any other error comes again from the import itself.
   const epoch = await epochOf(remote).catch(() => undefined)
   return Bookmark.of(file, { url: remote.url, epoch, ...(key && { key }) })
 }

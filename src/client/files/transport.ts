@@ -10,7 +10,7 @@ import {
   UNKNOWN_TYPE,
   type UploadProgress,
 } from '../../core/file.ts'
-import { isRightsChange } from '../../core/follow.ts'
+import { isPermissionsChange } from '../../core/follow.ts'
 import { isGatewayAnswer } from '../../core/gateway.ts'
 import { ClientError, clientError, type Refusal } from '../error.ts'
 import { type HttpResponse, type Platform, sleep } from '../platform.ts'
@@ -264,7 +264,7 @@ async function exchange(
         endpoint.renewToken().then(resolve, reject)
       })
       step = `the request to ${url}`
-      const isWorthRetry = endpoint.token !== token || isRightsChange(401, answer.text)
+      const isWorthRetry = endpoint.token !== token || isPermissionsChange(401, answer.text)
       if (isWorthRetry) answer = await send(endpoint.token)
     }
     const { status } = answer.response

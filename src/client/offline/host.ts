@@ -31,13 +31,13 @@ export interface OfflineHost extends Requester {
   /** Subscribes after a pause. */
   resubscribe(shared: SharedWatch): void
   /** Sends a request that has many answers. Returns a function that ends it. */
-  follow(members: string, listener: (members: ReadonlyMap<string, string>) => void): () => void
+  follow(fields: string, listener: (fields: ReadonlyMap<string, string>) => void): () => void
   readonly route: Route
   isConnected(): boolean
   /** True if there is no connection, and the first try to get one is over. */
   isUnreachable(): boolean
   /** Sends a read of `target`, which waits for a connection and is repeated after a lost one. */
-  read(members: string, target: string): Promise<string>
+  read(fields: string, target: string): Promise<string>
   /** Reconnects to the node, which makes the client correct its clock by the node's. */
   reconnect(): void
   /** Called when another tab has erased the storage in use. */

@@ -1,5 +1,5 @@
 import type { BranchAnswer, Question } from '../../core/hash-tree.ts'
-import { elementsIn, membersIn } from '../../core/json.ts'
+import { elementsIn, fieldsIn } from '../../core/json.ts'
 import type { RefusalReport } from '../../core/refusal-report.ts'
 import { type ClientError, errorIn } from '../error.ts'
 import type { PendingWrite, WriteOutcome } from '../writes.ts'
@@ -7,11 +7,11 @@ import { partsOf } from './parts.ts'
 import type { Receipt } from './storage/schema.ts'
 
 // The requests that only offline mode sends, and their answers. `../PROTOCOL.md` describes them. They are built and
-// split as text, since `JSON.parse` would round stamps and long numbers.
+// split as text, since `JSON.parse` would round timestamps and long numbers.
 
 export interface Requester {
   /** Sends a request to the node and returns the JSON result. `members` is the request's JSON without its braces. */
-  ask(members: string): Promise<string>
+  ask(fields: string): Promise<string>
 }
 
 /** Asks for the node's clock in nanoseconds. Nodes of release 0.1.0 don't tell it. */
@@ -27,7 +27,7 @@ export async function reportRefusals(node: Requester, report: RefusalReport): Pr
 /** The position of a write in its outbox, by which a node recognises it under any client id. */
 export interface Position {
   readonly outbox: string
-  /** The stamp of the pending or refused write before it, or 0. */
+  /** The timestamp of the pending or refused write before it, or 0. */
   readonly after: bigint
 }
 
@@ -81,7 +81,7 @@ export async function deliver(
 }
 
 function writeResultIn(json: string): WriteResult {
-  const error = membersIn(json).get('error')
+  const error = fieldsIn(json).get('error')
   return {
     ...(JSON.parse(json) as WriteResult),
     error: error === undefined ? undefined : errorIn(error),
@@ -98,7 +98,8 @@ export type AcknowledgedWrite = readonly [kind: string, stamp: string, data: str
 export function checkRequest(path: string, own: readonly AcknowledgedWrite[] = []): string {
   const quoted = JSON.stringify(path)
   const texts = own.map(
-    ([kind, stamp, data]) => `{"kind":"${kind}","stamp":${stamp},"path":${quoted},"data":${data}}`,
+    ([kind, timestamp, data]) =>
+      `{"kind":"${kind}","stamp":${timestamp},"path":${quoted},"data":${data}}`,
   )
   const writes = own.length === 0 ? '' : `,"data":[${texts.join()}]`
   return `"op":"get","path":${quoted},"version":"any"${writes}`
@@ -108,9 +109,9 @@ export function checkRequest(path: string, own: readonly AcknowledgedWrite[] = [
 export interface CheckAnswer {
   /** The fields of the entry as JSON texts; undefined if the node has none. */
   readonly entry: ReadonlyMap<string, string> | undefined
-  /** The stamp of the path's tombstone, or 0. */
+  /** The timestamp of the path's tombstone, or 0. */
   readonly deleted: bigint
-  /** The stamp of the newest purged tombstone; undefined if the node does not tell. */
+  /** The timestamp of the newest purged tombstone; undefined if the node does not tell. */
   readonly purged: bigint | undefined
   /** True if a `readList` filter applies to the entry. */
   readonly isListFiltered: boolean
@@ -121,15 +122,15 @@ export interface CheckAnswer {
 }
 
 export function checkAnswerIn(json: string): CheckAnswer {
-  const members = membersIn(json === 'null' ? '{}' : json)
-  const [purged, lacks] = [members.get('purged'), members.get('lacks')]
+  const fields = fieldsIn(json === 'null' ? '{}' : json)
+  const [purged, lacks] = [fields.get('purged'), fields.get('lacks')]
   return {
-    entry: members.has('path') ? members : undefined,
-    deleted: BigInt(members.get('deleted') ?? 0),
+    entry: fields.has('path') ? fields : undefined,
+    deleted: BigInt(fields.get('deleted') ?? 0),
     purged: purged === undefined ? undefined : BigInt(purged),
-    isListFiltered: members.has('listFiltered'),
+    isListFiltered: fields.has('listFiltered'),
     lacks: lacks === undefined ? undefined : (JSON.parse(lacks) as number[]),
-    withOwn: members.get('withOwn') ?? null,
+    withOwn: fields.get('withOwn') ?? null,
   }
 }
 

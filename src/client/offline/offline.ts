@@ -136,7 +136,7 @@ export class Offline {
     try {
       await this.#checked
       const { outbox, replica } = await this.#withSession((session) => session)
-      for (const { path } of copies) outbox.observe(replica.stampAt(path))
+      for (const { path } of copies) outbox.observe(replica.timestampAt(path))
       const { paths, outcome } = await outbox.write(copies, queued)
       // Save what the write was based on too, or a reload right now would show it without that.
       if (outcome === 'pending') await replica.trySave()

@@ -6,7 +6,7 @@ export interface ShownWrite extends PendingWrite {
   readonly refused?: Refusal
 }
 
-/** A change of the outbox, with batches split into their parts. All lists are in the order of the stamps. */
+/** A change of the outbox, with batches split into their parts. All lists are in the order of the timestamps. */
 export type ShownChange =
   /** All pending and refused writes. */
   | { readonly all: readonly ShownWrite[] }
@@ -26,6 +26,6 @@ export function partsOf<W extends PendingWrite>(write: W): W[] {
   })
 }
 
-export function byStamp(a: PendingWrite, b: PendingWrite): number {
+export function byTimestamp(a: PendingWrite, b: PendingWrite): number {
   return a.stamp < b.stamp ? -1 : 1
 }

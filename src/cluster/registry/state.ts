@@ -88,8 +88,8 @@ export class RegistryState implements StateVerbs {
 
   head(): Head {
     const { version, leadership, life } = this.data
-    const keysStamp = `${this.run} ${this.#keyChanges}`
-    const about = { run: this.run, version, life, keysStamp }
+    const keysTimestamp = `${this.run} ${this.#keyChanges}`
+    const about = { run: this.run, version, life, keysStamp: keysTimestamp }
     const head = { ...about, recovering: this.#recovering, leadership }
     return this.#recovering && this.#isWhole ? { ...head, isWhole: true } : head
   }

@@ -30,13 +30,13 @@ export class HeldKeys {
   readonly #periodMs: number
   readonly #slots = new Map<number, Keys>()
   readonly #onRead: (slot: number) => void
-  /** Announced changes, by the stamp before each. */
+  /** Announced changes, by the timestamp before each. */
   readonly #changes = new Map<string, KeyChange>()
   #followedAt = -Infinity
   #unexplainedAt = -Infinity
   #reads = 0
   #readAt = -Infinity
-  #keysStamp: string | undefined
+  #keysTimestamp: string | undefined
   #registryLife: string | undefined
 
   /** @param onRead called for each slot whose keys were loaded */
@@ -106,36 +106,38 @@ export class HeldKeys {
   async follow({ keysStamp }: Head): Promise<boolean> {
     const now = elapsedMs(this.#env)
     const isCurrent =
-      keysStamp === undefined ? now - this.#readAt < this.#periodMs : keysStamp === this.#keysStamp
+      keysStamp === undefined
+        ? now - this.#readAt < this.#periodMs
+        : keysStamp === this.#keysTimestamp
     if (isCurrent) return false
     if (now - this.#readAt < FULL_READ_MS) {
       const hasRead = await this.#followChanges(keysStamp)
       // In a stream of small changes, the registry is often one change ahead of the notices.
       const mayWait =
         now - this.#followedAt < NOTICE_DELAY_MS && now - this.#unexplainedAt >= NOTICE_DELAY_MS
-      if (keysStamp !== undefined && (keysStamp === this.#keysStamp || mayWait)) return hasRead
+      if (keysStamp !== undefined && (keysStamp === this.#keysTimestamp || mayWait)) return hasRead
     }
     for (const from of this.#changes.keys()) if (from !== keysStamp) this.#changes.delete(from)
     await this.read([...this.#slots.keys()])
     this.#readAt = now
-    this.#keysStamp = keysStamp
+    this.#keysTimestamp = keysStamp
     return true
   }
 
-  /** Reloads the slots of the announced changes that lead on from the cached keys, up to the stamp `last`. */
+  /** Reloads the slots of the announced changes that lead on from the cached keys, up to the timestamp `last`. */
   async #followChanges(last: string | undefined): Promise<boolean> {
     const slots = new Set<number>()
-    let stamp = this.#keysStamp
-    while (stamp !== undefined && stamp !== last) {
-      const change = this.#changes.get(stamp)
+    let timestamp = this.#keysTimestamp
+    while (timestamp !== undefined && timestamp !== last) {
+      const change = this.#changes.get(timestamp)
       if (change === undefined) break
-      this.#changes.delete(stamp)
+      this.#changes.delete(timestamp)
       for (const slot of change.slots) if (this.#slots.has(slot)) slots.add(slot)
-      stamp = change.to
+      timestamp = change.to
     }
-    if (stamp === this.#keysStamp) return false
+    if (timestamp === this.#keysTimestamp) return false
     if (slots.size > 0) await this.read([...slots])
-    this.#keysStamp = stamp
+    this.#keysTimestamp = timestamp
     this.#followedAt = elapsedMs(this.#env)
     return slots.size > 0
   }

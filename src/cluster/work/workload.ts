@@ -91,7 +91,7 @@ export class Workload {
     const batches = await groupBySlot(all, this.#slots, new TimeSlice(this.#env))
     const slots = [...(batches[0]?.keys() ?? [])]
     const isSmall = batches.length === 1 && slots.length <= ANNOUNCED_SLOTS_MAX
-    const from = isSmall ? await this.#stamp() : undefined
+    const from = isSmall ? await this.#timestamp() : undefined
     let count = 0
     try {
       for (const batch of batches) count += await send(batch)
@@ -100,14 +100,14 @@ export class Workload {
       throw error
     }
     if (count === 0) return { count, change: undefined }
-    const to = from !== undefined && !this.#isUncertain ? await this.#stamp() : undefined
+    const to = from !== undefined && !this.#isUncertain ? await this.#timestamp() : undefined
     this.#isUncertain = false
     const isAlone = from !== undefined && to !== undefined && to === successorOf(from)
     return { count, change: isAlone ? { from, to, slots } : undefined }
   }
 
   /** Undefined if the registry does not answer. That is no failure: workers then reload all their keys. */
-  #stamp(): Promise<string | undefined> {
+  #timestamp(): Promise<string | undefined> {
     return this.#registry.head().then(
       ({ keysStamp }) => keysStamp,
       () => undefined,
@@ -115,9 +115,9 @@ export class Workload {
   }
 }
 
-/** The stamp after exactly one more change; undefined if the stamp does not end in a counter. */
-function successorOf(stamp: string): string | undefined {
-  const [, prefix, counter] = /^(.* )(\d+)$/.exec(stamp) ?? []
+/** The timestamp after exactly one more change; undefined if the timestamp does not end in a counter. */
+function successorOf(timestamp: string): string | undefined {
+  const [, prefix, counter] = /^(.* )(\d+)$/.exec(timestamp) ?? []
   return prefix === undefined ? undefined : `${prefix}${Number(counter) + 1}`
 }
 

@@ -1,4 +1,4 @@
-import { jsonKind, membersIn, oneLine } from '../json.ts'
+import { jsonKind, fieldsIn, oneLine } from '../json.ts'
 
 const DIGITS = 6
 
@@ -18,7 +18,7 @@ export function entryChecksums(data: string): string {
   const fields: [names: string[], value: string][] = [[[], data]]
   for (const [names, value] of fields) {
     if (jsonKind(value) !== 'object') continue
-    for (const [name, inner] of membersIn(value, MAX_CHECKSUMS - fields.length))
+    for (const [name, inner] of fieldsIn(value, MAX_CHECKSUMS - fields.length))
       fields.push([[...names, name], inner])
   }
   return fields.map((field) => fieldChecksum(...field)).join('')

@@ -17,10 +17,10 @@ export interface ExportedVersion {
   readonly checksums?: string | undefined
 }
 
-/** Formats a stamp in ISO form with nanoseconds, and checksums. The prefix keeps a spreadsheet from reading a date. */
-export function versionCell(stamp: bigint, checksums: string): string {
-  const fraction = String(stamp % 1_000_000n).padStart(6, '0')
-  return `at ${new Date(Number(stamp / 1_000_000n)).toISOString().slice(0, -1)}${fraction}Z ${checksums}`
+/** Formats a timestamp in ISO form with nanoseconds, and checksums. The prefix keeps a spreadsheet from reading a date. */
+export function versionCell(timestamp: bigint, checksums: string): string {
+  const fraction = String(timestamp % 1_000_000n).padStart(6, '0')
+  return `at ${new Date(Number(timestamp / 1_000_000n)).toISOString().slice(0, -1)}${fraction}Z ${checksums}`
 }
 
 /** Reads what {@link versionCell} wrote; nothing from any other cell. */
@@ -32,7 +32,7 @@ export function versionInCell(cell = ''): ExportedVersion {
   return { stamp: BigInt(ms) * 1_000_000n + BigInt(fraction), checksums }
 }
 
-/** `optional` is text too. In an export, an empty cell of any type but `text` is a member that the entry lacks. */
+/** `optional` is text too. In an export, an empty cell of any type but `text` is a field that the entry lacks. */
 export type ColumnType = 'text' | 'optional' | 'number' | 'json'
 
 export interface Heading {

@@ -1,4 +1,4 @@
-import { jsonKind, membersIn } from '../json.ts'
+import { jsonKind, fieldsIn } from '../json.ts'
 import { entryChecksums } from './checksums.ts'
 import { csvCell } from './csv-cell.ts'
 import {
@@ -11,7 +11,7 @@ import {
   versionCell,
 } from './headings.ts'
 
-/** Limit on the columns. Entries with ids as member names would give a vast table of empty cells. */
+/** Limit on the columns. Entries with ids as field names would give a vast table of empty cells. */
 const MAX_COLUMNS = 1000
 
 /** Without this mark, Excel reads UTF-8 as the code page of its machine. */
@@ -21,38 +21,38 @@ const BYTE_ORDER_MARK = '\ufeff'
 type TooLarge = (limit: string) => Error
 
 /**
- * Formats entries as CSV with a column for each member, which `skerry import` reads again.
+ * Formats entries as CSV with a column for each field, which `skerry import` reads again.
  * @param entries the JSON texts by path, in the order of the rows
- * @param stamps the time of each entry's last write, for a last column
+ * @param timestamps the time of each entry's last write, for a last column
  */
 export function* tableLines(
   entries: ReadonlyMap<string, string>,
-  stamps: ReadonlyMap<string, bigint> | undefined,
+  timestamps: ReadonlyMap<string, bigint> | undefined,
   delimiter: string,
   tooLarge: TooLarge,
 ): Generator<string> {
   const headings = headingsOf(entries, tooLarge)
   const hasData = [...entries.values()].some((data) => jsonKind(data) !== 'object')
   const lineOf = (path: string, cells: string[], data: string, time: string): string => {
-    const all = [path, ...cells, ...(hasData ? [data] : []), ...(stamps ? [time] : [])]
+    const all = [path, ...cells, ...(hasData ? [data] : []), ...(timestamps ? [time] : [])]
     return `${all.map(csvCell).join(delimiter)}\r\n`
   }
   yield (
     BYTE_ORDER_MARK + lineOf(PATH_HEADING, headings.map(headingText), DATA_HEADING, UPDATED_HEADING)
   )
   for (const [path, data] of entries) {
-    const members = membersOf(data)
-    const cells = headings.map(({ name, type }) => cellOf(members?.get(name), type))
-    const version = stamps ? versionCell(stamps.get(path) ?? 0n, entryChecksums(data)) : ''
-    yield lineOf(path, cells, members === undefined ? data : '', version)
+    const fields = fieldsOf(data)
+    const cells = headings.map(({ name, type }) => cellOf(fields?.get(name), type))
+    const version = timestamps ? versionCell(timestamps.get(path) ?? 0n, entryChecksums(data)) : ''
+    yield lineOf(path, cells, fields === undefined ? data : '', version)
   }
 }
 
-/** Gives each member the plainest type from which all its values can be read again. */
+/** Gives each field the plainest type from which all its values can be read again. */
 function headingsOf(entries: ReadonlyMap<string, string>, tooLarge: TooLarge): Heading[] {
   const columns = new Map<string, { type: ColumnType; count: number; hasEmpty: boolean }>()
   for (const data of entries.values()) {
-    for (const [name, value] of membersOf(data) ?? []) {
+    for (const [name, value] of fieldsOf(data) ?? []) {
       const type = typeOf(value)
       const column = columns.get(name) ?? { type, count: 0, hasEmpty: false }
       if (column.type !== type) column.type = 'json'
@@ -80,6 +80,6 @@ function cellOf(value: string | undefined, type: ColumnType): string {
   return type === 'text' || type === 'optional' ? (JSON.parse(value) as string) : value
 }
 
-function membersOf(data: string): Map<string, string> | undefined {
-  return jsonKind(data) === 'object' ? membersIn(data) : undefined
+function fieldsOf(data: string): Map<string, string> | undefined {
+  return jsonKind(data) === 'object' ? fieldsIn(data) : undefined
 }

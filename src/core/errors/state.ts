@@ -35,14 +35,14 @@ export const stateErrors = {
   },
   CONDITION_MISFIT: {
     status: 400,
-    message: (member: string, path: string) =>
-      `'${excerpt(member)}' of '${excerpt(path)}' has another type than the condition, so the entry would go whatever it holds; ` +
+    message: (field: string, path: string) =>
+      `'${excerpt(field)}' of '${excerpt(path)}' has another type than the condition, so the entry would go whatever it holds; ` +
       'nothing was deleted. Use has for an array, or compare with a value of its type',
   },
   CONDITION_FIELD_UNKNOWN: {
     status: 400,
-    message: (member: string, glob: string) =>
-      `no entry of '${excerpt(glob)}' has '${excerpt(member)}', so the condition holds for all; ` +
+    message: (field: string, glob: string) =>
+      `no entry of '${excerpt(glob)}' has '${excerpt(field)}', so the condition holds for all; ` +
       'nothing was deleted. Check its spelling, or use exists to delete entries that lack it',
   },
   RANGE_INVALID: {
@@ -144,8 +144,8 @@ export const stateErrors = {
   },
   VALUE_TAKEN: {
     status: 409,
-    message: (glob: string, member: string) =>
-      `another entry of '${glob}' has this '${member}'; use another value, or change that entry first`,
+    message: (glob: string, field: string) =>
+      `another entry of '${glob}' has this '${field}'; use another value, or change that entry first`,
   },
   ALREADY_WRITTEN: {
     status: 409,

@@ -91,7 +91,7 @@ export function readReport(text: string): NodeReport | undefined {
     peers,
     findings,
     onlyHere,
-  } = membersOf(value)
+  } = fieldsOf(value)
   if (!isNodeId(id) || !isNumber(madeMs) || !Array.isArray(peers)) return undefined
   return {
     id,
@@ -100,9 +100,9 @@ export function readReport(text: string): NodeReport | undefined {
     app: typeof app === 'string' && /^\w{1,64}$/.test(app) ? app : undefined,
     startedMs: numberIn(startedMs),
     url: typeof url === 'string' && ORIGIN.test(url) ? url : undefined,
-    disk: disk === undefined ? undefined : diskIn(membersOf(disk)),
-    peers: peers.map(membersOf).flatMap(peerIn),
-    findings: listIn(findings, (finding) => findingIn(membersOf(finding))),
+    disk: disk === undefined ? undefined : diskIn(fieldsOf(disk)),
+    peers: peers.map(fieldsOf).flatMap(peerIn),
+    findings: listIn(findings, (finding) => findingIn(fieldsOf(finding))),
     onlyHere: readOnlyHere(onlyHere),
     othersLinkedMs: numberIn(othersLinkedMs),
   }
@@ -111,12 +111,12 @@ export function readReport(text: string): NodeReport | undefined {
 /** Checks a peer's list of what only it has; undefined if it is no list. */
 export function readOnlyHere(value: unknown): OnlyHere[] | undefined {
   return listIn(value, (each) => {
-    const { what, path, stays } = membersOf(each)
+    const { what, path, stays } = fieldsOf(each)
     return { what: textIn(what) ?? 'data', path: textIn(path), stays: stays === true }
   })
 }
 
-function findingIn({ kind, urgency, node, says, advice, command, paths }: Members): Finding {
+function findingIn({ kind, urgency, node, says, advice, command, paths }: Fields): Finding {
   return {
     // A later release may have more kinds.
     kind: FINDING_KINDS.find((known) => known === kind) ?? 'other',
@@ -147,9 +147,9 @@ const MAX_VERSION_CHARACTERS = 64
 /** Matches a URL of only scheme, host and port. The dashboard links to URLs from peers, so others are dropped. */
 const ORIGIN = /^https?:\/\/([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i
 
-type Members = Readonly<Record<string, unknown>>
+type Fields = Readonly<Record<string, unknown>>
 
-function diskIn(disk: Members): DiskReport {
+function diskIn(disk: Fields): DiskReport {
   const { state, locked, refusingSinceMs, used, damaged, medium, filledBy } = disk
   return {
     state: state === 'full' || state === 'failed' ? state : 'ok',
@@ -158,14 +158,14 @@ function diskIn(disk: Members): DiskReport {
     used: numberIn(used),
     damaged: numberIn(damaged),
     filledBy: listIn(filledBy, (each) => {
-      const { 0: what, 1: bytes } = membersOf(each)
+      const { 0: what, 1: bytes } = fieldsOf(each)
       return [textIn(what) ?? '', numberIn(bytes) ?? 0] as const
     }),
     ...((medium === 'redis' || medium === 'postgres') && { medium }),
   }
 }
 
-function peerIn(peer: Members): PeerReport[] {
+function peerIn(peer: Fields): PeerReport[] {
   const { id, linked, leads, durable, more, replacedBy } = peer
   if (!isNodeId(id)) return []
   return [
@@ -185,8 +185,8 @@ function peerIn(peer: Members): PeerReport[] {
   ]
 }
 
-function membersOf(value: unknown): Members {
-  return typeof value === 'object' && value !== null ? (value as Members) : {}
+function fieldsOf(value: unknown): Fields {
+  return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }
 
 function isNodeId(value: unknown): value is string {

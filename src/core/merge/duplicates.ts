@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../entry.ts'
+import { type Entry, timestampOf } from '../entry.ts'
 import { pagesIn } from './encoding/head.ts'
 import { paged, plain } from './encoding/paged.ts'
 import { commonLength, ledgerIn, rowWith } from './encoding/pages.ts'
@@ -18,10 +18,10 @@ export function additionWithId(entry: Entry, id: bigint) {
   return row && { serial: row.serial, amounts: isVoid(row) ? [] : amountsOf(row) }
 }
 
-/** Lists the rows with keys that a peer's version has, apart from most of those that `held` has too. */
-export function keyedRowsIn(offered: Entry, held: Entry | undefined): AdditionRow[] {
+/** Lists the rows with keys that a peer's version has, apart from most of those that `stored` has too. */
+export function keyedRowsIn(offered: Entry, stored: Entry | undefined): AdditionRow[] {
   const pages = pagesIn(offered)
-  return ledgerIn(pages, held && commonLength(pages, pagesIn(held))).rows.filter(isKeyed)
+  return ledgerIn(pages, stored && commonLength(pages, pagesIn(stored))).rows.filter(isKeyed)
 }
 
 /**
@@ -30,7 +30,7 @@ export function keyedRowsIn(offered: Entry, held: Entry | undefined): AdditionRo
  */
 export function withoutRetries(
   offered: Entry,
-  held: Entry | undefined,
+  stored: Entry | undefined,
   repeats: readonly (readonly [row: AdditionRow, known: KeyedAddition])[],
 ): Entry {
   const retries: AdditionRow[] = []
@@ -38,9 +38,9 @@ export function withoutRetries(
   for (const [row, { serial }] of repeats) {
     if (isVoid(row)) continue
     if (row.serial > serial) retries.push(row)
-    else if (serial > doubt && held?.members && !additionWithId(held, row.id)) doubt = serial
+    else if (serial > doubt && stored?.members && !additionWithId(stored, row.id)) doubt = serial
   }
   if (retries.length === 0 && doubt === 0n) return offered
   const version = inDoubt(paged(withVoided(plain(versionIn(offered)), retries)), doubt)
-  return mergedEntry(offered.path, version, stampOf(offered) + 1n)
+  return mergedEntry(offered.path, version, timestampOf(offered) + 1n)
 }

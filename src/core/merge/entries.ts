@@ -1,8 +1,8 @@
 import { withAuthor } from '../author.ts'
 import { crc32 } from '../crc32.ts'
-import { compareVersions, type Entry, type Hash, stampOf } from '../entry.ts'
+import { compareVersions, type Entry, type Hash, timestampOf } from '../entry.ts'
 import { messageOf } from '../errors.ts'
-import { isFormat4, packHead, pagesIn, unpackMembers } from './encoding/head.ts'
+import { isFormat4, packHead, pagesIn, unpackMergeMetadata } from './encoding/head.ts'
 import { joinPaged, type Version, withNullsCounted } from './encoding/paged.ts'
 import { assertPages, checksumOf, concatenated, NO_PAGES } from './encoding/pages.ts'
 import { packFormat4, unpackFormat4 } from './format-4/codec.ts'
@@ -10,34 +10,34 @@ import { withoutFormat4Duplicates } from './format-4/copies.ts'
 import { isSame } from './rule/changes.ts'
 import type { Ledger } from './rule/ledger.ts'
 import { isObject } from './rule/tree.ts'
-import { lastWrite, type Member } from './rule/writes.ts'
+import { lastWrite, type Field } from './rule/writes.ts'
 
-// An entry with members is an ordinary version too: it has the data that readers see, a stamp above all that went into
-// that, and an origin made of the checksum of its members. So digests, ETags and peers that know only whole versions need
-// no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
+// An entry with fields is an ordinary version too: it has the data that readers see, a timestamp above all that went into
+// that, and an origin made of the checksum of its fields. So digests, ETags and peers that know only whole versions need
+// no rule of their own. Such a peer drops the fields; the origin tells its flat copy from a whole write.
 
-/** The most bytes of members after a merge. A larger one leaves a flat copy. */
+/** The most bytes of fields after a merge. A larger one leaves a flat copy. */
 export const MAX_MERGED_BYTES = 4 * 1024 * 1024
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
 
-const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
+const NO_MERGE_METADATA: ReadonlyMap<string, Field> = new Map()
 
 /** Decodes an entry into its last whole write and the changes since. */
 export function versionIn(entry: Entry): Version {
   const { created, data, origin, by, via, members } = entry
   if (members === undefined) {
     const [object, instead] = isObject(data) ? [data] : ['{}', data]
-    const whole = { created, stamp: stampOf(entry), author: { origin, by, via }, instead }
-    return { whole, members: NO_MEMBERS, pages: NO_PAGES, object }
+    const whole = { created, stamp: timestampOf(entry), author: { origin, by, via }, instead }
+    return { whole, fields: NO_MERGE_METADATA, pages: NO_PAGES, object }
   }
-  return isFormat4(entry) ? unpackFormat4(entry) : unpackMembers(entry)
+  return isFormat4(entry) ? unpackFormat4(entry) : unpackMergeMetadata(entry)
 }
 
 /**
- * Builds the entry that stores a version. Its stamp is that of the last write, or `least` if that is higher. A tombstone
+ * Builds the entry that stores a version. Its timestamp is that of the last write, or `least` if that is higher. A tombstone
  * gets `least`: its additions must not turn it into a later delete for peers that drop them.
- * @param salt tells entries apart whose members are equal
+ * @param salt tells entries apart whose fields are equal
  */
 export function mergedEntry(path: string, version: Version, least: bigint, salt = 0): Entry {
   const { instead } = version.whole
@@ -61,7 +61,7 @@ export function mergedEntry(path: string, version: Version, least: bigint, salt 
 export function inFormat4(entry: Entry, ledger?: Ledger): Entry {
   if (entry.members === undefined || isFormat4(entry)) return entry
   if (isWaiting(entry)) return flatCopy(entry)
-  const members = packFormat4(versionIn(entry), stampOf(entry), ledger)
+  const members = packFormat4(versionIn(entry), timestampOf(entry), ledger)
   return members === undefined ? flatCopy(entry) : { ...entry, members }
 }
 
@@ -70,7 +70,7 @@ export function flatCopy({ members: _, ...flat }: Entry): Entry {
 }
 
 /** True for a tombstone with later additions. They count if a whole write from before them arrives. */
-export function isWaiting(entry: Entry, after = stampOf(entry)): boolean {
+export function isWaiting(entry: Entry, after = timestampOf(entry)): boolean {
   return (
     entry.data === null && entry.members !== undefined && lastWrite(versionIn(entry)).stamp > after
   )
@@ -81,14 +81,14 @@ export function isMergedOrigin(origin: string): boolean {
   return MERGED_ORIGIN.test(origin)
 }
 
-/** Merges two versions of an entry member by member. If the newer one has all changes, returns that one. */
-export function joinEntries(held: Entry, offered: Entry, hash: Hash): Entry {
-  const isNewer = compareVersions(offered, held, hash) > 0
-  const newer = isNewer ? offered : held
-  const older = isNewer ? held : offered
+/** Merges two versions of an entry field by field. If the newer one has all changes, returns that one. */
+export function joinEntries(stored: Entry, offered: Entry, hash: Hash): Entry {
+  const isNewer = compareVersions(offered, stored, hash) > 0
+  const newer = isNewer ? offered : stored
+  const older = isNewer ? stored : offered
   if (newer.members === undefined) {
     if (isFlatCopy(newer, older)) return older
-    if (!isWaiting(older, stampOf(newer))) return newer
+    if (!isWaiting(older, timestampOf(newer))) return newer
   }
   if (older.members === undefined && !isWholeWrite(older, newer)) return newer
   const [own, other] = [versionIn(newer), versionIn(older)]
@@ -103,10 +103,13 @@ export function joinEntries(held: Entry, offered: Entry, hash: Hash): Entry {
     isSame(version.object, own.object) &&
     joinPaged(own, versionIn(inFormat4(older))) === own
   )
-    return { ...newer, members: concatenated([packHead(version, stampOf(newer)), version.pages]) }
-  // Hash the text too, since the order of its members depends on the order of joins.
+    return {
+      ...newer,
+      members: concatenated([packHead(version, timestampOf(newer)), version.pages]),
+    }
+  // Hash the text too, since the order of its fields depends on the order of joins.
   const salt = parseInt(hash(version.object).slice(0, 8), 16)
-  const joined = mergedEntry(held.path, version, stampOf(newer) + 1n, salt)
+  const joined = mergedEntry(stored.path, version, timestampOf(newer) + 1n, salt)
   return newer.overrules ? { ...joined, overrules: true } : joined
 }
 
@@ -115,28 +118,28 @@ function sideOf(version: Version, other: Entry, theirs: Version): Version {
   if (other.members === undefined) return version
   const { whole } = version
   const isFlat = whole.instead === undefined && isMergedOrigin(whole.author.origin)
-  const yields = isFlat && theirs.whole.stamp < whole.stamp && whole.stamp <= stampOf(other)
+  const yields = isFlat && theirs.whole.stamp < whole.stamp && whole.stamp <= timestampOf(other)
   const side = yields ? { ...version, whole: { ...whole, stamp: -1n } } : version
   return withoutFormat4Duplicates(side, theirs, isFormat4(other))
 }
 
 function isFlatCopy(copy: Entry, of: Entry): boolean {
   if (of.members === undefined || (copy.data === null) !== (of.data === null)) return false
-  return copy.origin === of.origin && stampOf(copy) === stampOf(of)
+  return copy.origin === of.origin && timestampOf(copy) === timestampOf(of)
 }
 
 /** True if `entry` is a separate write of the whole value, and not a stale copy of `merged` without its metadata. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
   // Pivot peers drop the origin of a flat copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false
-  // An automatic delete reuses the stamp and origin of the deleted version, and loses to any later change.
+  // An automatic delete reuses the timestamp and origin of the deleted version, and loses to any later change.
   const { stamp, author } = versionIn(merged).whole
-  return stampOf(entry) !== stamp || entry.origin !== author.origin
+  return timestampOf(entry) !== stamp || entry.origin !== author.origin
 }
 
 /** Returns the timestamp at which the entry was last written as a whole. Later changes of single fields don't count. */
-export function wholeStamp(entry: Entry): bigint {
-  return entry.members === undefined ? stampOf(entry) : versionIn(entry).whole.stamp
+export function wholeTimestamp(entry: Entry): bigint {
+  return entry.members === undefined ? timestampOf(entry) : versionIn(entry).whole.stamp
 }
 
 /** Returns the id of the node or client that last overwrote the whole entry, ignoring later field-level merges. */
@@ -145,18 +148,18 @@ export function wholeOrigin(entry: Entry): string {
 }
 
 /** Returns the id of the writer that set the entry's timestamp, or a synthetic `merged.…` id if a merge set it. */
-export function stampOrigin(entry: Entry): string {
+export function timestampOrigin(entry: Entry): string {
   if (entry.members === undefined) return entry.origin
   const { stamp, author } = lastWrite(versionIn(entry))
-  return stamp === stampOf(entry) ? author.origin : entry.origin
+  return stamp === timestampOf(entry) ? author.origin : entry.origin
 }
 
 /** Returns why a received entry's per-field merge metadata is invalid; undefined if it is valid. */
-export function membersFault(entry: Entry): string | undefined {
+export function mergeMetadataFault(entry: Entry): string | undefined {
   if (entry.members === undefined) return undefined
   if (entry.members.length > MAX_MERGED_BYTES) return 'its members are too large'
   try {
-    if (lastWrite(versionIn(entry)).stamp > stampOf(entry) && entry.data !== null)
+    if (lastWrite(versionIn(entry)).stamp > timestampOf(entry) && entry.data !== null)
       return 'its members are newer than it is'
     assertPages(pagesIn(entry))
     return undefined

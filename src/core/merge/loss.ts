@@ -6,7 +6,7 @@ import { NESTED } from './format-4/codec.ts'
 import { isSame } from './rule/changes.ts'
 import { intoTallies } from './rule/ledger.ts'
 import type { Signature, Tally } from './rule/tally.ts'
-import { MemberTree, namesOf } from './rule/tree.ts'
+import { FieldTree, namesOf } from './rule/tree.ts'
 import { withoutAdditions } from './rule/version.ts'
 import {
   compareWholes,
@@ -19,7 +19,7 @@ import {
 
 /** Describes the data that an entry's version lost when it was merged with a concurrent write. */
 export interface Loss {
-  /** The top-level members in which values were overwritten in the merge; omitted if the whole version was overwritten. */
+  /** The top-level fields in which values were overwritten in the merge; omitted if the whole version was overwritten. */
   readonly members?: readonly string[]
 }
 
@@ -31,7 +31,7 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   if (entry.data === result.data || isFlatCopy) return undefined
   const [before, after] = [versionIn(entry), versionIn(result)]
   if (compareWholes(before.whole, after.whole) !== 0) {
-    const hasLaterChanges = before.members.size > 0 && lastWrite(before).stamp > after.whole.stamp
+    const hasLaterChanges = before.fields.size > 0 && lastWrite(before).stamp > after.whole.stamp
     if (!hasLaterChanges || result.data === null) return {}
   }
   const members = outermost(overwritten(before, after))
@@ -42,7 +42,7 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
 export function losesHiddenEdits(entry: Entry, result: Entry): boolean {
   if (entry.data !== null || result.data !== null || entry.members === undefined) return false
   const before = versionIn(entry)
-  return before.members.size > 0 && compareWholes(before.whole, versionIn(result).whole) !== 0
+  return before.fields.size > 0 && compareWholes(before.whole, versionIn(result).whole) !== 0
 }
 
 /**
@@ -59,7 +59,7 @@ export function losesUnseenWrites(
   const [before, after] = [versionIn(entry), versionIn(result)]
   let versions: (Version & { isLoser: boolean })[] | undefined
   let tallies: readonly Tally[] | undefined
-  return [...before.members].some(([key, { assignment, added }]) => {
+  return [...before.fields].some(([key, { assignment, added }]) => {
     const [base, patch] = [lastAssignment(before, key), lastAssignment(after, key)]
     const hasRevert = assignment !== undefined && isRevert(assignment)
     if (!(added || hasRevert) || isWrite(base, patch)) return false
@@ -67,30 +67,31 @@ export function losesUnseenWrites(
       isLoser: kept.kind === 'overruled',
       ...versionIn(kept.entry),
     }))
-    const known = versions.flatMap(({ members }) => members.get(key) ?? [])
+    const known = versions.flatMap(({ fields }) => fields.get(key) ?? [])
     if (hasRevert && !known.some((each) => isWrite(each.assignment, assignment))) return true
     if (added === undefined || known.some((each) => isWrite(each.added, added))) return false
     // Two concurrent versions already make the counter uncertain. One from every peer would fill the history.
     const counted = versions.filter(
-      (each) => each.members.get(key)?.added && isWrite(lastAssignment(each, key), base),
+      (each) => each.fields.get(key)?.added && isWrite(lastAssignment(each, key), base),
     )
     if (counted.length > 1 && counted.some(({ isLoser }) => isLoser)) return false
     if (added.stamp <= patch.stamp) return true
     // A version with later additions makes a revert inexact, so keep it only for an addition that is certainly new.
     const seen = known
       .flatMap((each) => each.added?.stamp ?? [])
-      .filter((stamp) => stamp <= patch.stamp)
-    const isNew = (stamp: bigint) => stamp <= patch.stamp && seen.every((other) => other < stamp)
+      .filter((timestamp) => timestamp <= patch.stamp)
+    const isNew = (timestamp: bigint) =>
+      timestamp <= patch.stamp && seen.every((other) => other < timestamp)
     tallies ??= intoTallies(ledgerIn(before.pages), Infinity, Infinity).tallies
     return tallies.some(
-      ({ member, steps }) => member === key && steps.some(([stamp]) => isNew(stamp)),
+      ({ field, steps }) => field === key && steps.some(([timestamp]) => isNew(timestamp)),
     )
   })
 }
 
-/** Lists the members whose assignment lost to another value, from a writer that did not know it. */
+/** Lists the fields whose assignment lost to another value, from a writer that did not know it. */
 function overwritten(before: Version, after: Version): string[] {
-  const keys = [...before.members].flatMap(([key, { assignment: lost }]) => {
+  const keys = [...before.fields].flatMap(([key, { assignment: lost }]) => {
     if (lost === undefined || lost.author.origin === NESTED.origin) return []
     const won = lastAssignment(after, key)
     const isKnown =
@@ -102,7 +103,7 @@ function overwritten(before: Version, after: Version): string[] {
   return keys.filter((key) => !isSame(old.get(key), values.get(key), before.object))
 }
 
-/** Lists the members of `entry` that lost in the merged `result`; undefined unless `nodeId` is the one to tell. */
+/** Lists the fields of `entry` that lost in the merged `result`; undefined unless `nodeId` is the one to tell. */
 export function ownLossOf(
   nodeId: string,
   entry: Entry,
@@ -113,7 +114,7 @@ export function ownLossOf(
   const isOwn = ({ origin, via = origin }: Signature): boolean => via === nodeId
   const lost = lossOf(entry, result)?.members ? overwritten(before, after) : []
   const isOwnValue = (key: string): boolean =>
-    isOwn(before.members.get(key)!.assignment!.author) && lastAssignment(after, key) !== after.whole
+    isOwn(before.fields.get(key)!.assignment!.author) && lastAssignment(after, key) !== after.whole
   const miscounted = [...inexactAfter(before, after, isOwn), ...writtenBack(before, after, isOwn)]
   if (miscounted.length === 0 && !lost.some(isOwnValue)) return undefined
   return outermost([...lost, ...miscounted])
@@ -132,14 +133,14 @@ export function inexactAfter(
   const isSet = (key: string) =>
     lastAssignment(before, key).stamp < lastAssignment(after, key).stamp
   if (!countedKeys(before).some(isSet)) return []
-  return talliesIn(after.pages).flatMap(({ member, author, isInexact }) =>
-    isInexact && isSet(member) && isOf?.(author) !== false ? member : [],
+  return talliesIn(after.pages).flatMap(({ field, author, isInexact }) =>
+    isInexact && isSet(field) && isOf?.(author) !== false ? field : [],
   )
 }
 
 /**
  * Lists the counts that a stale read-modify-write has probably written back, and so erased additions of this node. They
- * have the same value in both whole writes. If all members do, the write counts as a deliberate reset.
+ * have the same value in both whole writes. If all fields do, the write counts as a deliberate reset.
  */
 function writtenBack(
   before: Version,
@@ -149,17 +150,19 @@ function writtenBack(
   if (before.pages.length === 0 || compareWholes(before.whole, after.whole) >= 0) return []
   const [old, values] = [withoutAdditions(plain(before)), withoutAdditions(plain(after))]
   const isKept = (key: string) => isSame(old.get(key), values.get(key) ?? '0', after.object)
-  const filled = new MemberTree(values.text)
+  const filled = new FieldTree(values.text)
   for (const key of countedKeys(before)) filled.add(key, 0n)
   if (after.whole.instead === undefined && isSame(old.text, filled.text, after.object)) return []
   return intoTallies(ledgerIn(before.pages), Infinity).tallies.flatMap(
-    ({ member, author, steps }) => {
-      const isErased = steps.some(([stamp, amount]) => stamp <= after.whole.stamp && amount !== 0n)
+    ({ field, author, steps }) => {
+      const isErased = steps.some(
+        ([timestamp, amount]) => timestamp <= after.whole.stamp && amount !== 0n,
+      )
       return isErased &&
         isOwn(author) &&
-        lastAssignment(after, member) === after.whole &&
-        isKept(member)
-        ? member
+        lastAssignment(after, field) === after.whole &&
+        isKept(field)
+        ? field
         : []
     },
   )

@@ -1,14 +1,14 @@
 // The one door to merging and counts: no other file of `src` imports from this folder. Begin at README.md.
 
 // Merge what a peer sent, and tell what lost.
-export { joinEntries, membersFault } from './entries.ts'
+export { joinEntries, mergeMetadataFault } from './entries.ts'
 export { losesHiddenEdits, losesUnseenWrites, lossOf, ownLossOf } from './loss.ts'
 
-// Write single members.
-export { checkedAmounts, type Excess, MAX_CHANGED_MEMBERS, Room } from './limits.ts'
-export { amountsIn, applyAddition, type Edit, MAX_MEMBER_DEPTH } from './rule/addition.ts'
+// Write single fields.
+export { checkedAmounts, type Excess, MAX_CHANGED_FIELDS, Room } from './limits.ts'
+export { amountsIn, applyAddition, type Edit, MAX_FIELD_DEPTH } from './rule/addition.ts'
 export { Preview } from './preview.ts'
-export { EntryWriter, type Outcome, restampedMembers } from './writing.ts'
+export { EntryWriter, type Outcome, restampedMergeMetadata } from './writing.ts'
 
 // Take back a mistake.
 export type { Caveat } from './mistake.ts'
@@ -18,23 +18,23 @@ export type { Restoration } from './restoration.ts'
 
 // Keep counts exact: recount after a late stocktake, and find retries.
 export { additionWithId, type KeyedAddition, keyedRowsIn, withoutRetries } from './duplicates.ts'
-export { type EntryChange, foldIn, recountedMembers } from './recount.ts'
+export { type EntryChange, foldIn, recountedMergeMetadata } from './recount.ts'
 
 // Ask about an entry.
 export {
   isMergedOrigin,
   isWaiting,
-  stampOrigin,
+  timestampOrigin,
   versionIn,
   wholeOrigin,
-  wholeStamp,
+  wholeTimestamp,
 } from './entries.ts'
 export {
   additionsIn,
   assignmentsIn,
   doubtfulCounts,
   lastWriteIn,
-  memberChangesIn,
+  fieldChangesIn,
   newEditIn,
   returnedWrite,
 } from './reading.ts'
@@ -44,13 +44,13 @@ export {
   isRevert,
   isWrite,
   lastAssignment,
-  type Stamped,
+  type Timestamped,
 } from './rule/writes.ts'
 
-// Read JSON member by member.
+// Read JSON field by field.
 export { amountOf, amountText } from './rule/amount.ts'
 export { isSame, leavesOf } from './rule/changes.ts'
-export { dotted, isObject, keyOf, MemberTree, namesOf, valuesOf } from './rule/tree.ts'
+export { dotted, isObject, keyOf, FieldTree, namesOf, valuesOf } from './rule/tree.ts'
 
 // Store or send a ledger in parts, or for an earlier release.
 export { pagesIn, withoutPages } from './encoding/head.ts'

@@ -22,7 +22,7 @@ import {
   isRevertOf,
   isWrite,
   lastAssignment,
-  type Stamped,
+  type Timestamped,
   type Whole,
 } from './rule/writes.ts'
 import { Timeline } from './timeline.ts'
@@ -82,7 +82,7 @@ class Planning {
   readonly #timeline: Timeline
   readonly #caveats = new Set<Caveat>()
   readonly #hasLostEdit: boolean
-  readonly #stampsInGaps: ReadonlySet<bigint>
+  readonly #timestampsInGaps: ReadonlySet<bigint>
   #isAffected = false
   /** True if the mistake seems to have created the entry, which stays all the same. */
   #isSpared = false
@@ -105,7 +105,7 @@ class Planning {
         (mistake.by === undefined || isExactlyBy(whole.author, mistake.by))
       return whole.stamp <= mistake.until && !isSelected
     })
-    this.#stampsInGaps = stampsInGaps(history)
+    this.#timestampsInGaps = timestampsInGaps(history)
     const seen = history.filter((each) => !isLostDelivery(each))
     const { entry: oldest } = seen[0]!
     if (!isTrimmed && isCreation(versionIn(oldest).whole))
@@ -142,24 +142,22 @@ class Planning {
   #lateCounters(): string[] {
     const { all } = this.#writes
     return this.#overruled.flatMap(({ entry, keptAt }) =>
-      [...versionIn(entry).members].flatMap(([key, { added }]) => {
+      [...versionIn(entry).fields].flatMap(([key, { added }]) => {
         const standing = lastAssignment(this.#current, key)
         if (added === undefined || added.stamp > standing.stamp || !isRevert(standing)) return []
         const isLate =
           all.some(({ write, storedAt }) => isWrite(write, standing) && storedAt < keptAt!) &&
           all.some(({ write }) => isRevertOf(standing, write) && this.#isMistake(write))
-        const copies = this.#versions.filter(({ members }) =>
-          isWrite(members.get(key)?.added, added),
-        )
+        const copies = this.#versions.filter(({ fields }) => isWrite(fields.get(key)?.added, added))
         return isLate && copies.length === 1 ? key : []
       }),
     )
   }
 
-  readonly #isMistake = (write: Stamped): boolean =>
+  readonly #isMistake = (write: Timestamped): boolean =>
     this.#writes.isOf(this.#mistake, write) || this.#extension.ids.has(idOf(write))
 
-  #hasSimilarAuthor(write: Stamped): boolean {
+  #hasSimilarAuthor(write: Timestamped): boolean {
     const { by } = this.#mistake
     if (by === undefined || !isInPeriod(this.#mistake, write)) return false
     return isWrittenBy(this.#writes.authorOf(write), by) && !this.#isMistake(write)
@@ -193,9 +191,9 @@ class Planning {
     if (instead === null && this.#mayHaveExisted()) return this.#spare('no-earlier-version')
     if (instead === null && over.instead === null)
       return isRevert(over) ? undefined : this.#leave('created-and-deleted')
-    const isEdit = (write?: Stamped) => write && write.stamp > before.stamp && !isRevert(write)
-    const isEdited = this.#versions.some(({ members }) =>
-      [...members.values()].some(
+    const isEdit = (write?: Timestamped) => write && write.stamp > before.stamp && !isRevert(write)
+    const isEdited = this.#versions.some(({ fields }) =>
+      [...fields.values()].some(
         ({ assignment, added }) =>
           isEdit(added) || (isEdit(assignment) && !this.#isMistake(assignment!)),
       ),
@@ -204,7 +202,7 @@ class Planning {
   }
 
   #fields(): Restoration['fields'] {
-    return [...this.#current.members].flatMap(([field, { assignment: over }]) => {
+    return [...this.#current.fields].flatMap(([field, { assignment: over }]) => {
       if (over === undefined || !this.#isMistake(over)) return []
       // If the mistake has made an object around the field, that object goes too.
       for (const key of wayTo(field)) {
@@ -216,9 +214,9 @@ class Planning {
   }
 
   /** Notes what the history can't vouch for, and the writes of that time that stay. */
-  #noteOthers(replaced: readonly Stamped[]): void {
+  #noteOthers(replaced: readonly Timestamped[]): void {
     const current = this.#current
-    const isRight = (write: Stamped) => !this.#isMistake(write) && !isRevert(write)
+    const isRight = (write: Timestamped) => !this.#isMistake(write) && !isRevert(write)
     // A revert copies an earlier whole write, which may be one of the period.
     const wholes =
       replaced.length > 0 || isRevert(current.whole)
@@ -231,8 +229,8 @@ class Planning {
           this.#leave('created-elsewhere')
       }
     }
-    for (const { whole, members } of this.#versions) {
-      const writes = [...members].flatMap(([key, { assignment }]) =>
+    for (const { whole, fields } of this.#versions) {
+      const writes = [...fields].flatMap(([key, { assignment }]) =>
         assignment ? [[assignment, lastAssignment(current, key)] as const] : [],
       )
       for (const [write, standing] of [[whole, current.whole] as const, ...writes]) {
@@ -246,7 +244,8 @@ class Planning {
             if (!this.#writes.isMadeHere(standing)) this.#leave('several-nodes')
           }
         } else if (isRevert(write) || this.#hasValidRevert(write)) continue
-        if (replaced.length > 0 && this.#stampsInGaps.has(write.stamp)) this.#leave('history-gap')
+        if (replaced.length > 0 && this.#timestampsInGaps.has(write.stamp))
+          this.#leave('history-gap')
         // A peer sends only its latest version, so this history may lack the one just before the mistake.
         if (replaced.length > 0 && !this.#writes.isMadeHere(write)) this.#leave('made-elsewhere')
       }
@@ -254,7 +253,7 @@ class Planning {
     if (replaced.length > 0 && this.#hasLostEdit) this.#leave('offline-edit-lost')
   }
 
-  #hasValidRevert(write: Stamped): boolean {
+  #hasValidRevert(write: Timestamped): boolean {
     return this.#writes.all.some(
       (other) => isRevertOf(other.write, write) && !this.#isMistake(other.write),
     )
@@ -275,7 +274,7 @@ class Planning {
  * Finds the writes that came back after a restore, perhaps without those before them. The order of arrival decides,
  * since the version before a gap may have newer edits, made after the restore.
  */
-function stampsInGaps(history: readonly PastVersion[]): Set<bigint> {
+function timestampsInGaps(history: readonly PastVersion[]): Set<bigint> {
   const [seen, returned] = [new Set<bigint>(), new Set<bigint>()]
   let until = 0n
   for (const { entry, gapUntil = 0n } of history) {

@@ -1,13 +1,13 @@
-import { stampOf } from '../entry.ts'
+import { timestampOf } from '../entry.ts'
 import { versionIn } from './entries.ts'
 import { assignmentsIn } from './reading.ts'
 import type { Signature } from './rule/tally.ts'
-import { isRevert, lastWrite, type Stamped, type Whole } from './rule/writes.ts'
+import { isRevert, lastWrite, type Timestamped, type Whole } from './rule/writes.ts'
 import type { SeenVersion } from './timeline.ts'
 
 // Lists the writes in the history of one path, and selects those of a mistake.
 
-/** The writes to take back: those between two stamps, both included. Additions and reverts are never among them. */
+/** The writes to take back: those between two timestamps, both included. Additions and reverts are never among them. */
 export interface Mistake {
   readonly since: bigint
   readonly until: bigint
@@ -43,7 +43,7 @@ export interface PathHistory {
 }
 
 export interface SeenWrite {
-  readonly write: Stamped
+  readonly write: Timestamped
   /** When this node got the write, by the time at which it archived the previous version; 0 for the oldest. */
   readonly arrivedAt: bigint
   /** The timestamp of the first version that has the write. For a revert, that is when it ran. */
@@ -70,23 +70,23 @@ export class PathWrites {
       if (isLostDelivery(past)) continue
       for (const write of assignmentsIn(entry)) {
         if (!seen.has(idOf(write)))
-          this.all.push({ write, arrivedAt: replacedAt, storedAt: stampOf(entry) })
+          this.all.push({ write, arrivedAt: replacedAt, storedAt: timestampOf(entry) })
         seen.add(idOf(write))
       }
       replacedAt = keptAt
     }
   }
 
-  authorOf(write: Stamped): Signature | undefined {
+  authorOf(write: Timestamped): Signature | undefined {
     return isWhole(write) ? this.#authors.get(idOf(write)) : write.author
   }
 
-  isMadeHere(write: Stamped): boolean {
+  isMadeHere(write: Timestamped): boolean {
     const { origin, via = origin } = this.authorOf(write) ?? write.author
     return via === this.nodeId
   }
 
-  isOf(mistake: Mistake, write: Stamped): boolean {
+  isOf(mistake: Mistake, write: Timestamped): boolean {
     if (!isInPeriod(mistake, write)) return false
     if (mistake.by !== undefined) return isExactlyBy(this.authorOf(write), mistake.by)
     // An entry that another node or a device has created in that time may well be a real sale.
@@ -94,7 +94,7 @@ export class PathWrites {
   }
 }
 
-export function isInPeriod({ since, until }: Mistake, write: Stamped): boolean {
+export function isInPeriod({ since, until }: Mistake, write: Timestamped): boolean {
   return write.stamp > 0n && write.stamp >= since && write.stamp <= until && !isRevert(write)
 }
 
@@ -108,7 +108,7 @@ export function isLostDelivery({ entry, isOverruled }: SeenVersion): boolean {
   return isOverruled && entry.members === undefined && entry.via !== undefined
 }
 
-function isWhole(write: Stamped): write is Whole {
+function isWhole(write: Timestamped): write is Whole {
   return 'created' in write
 }
 
@@ -116,6 +116,6 @@ export function isCreation({ created, stamp, instead }: Whole): boolean {
   return instead !== null && created === stamp
 }
 
-export function idOf({ stamp, author }: Stamped): string {
+export function idOf({ stamp, author }: Timestamped): string {
   return `${stamp} ${author.origin}`
 }

@@ -7,7 +7,7 @@ import { changesOf, countStanding } from './rule/changes.ts'
 import { FIRST_ROW_SLOT, type IdRange } from './rule/ledger.ts'
 import { forgottenBefore } from './rule/removals.ts'
 
-/** A row is accepted after its stamp, or earlier by as much as clocks may differ. An hour is ample for that. */
+/** A row is accepted after its timestamp, or earlier by as much as clocks may differ. An hour is ample for that. */
 const DRIFT_NS = 3_600_000_000_000n
 
 const DEVICE = { origin: 'device' }
@@ -15,19 +15,19 @@ const DEVICE = { origin: 'device' }
 /** An entry as it will be once some writes of an offline client have arrived from another node. Nothing is stored. */
 export class Preview {
   #version: Version
-  /** The stamps of the writes that the entry has. Those of a client are unique enough to tell its writes. */
-  readonly #stamps = new Set<bigint>()
+  /** The timestamps of the writes that the entry has. Those of a client are unique enough to tell its writes. */
+  readonly #timestamps = new Set<bigint>()
   readonly #folded: readonly IdRange[]
   readonly #forgottenBefore: bigint
 
-  /** @param since the stamp of the oldest write that will be tried */
+  /** @param since the timestamp of the oldest write that will be tried */
   constructor(entry: Entry, since: bigint) {
-    const { members, pages } = (this.#version = versionIn(entry))
-    for (const { assignment } of members.values())
-      if (assignment) this.#stamps.add(assignment.stamp)
+    const { fields, pages } = (this.#version = versionIn(entry))
+    for (const { assignment } of fields.values())
+      if (assignment) this.#timestamps.add(assignment.stamp)
     for (const start of startsOf(pages).slice(1).reverse()) {
       const rows = rowsAt(pages, start)
-      for (const { stamp } of rows) this.#stamps.add(stamp)
+      for (const { stamp } of rows) this.#timestamps.add(stamp)
       if (rows[0]!.serial < since - DRIFT_NS) break
     }
     this.#folded = idRangesIn(pages).filter(({ sender }) => !sender.startsWith(' '))
@@ -40,9 +40,9 @@ export class Preview {
   }
 
   /** Tries a `set`, or a delete for null. Returns false if the entry has it, or a later one. */
-  replace(stamp: bigint, data: string | null): boolean {
-    if (this.#version.whole.stamp >= stamp) return false
-    const whole = versionIn({ path: '', created: stamp, updated: 0n, ...DEVICE, data })
+  replace(timestamp: bigint, data: string | null): boolean {
+    if (this.#version.whole.stamp >= timestamp) return false
+    const whole = versionIn({ path: '', created: timestamp, updated: 0n, ...DEVICE, data })
     this.#version = joinPaged(this.#version, whole)
     return true
   }
@@ -54,7 +54,7 @@ export class Preview {
   edit(stamp: bigint, edit: Edit, patched: (object: string) => string): boolean {
     const version = this.#version
     if (stamp <= version.whole.stamp || stamp < this.#forgottenBefore) return false
-    if (this.#stamps.has(stamp) || version.whole.instead !== undefined) return false
+    if (this.#timestamps.has(stamp) || version.whole.instead !== undefined) return false
     const changes = changesOf(version, patched(version.object), edit)
     const mayBeFolded = this.#folded.some(({ first, last }) => first <= stamp && stamp <= last)
     if (changes.added.length > 0 && mayBeFolded) return false

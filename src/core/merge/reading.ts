@@ -3,27 +3,27 @@ import { ledgerIn, startsOf, talliesIn } from './encoding/pages.ts'
 import { versionIn } from './entries.ts'
 import { amountText } from './rule/amount.ts'
 import { amountsOf, authorOf } from './rule/ledger.ts'
-import { dotted, MemberTree, namesOf } from './rule/tree.ts'
-import { isWrite, lastWrite, newestOf, type Stamped } from './rule/writes.ts'
+import { dotted, FieldTree, namesOf } from './rule/tree.ts'
+import { isWrite, lastWrite, newestOf, type Timestamped } from './rule/writes.ts'
 
-// Answers questions about the members of an entry, for history and status.
+// Answers questions about the fields of an entry, for history and status.
 
 /**
- * Returns the last write of an entry; with a name, the last one that has set that top-level member or a part of it.
+ * Returns the last write of an entry; with a name, the last one that has set that top-level field or a part of it.
  * For a tombstone it is the delete, since later changes have lost to that.
  */
-export function lastWriteIn(entry: Entry, name?: string): Stamped {
+export function lastWriteIn(entry: Entry, name?: string): Timestamped {
   const version = versionIn(entry)
   if (entry.data === null) return version.whole
   if (name === undefined) return lastWrite(version)
-  const within = [...version.members].filter(([key]) => namesOf(key)[0] === name)
+  const within = [...version.fields].filter(([key]) => namesOf(key)[0] === name)
   return newestOf(within.map(([, { assignment }]) => assignment)) ?? version.whole
 }
 
-/** Lists the whole write of an entry, and the writes that have set a member since. */
-export function assignmentsIn(entry: Entry): Stamped[] {
-  const { whole, members } = versionIn(entry)
-  return [whole, ...[...members.values()].flatMap(({ assignment }) => assignment ?? [])]
+/** Lists the whole write of an entry, and the writes that have set a field since. */
+export function assignmentsIn(entry: Entry): Timestamped[] {
+  const { whole, fields } = versionIn(entry)
+  return [whole, ...[...fields.values()].flatMap(({ assignment }) => assignment ?? [])]
 }
 
 /**
@@ -34,7 +34,7 @@ export function returnedWrite(
   nodeId: string,
   entry: Entry,
   before: Entry | undefined,
-): Stamped | undefined {
+): Timestamped | undefined {
   const own = assignmentsIn(entry).filter(({ author: { origin, via = origin } }) => via === nodeId)
   if (own.length === 0) return undefined
   const had = new Set(before && assignmentsIn(before).map(({ stamp }) => stamp))
@@ -43,35 +43,35 @@ export function returnedWrite(
 
 /** Names the counts that may lack an addition, or have one twice. */
 export function doubtfulCounts(entry: Entry): string[] {
-  const { members, pages } = versionIn(entry)
-  const inexact = new Set(talliesIn(pages).flatMap((each) => (each.isInexact ? each.member : [])))
-  return [...members].flatMap(([key, { doubted }]) =>
+  const { fields, pages } = versionIn(entry)
+  const inexact = new Set(talliesIn(pages).flatMap((each) => (each.isInexact ? each.field : [])))
+  return [...fields].flatMap(([key, { doubted }]) =>
     doubted || inexact.has(key) ? dotted(key) : [],
   )
 }
 
 /** Returns the newest whole write or assignment of an entry that `before` lacks; undefined if only additions are new. */
-export function newEditIn(entry: Entry, before: Entry): Stamped | undefined {
-  const [{ whole, members }, old] = [versionIn(entry), versionIn(before)]
-  const assignments = [...members].map(([key, { assignment }]) =>
-    assignment && isWrite(old.members.get(key)?.assignment, assignment) ? undefined : assignment,
+export function newEditIn(entry: Entry, before: Entry): Timestamped | undefined {
+  const [{ whole, fields }, old] = [versionIn(entry), versionIn(before)]
+  const assignments = [...fields].map(([key, { assignment }]) =>
+    assignment && isWrite(old.fields.get(key)?.assignment, assignment) ? undefined : assignment,
   )
-  return newestOf<Stamped>([...assignments, isWrite(old.whole, whole) ? undefined : whole])
+  return newestOf<Timestamped>([...assignments, isWrite(old.whole, whole) ? undefined : whole])
 }
 
-/** A change of one member, as history lists it. */
-interface Listed extends Stamped {
+/** A change of one field, as history lists it. */
+interface Listed extends Timestamped {
   readonly name: string
 }
 
 /**
- * Lists the last assignment of each changed member, and its last addition since.
- * @param shown the data that a read filter shows, if there is one. Members that it hides are left out.
+ * Lists the last assignment of each changed field, and its last addition since.
+ * @param shown the data that a read filter shows, if there is one. Fields that it hides are left out.
  */
-export function memberChangesIn(entry: Entry, shown?: string) {
-  const values = new MemberTree(shown ?? entry.data)
+export function fieldChangesIn(entry: Entry, shown?: string) {
+  const values = new FieldTree(shown ?? entry.data)
   const changes: (Listed & { change: 'set' | 'added' | 'removed' })[] = []
-  for (const [key, { assignment, added }] of versionIn(entry).members) {
+  for (const [key, { assignment, added }] of versionIn(entry).fields) {
     const [name, isThere] = [dotted(key), values.has(key)]
     if (shown !== undefined && !isThere) continue
     if (assignment) changes.push({ name, change: isThere ? 'set' : 'removed', ...assignment })
@@ -82,13 +82,13 @@ export function memberChangesIn(entry: Entry, shown?: string) {
 
 /**
  * Lists the additions that nodes accepted last.
- * @param shown the data that a read filter shows, if there is one. Members that it hides or changes are left out.
+ * @param shown the data that a read filter shows, if there is one. Fields that it hides or changes are left out.
  */
 export function additionsIn(entry: Entry, limit: number, shown?: string) {
   const { pages, object } = versionIn(entry)
   const additions: (Listed & { amount: string })[] = []
   if (pages.length === 0) return additions
-  const [stored, values] = [new MemberTree(object), new MemberTree(shown ?? object)]
+  const [stored, values] = [new FieldTree(object), new FieldTree(shown ?? object)]
   for (const row of ledgerIn(pages, startsOf(pages).at(-limit)).rows.toReversed()) {
     const write = { stamp: row.stamp, author: authorOf(row) }
     for (const [key, amount] of amountsOf(row))

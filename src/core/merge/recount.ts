@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../entry.ts'
+import { type Entry, timestampOf } from '../entry.ts'
 import { pagesIn } from './encoding/head.ts'
 import type { Version } from './encoding/paged.ts'
 import {
@@ -15,7 +15,7 @@ import { intoTallies, isVoid, type Ledger, NO_LEDGER, union } from './rule/ledge
 import {
   above,
   keyOfTally,
-  lastStamp,
+  lastTimestamp,
   mergeOldSteps,
   sumOf,
   type Tally,
@@ -44,7 +44,7 @@ export function foldIn(change: EntryChange, nodeId: string, horizon: bigint): Pa
  * Returns the changed entry, with the tallies of this node recounted that a late stocktake has made inexact.
  * @param folds reads those of the entry, newest first
  */
-export async function recountedMembers(
+export async function recountedMergeMetadata(
   change: EntryChange,
   nodeId: string,
   folds: () => AsyncIterable<Pages>,
@@ -54,7 +54,7 @@ export async function recountedMembers(
   if (inexact.length === 0) return entry
   const version = versionIn(entry)
   const next = await recounted(version, inexact, folds())
-  return next === version ? entry : mergedEntry(entry.path, next, stampOf(entry) + 1n)
+  return next === version ? entry : mergedEntry(entry.path, next, timestampOf(entry) + 1n)
 }
 
 /** Lists the tallies of this node, if any tally has changed. */
@@ -68,15 +68,15 @@ function foldBetween(before: Version, after: Version, nodeId: string): Ledger {
   const own = byKey(talliesIn(after.pages).filter(({ author }) => author.origin === nodeId))
   const reach = [...own.values()].reduce((most, { serial }) => (serial > most ? serial : most), 0n)
   const old = ledgerUpTo(before.pages, reach)
-  const rows = old.rows.filter(({ source, serial, members }) =>
-    members.split('\t').some((key) => serial <= (own.get(tallyKey(source, key))?.serial ?? -1n)),
+  const rows = old.rows.filter(({ source, serial, fields }) =>
+    fields.split('\t').some((key) => serial <= (own.get(tallyKey(source, key))?.serial ?? -1n)),
   )
   const fold = {
     tallies: old.tallies.filter((tally) => own.has(keyOfTally(tally))),
     rows: rows.map((row) => ({ ...row, id: 0n, writer: '' })),
   }
   // Leave a gap in the chain if the peer that folded knew more of these rows, as after a disk was put back.
-  const floorOf = (member: string) => lastAssignment(after, member).stamp
+  const floorOf = (field: string) => lastAssignment(after, field).stamp
   const addsUp = intoTallies(union(fold, NO_LEDGER, floorOf), Infinity).tallies.every((tally) => {
     const real = own.get(keyOfTally(tally)) ?? tally
     return (
@@ -110,7 +110,7 @@ async function recounted(
       const key = keyOfTally(chain.rest)
       const [start, part] = [earlier.get(key), parts.get(key)]
       if (part === undefined || !isLink(chain.rest, part, start)) continue
-      const floor = lastAssignment(version, part.member).stamp
+      const floor = lastAssignment(version, part.field).stamp
       const rest = start && above(start, floor)
       const known = [chain.found, above(part, floor), rest?.isInexact ? undefined : rest]
       chain.found = mergeOldSteps({
@@ -128,10 +128,10 @@ async function recounted(
   return exact.size === 0 ? version : withTallies(version, exact)
 }
 
-/** True if `part` on top of `start` has made the tally. The stamps differ if a clock was corrected since. */
+/** True if `part` on top of `start` has made the tally. The timestamps differ if a clock was corrected since. */
 function isLink(tally: Tally, part: Tally, start = part): boolean {
-  const last = lastStamp(start) > lastStamp(part) ? start : part
-  return part.serial === tally.serial && lastStamp(last) === lastStamp(tally)
+  const last = lastTimestamp(start) > lastTimestamp(part) ? start : part
+  return part.serial === tally.serial && lastTimestamp(last) === lastTimestamp(tally)
 }
 
 function emptied(tally: Tally): Tally {
@@ -146,6 +146,6 @@ function withTallies(version: Version, exact: ReadonlyMap<string, Tally>): Versi
   const ledger = ledgerIn(version.pages)
   const tallies = ledger.tallies.map((tally) => exact.get(keyOfTally(tally)) ?? tally)
   const tree = withoutAdditions({ ...version, ledger: { tallies: ledger.tallies, rows: [] } })
-  for (const { member, steps } of tallies) tree.add(member, sumOf(steps))
+  for (const { field, steps } of tallies) tree.add(field, sumOf(steps))
   return { ...version, pages: pagesOf({ ...ledger, tallies }), object: tree.text }
 }

@@ -1,4 +1,4 @@
-import { stampOf } from '../entry.ts'
+import { timestampOf } from '../entry.ts'
 import { versionIn } from './entries.ts'
 import { type Caveat, planMistake, type RevertPlan } from './mistake.ts'
 import {
@@ -77,7 +77,7 @@ function standingPlan(
   if (before.versions.at(-1)?.isOverruled !== false) return undefined
   const plan = planMistake(before, new PathWrites(before, writes.nodeId), mistake)
   const current = versionIn(entry)
-  const reset = [...current.members.keys()]
+  const reset = [...current.fields.keys()]
     .filter((key) => !isRevert(lastAssignment(current, key)))
     .map(dotted)
   return {
@@ -106,7 +106,7 @@ function offlinePeersOf(
   const mayHaveOtherWriters =
     fields.length > 0 ||
     writes.all.some(({ write }) => !isRevert(write) && !writes.isMadeHere(write)) ||
-    versions.some(({ entry }) => [...versionIn(entry).members.values()].some(isCounter))
+    versions.some(({ entry }) => [...versionIn(entry).fields.values()].some(isCounter))
   // Without that sign, an absent peer is reported once for the whole revert, and here when it is back.
   return offline
     .filter(
@@ -246,7 +246,9 @@ function mayHideMistake(
   const { since, until, by } = mistake
   const { versions, isTrimmed } = history
   if (
-    versions.some(({ entry, isOverruled }) => stampOf(entry) < since && !(isOverruled && isTrimmed))
+    versions.some(
+      ({ entry, isOverruled }) => timestampOf(entry) < since && !(isOverruled && isTrimmed),
+    )
   )
     return false
   if (!isTrimmed && isCreation(versionIn(versions[0]!.entry).whole)) return false

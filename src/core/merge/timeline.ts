@@ -4,8 +4,8 @@ import { ledgerIn } from './encoding/pages.ts'
 import { versionIn } from './entries.ts'
 import { amountOf } from './rule/amount.ts'
 import { amountsOf } from './rule/ledger.ts'
-import { MemberTree, wayTo } from './rule/tree.ts'
-import { isRevert, isRevertOf, isWrite, type Stamped, type Whole } from './rule/writes.ts'
+import { FieldTree, wayTo } from './rule/tree.ts'
+import { isRevert, isRevertOf, isWrite, type Timestamped, type Whole } from './rule/writes.ts'
 
 // Works out what a part of an entry would hold if some writes had never been made. A kept version has no ledger, so the
 // additions that such a write has erased are told by the differences between versions.
@@ -19,12 +19,12 @@ export interface SeenVersion {
 
 interface View extends Version {
   readonly isOverruled: boolean
-  readonly values: MemberTree
+  readonly values: FieldTree
 }
 
 /** The versions in which one write is the last that has set a field. There are none if it came with a later one. */
 interface Period {
-  readonly write: Stamped
+  readonly write: Timestamped
   readonly views: View[]
 }
 
@@ -38,7 +38,7 @@ export class Timeline {
   readonly uncertain = new Set<string>()
   readonly #views: readonly View[]
   readonly #isTrimmed: boolean
-  readonly #isMistake: (write: Stamped) => boolean
+  readonly #isMistake: (write: Timestamped) => boolean
   /** For each key, those within it that any version has changed. The whole entry has the key undefined. */
   readonly #within = new Map<string | undefined, Set<string>>()
   readonly #found = new Map<string, Found | undefined>()
@@ -50,17 +50,17 @@ export class Timeline {
   constructor(
     versions: readonly SeenVersion[],
     isTrimmed: boolean,
-    isMistake: (write: Stamped) => boolean,
+    isMistake: (write: Timestamped) => boolean,
   ) {
     this.#isTrimmed = isTrimmed
     this.#views = versions.map(({ entry, isOverruled }) => {
       const version = versionIn(entry)
-      return { isOverruled, values: new MemberTree(version.object), ...version }
+      return { isOverruled, values: new FieldTree(version.object), ...version }
     })
     const reverts = this.#views
-      .flatMap(({ whole, members }) => [
+      .flatMap(({ whole, fields }) => [
         whole,
-        ...[...members.values()].flatMap((each) => each.assignment ?? []),
+        ...[...fields.values()].flatMap((each) => each.assignment ?? []),
       ])
       .filter(isRevert)
     const distinct = [
@@ -70,9 +70,7 @@ export class Timeline {
     ]
     this.#isMistake = (write) =>
       isMistake(write) || distinct.some((each) => isRevertOf(each, write))
-    for (const key of [
-      ...new Set(this.#views.flatMap(({ members }) => [...members.keys()])),
-    ].sort())
+    for (const key of [...new Set(this.#views.flatMap(({ fields }) => [...fields.keys()]))].sort())
       for (const outer of [undefined, ...wayTo(key).slice(0, -1)])
         this.#within.set(outer, (this.#within.get(outer) ?? new Set<string>()).add(key))
   }
@@ -98,15 +96,15 @@ export class Timeline {
     const start = this.#lastRight(all)
     if (start === undefined) return undefined
     const within = [...(this.#within.get(key) ?? [])]
-    const sound = start.views.filter(({ members }) =>
+    const sound = start.views.filter(({ fields }) =>
       within.every((inner) => {
-        const write = members.get(inner)?.assignment
+        const write = fields.get(inner)?.assignment
         return write === undefined || !this.#isMistake(write)
       }),
     )
     const base = sound.findLast(({ isOverruled }) => !isOverruled) ?? sound.at(-1)
     if (base === undefined) return undefined
-    const tree = new MemberTree(base.object)
+    const tree = new FieldTree(base.object)
     if (key !== undefined && all.some(({ views }) => views.some((view) => addedAt(view, key) > 0n)))
       this.#count(tree, key, { all, start, base, time })
     for (const inner of within) {
@@ -128,7 +126,7 @@ export class Timeline {
   /** True if a field was added to after `from`, or rightly set between `from` and `to`. */
   #isChanged(key: string, from: bigint, to: bigint): boolean {
     return this.#views.some((view) => {
-      const write = view.members.get(key)?.assignment
+      const write = view.fields.get(key)?.assignment
       const isSet = write && write.stamp > from && write.stamp < to && !this.#isMistake(write)
       return isSet === true || addedAt(view, key) > from
     })
@@ -136,7 +134,7 @@ export class Timeline {
 
   /** Brings a counter from its value in `base` to the one with all additions between `start` and `time`. */
   #count(
-    tree: MemberTree,
+    tree: FieldTree,
     key: string,
     { all, start, base, time }: { all: Period[]; start: Period; base: View; time: bigint },
   ): void {
@@ -176,7 +174,7 @@ export class Timeline {
     return ledgerIn(this.#views.at(-1)!.pages)
       .rows.filter(({ stamp }) => stamp > after && stamp <= upTo)
       .flatMap(amountsOf)
-      .reduce((sum, [member, amount]) => (member === key ? sum + amount : sum), 0n)
+      .reduce((sum, [field, amount]) => (field === key ? sum + amount : sum), 0n)
   }
 
   /** Groups the versions by the write that has last set a field, in the order of those writes. */
@@ -184,10 +182,7 @@ export class Timeline {
     const periods: Period[] = []
     for (const view of this.#views) {
       const way = key === undefined ? [] : wayTo(key)
-      const writes = [
-        view.whole,
-        ...way.flatMap((each) => view.members.get(each)?.assignment ?? []),
-      ]
+      const writes = [view.whole, ...way.flatMap((each) => view.fields.get(each)?.assignment ?? [])]
       for (const write of writes) {
         let period = periods.findLast((each) => isWrite(each.write, write))
         if (period === undefined) periods.push((period = { write, views: [] }))
@@ -206,9 +201,9 @@ export class Timeline {
   }
 }
 
-/** Returns the stamp of the last addition to a field; 0 if there is none. */
-function addedAt({ members }: View, key: string): bigint {
-  return members.get(key)?.added?.stamp ?? 0n
+/** Returns the timestamp of the last addition to a field; 0 if there is none. */
+function addedAt({ fields }: View, key: string): bigint {
+  return fields.get(key)?.added?.stamp ?? 0n
 }
 
 function numberIn({ values }: View, key: string): bigint {

@@ -1,11 +1,11 @@
 import { crc32OfAscii } from '../crc32.ts'
-import { type Entry, type Hash, stampOf } from '../entry.ts'
+import { type Entry, type Hash, timestampOf } from '../entry.ts'
 import { NS_PER_MS } from '../env.ts'
 import type { HybridClock } from '../hlc.ts'
 import { applyPaged, paged, plain, type Version, withNullsCounted } from './encoding/paged.ts'
 import { idRangesIn, ledgerIn, rowWith, talliesIn } from './encoding/pages.ts'
 import { joinEntries, mergedEntry, versionIn } from './entries.ts'
-import { MAX_CHANGED_MEMBERS } from './limits.ts'
+import { MAX_CHANGED_FIELDS } from './limits.ts'
 import { inexactAfter } from './loss.ts'
 import { type Restoration, restored, wholeVersion } from './restoration.ts'
 import type { Edit } from './rule/addition.ts'
@@ -20,7 +20,7 @@ import {
 import { idRangesAround } from './rule/id-ranges.ts'
 import { FIRST_ROW_SLOT, NO_LEDGER, union } from './rule/ledger.ts'
 import { restampedVersion } from './rule/restamp.ts'
-import { isObject, MemberTree } from './rule/tree.ts'
+import { isObject, FieldTree } from './rule/tree.ts'
 import { type Editor, withoutAdditions } from './rule/version.ts'
 import {
   inDoubt,
@@ -28,10 +28,10 @@ import {
   lastAssignment,
   latestWithin,
   revertOrigin,
-  type Stamped,
+  type Timestamped,
 } from './rule/writes.ts'
 
-// Makes the entries of writes that change single members, and of the writes of offline clients.
+// Makes the entries of writes that change single fields, and of the writes of offline clients.
 
 /** An addition that is delivered within this time comes from a connected client. */
 const FRESH_NS = 2000n * NS_PER_MS
@@ -48,19 +48,19 @@ export interface Acceptor {
 
 /** A write that is made on this node. */
 export interface LocalWrite {
-  /** The entry's data after the write, and the members that the write names. */
+  /** The entry's data after the write, and the fields that the write names. */
   readonly data: string
   readonly edit: Edit
-  /** The next stamp of the node's clock. */
+  /** The next timestamp of the node's clock. */
   readonly next: bigint
   readonly by: string | undefined
   /** The id that an idempotency key gives to its row, or 0. */
   readonly id: bigint
 }
 
-/** A write that an offline client has stamped. */
-export interface ClientWrite extends Stamped {
-  /** The members that it names; undefined if it replaces the whole entry. */
+/** A write that an offline client has timestamped. */
+export interface ClientWrite extends Timestamped {
+  /** The fields that it names; undefined if it replaces the whole entry. */
   readonly edit: Edit | undefined
   /** The amounts, if it is an addition. */
   readonly amounts: Edit | undefined
@@ -98,14 +98,14 @@ export class EntryWriter {
   readonly #ceiling: bigint
   readonly #node: Acceptor
 
-  /** @param ceiling the stamp that the next entry must exceed */
+  /** @param ceiling the timestamp that the next entry must exceed */
   constructor(entry: Entry, ceiling: bigint, node: Acceptor) {
     this.#entry = entry
     this.#ceiling = ceiling
     this.#node = node
   }
 
-  /** Applies a local write. It is stamped later than all that it changes. */
+  /** Applies a local write. It is timestamped later than all that it changes. */
   edit({ data, edit, next, by, id }: LocalWrite): Entry {
     const version = versionIn(this.#entry)
     const changes = changesOf(version, data, edit)
@@ -115,9 +115,9 @@ export class EntryWriter {
     return this.#successor(this.#apply(version, changes, editor), stamp)
   }
 
-  /** Gives the entry a later stamp, and leaves those of its members alone. */
-  restate(stamp: bigint): Entry {
-    return this.#successor(versionIn(this.#entry), stamp)
+  /** Gives the entry a later timestamp, and leaves those of its fields alone. */
+  restate(timestamp: bigint): Entry {
+    return this.#successor(versionIn(this.#entry), timestamp)
   }
 
   /**
@@ -126,13 +126,13 @@ export class EntryWriter {
    */
   restore({ restoration, next, by, isPurged, decide }: Revert): Entry | undefined {
     const { nodeId } = this.#node
-    const held = withNullsCounted(versionIn(this.#entry))
-    let version = restored(held, restoration, { by, via: nodeId })
-    if (version === held) return undefined
+    const stored = withNullsCounted(versionIn(this.#entry))
+    let version = restored(stored, restoration, { by, via: nodeId })
+    if (version === stored) return undefined
     const stamp = next > this.#ceiling ? next : this.#ceiling + 1n
     const now = { stamp, author: { origin: revertOrigin(nodeId), by, via: nodeId } }
     const [{ created, instead }, { object }] = [version.whole, version]
-    // A peer that has purged the tombstone would take an old stamp for a deleted entry that comes back.
+    // A peer that has purged the tombstone would take an old timestamp for a deleted entry that comes back.
     if (isPurged) version = wholeVersion(now, created, instead === undefined ? object : instead)
     const entry = this.#successor(version, next)
     const data = decide(entry)
@@ -145,7 +145,7 @@ export class EntryWriter {
     return this.#successor(this.#apply(version, changesOf(version, data, new Map()), editor), next)
   }
 
-  /** Merges the write of an offline client. An entry that never existed is a tombstone with the stamp 0. */
+  /** Merges the write of an offline client. An entry that never existed is a tombstone with the timestamp 0. */
   deliver(write: ClientWrite): Outcome {
     const { edit, amounts, id, author } = write
     const version = versionIn(this.#entry)
@@ -153,7 +153,7 @@ export class EntryWriter {
     if (isWrite(whole, write) || (id !== 0n && hasWrite(version, write))) return ['known']
     const { clock } = this.#node
     const now = clock.time()
-    const stamp = amounts ? additionStamp(version, amounts, write.stamp, clock) : write.stamp
+    const stamp = amounts ? additionTimestamp(version, amounts, write.stamp, clock) : write.stamp
     if (whole.stamp > stamp) return ['overruled']
     const editor = this.#editor({ stamp, author }, id, now)
     const names = [author.origin, write.outbox]
@@ -164,7 +164,7 @@ export class EntryWriter {
     if (range) return [[range.first, range.last].includes(write.stamp) ? 'known' : 'overruled']
     if (amounts && this.#entry.data === null && write.isMissing) {
       const outcome = whole.stamp === 0n ? 'written' : 'overruled'
-      const mayWait = !write.isFiltered && version.members.size <= MAX_CHANGED_MEMBERS
+      const mayWait = !write.isFiltered && version.fields.size <= MAX_CHANGED_FIELDS
       const waiting = mayWait ? this.#waiting(version, amounts, editor) : undefined
       // A tally stands for all earlier additions of its source, so at the leader it would replace the evicted ones.
       if (waiting && !(write.mayBeEvicted && talliesIn(versionIn(waiting).pages).length > 0))
@@ -201,23 +201,23 @@ export class EntryWriter {
         clock.isAhead(assigned.get(key) ?? 0n) || clock.isAhead(lastAssignment(version, key).stamp),
     )
     if (set.length === 0) return undefined
-    const [tree, own] = [new MemberTree(version.object), new MemberTree(data)]
+    const [tree, own] = [new FieldTree(version.object), new FieldTree(data)]
     for (const key of set) tree.set(key, own.get(key))
     const editor = this.#editor({ stamp, author: { origin: nodeId, by } }, 0n, stamp)
     const next = this.#apply(version, { set, added: [], object: tree.text }, editor)
-    const ceiling = stampOf(joined) > this.#ceiling ? stampOf(joined) : this.#ceiling
+    const ceiling = timestampOf(joined) > this.#ceiling ? timestampOf(joined) : this.#ceiling
     return this.#successor(next, 0n, ceiling)
   }
 
   /**
-   * A filter sees the counts of now, but what it assigns has the stamp of a late write, and later additions go on top.
+   * A filter sees the counts of now, but what it assigns has the timestamp of a late write, and later additions go on top.
    * So that none counts twice, ask the filter again what it makes of such counts as they were then.
    * @returns undefined if it refuses that
    */
   #asOfItsTime(version: Version, changes: Changes, write: ClientWrite): Changes | undefined {
     if (changes.set.length === 0) return changes
     const named = new Map(leavesOf(write.edit!))
-    const added = latestWithin(version, (member) => member.added?.stamp ?? 0n)
+    const added = latestWithin(version, (field) => field.added?.stamp ?? 0n)
     const counts = changes.set.filter((key) => {
       const isSetByWrite = named.has(key) && named.get(key) === undefined
       return !isSetByWrite && (added.get(key) ?? 0n) > write.stamp
@@ -227,10 +227,10 @@ export class EntryWriter {
     const then = withoutAdditions({ object: version.object, ledger })
     const data = write.decide(then.text)
     if (!isObject(data)) return undefined
-    const [tree, made] = [new MemberTree(changes.object), new MemberTree(data)]
+    const [tree, made] = [new FieldTree(changes.object), new FieldTree(data)]
     for (const key of counts) tree.set(key, made.get(key))
     const spared = counts.filter((key) => isSame(then.get(key), made.get(key)))
-    for (const key of spared) tree.set(key, new MemberTree(version.object).get(key))
+    for (const key of spared) tree.set(key, new FieldTree(version.object).get(key))
     return {
       ...changes,
       set: changes.set.filter((key) => !spared.includes(key)),
@@ -240,51 +240,51 @@ export class EntryWriter {
 
   /** Keeps an addition in a tombstone, since the entry may be on its way here. */
   #waiting(version: Version, amounts: Edit, editor: Editor): Entry {
-    const [tree, added] = [new MemberTree(version.object), addedBy(amounts)]
+    const [tree, added] = [new FieldTree(version.object), addedBy(amounts)]
     for (const [key, amount] of added) tree.add(key, amount)
     const next = this.#apply(version, { set: [], added, object: tree.text }, editor)
-    return mergedEntry(this.#entry.path, next, stampOf(this.#entry) + 1n)
+    return mergedEntry(this.#entry.path, next, timestampOf(this.#entry) + 1n)
   }
 
   #replace(version: Version, entry: Entry): Outcome {
     const winner = joinEntries(this.#entry, entry, this.#node.hash)
     if (winner === this.#entry) return ['overruled']
-    if (winner.data !== null && this.#isTooLate(version, versionIn(winner), stampOf(entry)))
+    if (winner.data !== null && this.#isTooLate(version, versionIn(winner), timestampOf(entry)))
       return ['overruled']
     return [isOverwrittenIn(winner, entry) ? 'partly' : 'written', winner]
   }
 
   /** True for a stocktake from behind the horizon that would leave its count in doubt for good. */
-  #isTooLate(before: Version, after: Version, stamp: bigint): boolean {
-    return stamp < this.#node.horizon && inexactAfter(before, after).length > 0
+  #isTooLate(before: Version, after: Version, timestamp: bigint): boolean {
+    return timestamp < this.#node.horizon && inexactAfter(before, after).length > 0
   }
 
   #apply(version: Version, changes: Changes, editor: Editor): Version {
     return applyPaged(version, changes, editor, this.#node.horizon)
   }
 
-  #editor({ stamp, author }: Stamped, id: bigint, now: bigint): Editor {
+  #editor({ stamp, author }: Timestamped, id: bigint, now: bigint): Editor {
     const { nodeId, epoch } = this.#node
     const source = `${nodeId} ${FIRST_ROW_SLOT + crc32OfAscii(epoch)!}`
     return { stamp, author, id, source, serial: now }
   }
 
-  /** Builds the next entry. Its stamp is above the ceiling, and not below `least`. */
+  /** Builds the next entry. Its timestamp is above the ceiling, and not below `least`. */
   #successor(version: Version, least: bigint, ceiling = this.#ceiling): Entry {
     const { clock } = this.#node
     const entry = mergedEntry(this.#entry.path, version, least > ceiling ? least : ceiling + 1n)
-    const stamp = stampOf(entry)
-    clock.observe(stamp)
-    // A stamp of this node's own clock overrules nothing, and must stay open to correction.
-    const overrules = clock.isAhead(stamp) && (least <= ceiling || stamp > clock.mark)
+    const timestamp = timestampOf(entry)
+    clock.observe(timestamp)
+    // A timestamp of this node's own clock overrules nothing, and must stay open to correction.
+    const overrules = clock.isAhead(timestamp) && (least <= ceiling || timestamp > clock.mark)
     return overrules ? { ...entry, overrules } : entry
   }
 }
 
 /** True if a version has the write of an offline client already. */
-export function hasWrite({ members, pages }: Version, write: Stamped & { id: bigint }): boolean {
+export function hasWrite({ fields, pages }: Version, write: Timestamped & { id: bigint }): boolean {
   return (
-    [...members.values()].some(({ assignment }) => isWrite(assignment, write)) ||
+    [...fields.values()].some(({ assignment }) => isWrite(assignment, write)) ||
     rowWith(pages, write.id) !== undefined ||
     talliesIn(pages).some(({ author, steps }) =>
       steps.some(([stamp]) => isWrite({ author, stamp }, write)),
@@ -297,34 +297,43 @@ export function hasWrite({ members, pages }: Version, write: Stamped & { id: big
  * assignment is beyond the allowed drift, a late addition goes after it too. Otherwise a stocktake that is dated next
  * year would swallow the offline sales of a whole year.
  */
-function additionStamp(version: Version, amounts: Edit, stamp: bigint, clock: HybridClock): bigint {
+function additionTimestamp(
+  version: Version,
+  amounts: Edit,
+  timestamp: bigint,
+  clock: HybridClock,
+): bigint {
   const now = clock.time()
   const floor = floorFor(version, { set: [], added: addedBy(amounts) })
-  const isFresh = floor > now + NS_PER_MS && now - stamp < FRESH_NS
-  return floor >= stamp && (isFresh || clock.isAhead(floor)) ? floor + 1n : stamp
+  const isFresh = floor > now + NS_PER_MS && now - timestamp < FRESH_NS
+  return floor >= timestamp && (isFresh || clock.isAhead(floor)) ? floor + 1n : timestamp
 }
 
 function addedBy(amounts: Edit): Changes['added'] {
   return leavesOf(amounts) as Changes['added']
 }
 
-/** True if a later write has given another value to a member of the whole write `entry`. */
+/** True if a later write has given another value to a field of the whole write `entry`. */
 function isOverwrittenIn(merged: Entry, { data }: Entry): boolean {
   if (merged.members === undefined || !isObject(data)) return false
   const version = versionIn(merged)
-  const [own, values] = [new MemberTree(data), withoutAdditions(plain(version))]
-  return [...version.members].some(([key, { assignment }]) => {
+  const [own, values] = [new FieldTree(data), withoutAdditions(plain(version))]
+  return [...version.fields].some(([key, { assignment }]) => {
     const value = assignment && own.get(key)
     return value !== undefined && !isSame(value, values.get(key), data)
   })
 }
 
 /**
- * Corrects the timestamps of an entry's JSON members after a clock error. Those above `floor` are shifted, so that the
- * newest becomes `stamp`. Returns undefined if the members have no timestamps of their own.
+ * Corrects the timestamps of an entry's JSON fields after a clock error. Those above `floor` are shifted, so that the
+ * newest becomes `stamp`. Returns undefined if the fields have no timestamps of their own.
  */
-export function restampedMembers(entry: Entry, floor: bigint, stamp: bigint): Entry | undefined {
+export function restampedMergeMetadata(
+  entry: Entry,
+  floor: bigint,
+  timestamp: bigint,
+): Entry | undefined {
   if (entry.members === undefined) return undefined
-  const version = restampedVersion(plain(versionIn(entry)), floor, stamp)
-  return mergedEntry(entry.path, paged(version), stamp)
+  const version = restampedVersion(plain(versionIn(entry)), floor, timestamp)
+  return mergedEntry(entry.path, paged(version), timestamp)
 }

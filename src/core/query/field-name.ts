@@ -28,22 +28,22 @@ export interface Envelope {
   readonly updated?: bigint
 }
 
-/** Splits a member such as `maker."Art.-Nr."` into the names that lead to it. Returns none if it is malformed. */
-export function namesOf(member: string): readonly string[] {
-  let names = splits.get(member)
+/** Splits a field such as `maker."Art.-Nr."` into the names that lead to it. Returns none if it is malformed. */
+export function namesOf(field: string): readonly string[] {
+  let names = splits.get(field)
   if (names !== undefined) return names
-  const parts = [...member.matchAll(NAME)]
-  if (parts.map(([text]) => text).join('') !== member) return []
+  const parts = [...field.matchAll(NAME)]
+  if (parts.map(([text]) => text).join('') !== field) return []
   names = parts.map(([, quoted, bare]) => bare ?? (JSON.parse(quoted!) as string))
   if (splits.size === MAX_SPLITS) splits.clear()
-  splits.set(member, names)
+  splits.set(field, names)
   return names
 }
 
-/** Returns the same text for all spellings of a member, such as `a.b` and `"a".b`. */
-export function canonical(member: string): string {
-  if (!member.includes('"')) return member
-  const names = namesOf(member)
+/** Returns the same text for all spellings of a field, such as `a.b` and `"a".b`. */
+export function canonical(field: string): string {
+  if (!field.includes('"')) return field
+  const names = namesOf(field)
   let text = spellings.get(names)
   if (text !== undefined) return text
   text = names.map((name) => (/^[^".:<>=!]+$/.test(name) ? name : JSON.stringify(name))).join('.')
@@ -53,29 +53,29 @@ export function canonical(member: string): string {
   return text
 }
 
-export function isMember(member: unknown): boolean {
-  return typeof member === 'string' && member.length <= MAX_CHARACTERS && namesOf(member).length > 0
+export function isField(field: unknown): boolean {
+  return typeof field === 'string' && field.length <= MAX_CHARACTERS && namesOf(field).length > 0
 }
 
-export function isOwnTime(member: string | undefined): boolean {
-  return member === CREATED || member === UPDATED
+export function isOwnTime(field: string | undefined): boolean {
+  return field === CREATED || field === UPDATED
 }
 
-/** Reads `$path`, `$created` or `$updated`; undefined for a member of the data. */
-export function ownKey(entry: Envelope, member: string): Key {
-  if (member === PATH) return entry.path
-  if (!isOwnTime(member)) return undefined
-  return keyOf((member === UPDATED && entry.updated) || entry.created)
+/** Reads `$path`, `$created` or `$updated`; undefined for a field of the data. */
+export function ownKey(entry: Envelope, field: string): Key {
+  if (field === PATH) return entry.path
+  if (!isOwnTime(field)) return undefined
+  return keyOf((field === UPDATED && entry.updated) || entry.created)
 }
 
-/** True if an array may lie on the way to the member. */
-export function isNested(member: string): boolean {
-  return namesOf(member).length > 1
+/** True if an array may lie on the way to the field. */
+export function isNested(field: string): boolean {
+  return namesOf(field).length > 1
 }
 
-/** Reads a member of parsed data. Inside an array of objects, it is the array of their values. */
-export function memberOf(data: unknown, member: string): unknown {
-  return Array.isArray(data) ? undefined : valueAt(data, namesOf(member))
+/** Reads a field of parsed data. Inside an array of objects, it is the array of their values. */
+export function fieldOf(data: unknown, field: string): unknown {
+  return Array.isArray(data) ? undefined : valueAt(data, namesOf(field))
 }
 
 function valueAt(data: unknown, names: readonly string[]): unknown {

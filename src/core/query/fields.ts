@@ -3,12 +3,12 @@ import type { Entry } from '../entry.ts'
 import { nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
 import { COMPOSITE, type Fields, type Key, keyJson, type WholeValue } from './key.ts'
 import { canonical, type Envelope, namesOf, ownKey } from './field-name.ts'
-import { keyOfMember, ParsedValue, stringAt } from './whole.ts'
+import { keyOfField, ParsedValue, stringAt } from './whole.ts'
 
-/** The length from which searching data for a name is faster than stepping over its members. */
+/** The length from which searching data for a name is faster than stepping over its fields. */
 const SEARCHED_FROM = 1024
 
-/** A member to look up. The lookup fills in all but `names`, which leads to it, as in `['address', 'city']`. */
+/** A field to look up. The lookup fills in all but `names`, which leads to it, as in `['address', 'city']`. */
 interface Wanted {
   readonly names: readonly string[]
   json: string | undefined
@@ -24,37 +24,37 @@ interface Found extends Omit<Wanted, 'names'> {
 /** Returns a cached lookup of an entry's JSON fields by name. It reads raw text, so big integers stay exact. */
 export function fieldsOf(entry: Envelope & Pick<Entry, 'data'>): Fields {
   const found = new Map<string, Found>()
-  const find = (member: string, all: readonly string[] = [member]): Found => {
+  const find = (field: string, all: readonly string[] = [field]): Found => {
     const isCanonical = all.every((each) => canonical(each) === each)
     const distinct = isCanonical ? all : [...new Set(all.map(canonical))]
     const missing = found.size === 0 ? distinct : distinct.filter((each) => !found.has(each))
     const wanted = missing.map((each) => wantedAt(namesOf(each)))
     cutOut(entry.data!, skipSpace(entry.data!, 0), wanted, 0)
     wanted.forEach(({ json, isInArray }, at) =>
-      found.set(missing[at]!, { json, isInArray, key: keyOfMember(json), whole: undefined }),
+      found.set(missing[at]!, { json, isInArray, key: keyOfField(json), whole: undefined }),
     )
-    return found.get(canonical(member))!
+    return found.get(canonical(field))!
   }
-  const fields: Fields = (member, all) =>
-    ownKey(entry, member) ?? (found.get(canonical(member)) ?? find(member, all)).key
-  fields.whole = (member) => {
-    const own = ownKey(entry, member)
+  const fields: Fields = (field, all) =>
+    ownKey(entry, field) ?? (found.get(canonical(field)) ?? find(field, all)).key
+  fields.whole = (field) => {
+    const own = ownKey(entry, field)
     if (own !== undefined) return new ParsedValue(keyJson(own), false)
-    const value = found.get(canonical(member)) ?? find(member)
+    const value = found.get(canonical(field)) ?? find(field)
     return (value.whole ??= new ParsedValue(value.json, value.isInArray))
   }
   return fields
 }
 
-/** Returns the distinct values of a member inside an array of objects, such as `lines.sku`; undefined for any other. */
-export function keysInArrays(fields: Fields, member: string): ReadonlySet<Key> | undefined {
-  const whole = fields(member) === COMPOSITE ? fields.whole?.(member) : undefined
+/** Returns the distinct values of a field inside an array of objects, such as `lines.sku`; undefined for any other. */
+export function keysInArrays(fields: Fields, field: string): ReadonlySet<Key> | undefined {
+  const whole = fields(field) === COMPOSITE ? fields.whole?.(field) : undefined
   return whole?.isInArray ? whole.elements : undefined
 }
 
-/** Lists the values that a condition on a member is tested with: its own, or each of those inside arrays. */
-export function keysAt(fields: Fields, member: string): Key[] {
-  return [...(keysInArrays(fields, member) ?? [fields(member)])]
+/** Lists the values that a condition on a field is tested with: its own, or each of those inside arrays. */
+export function keysAt(fields: Fields, field: string): Key[] {
+  return [...(keysInArrays(fields, field) ?? [fields(field)])]
 }
 
 function wantedAt(names: readonly string[]): Wanted {
@@ -66,16 +66,16 @@ function forget(wanted: Wanted): void {
   wanted.isInArray = false
 }
 
-/** Cuts a member out of a JSON text without parsing the other members. Of two members with one name, the last counts. */
-export function memberJson(data: string, names: readonly string[]): string | undefined {
+/** Cuts a field out of a JSON text without parsing the other fields. Of two fields with one name, the last counts. */
+export function fieldJson(data: string, names: readonly string[]): string | undefined {
   const wanted = wantedAt(names)
   cutOut(data, skipSpace(data, 0), [wanted], 0)
   return wanted.json
 }
 
 /**
- * Finds all wanted members in one pass over the value at `start`. Below the top level, returns where the value ends.
- * A member with other wanted ones inside gets its objects as `{}`, so that no part of the data is kept and read twice.
+ * Finds all wanted fields in one pass over the value at `start`. Below the top level, returns where the value ends.
+ * A field with other wanted ones inside gets its objects as `{}`, so that no part of the data is kept and read twice.
  */
 function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: number): number {
   if (data[start] === '[' && depth > 0) return gather(data, start, wanted, depth)
@@ -100,7 +100,7 @@ function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: n
   return at + 1
 }
 
-/** Collects the wanted members of each object in the array at `start`, and returns where the array ends. */
+/** Collects the wanted fields of each object in the array at `start`, and returns where the array ends. */
 function gather(data: string, start: number, wanted: readonly Wanted[], depth: number): number {
   const inner = wanted.filter(({ names }) => names.length > depth)
   if (inner.length === 0) return valueEnd(data, start)
@@ -109,10 +109,10 @@ function gather(data: string, start: number, wanted: readonly Wanted[], depth: n
   const elements = outer && new CommaList()
   let at = skipSpace(data, start + 1)
   while (at < data.length && data[at] !== ']') {
-    const hasMembers = data[at] === '{' && data[skipSpace(data, at + 1)] !== '}'
-    const end = hasMembers ? cutOut(data, at, inner, depth) : valueEnd(data, at)
-    elements?.add(hasMembers ? '{}' : data.slice(at, end))
-    for (const each of hasMembers ? inner : []) {
+    const hasFields = data[at] === '{' && data[skipSpace(data, at + 1)] !== '}'
+    const end = hasFields ? cutOut(data, at, inner, depth) : valueEnd(data, at)
+    elements?.add(hasFields ? '{}' : data.slice(at, end))
+    for (const each of hasFields ? inner : []) {
       if (each.json === undefined) continue
       const list = lists.get(each) ?? lists.set(each, new CommaList()).get(each)!
       // An array gives its elements, so that `lines.tags` is one list of tags.
@@ -127,7 +127,7 @@ function gather(data: string, start: number, wanted: readonly Wanted[], depth: n
   return at + 1
 }
 
-/** Returns the last offset at which the name may occur. A text search is far faster than a walk over all members. */
+/** Returns the last offset at which the name may occur. A text search is far faster than a walk over all fields. */
 function lastPlaceOf(data: string, name: string): number {
   // Give up if the name could be written with JSON escapes. For a plain name, that takes an escaped ASCII code.
   if (data.includes('\\') && (/[^\w-]/.test(name) || /\\u00[2-7]/.test(data))) return Infinity

@@ -7,7 +7,7 @@ import { type Clause, isEquality, type Query } from './query.ts'
 import { folded, momentOf } from './texts.ts'
 import { keysInArrays } from './fields.ts'
 
-/** The number of a member's texts that are kept to judge their form. Types are noted of all values. */
+/** The number of a field's texts that are kept to judge their form. Types are noted of all values. */
 const MAX_TEXTS = 100
 
 /** Names the types of values, by `rankOf`. */
@@ -18,7 +18,7 @@ const NUMERAL = /^-?\d+([.,]\d+)?$/
 /** Matches an unknown operator that was read as a part of the value, as in `stock:less:5` or `name:Sen*`. */
 const STRAY_OPERATOR = /^\$?[a-z_]+:(?!\/)|^[<>=!~*%]+|[*%]$/i
 
-/** The values of one member in the searched entries. */
+/** The values of one field in the searched entries. */
 interface Seen {
   readonly ranks: Set<number>
   readonly texts: string[]
@@ -29,8 +29,8 @@ interface Seen {
 export class Hints {
   readonly #query: Query
   readonly #sum: string | undefined
-  readonly #members: readonly string[]
-  /** One spelling of each member, by its canonical one. The latter is the key of `#seen`. */
+  readonly #fieldNames: readonly string[]
+  /** One spelling of each field, by its canonical one. The latter is the key of `#seen`. */
   readonly #fields: ReadonlyMap<string, string>
   readonly #seen = new Map<string, Seen>()
 
@@ -38,75 +38,75 @@ export class Hints {
     this.#query = query
     this.#sum = sum
     const compared = query.allClauses.filter(({ operator }) => operator !== 'exists')
-    const named = [...compared.map(({ member }) => member), query.options.orderBy, groupBy, sum]
-    this.#members = [...new Set(named)].filter((member) => member !== undefined)
-    this.#fields = new Map(this.#members.map((member) => [canonical(member), member]))
+    const named = [...compared.map(({ field }) => field), query.options.orderBy, groupBy, sum]
+    this.#fieldNames = [...new Set(named)].filter((field) => field !== undefined)
+    this.#fields = new Map(this.#fieldNames.map((field) => [canonical(field), field]))
   }
 
   /** Notes an entry that was searched, whether it matches or not. */
   see(fields: Fields): void {
-    for (const [field, member] of this.#fields) {
-      this.#note(field, fields(member, this.#members))
-      for (const key of keysInArrays(fields, member) ?? []) this.#note(field, key)
+    for (const [field, fieldName] of this.#fields) {
+      this.#note(field, fields(fieldName, this.#fieldNames))
+      for (const key of keysInArrays(fields, fieldName) ?? []) this.#note(field, key)
     }
   }
 
   /** Notes examples of the values that an index has skipped. A lookup that found its value needs none. */
-  sample(examplesOf: (member: string) => readonly Key[]): void {
+  sample(examplesOf: (field: string) => readonly Key[]): void {
     const lookups = this.#seen.size > 0 ? this.#query.clauses.filter(isEquality) : []
-    for (const member of this.#query.members) {
-      if (!this.#members.includes(member) || lookups.some((each) => each.member === member))
+    for (const field of this.#query.members) {
+      if (!this.#fieldNames.includes(field) || lookups.some((each) => each.field === field))
         continue
-      const examples = examplesOf(member)
+      const examples = examplesOf(field)
       // An index does not show the values inside arrays.
-      if (isNested(member) && examples.includes(COMPOSITE)) continue
-      for (const key of examples) this.#note(canonical(member), key)
+      if (isNested(field) && examples.includes(COMPOSITE)) continue
+      for (const key of examples) this.#note(canonical(field), key)
     }
   }
 
-  /** Returns at most one hint for each member. */
+  /** Returns at most one hint for each field. */
   texts(): string[] {
     // Hints would tell of entries that the caller may not read.
     if (this.#query.options.within ?? this.#query.options.anyOf) return []
-    return this.#members.flatMap((member) => {
-      const seen = this.#seen.get(canonical(member))
-      const hint = seen && this.#hintOn(member, seen)
-      return hint === undefined ? [] : `'${excerpt(member)}' ${hint}`
+    return this.#fieldNames.flatMap((field) => {
+      const seen = this.#seen.get(canonical(field))
+      const hint = seen && this.#hintOn(field, seen)
+      return hint === undefined ? [] : `'${excerpt(field)}' ${hint}`
     })
   }
 
-  #note(member: string, key: Key): void {
-    let seen = this.#seen.get(member)
-    if (!seen) this.#seen.set(member, (seen = { ranks: new Set(), texts: [], hasNumerals: false }))
+  #note(field: string, key: Key): void {
+    let seen = this.#seen.get(field)
+    if (!seen) this.#seen.set(field, (seen = { ranks: new Set(), texts: [], hasNumerals: false }))
     seen.ranks.add(rankOf(key))
     if (typeof key !== 'string') return
     seen.hasNumerals ||= NUMERAL.test(key)
     if (seen.texts.length < MAX_TEXTS) seen.texts.push(key)
   }
 
-  #hintOn(member: string, seen: Seen): string | undefined {
+  #hintOn(field: string, seen: Seen): string | undefined {
     if (seen.ranks.size === 1 && seen.ranks.has(rankOf(undefined))) {
-      return `is in none of the entries searched; ${spellingOf(member)}`
+      return `is in none of the entries searched; ${spellingOf(field)}`
     }
     const { allClauses, options } = this.#query
     for (const clause of allClauses) {
-      if (clause.member !== member || clause.operator === 'exists') continue
+      if (clause.field !== field || clause.operator === 'exists') continue
       const hint = formHint(clause, seen) ?? typeHint(clause, seen)
       if (hint !== undefined) return hint
     }
     const skipped =
-      member === this.#sum && typesOf([...seen.ranks].filter((rank) => rank !== rankOf(0)))
+      field === this.#sum && typesOf([...seen.ranks].filter((rank) => rank !== rankOf(0)))
     if (skipped) return `holds ${skipped}, which a sum leaves out; store numbers`
-    const isPlainOrder = member === options.orderBy && options.collate === undefined
-    return isPlainOrder && member !== PATH ? orderHint(seen) : undefined
+    const isPlainOrder = field === options.orderBy && options.collate === undefined
+    return isPlainOrder && field !== PATH ? orderHint(seen) : undefined
   }
 }
 
-function spellingOf(member: string): string {
-  if (/^(created|updated|path)$/.test(member)) return `for the entry's own, write $${member}`
-  if (member === 'index' || member === 'id') return `for the entry's path, write ${PATH}`
-  if (member.startsWith('data.')) return "leave out 'data.'"
-  return isNested(member)
+function spellingOf(field: string): string {
+  if (/^(created|updated|path)$/.test(field)) return `for the entry's own, write $${field}`
+  if (field === 'index' || field === 'id') return `for the entry's path, write ${PATH}`
+  if (field.startsWith('data.')) return "leave out 'data.'"
+  return isNested(field)
     ? 'check its spelling, or put a name with a dot in double quotes'
     : 'check its spelling'
 }
@@ -145,8 +145,8 @@ function zoneOf(time: string): string | undefined {
 }
 
 /** Finds a condition that fits the type of no value. */
-function typeHint({ member, operator, operands }: Clause, { ranks }: Seen): string | undefined {
-  const isTime = isOwnTime(member)
+function typeHint({ field, operator, operands }: Clause, { ranks }: Seen): string | undefined {
+  const isTime = isOwnTime(field)
   if (isTime && OPERATORS[operator].takes.includes(MOMENT)) return undefined
   const wantsArray = OPERATORS[operator].lists === 'elements'
   const wanted = wantsArray ? [rankOf(COMPOSITE)] : operands.map(rankOf)
@@ -169,7 +169,7 @@ function typesOf(ranks: readonly number[]): string {
   return TYPES.filter((type, rank) => type !== '' && ranks.includes(rank)).join(' and ')
 }
 
-/** Finds texts that a person would sort otherwise than their character codes do. */
+/** Finds texts that a user would sort otherwise than their character codes do. */
 function orderHint({ texts, ranks, hasNumerals }: Seen): string | undefined {
   const sorted = [...texts].sort()
   const differs = (read: (text: string) => Key): boolean =>

@@ -19,17 +19,17 @@ const KEY_PREFIX = new RegExp(String.raw`^"(?:[^"\\]|\\u.{4}|\\.){0,${MAX_KEY_CH
 /** The pseudo field name by which a query filters or sorts on an entry's path. */
 export const PATH = '$path'
 
-/** Looks up the members of one entry. */
+/** Looks up the fields of one entry. */
 export interface Fields {
-  /** Returns a member, such as `address.city`. `all` lists it and the others to read in the same pass. */
-  (member: string, all?: readonly string[]): Key
+  /** Returns a field, such as `address.city`. `all` lists it and the others to read in the same pass. */
+  (field: string, all?: readonly string[]): Key
   /** Returns what the key of a text or an array leaves out. Indexes lack it. */
-  whole?: (member: string) => WholeValue
+  whole?: (field: string) => WholeValue
 }
 
 /** The parts of a value that are costly to read. Each is computed once, however many conditions use it. */
 export interface WholeValue {
-  /** True if the member lies inside an array of objects, as `lines.sku` does. Its value is then an array of theirs. */
+  /** True if the field lies inside an array of objects, as `lines.sku` does. Its value is then an array of theirs. */
   readonly isInArray: boolean
   /** The distinct elements; undefined unless the value is an array. */
   readonly elements: ReadonlySet<Key> | undefined
@@ -67,7 +67,7 @@ function isLong(value: unknown): boolean {
   return Number.isInteger(value) && !Number.isSafeInteger(value)
 }
 
-/** Serializes a comparable value as JSON, the inverse of {@link keyOfJson}; empty for a missing member. */
+/** Serializes a comparable value as JSON, the inverse of {@link keyOfJson}; empty for a missing field. */
 export function keyJson(key: Key): string {
   if (key === undefined) return ''
   if (key === COMPOSITE) return '{}'

@@ -5,7 +5,7 @@ import { allHold, type Clause, type Conjunction, type Query } from './query.ts'
 
 /**
  * Finds a condition that a matching entry meets only because its value has another type: `tags != keep` holds for any
- * array, and `code != 5` for the text "5". A missing member and null are values of every type.
+ * array, and `code != 5` for the text "5". A missing field and null are values of every type.
  */
 export function misfitIn({ clauses, branches = [] }: Query, fields: Fields): Clause | undefined {
   const ofBranches = branches
@@ -17,26 +17,26 @@ export function misfitIn({ clauses, branches = [] }: Query, fields: Fields): Cla
 }
 
 function misfitAmong(clauses: Conjunction, fields: Fields): Clause | undefined {
-  return clauses.find(({ member, operator, operands }) => {
+  return clauses.find(({ field, operator, operands }) => {
     const ranks = new Set(operands.filter((operand) => operand !== null).map(rankOf))
     if (!OPERATORS[operator].isNegative || ranks.size === 0) return false
-    return examplesAt(fields, member).some(
+    return examplesAt(fields, field).some(
       (key) => key !== undefined && key !== null && !ranks.has(rankOf(key)),
     )
   })
 }
 
-/** Lists a member's value, or one of each type among its values inside arrays. */
-function examplesAt(fields: Fields, member: string): readonly Key[] {
-  return keysInArrays(fields, member) ? fields.whole!(member).examples : [fields(member)]
+/** Lists a field's value, or one of each type among its values inside arrays. */
+function examplesAt(fields: Fields, field: string): readonly Key[] {
+  return keysInArrays(fields, field) ? fields.whole!(field).examples : [fields(field)]
 }
 
 /** Names the fields of the conditions that an entry meets by lacking the field, as with `ne`. */
 export function negatedIn({ allClauses }: Query): Set<string> {
   const negative = allClauses.filter(({ operator }) => OPERATORS[operator].isNegative)
-  return new Set(negative.map(({ member }) => member))
+  return new Set(negative.map(({ field }) => field))
 }
 
-export function hasField(fields: Fields, member: string): boolean {
-  return examplesAt(fields, member).some((key) => key !== undefined)
+export function hasField(fields: Fields, field: string): boolean {
+  return examplesAt(fields, field).some((key) => key !== undefined)
 }

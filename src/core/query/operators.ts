@@ -15,7 +15,7 @@ import type { Operators } from './options.ts'
 import { includes, type SearchTerms } from './search.ts'
 import { daysAround, folded, momentOf } from './texts.ts'
 
-/** Tests a member's value. An index has only keys: where the key alone can't tell, the test then passes. */
+/** Tests a field's value. An index has only keys: where the key alone can't tell, the test then passes. */
 export type Test = (key: Key, fields: Fields) => boolean
 
 /** All that scans, indexes and views know of an operator. */
@@ -38,8 +38,8 @@ interface Operator {
     terms: SearchTerms,
   ) => Iterable<Key>
   /** Returns a range with every key that passes the test. */
-  readonly span: (operand: Key, member: string) => Span
-  readonly test: (operands: readonly Key[], member: string, terms: SearchTerms) => Test
+  readonly span: (operand: Key, field: string) => Span
+  readonly test: (operands: readonly Key[], field: string, terms: SearchTerms) => Test
 }
 
 /** The type of operand that is a text with a time and its offset. */
@@ -80,17 +80,17 @@ function period(isBefore: boolean): Operator {
   return {
     takes: [MOMENT],
     deciding: ({ period }) => period,
-    span(operand, member) {
+    span(operand, field) {
       const moment = momentOf(operand)!
-      const [first, last]: Span = isOwnTime(member)
+      const [first, last]: Span = isOwnTime(field)
         ? [keyOf(moment), keyOf(moment)]
         : daysAround(moment)
       return isBefore ? [-Infinity, last] : [first, LAST_TEXT]
     },
-    test([operand], member) {
+    test([operand], field) {
       const bound = momentOf(operand)!
       return (key) => {
-        const moment = isOwnTime(member) ? (key as bigint | undefined) : momentOf(key)
+        const moment = isOwnTime(field) ? (key as bigint | undefined) : momentOf(key)
         return moment !== undefined && (isBefore ? moment < bound : moment >= bound)
       }
     },
@@ -103,11 +103,11 @@ const has: Operator = {
   readsWhole: true,
   takesArrays: true,
   span: () => [COMPOSITE, COMPOSITE],
-  test(operands, member) {
+  test(operands, field) {
     const all = new Set(operands)
     return (key, { whole }) => {
       if (key !== COMPOSITE) return false
-      return whole ? whole(member).hasAny(all) : all.size > 0
+      return whole ? whole(field).hasAny(all) : all.size > 0
     }
   },
 }
@@ -118,7 +118,7 @@ const contains: Operator = {
   // One test searches all texts of the array.
   deciding: () => [COMPOSITE],
   span: () => ['', LAST_TEXT],
-  test([operand], member, terms) {
+  test([operand], field, terms) {
     const term = folded(operand as string)
     terms.add(term)
     return (key, { whole }) => {
@@ -127,7 +127,7 @@ const contains: Operator = {
           typeof key === 'string' &&
           (key.length >= MAX_KEY_CHARACTERS || includes(folded(key), term))
         )
-      const value = whole(member)
+      const value = whole(field)
       return (typeof key === 'string' || value.isInArray) && terms.isIn(value, term)
     }
   },
@@ -148,7 +148,7 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
     takes: ['string'],
     span: (start) => [start, (start as string) + LAST_TEXT],
     deciding: (whole, [start], terms) => terms.startsIn(whole, start as string),
-    test([start], _member, terms) {
+    test([start], _field, terms) {
       terms.add(start as string)
       return (key) => typeof key === 'string' && key.startsWith(start as string)
     },
@@ -166,24 +166,24 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
   },
 }
 
-/** True if the operator is applied to each value of a member inside an array. The others take them as one array. */
-export function looksIntoArrays(operator: keyof Operators, member: string): boolean {
-  return isNested(member) && !OPERATORS[operator].takesArrays
+/** True if the operator is applied to each value of a field inside an array. The others take them as one array. */
+export function looksIntoArrays(operator: keyof Operators, field: string): boolean {
+  return isNested(field) && !OPERATORS[operator].takesArrays
 }
 
 /** Makes the test of a condition. Inside an array of objects, one value must pass, or with `ne` and `notIn` all. */
 export function testOf(
   operator: keyof Operators,
   operands: readonly Key[],
-  member: string,
+  field: string,
   terms: SearchTerms,
 ): Test {
   const { test, deciding, isNegative = false } = OPERATORS[operator]
-  const holds = test(operands, member, terms)
-  if (!looksIntoArrays(operator, member)) return holds
+  const holds = test(operands, field, terms)
+  if (!looksIntoArrays(operator, field)) return holds
   return (key, fields) => {
     if (key !== COMPOSITE) return holds(key, fields)
-    const whole = fields.whole?.(member)
+    const whole = fields.whole?.(field)
     if (whole === undefined) return true
     if (!whole.isInArray) return holds(key, fields)
     for (const value of deciding?.(whole, operands, terms) ?? whole.elements!)
@@ -193,9 +193,9 @@ export function testOf(
 }
 
 /** Makes the test of a permission's condition. There, `ne` and `notIn` also fail for an array with an excluded element. */
-export const permissionTestOf: typeof testOf = (operator, operands, member, terms) => {
-  const holds = testOf(operator, operands, member, terms)
+export const permissionTestOf: typeof testOf = (operator, operands, field, terms) => {
+  const holds = testOf(operator, operands, field, terms)
   if (!OPERATORS[operator].isNegative) return holds
-  const hasExcluded = has.test(operands, member, terms)
+  const hasExcluded = has.test(operands, field, terms)
   return (key, fields) => holds(key, fields) && !(fields.whole && hasExcluded(key, fields))
 }

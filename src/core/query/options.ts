@@ -1,10 +1,10 @@
 /** A value to compare with. Give integers beyond 2^53 as bigints. */
 export type Operand = string | number | bigint | boolean | null
 
-/** Conditions on one member; all must hold. Numbers are compared only with numbers, and texts with texts. */
+/** Conditions on one field; all must hold. Numbers are compared only with numbers, and texts with texts. */
 export interface Operators<V = Operand, Element = Operand> {
   readonly eq?: V
-  /** Matches all that `eq` does not, also entries without the member. */
+  /** Matches all that `eq` does not, also entries without the field. */
   readonly ne?: V
   readonly lt?: V
   readonly lte?: V
@@ -24,17 +24,17 @@ export interface Operators<V = Operand, Element = Operand> {
   readonly since?: string
   /** Matches a time before this moment. Both need `Z` or an offset. */
   readonly before?: string
-  /** True matches entries that have the member, even as null; false matches entries without it. */
+  /** True matches entries that have the field, even as null; false matches entries without it. */
   readonly exists?: boolean
 }
 
 type OperandFor<V> = unknown extends V ? Operand : V extends number ? V | bigint : V & Operand
 
 /**
- * A member of the data: its name, `address.city` for a nested one, or `"Art.-Nr."` for a name with signs. `$path`,
+ * A field of the data: its name, `address.city` for a nested one, or `"Art.-Nr."` for a name with signs. `$path`,
  * `$created` and `$updated` are those of the entry. A dot also leads into an array of objects, as in `lines.sku`.
  */
-export type Member<T = unknown> = unknown extends T
+export type Field<T = unknown> = unknown extends T
   ? string
   : | (keyof T & string)
     | `${keyof T & string}.${string}`
@@ -55,20 +55,20 @@ type Condition<T, Name> =
   | Compared<T, Name>
   | Operators<Compared<T, Name>, Name extends keyof T ? ElementOf<T[Name]> : Operand>
 
-/** The branches of `$or`. Each has conditions by member, and no `$or` of its own. */
-type Branches<T> = readonly { readonly [Name in Member<T>]?: Condition<T, Name> }[]
+/** The branches of `$or`. Each has conditions by field, and no `$or` of its own. */
+type Branches<T> = readonly { readonly [Name in Field<T>]?: Condition<T, Name> }[]
 
 /** An index signature has to admit `$or`. As a kind of `Operators`, that does not widen the type of other fields. */
 type BranchesAsCondition<T> = Branches<T> & Operators<never, never>
 
 /**
- * Conditions by member, at most 16; all must hold. A plain value stands for `eq`. Of the at most 16 branches in `$or`,
+ * Conditions by field, at most 16; all must hold. A plain value stands for `eq`. Of the at most 16 branches in `$or`,
  * one must hold too.
  * @example { group: 'tea', stock: { lt: 5 }, 'maker.country': { in: ['IN', 'LK'] } }
  * @example { done: false, $or: [{ owner: 'ada' }, { helpers: { has: 'ada' } }] }
  */
 export type Where<T = unknown> = {
-  readonly [Name in Member<T> | '$or']?: Name extends '$or'
+  readonly [Name in Field<T> | '$or']?: Name extends '$or'
     ? Branches<T>
     : Condition<T, Name> | (string extends Name ? BranchesAsCondition<T> : never)
 }
@@ -86,8 +86,8 @@ export interface MatchOptions<T = unknown> {
 
 /** The options of a list or watch: conditions, order and paging. */
 export interface ListOptions<T = unknown> extends MatchOptions<T> {
-  /** Sorts by this member, then by path. Default: by the time of creation. */
-  readonly orderBy?: Member<T> | undefined
+  /** Sorts by this field, then by path. Default: by the time of creation. */
+  readonly orderBy?: Field<T> | undefined
   /** Sorts the texts of `orderBy` as a language does, such as `de`, or as moments by `time`. Default: by character code. */
   readonly collate?: string | undefined
   /** The sort direction. Default: `asc` if `orderBy` is set; otherwise `desc`, which lists the newest first. */
@@ -101,10 +101,10 @@ export interface ListOptions<T = unknown> extends MatchOptions<T> {
 
 /** The options of a count: conditions, grouping and a sum. */
 export interface CountOptions<T = unknown> extends MatchOptions<T> {
-  /** Counts separately for each value of this member, or for each element of an array; at most 10,000 values. */
-  readonly groupBy?: Member<T> | undefined
+  /** Counts separately for each value of this field, or for each element of an array; at most 10,000 values. */
+  readonly groupBy?: Field<T> | undefined
   /** The JSON field to sum over the matching entries. Values that are not numbers are ignored. */
-  readonly sum?: Member<T> | undefined
+  readonly sum?: Field<T> | undefined
 }
 
 /** The way a query was answered: by an index, by a scan, or from the copy of an offline client. */
@@ -115,7 +115,7 @@ export type Found<E> = E[] & {
   readonly source?: Source
   /** False if an offline client may lack some entries of the list. */
   readonly complete?: boolean
-  /** Sentences on what the query can't have meant, such as a member that no entry has. */
+  /** Sentences on what the query can't have meant, such as a field that no entry has. */
   readonly hints?: readonly string[]
 }
 

@@ -1,4 +1,4 @@
-import { elementsIn, membersIn } from '../json.ts'
+import { elementsIn, fieldsIn } from '../json.ts'
 import { type Key, keyOf, keyOfJson, PATH } from './key.ts'
 import type { CountOptions } from './options.ts'
 import type { Position, QueryOptions, Refuse } from './query.ts'
@@ -65,9 +65,7 @@ export function parseExact(name: string, json: string, refuse: Refuse): unknown 
     if (depth > MAX_DEPTH) refuse(name, json, 'name a nested member with dots, as address.city')
     if (text[0] === '[') return elementsIn(text).map((part) => parse(part, depth + 1))
     if (text[0] !== '{') return keyOfJson(text)
-    return Object.fromEntries(
-      [...membersIn(text)].map(([at, part]) => [at, parse(part, depth + 1)]),
-    )
+    return Object.fromEntries([...fieldsIn(text)].map(([at, part]) => [at, parse(part, depth + 1)]))
   }
   return parse(json.trim(), 0)
 }

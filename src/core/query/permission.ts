@@ -1,11 +1,11 @@
 import { permissionTestOf } from './operators.ts'
 import { Query, type QueryOptions, type Refuse } from './query.ts'
 
-/** The verbs that a right with `where` or `fields` can have. */
+/** The verbs that a permission with `where` or `fields` can have. */
 export type DataVerb = 'read' | 'write' | 'delete'
 
-/** A right with `where` or `fields`, with its holder's name in place of `{sub}`. */
-export interface ConditionalRight {
+/** A permission with `where` or `fields`, with its holder's name in place of `{sub}`. */
+export interface ConditionalPermission {
   /** The paths and globs to which it applies. */
   readonly paths: readonly string[]
   /** Accepts the stored entries to which it applies. */

@@ -1,6 +1,6 @@
 import { matches } from '../path.ts'
 import { compareKeys, type Fields, type Key, keyJson, keyOf, MAX_KEY_CHARACTERS } from './key.ts'
-import { canonical, isMember } from './field-name.ts'
+import { canonical, isField } from './field-name.ts'
 import { MOMENT, OPERATORS, type Test, testOf } from './operators.ts'
 import type { ListOptions, Operators } from './options.ts'
 import { SearchTerms } from './search.ts'
@@ -25,16 +25,16 @@ export type QueryOptions = Omit<ListOptions, 'after'> & {
   readonly after?: Position | undefined
   /** Only entries that match one of these paths and globs. A node sets it for `readable`. Default all. */
   readonly within?: readonly string[] | undefined
-  /** Only entries that one of these accepts as they are stored. A node sets it for conditional rights. Default all. */
+  /** Only entries that one of these accepts as they are stored. A node sets it for conditional permissions. Default all. */
   readonly anyOf?: readonly Query[] | undefined
 }
 
 /** Throws the error for an invalid option. It is a parameter because nodes and clients have different error classes. */
 export type Refuse = (name: string, value: unknown, why: string) => never
 
-/** One condition of a query: an operator applied to one member, such as `stock < 5`. */
+/** One condition of a query: an operator applied to one field, such as `stock < 5`. */
 export interface Clause {
-  readonly member: string
+  readonly field: string
   readonly operator: keyof Operators
   /** The values to compare the JSON field with: exactly one, unless the operator takes a list. */
   readonly operands: readonly Key[]
@@ -65,7 +65,7 @@ export class Query {
   readonly allClauses: readonly Clause[]
   readonly isDescending: boolean
   readonly limit: number
-  /** The members of the conditions and of the order. */
+  /** The fields of the conditions and of the order. */
   readonly members: readonly string[]
   readonly #collation: TextOrder | undefined
 
@@ -81,7 +81,7 @@ export class Query {
     this.isDescending = order === undefined ? orderBy === undefined : order === 'desc'
     this.limit = limit
     this.#collation = collationIn(options, refuse)
-    this.members = [...new Set(this.allClauses.map(({ member }) => member).concat(orderBy ?? []))]
+    this.members = [...new Set(this.allClauses.map(({ field }) => field).concat(orderBy ?? []))]
   }
 
   /** The ways to look up the matches. Each is a list of conjunctions, of which every match meets at least one. */
@@ -154,23 +154,22 @@ export class Query {
 export function allHold(
   clauses: Conjunction,
   fields: Fields,
-  members?: readonly string[],
+  fieldNames?: readonly string[],
 ): boolean {
-  for (const { member, holds } of clauses) if (!holds(fields(member, members), fields)) return false
+  for (const { field, holds } of clauses)
+    if (!holds(fields(field, fieldNames), fields)) return false
   return true
 }
 
 function textsOf(clauses: Conjunction): string[] {
   return clauses
-    .map(
-      ({ member, operator, operands }) => `${member}:${operator}:${operands.map(keyJson).join()}`,
-    )
+    .map(({ field, operator, operands }) => `${field}:${operator}:${operands.map(keyJson).join()}`)
     .sort()
 }
 
-export function assertMember(name: string, member: unknown, refuse: Refuse): void {
-  if (member === undefined || isMember(member)) return
-  refuse(name, member, 'name a member of the data, such as price, address.city or "Art.-Nr."')
+export function assertField(name: string, field: unknown, refuse: Refuse): void {
+  if (field === undefined || isField(field)) return
+  refuse(name, field, 'name a member of the data, such as price, address.city or "Art.-Nr."')
 }
 
 function assertOptions(options: QueryOptions, refuse: Refuse): void {
@@ -182,7 +181,7 @@ function assertOptions(options: QueryOptions, refuse: Refuse): void {
   if (order !== undefined && order !== 'asc' && order !== 'desc') {
     refuse('order', order, 'use asc or desc')
   }
-  assertMember('orderBy', orderBy, refuse)
+  assertField('orderBy', orderBy, refuse)
   if (orderBy?.startsWith('-'))
     refuse('orderBy', orderBy, "leave out the '-' and set order to desc")
   for (const name of ['from', 'to'] as const) {
@@ -195,15 +194,15 @@ function assertOptions(options: QueryOptions, refuse: Refuse): void {
   }
 }
 
-type MakeTest = (operator: keyof Operators, operands: readonly Key[], member: string) => Test
+type MakeTest = (operator: keyof Operators, operands: readonly Key[], field: string) => Test
 
 /** Gives the conditions with the same operator and field one list of search terms. */
 function sharingTerms(makeTest: typeof testOf): MakeTest {
   const terms = new Map<string, SearchTerms>()
-  return (operator, operands, member) => {
-    const name = `${operator}:${canonical(member)}`
+  return (operator, operands, field) => {
+    const name = `${operator}:${canonical(field)}`
     if (!terms.has(name)) terms.set(name, new SearchTerms())
-    return makeTest(operator, operands, member, terms.get(name)!)
+    return makeTest(operator, operands, field, terms.get(name)!)
   }
 }
 
@@ -232,25 +231,25 @@ function conditionsOf(where: unknown, refuse: Refuse, makeTest: MakeTest) {
 }
 
 function clausesOf(where: Record<string, unknown>, refuse: Refuse, makeTest: MakeTest): Clause[] {
-  const clauses = Object.entries(where).flatMap(([member, given]) => {
-    assertMember('where', member, refuse)
+  const clauses = Object.entries(where).flatMap(([field, given]) => {
+    assertField('where', field, refuse)
     const operators = Object.entries(isRecord(given) ? given : { eq: given })
-    if (operators.length === 0) refuse(`where.${member}`, '{}', 'give it a value or an operator')
-    return operators.map((condition) => clauseOf(member, condition, refuse, makeTest))
+    if (operators.length === 0) refuse(`where.${field}`, '{}', 'give it a value or an operator')
+    return operators.map((condition) => clauseOf(field, condition, refuse, makeTest))
   })
   if (clauses.length <= MAX_CONDITIONS) return clauses
   return refuse('where', `${clauses.length} conditions`, `use at most ${MAX_CONDITIONS}`)
 }
 
 function clauseOf(
-  member: string,
+  field: string,
   [word, given]: [string, unknown],
   refuse: Refuse,
   makeTest: MakeTest,
 ): Clause {
-  const name = `where.${member}`
+  const name = `where.${field}`
   if (!Object.hasOwn(OPERATORS, word)) {
-    if (member === '$or') refuse(name, word, 'give it a list of branches')
+    if (field === '$or') refuse(name, word, 'give it a list of branches')
     refuse(name, word, `use ${Object.keys(OPERATORS).join(', ')}; or a dot for a nested member`)
   }
   const operator = word as keyof Operators
@@ -272,7 +271,7 @@ function clauseOf(
     }
     return keyOf(value)
   })
-  return { member, operator, operands, holds: makeTest(operator, operands, member) }
+  return { field, operator, operands, holds: makeTest(operator, operands, field) }
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

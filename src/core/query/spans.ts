@@ -13,13 +13,13 @@ export const TYPE_SPANS: readonly Span[] = [
   [COMPOSITE, COMPOSITE],
 ]
 
-/** The sorted key ranges that can satisfy the conditions on a member. */
-export function spansOf(member: string, clauses: readonly Clause[]): Span[] {
+/** The sorted key ranges that can satisfy the conditions on a field. */
+export function spansOf(field: string, clauses: readonly Clause[]): Span[] {
   let [low, high]: Span = [undefined, COMPOSITE]
-  for (const clause of clauses.filter((each) => each.member === member)) {
+  for (const clause of clauses.filter((each) => each.field === field)) {
     if (isEquality(clause))
       return [...new Set(clause.operands)].sort(compareKeys).map((key) => [key, key])
-    const [from, to] = OPERATORS[clause.operator].span(clause.operands[0], member)
+    const [from, to] = OPERATORS[clause.operator].span(clause.operands[0], field)
     if (compareKeys(from, low) > 0) low = from
     if (compareKeys(to, high) < 0) high = to
   }

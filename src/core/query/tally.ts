@@ -1,6 +1,6 @@
 import { COMPOSITE, compareKeys, type Fields, type Key } from './key.ts'
 import type { Count, CountOptions, Source, Total } from './options.ts'
-import { assertMember, type Refuse } from './query.ts'
+import { assertField, type Refuse } from './query.ts'
 
 const MAX_GROUPS = 10_000
 
@@ -12,8 +12,8 @@ export class Tally {
   readonly #groups = new Map<Key, Sum>()
 
   constructor(options: CountOptions, refuse: Refuse) {
-    assertMember('groupBy', options.groupBy, refuse)
-    assertMember('sum', options.sum, refuse)
+    assertField('groupBy', options.groupBy, refuse)
+    assertField('sum', options.sum, refuse)
     this.#options = options
     this.#refuse = refuse
   }
@@ -55,9 +55,9 @@ export class Tally {
 }
 
 /** Lists the groups that an entry counts in: one for each different element of an array, or else that of its value. */
-function groupsOf(fields: Fields, member: string): Iterable<Key> {
-  const key = fields(member)
-  const elements = key === COMPOSITE ? fields.whole!(member).elements : undefined
+function groupsOf(fields: Fields, field: string): Iterable<Key> {
+  const key = fields(field)
+  const elements = key === COMPOSITE ? fields.whole!(field).elements : undefined
   if (elements === undefined) return [key]
   return elements.size === 0 ? [undefined] : elements
 }

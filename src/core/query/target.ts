@@ -1,5 +1,5 @@
 import { isObject, jsonOf } from '../value.ts'
-import { isOwnTime, memberOf, ownKey } from './field-name.ts'
+import { isOwnTime, fieldOf, ownKey } from './field-name.ts'
 import type { CountOptions, ListOptions } from './options.ts'
 
 // A target is a path or glob with its options in one text: the glob, a line feed, and JSON. It identifies shared
@@ -17,14 +17,14 @@ export function needsNewerNode({
   sum,
   collate,
 }: ListOptions & CountOptions): boolean {
-  const members = [...Object.keys(where ?? {}), orderBy, groupBy, sum]
+  const fields = [...Object.keys(where ?? {}), orderBy, groupBy, sum]
   const operators = Object.values(where ?? {}).flatMap((each) =>
     isObject(each) ? Object.keys(each) : [],
   )
   return (
     collate !== undefined ||
     Array.isArray(where?.['$or']) ||
-    members.some((member) => isOwnTime(member) || /(^|\.)"/.test(member ?? '')) ||
+    fields.some((field) => isOwnTime(field) || /(^|\.)"/.test(field ?? '')) ||
     operators.some((name) => /^(ne|notIn|has|hasAny|contains|since|before)$/.test(name))
   )
 }
@@ -54,12 +54,12 @@ export function withPlace(options: ListOptions): ListOptions {
       ? undefined
       : isOwnTime(orderBy)
         ? ownKey(after, orderBy)
-        : memberOf(data, orderBy)
+        : fieldOf(data, orderBy)
   const place = { path, created, ...(key !== undefined && { key: isObject(key) ? {} : key }) }
   return { ...options, after: place }
 }
 
-/** Serializes as JSON with exact bigints and sorted members, so that equal values give the same text. */
+/** Serializes as JSON with exact bigints and sorted fields, so that equal values give the same text. */
 export function exactJson(value: unknown): string {
   if (typeof value === 'bigint') return `${value}`
   if (value === Infinity || value === -Infinity) return `${Math.sign(value)}e999`

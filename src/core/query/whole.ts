@@ -81,7 +81,7 @@ function foldedTexts(json: string): string | undefined {
 
 /** Yields the keys of an array's elements, and none for any other value. */
 export function* elementKeys(json: string | undefined): Generator<Key> {
-  if (json?.[0] === '[') for (const [, element] of partsIn(json)) yield keyOfMember(element)
+  if (json?.[0] === '[') for (const [, element] of partsIn(json)) yield keyOfField(element)
 }
 
 /** Reads a JSON string; null if it is malformed. Invalid JSON from a peer must not fail a whole query. */
@@ -93,8 +93,8 @@ export function stringAt(data: string, start: number, end: number): string | nul
   }
 }
 
-/** Converts a member's JSON text to the value that queries compare. Invalid JSON counts as a missing member. */
-export function keyOfMember(json: string | undefined): Key {
+/** Converts a field's JSON text to the value that queries compare. Invalid JSON counts as a missing field. */
+export function keyOfField(json: string | undefined): Key {
   try {
     return json === undefined ? undefined : keyOfJson(json)
   } catch {

@@ -22,8 +22,8 @@ const FOR_LISTS: Readonly<Record<string, string>> = { eq: 'in', ne: 'notIn', has
 const FOREIGN = 'neq|not|nin|le|ge|like|endsWith|startswith'
 
 const WORDS = [...Object.keys(OPERATORS), FOREIGN].join('|')
-const MEMBER = String.raw`(?:(?<=^|\.)${QUOTED}|(?!(?<=^|\.)${QUOTED})[^:<>=!])+`
-const CONDITION = new RegExp(`^(${MEMBER})(?::(${WORDS}):|(!=|<>|[<>=]=?|:))(.*)$`, 's')
+const FIELD = String.raw`(?:(?<=^|\.)${QUOTED}|(?!(?<=^|\.)${QUOTED})[^:<>=!])+`
+const CONDITION = new RegExp(`^(${FIELD})(?::(${WORDS}):|(!=|<>|[<>=]=?|:))(.*)$`, 's')
 const LITERAL = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?)$/
 const ELEMENT = /\s*"(?:[^"\\]|\\.)*"|[^,]+/g
 

@@ -4,7 +4,7 @@ import { Ask } from '../ask.tsx'
 import { Icon, type Mark } from '../fleet/marks.tsx'
 import { Failure, Table } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import type { Member } from './status.ts'
 
@@ -111,7 +111,7 @@ function stateOf(
 function Actions({ session, member }: { session: Session; member: Member }) {
   const { id, status, draining } = member
   const [error, setError] = useState<RequestError>()
-  if (!useRights().may('admin')) return null
+  if (!usePermissions().may('admin')) return null
   const post = async (verb: string, body: object): Promise<void> => {
     const init = { method: 'POST', body: JSON.stringify(body) }
     await session.request(`_skerry/cluster/${verb}`, init)

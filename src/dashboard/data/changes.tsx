@@ -30,8 +30,8 @@ export interface Side extends Written {
 /** Formats the author of a write, such as `ada on shop3` or `shop3`. */
 export function authorOf({ origin, by, via }: Written): string {
   const node = via ?? (origin || 'a pivot peer')
-  const person = by ?? (via && 'a client')
-  return person ? `${visible(person)} on ${node}` : node
+  const user = by ?? (via && 'a client')
+  return user ? `${visible(user)} on ${node}` : node
 }
 
 export function signatureOf(written: Written): string {

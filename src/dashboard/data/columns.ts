@@ -1,7 +1,7 @@
-import { membersOf } from '../json.ts'
+import { fieldsOf } from '../json.ts'
 import type { Line } from './listing.ts'
 
-/** A table column for a JSON member that most listed entries have. */
+/** A table column for a JSON field that most listed entries have. */
 export interface Column {
   readonly name: string
   readonly isNumber: boolean
@@ -17,9 +17,9 @@ const MOST = 0.8
 const MAX_CELL_CHARACTERS = 48
 
 /**
- * Picks JSON members as table columns. A member qualifies if most entries have it and its values differ.
+ * Picks JSON fields as table columns. A field qualifies if most entries have it and its values differ.
  * @param most the number of columns that fit
- * @param wanted members that always get a column, because the list is sorted or filtered by them
+ * @param wanted fields that always get a column, because the list is sorted or filtered by them
  */
 export function columnsOf(
   lines: readonly Line[],
@@ -27,11 +27,11 @@ export function columnsOf(
   wanted: readonly string[],
 ): Column[] {
   const objects = lines.flatMap((line) => {
-    const members = membersIn(line)
-    return members === undefined ? [] : [[line.path, members] as const]
+    const fields = fieldsIn(line)
+    return fields === undefined ? [] : [[line.path, fields] as const]
   })
   if (lines.length < 2 || objects.length < lines.length * MOST) return []
-  const names = new Set(objects.flatMap(([, members]) => [...members.keys()]))
+  const names = new Set(objects.flatMap(([, fields]) => [...fields.keys()]))
   const found: Column[] = []
   for (const name of names) {
     const isWanted = wanted.includes(name)
@@ -45,8 +45,8 @@ export function columnsOf(
 }
 
 /** Parses the JSON fields of an entry; undefined if it is not an object or was truncated. */
-function membersIn({ text = '', characters }: Line): ReadonlyMap<string, string> | undefined {
-  return text.startsWith('{') && text.length === characters ? membersOf(text) : undefined
+function fieldsIn({ text = '', characters }: Line): ReadonlyMap<string, string> | undefined {
+  return text.startsWith('{') && text.length === characters ? fieldsOf(text) : undefined
 }
 
 function columnOf(
@@ -55,8 +55,8 @@ function columnOf(
 ): Column {
   const cells = new Map<string, string>()
   let isNumber = true
-  for (const [path, members] of objects) {
-    const text = members.get(name)
+  for (const [path, fields] of objects) {
+    const text = fields.get(name)
     if (text === undefined || /^[[{n]/.test(text) || text.length > MAX_CELL_CHARACTERS) continue
     if (!/^[-\d]/.test(text)) isNumber = false
     cells.set(path, text.startsWith('"') ? (JSON.parse(text) as string) : text)

@@ -5,7 +5,7 @@ import { showFault } from './area.tsx'
 import { draftOf, keepDraft, NEW_ENTRY } from './drafts.ts'
 import { Leaving } from './editor.tsx'
 import { faultOf } from '../../core/json-syntax.ts'
-import { useMembers } from './fields.ts'
+import { useFields } from './fields.ts'
 import { write } from './saving.ts'
 import { focusField, ValueTabs } from './tabs.tsx'
 
@@ -28,7 +28,7 @@ export function Composer({ session, path: first, done }: ComposerProps) {
   const fault = useMemo(() => faultOf(text), [text])
   const area = useRef<HTMLTextAreaElement>(null)
   const form = useRef<HTMLFormElement>(null)
-  const members = useMembers(session, path)
+  const members = useFields(session, path)
   const pushes = path.endsWith('*')
   const leave = (made?: string): void => {
     keepDraft(NEW_ENTRY, undefined)

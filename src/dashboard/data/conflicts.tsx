@@ -1,7 +1,7 @@
 import { counted } from '../../features/status/format.ts'
-import { joinMembers } from '../../core/json.ts'
+import { joinFields } from '../../core/json.ts'
 import { termsOf } from '../../features/dashboard/search-terms.ts'
-import { membersOf } from '../json.ts'
+import { fieldsOf } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
@@ -24,7 +24,7 @@ interface Conflict {
   readonly loser: ConflictSide
   /** The id of the entry's current version. A restore succeeds only if the entry still has it. */
   readonly current?: string
-  /** True if only some JSON members were in conflict. Winner and loser then show only those members. */
+  /** True if only some JSON fields were in conflict. Winner and loser then show only those fields. */
   readonly partial: boolean
   readonly restorable: boolean
   /** The counts that a restore would set back. */
@@ -80,8 +80,8 @@ async function restore(
 ): Promise<unknown> {
   if (!partial) return write(session, path, loser.text!, current)
   const { data = '{}' } = (await entryAt(session, path)) ?? {}
-  const members = membersOf(data.startsWith('{') ? data : '{}')
-  for (const name of membersOf(winner.text!).keys()) members.delete(name)
-  const text = joinMembers(new Map([...members, ...membersOf(loser.text!)]))
+  const fields = fieldsOf(data.startsWith('{') ? data : '{}')
+  for (const name of fieldsOf(winner.text!).keys()) fields.delete(name)
+  const text = joinFields(new Map([...fields, ...fieldsOf(loser.text!)]))
   return saveChanges(session, path, text, { data, version: current! })
 }

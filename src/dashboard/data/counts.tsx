@@ -2,9 +2,9 @@ import { type Count, needsAttention } from '../../features/dashboard/count.ts'
 import { Ask } from '../ask.tsx'
 import { compact, visible } from '../json.ts'
 import { Pill } from '../parts.tsx'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import type { Session } from '../session.ts'
-import { memberAt, withMember } from './merge.ts'
+import { fieldAt, withField } from './merge.ts'
 import { MERGE_PATCH, patch } from './saving.ts'
 import type { VersionedEntry } from './watched.ts'
 
@@ -31,14 +31,14 @@ interface CountNoticesProps {
 
 /** Says what is wrong with the counts of an entry, and what to do. */
 export function CountNotices({ session, path, entry, counts }: CountNoticesProps) {
-  const mayWrite = useRights().may('write', path)
+  const mayWrite = usePermissions().may('write', path)
   return (
     <>
       {counts.filter(needsAttention).map((count) => {
-        const value = memberAt(compact(entry.data), count.names)
+        const value = fieldAt(compact(entry.data), count.names)
         // The editor sends only what differs, so it can't take stock of a number that was right.
         const confirm = async (): Promise<void> => {
-          const body = withMember('{}', count.names, value)
+          const body = withField('{}', count.names, value)
           await patch(session, path, { type: MERGE_PATCH, body, version: entry.version })
         }
         return (

@@ -4,7 +4,7 @@ import { termsOf } from '../../features/dashboard/search-terms.ts'
 import { Ask } from '../ask.tsx'
 import { visible } from '../json.ts'
 import { Failure } from '../parts.tsx'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import { requestErrorOf, type Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
 import { Pager, PathLink, Search } from './controls.tsx'
@@ -107,7 +107,7 @@ function Bursts({
   restore: (burst: Burst) => Promise<void>
 }) {
   const [busy, setBusy] = useState(false)
-  if (!useRights().mayAny('write')) return null
+  if (!usePermissions().mayAny('write')) return null
   const act = (burst: Burst): Promise<void> => {
     setBusy(true)
     return restore(burst).finally(() => setBusy(false))

@@ -6,7 +6,7 @@ import { showFault } from './area.tsx'
 import { type Draft, draftOf, keepDraft } from './drafts.ts'
 import { faultOf } from '../../core/json-syntax.ts'
 import type { VersionedEntry } from './watched.ts'
-import type { EntryMembers } from './fields.ts'
+import type { EntryFields } from './fields.ts'
 import { compare, includesNames, withCurrentCounts } from './merge.ts'
 import { Overtaken } from './overtaken.tsx'
 import { saveEdit } from './saving.ts'
@@ -20,7 +20,7 @@ export interface EditorProps {
   readonly entry: VersionedEntry | null
   /** The history record of the stored entry, used to show its author. */
   readonly current: Version | undefined
-  readonly members: EntryMembers
+  readonly members: EntryFields
   readonly done: () => void
 }
 

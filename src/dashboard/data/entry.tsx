@@ -9,11 +9,11 @@ import { draftOf } from './drafts.ts'
 import { Editor } from './editor.tsx'
 import { Files } from './files.tsx'
 import { History } from './history.tsx'
-import { useMembers } from './fields.ts'
+import { useFields } from './fields.ts'
 import { type WatchedEntry, type VersionedEntry, useWatchedEntry } from './watched.ts'
 import { visible } from '../json.ts'
 import { Failure, Pill } from '../parts.tsx'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import { encodePath, type Session } from '../session.ts'
 import { bytes, dayAndTime, momentMs } from '../time.ts'
 import { countsSetBack, restoreVersion, undoVersion } from './restore.tsx'
@@ -27,12 +27,12 @@ export interface EntryProps {
 }
 
 export function EntryPane({ session, path, close }: EntryProps) {
-  const held = useWatchedEntry(session, path)
+  const stored = useWatchedEntry(session, path)
   const [editing, setEditing] = useState(() => draftOf(path) !== undefined)
   const pane = useRef<HTMLElement>(null)
-  const { entry, error, reload } = held
-  const { current, ...history } = useHistory(session, path, held)
-  const members = useMembers(session, entry || editing ? path : '', entry?.version)
+  const { entry, error, reload } = stored
+  const { current, ...history } = useHistory(session, path, stored)
+  const members = useFields(session, entry || editing ? path : '', entry?.version)
   const hasPeers = useFleet().peers.length > 0
   return (
     <section class="panel entry" aria-label={`Entry ${path}`} ref={pane}>
@@ -43,7 +43,7 @@ export function EntryPane({ session, path, close }: EntryProps) {
         <h2>
           <code>{visible(path)}</code>
         </h2>
-        <Live held={held} />
+        <Live held={stored} />
       </header>
       {error && <Failure error={error} />}
       {(entry === undefined || (editing && !members)) && !error && <p class="quiet">Reading…</p>}
@@ -121,8 +121,8 @@ interface ShownProps {
 }
 
 function Shown({ session, path, entry, current, edit }: ShownProps) {
-  const rights = useRights()
-  const mayWrite = rights.may('write', path)
+  const permissions = usePermissions()
+  const mayWrite = permissions.may('write', path)
   if (entry === null) {
     return (
       <>
@@ -149,7 +149,7 @@ function Shown({ session, path, entry, current, edit }: ShownProps) {
             Edit
           </button>
         )}
-        {rights.may('delete', path) && (
+        {permissions.may('delete', path) && (
           <Ask
             title="Delete…"
             question={`Delete ${visible(path)}?`}

@@ -5,15 +5,15 @@ import type { Session } from '../session.ts'
 import type { Schema } from './schema.ts'
 
 /** The answer of `GET /?api=members`. */
-export interface EntryMembers {
+export interface EntryFields {
   readonly counts: readonly Count[]
   readonly schema?: Schema
 }
 
-const UNDESCRIBED: EntryMembers = { counts: [] }
+const UNDESCRIBED: EntryFields = { counts: [] }
 
-export function membersAt(session: Session, path: string): Promise<EntryMembers> {
-  return session.json<EntryMembers>(`?api=members&path=${encodeURIComponent(path)}`)
+export function fieldsAt(session: Session, path: string): Promise<EntryFields> {
+  return session.json<EntryFields>(`?api=members&path=${encodeURIComponent(path)}`)
 }
 
 /**
@@ -22,15 +22,15 @@ export function membersAt(session: Session, path: string): Promise<EntryMembers>
  * @param path empty to load nothing
  * @param version loads again when this changes
  */
-export function useMembers(
+export function useFields(
   session: Session,
   path: string,
   version?: string,
-): EntryMembers | undefined {
+): EntryFields | undefined {
   const [asked, setAsked] = useState(version)
   const { value, error } = useLoaded(async () => {
     const isPath = path !== '' && !path.endsWith('/')
-    return { asked, members: isPath ? await membersAt(session, path) : undefined }
+    return { asked, members: isPath ? await fieldsAt(session, path) : undefined }
   }, [session, path, asked])
   // A new load discards the one under way. Wait for that, or none would end while sales arrive.
   const isIdle = error !== undefined || (value !== undefined && value.asked === asked)

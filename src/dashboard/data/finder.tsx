@@ -3,7 +3,7 @@ import { counted, countOf } from '../../features/status/format.ts'
 import { termsOf } from '../../features/dashboard/search-terms.ts'
 import { Failure } from '../parts.tsx'
 import { go, hashOf, type Route } from '../route.ts'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { Pager, Search } from './controls.tsx'
 import { Download } from './download.tsx'
@@ -18,7 +18,7 @@ export interface FinderProps {
 }
 
 export function Finder({ session, found, place, compose }: FinderProps) {
-  const mayWrite = useRights().mayAny('write')
+  const mayWrite = usePermissions().mayAny('write')
   const { value, error, isCurrent } = found
   const result = isCurrent ? value : undefined
   useEffect(() => {

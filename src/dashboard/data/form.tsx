@@ -1,12 +1,12 @@
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { joinMembers } from '../../core/json.ts'
+import { joinFields } from '../../core/json.ts'
 import type { Count } from '../../features/dashboard/count.ts'
-import { elementsOf, membersOf, visible } from '../json.ts'
+import { elementsOf, fieldsOf, visible } from '../json.ts'
 import { focus } from '../parts.tsx'
 import type { Session } from '../session.ts'
 import { CountMarks } from './counts.tsx'
 import { ChoiceInput, FileInput, FlagInput, type InputProps, TypedInput } from './inputs.tsx'
-import { memberAt } from './merge.ts'
+import { fieldAt } from './merge.ts'
 import { type Kind, kindOf, namesIn, resolved, type Schema } from './schema.ts'
 
 /** Objects and lists that lie deeper than this are edited as JSON, since a phone has no room for more. */
@@ -44,7 +44,7 @@ interface FieldsProps extends Omit<InputProps, 'id'> {
   readonly schema: Schema
 }
 
-/** A field for each member of an object or item of a list. Those that are not edited keep their exact text. */
+/** A field for each field of an object or item of a list. Those that are not edited keep their exact text. */
 export function Fields({ isList = false, ...props }: FieldsProps & { isList?: boolean }) {
   const { shared, names, schema, value, changed } = props
   const parts = partsOf(value, isList)
@@ -55,7 +55,7 @@ export function Fields({ isList = false, ...props }: FieldsProps & { isList?: bo
   const set = (name: string, part: string | undefined): void => {
     if (part === undefined) parts.delete(name)
     else parts.set(name, part)
-    changed(isList ? `[${[...parts.values()].join()}]` : joinMembers(parts))
+    changed(isList ? `[${[...parts.values()].join()}]` : joinFields(parts))
   }
   const schemaOf = (name: string): Schema =>
     resolved(isList ? schema.items : schema.properties?.[name], shared.root)
@@ -92,16 +92,16 @@ export function Fields({ isList = false, ...props }: FieldsProps & { isList?: bo
   )
 }
 
-/** Splits an object into its members, or a list into items that are numbered from 1. */
+/** Splits an object into its fields, or a list into items that are numbered from 1. */
 function partsOf(value: string | undefined, isList: boolean): Map<string, string> {
   if (value === undefined || value === 'null') return new Map()
-  if (!isList) return membersOf(value)
+  if (!isList) return fieldsOf(value)
   return new Map(elementsOf(value).map((item, at) => [String(at + 1), item]))
 }
 
 interface FieldProps extends FieldsProps {
   readonly isRequired: boolean
-  /** The kind that was chosen, if the member has just been added. */
+  /** The kind that was chosen, if the field has just been added. */
   readonly addedAs: NewKind | undefined
   readonly remove: () => void
 }
@@ -119,7 +119,7 @@ function Field({ isRequired, addedAs, remove, ...props }: FieldProps) {
     if (addedAs) box.current!.querySelector<HTMLElement>('input, textarea, select, .add')?.focus()
   }, [])
   const count = shared.counts.find((one) => JSON.stringify(one.names) === JSON.stringify(names))
-  const now = count && memberAt(shared.stored?.data, names)
+  const now = count && fieldAt(shared.stored?.data, names)
   const changed = (part: string | undefined): void => {
     props.changed(part)
     if (kind === 'number') shared.stored?.typed(names)
@@ -183,7 +183,7 @@ interface AdderProps {
   readonly add: (name: string, kind: NewKind) => void
 }
 
-/** Asks for the name and the kind of a new member or item. */
+/** Asks for the name and the kind of a new field or item. */
 function Adder({ taken, likely, add }: AdderProps) {
   const [asked, setAsked] = useState<{ name: string; kind: NewKind }>()
   if (asked === undefined) {

@@ -2,7 +2,7 @@ import { countOf } from '../../features/status/format.ts'
 import { useFleet } from '../fleet-view.ts'
 import { visible } from '../json.ts'
 import { hashOf, type Route } from '../route.ts'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import type { Browsed } from './listing.ts'
 import { NEW_ENTRY, useDrafts } from './drafts.ts'
 
@@ -38,7 +38,7 @@ export function Groups({ browsed, place, withheld, compose }: GroupsProps) {
 }
 
 function OtherLists({ place, withheld }: Pick<GroupsProps, 'place' | 'withheld'>) {
-  const isAdmin = useRights().may('admin')
+  const isAdmin = usePermissions().may('admin')
   const { nodes, peers } = useFleet()
   const [furthest] = [...peers].sort((a, b) => (b.missing ?? 0) - (a.missing ?? 0))
   const to = (show: string, node = '') => ({ place: { show, node }, isHere: place.show === show })

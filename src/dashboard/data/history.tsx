@@ -83,9 +83,7 @@ function baseOf({ origin, kind }: Version, older: readonly Version[]): Version |
 
 /** Formats the authors and times of a version. A merged version may combine changes by several authors. */
 function signaturesOf(one: Version, base: Version | undefined): string {
-  const fresh = [...one.memberChanges].filter(
-    ([change]) => base?.memberChanges.has(change) === false,
-  )
+  const fresh = [...one.fieldChanges].filter(([change]) => base?.fieldChanges.has(change) === false)
   return (
     [...new Set(fresh.map(([, written]) => signatureOf(written)))].join('; ') || signatureOf(one)
   )
@@ -95,7 +93,7 @@ function signaturesOf(one: Version, base: Version | undefined): string {
 function canUndo(one: Version, base: Version | undefined): boolean {
   if (one.kind === 'overruled' || !base?.data || one.data === base.data) return false
   if (one.data === null) return one.kind === 'current'
-  const fresh = [...one.memberChanges].filter(([change]) => !base.memberChanges.has(change))
+  const fresh = [...one.fieldChanges].filter(([change]) => !base.fieldChanges.has(change))
   return fresh.length === 0 || fresh.some(([, { isAddition }]) => !isAddition)
 }
 

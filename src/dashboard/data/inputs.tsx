@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { type FileReference, referencesIn } from '../../core/file.ts'
-import { joinMembers } from '../../core/json.ts'
-import { compact, membersOf, visible } from '../json.ts'
+import { joinFields } from '../../core/json.ts'
+import { compact, fieldsOf, visible } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { bytes } from '../time.ts'
@@ -14,7 +14,7 @@ const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/
 
 export interface InputProps {
   readonly id: string
-  /** The member's JSON text; undefined if it is not there. */
+  /** The field's JSON text; undefined if it is not there. */
   readonly value: string | undefined
   readonly changed: (value: string | undefined) => void
 }
@@ -47,7 +47,7 @@ export function TypedInput({
   kind,
 }: InputProps & { kind: keyof typeof READERS }) {
   const [first] = useState(value)
-  // A member that had no value goes back to that when its box is emptied.
+  // A field that had no value goes back to that when its box is emptied.
   const wasBlank = first === undefined || first === 'null'
   const [initial] = useState(() =>
     wasBlank ? '' : kind === 'text' ? (JSON.parse(first) as string) : first,
@@ -125,7 +125,7 @@ export function ChoiceInput({
   )
 }
 
-/** Uploads a file at once, and puts its reference in the member. The entry has it when the form is saved. */
+/** Uploads a file at once, and puts its reference in the field. The entry has it when the form is saved. */
 export function FileInput({ session, ...props }: InputProps & { session: Session }) {
   const [busy, setBusy] = useState(false)
   const [error, setError] = useState<RequestError>()
@@ -162,8 +162,8 @@ export function FileInput({ session, ...props }: InputProps & { session: Session
 
 /** Replaces the file of a reference, and keeps what else it has, such as a caption. */
 function withFile(value: string | undefined, file: FileReference): string {
-  const kept = membersOf(value?.startsWith('{') ? value : '{}')
-  return joinMembers(new Map([...kept, ...membersOf(JSON.stringify(file))]))
+  const kept = fieldsOf(value?.startsWith('{') ? value : '{}')
+  return joinFields(new Map([...kept, ...fieldsOf(JSON.stringify(file))]))
 }
 
 function describe({ name, type, size }: FileReference): string {

@@ -8,11 +8,11 @@ import { PathLink } from './controls.tsx'
 import { CountMarks, nameOf } from './counts.tsx'
 import { Marked, Preview } from './preview.tsx'
 
-/** A table of entries. Common members get columns; otherwise each value is previewed. */
+/** A table of entries. Common fields get columns; otherwise each value is previewed. */
 export function List({ lines, place }: { lines: readonly Line[]; place: Route }) {
   const { words, conditions } = termsOf(place.filter)
   const sorted = /^-?data\.(.+)/s.exec(place.sort)?.slice(1) ?? []
-  const wanted = [...sorted, ...conditions.map(({ member }) => member)]
+  const wanted = [...sorted, ...conditions.map(({ field }) => field)]
   const columns = columnsOf(lines, place.open === '' ? 4 : 2, wanted)
   return (
     <table class="found">

@@ -1,5 +1,5 @@
-import { joinMembers } from '../../core/json.ts'
-import { compact, membersOf, visible } from '../json.ts'
+import { joinFields } from '../../core/json.ts'
+import { compact, fieldsOf, visible } from '../json.ts'
 
 /** A JSON field that differs between two concurrent edits. */
 export interface Difference {
@@ -26,9 +26,9 @@ export function isContested({ before, theirs, mine }: Difference): boolean {
 }
 
 /**
- * Compares two edits of a JSON text with their common base, member by member. Arrays are compared whole.
+ * Compares two edits of a JSON text with their common base, field by field. Arrays are compared whole.
  * @param before the base; undefined if the path was empty
- * @param choices the side to keep of each conflicting member, by name
+ * @param choices the side to keep of each conflicting field, by name
  */
 export function compare(
   before: string | undefined,
@@ -60,10 +60,10 @@ class Merging {
   merge(name: string, before?: string, theirs?: string, mine?: string): string | undefined {
     if (theirs === mine) return theirs
     if (isObject(theirs) && isObject(mine) && (before === undefined || isObject(before))) {
-      return this.#members(name, {
-        before: membersOf(before ?? '{}'),
-        theirs: membersOf(theirs),
-        mine: membersOf(mine),
+      return this.#fields(name, {
+        before: fieldsOf(before ?? '{}'),
+        theirs: fieldsOf(theirs),
+        mine: fieldsOf(mine),
       })
     }
     const difference = { name, before, theirs, mine }
@@ -74,15 +74,15 @@ class Merging {
     return difference[choice ?? 'theirs']
   }
 
-  #members(
+  #fields(
     name: string,
-    { before, theirs, mine }: Record<'before' | 'theirs' | 'mine', Members>,
+    { before, theirs, mine }: Record<'before' | 'theirs' | 'mine', Fields>,
   ): string {
     const merged: string[] = []
-    for (const member of new Set([...theirs.keys(), ...mine.keys()])) {
-      const path = name === '' ? member : `${name}.${member}`
-      const value = this.merge(path, before.get(member), theirs.get(member), mine.get(member))
-      if (value !== undefined) merged.push(`${JSON.stringify(member)}:${value}`)
+    for (const field of new Set([...theirs.keys(), ...mine.keys()])) {
+      const path = name === '' ? field : `${name}.${field}`
+      const value = this.merge(path, before.get(field), theirs.get(field), mine.get(field))
+      if (value !== undefined) merged.push(`${JSON.stringify(field)}:${value}`)
     }
     return `{${merged.join()}}`
   }
@@ -94,20 +94,20 @@ class Merging {
  */
 export function mergePatchOf(before: string, after: string): string | undefined {
   if (!isObject(before) || !isObject(after)) return undefined
-  const [old, fresh] = [membersOf(before), membersOf(after)]
-  const members: string[] = []
+  const [old, fresh] = [fieldsOf(before), fieldsOf(after)]
+  const fields: string[] = []
   for (const name of changedNames(old, fresh)) {
     const [was, is] = [old.get(name), fresh.get(name)]
     const patch = isObject(is) ? mergePatchOf(isObject(was) ? was : '{}', is) : (is ?? 'null')
     if (is === 'null' || patch === undefined) return undefined
-    members.push(`${JSON.stringify(name)}:${patch}`)
+    fields.push(`${JSON.stringify(name)}:${patch}`)
   }
-  return `{${members.join()}}`
+  return `{${fields.join()}}`
 }
 
 /**
  * Computes a JSON Patch (RFC 6902) between two JSON texts without white space. Unlike a merge patch, it can set null.
- * @param isTested true makes the patch fail if a member that it changes no longer has its value in `before`
+ * @param isTested true makes the patch fail if a field that it changes no longer has its value in `before`
  * @returns undefined unless both are objects
  */
 export function jsonPatchOf(before: string, after: string, isTested = false): string | undefined {
@@ -127,15 +127,15 @@ function operationsOf(
   if (after === undefined) return [...test, `{"op":"remove","path":${path}}`]
   if (!isObject(before) || !isObject(after))
     return [...test, `{"op":"add","path":${path},"value":${after}}`]
-  const [old, fresh] = [membersOf(before), membersOf(after)]
+  const [old, fresh] = [fieldsOf(before), fieldsOf(after)]
   return changedNames(old, fresh).flatMap((name) => {
     const step = name.replaceAll('~', '~0').replaceAll('/', '~1')
     return operationsOf(`${pointer}/${step}`, isTested, old.get(name), fresh.get(name))
   })
 }
 
-/** Names the members that a patch must carry. The editor escapes invisible characters, which is no change. */
-function changedNames(old: Members, fresh: Members): string[] {
+/** Names the fields that a patch must carry. The editor escapes invisible characters, which is no change. */
+function changedNames(old: Fields, fresh: Fields): string[] {
   const isChanged = (name: string): boolean =>
     visible(old.get(name) ?? '') !== visible(fresh.get(name) ?? '')
   const names = [...new Set([...old.keys(), ...fresh.keys()])]
@@ -143,26 +143,26 @@ function changedNames(old: Members, fresh: Members): string[] {
   return fresh.has('$file') && isChanged('$file') ? names : names.filter(isChanged)
 }
 
-/** Reads a nested member of a JSON text without white space; undefined if it is not there. */
-export function memberAt(text: string | undefined, names: readonly string[]): string | undefined {
+/** Reads a nested field of a JSON text without white space; undefined if it is not there. */
+export function fieldAt(text: string | undefined, names: readonly string[]): string | undefined {
   return names.reduce(
-    (outer, name) => (isObject(outer) ? membersOf(outer).get(name) : undefined),
+    (outer, name) => (isObject(outer) ? fieldsOf(outer).get(name) : undefined),
     text,
   )
 }
 
-/** Sets or removes a nested member of a JSON text without white space, and makes the objects on the way to it. */
-export function withMember(
+/** Sets or removes a nested field of a JSON text without white space, and makes the objects on the way to it. */
+export function withField(
   text: string | undefined,
   names: readonly string[],
   value: string | undefined,
 ): string {
   const [name, ...rest] = names as [string, ...string[]]
-  const members = membersOf(isObject(text) ? text : '{}')
-  const inner = rest.length === 0 ? value : withMember(members.get(name), rest, value)
-  if (inner === undefined) members.delete(name)
-  else members.set(name, inner)
-  return joinMembers(members)
+  const fields = fieldsOf(isObject(text) ? text : '{}')
+  const inner = rest.length === 0 ? value : withField(fields.get(name), rest, value)
+  if (inner === undefined) fields.delete(name)
+  else fields.set(name, inner)
+  return joinFields(fields)
 }
 
 /**
@@ -180,11 +180,11 @@ export function withCurrentCounts(
   let [before, mine] = [compact(texts.before), compact(texts.mine)]
   const theirs = compact(texts.theirs)
   for (const names of counts) {
-    const [was, is] = [memberAt(before, names), memberAt(theirs, names)]
+    const [was, is] = [fieldAt(before, names), fieldAt(theirs, names)]
     const isTyped = includesNames(stocktakes, names)
-    if (is === undefined || is === was || (!isTyped && memberAt(mine, names) !== was)) continue
-    before = withMember(before, names, is)
-    if (!isTyped) mine = withMember(mine, names, is)
+    if (is === undefined || is === was || (!isTyped && fieldAt(mine, names) !== was)) continue
+    before = withField(before, names, is)
+    if (!isTyped) mine = withField(mine, names, is)
   }
   return { before, mine }
 }
@@ -196,7 +196,7 @@ export function includesNames(
   return list.some((each) => JSON.stringify(each) === JSON.stringify(names))
 }
 
-type Members = ReadonlyMap<string, string>
+type Fields = ReadonlyMap<string, string>
 
 function isObject(text: string | undefined): text is string {
   return text?.startsWith('{') === true

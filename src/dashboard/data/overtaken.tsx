@@ -34,7 +34,7 @@ export function Overtaken(props: OvertakenProps) {
     [before, entry, mine, choices],
   )
   const { both, differences = [] } = found ?? {}
-  // A single difference needs no choice by member: the buttons for theirs and mine cover it.
+  // A single difference needs no choice by field: the buttons for theirs and mine cover it.
   const needsChoice = differences.length > 1 && differences.some(isContested)
   return (
     <section class="overtaken" role="alert">

@@ -1,9 +1,9 @@
-import { cut, membersOf, visible } from '../json.ts'
+import { cut, fieldsOf, visible } from '../json.ts'
 
 /** Matches the reference to a file, of which a list shows only the type. */
 const FILE = /\{"\$file":"\w{64}","size":\d+,"type":"([^"]+)"\}/g
 
-const MAX_MEMBERS = 3
+const MAX_FIELDS = 3
 const VALUE_CHARACTERS = 70
 
 /** Characters of a long value shown before a search match. */
@@ -36,13 +36,13 @@ export interface PreviewProps {
 
 /** Shows the first JSON fields of a value, and any others that match a search word. */
 export function Preview({ value, words = [], hitsOnly = false }: PreviewProps) {
-  const members = partsOf(value).filter(([name, text], at) => {
+  const fields = partsOf(value).filter(([name, text], at) => {
     const isHit = words.some((word) => `${name} ${text}`.toLowerCase().includes(word))
-    return isHit || (!hitsOnly && at < MAX_MEMBERS)
+    return isHit || (!hitsOnly && at < MAX_FIELDS)
   })
   return (
     <span class="members">
-      {members.slice(0, 2 * MAX_MEMBERS).map(([name, text]) => (
+      {fields.slice(0, 2 * MAX_FIELDS).map(([name, text]) => (
         <span key={name}>
           <span class="quiet">
             <Marked text={cut(name, VALUE_CHARACTERS)} words={words} />{' '}
@@ -56,10 +56,10 @@ export function Preview({ value, words = [], hitsOnly = false }: PreviewProps) {
 
 function partsOf({ text = '', excerpt }: Previewed): (readonly [name: string, text: string])[] {
   if (excerpt !== undefined) return [['', `…${excerpt}…`]]
-  // The complete members of a truncated text can still be parsed.
-  const members = text.startsWith('{') ? [...membersOf(text)] : []
-  if (members.length === 0) return [['', text]]
-  return members.map(([name, json]) => [
+  // The complete fields of a truncated text can still be parsed.
+  const fields = text.startsWith('{') ? [...fieldsOf(text)] : []
+  if (fields.length === 0) return [['', text]]
+  return fields.map(([name, json]) => [
     name,
     json.startsWith('"') ? (JSON.parse(json) as string) : json.replace(FILE, '$1'),
   ])

@@ -1,7 +1,7 @@
 import { useRef, useState } from 'preact/hooks'
 import { visible } from '../json.ts'
 import { Failure, focus } from '../parts.tsx'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import { encodePath, type RequestError, requestErrorOf, type Session } from '../session.ts'
 
 export interface RestoreProps {
@@ -14,13 +14,13 @@ export interface RestoreProps {
   readonly counts?: () => Promise<readonly string[]>
 }
 
-/** A button that brings back an earlier value. It is hidden without the right to write the path. */
+/** A button that brings back an earlier value. It is hidden without the permission to write the path. */
 export function Restore({ path, label, title = 'Restore', restore, counts }: RestoreProps) {
   const [error, setError] = useState<RequestError>()
   const [busy, setBusy] = useState(false)
   const [asked, setAsked] = useState<readonly string[]>([])
   const button = useRef<HTMLButtonElement>(null)
-  if (!useRights().may('write', path)) return null
+  if (!usePermissions().may('write', path)) return null
   const close = (): void => {
     setAsked([])
     button.current?.focus()
@@ -83,7 +83,7 @@ export async function restoreVersion(
   await revert(session, encodePath(path), { restore: version }, conditionOn(current))
 }
 
-/** Takes back the change that made a version. The node refuses if one of its members has changed again. */
+/** Takes back the change that made a version. The node refuses if one of its fields has changed again. */
 export async function undoVersion(session: Session, path: string, version: string): Promise<void> {
   await revert(session, encodePath(path), { undo: version })
 }

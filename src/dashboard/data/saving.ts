@@ -1,13 +1,13 @@
 import { compact } from '../json.ts'
 import { encodePath, RequestError, type Session } from '../session.ts'
-import { membersAt } from './fields.ts'
+import { fieldsAt } from './fields.ts'
 import {
   compare,
   jsonPatchOf,
-  memberAt,
+  fieldAt,
   mergePatchOf,
   withCurrentCounts,
-  withMember,
+  withField,
 } from './merge.ts'
 import { conditionOn } from './restore.tsx'
 import { entryAt, type VersionedEntry } from './watched.ts'
@@ -16,7 +16,7 @@ export const MERGE_PATCH = 'application/merge-patch+json'
 const JSON_PATCH = 'application/json-patch+json'
 
 /**
- * Saves an edit of an object as a patch. Writing the whole entry would drop the members that a filter hides, and be a
+ * Saves an edit of an object as a patch. Writing the whole entry would drop the fields that a filter hides, and be a
  * stocktake of all its counts.
  * @throws RequestError
  */
@@ -46,7 +46,7 @@ export async function saveEdit(
   over: VersionedEntry | null,
 ): Promise<unknown> {
   const [stored, after] = [compact(over?.data ?? 'null'), compact(text)]
-  const isInBoth = (names: readonly string[]) => memberAt(after, names) && memberAt(stored, names)
+  const isInBoth = (names: readonly string[]) => fieldAt(after, names) && fieldAt(stored, names)
   const before = without(stored, stocktakes.filter(isInBoth))
   try {
     return await saveChanges(session, path, text, over && { ...over, data: before })
@@ -54,9 +54,9 @@ export async function saveEdit(
     if (!isOvertaken(error)) throw error
   }
   const counts = await countsChanged(session, path, stored)
-  // The next sale would end any version again. So test just the members that the edit changes, and no count.
+  // The next sale would end any version again. So test just the fields that the edit changes, and no count.
   const set = counts?.filter(
-    (names) => isInBoth(names) && memberAt(stored, names) !== memberAt(after, names),
+    (names) => isInBoth(names) && fieldAt(stored, names) !== fieldAt(after, names),
   )
   const body = set && jsonPatchOf(without(before, set), after, true)
   if (body === undefined) throw overtaken()
@@ -66,16 +66,16 @@ export async function saveEdit(
   })
 }
 
-/** Takes members out of the base of a patch, so that the patch sets them. */
-function without(data: string, members: readonly (readonly string[])[]): string {
-  return members.reduce((rest, names) => withMember(rest, names, undefined), data)
+/** Takes fields out of the base of a patch, so that the patch sets them. */
+function without(data: string, fields: readonly (readonly string[])[]): string {
+  return fields.reduce((rest, names) => withField(rest, names, undefined), data)
 }
 
 /** Lists the counts of an entry if only they have changed since it held `data`; else returns undefined. */
 async function countsChanged(session: Session, path: string, data: string) {
   const entry = await entryAt(session, path)
   if (entry === null) return undefined
-  const counts = (await membersAt(session, path)).counts.map(({ names }) => names)
+  const counts = (await fieldsAt(session, path)).counts.map(({ names }) => names)
   const { before } = withCurrentCounts({ before: data, theirs: entry.data, mine: data }, counts)
   return compare(before, entry.data, before).differences.length === 0 ? counts : undefined
 }

@@ -1,5 +1,5 @@
 import { FILE_HASH } from '../../core/file.ts'
-import { membersOf, visible } from '../json.ts'
+import { fieldsOf, visible } from '../json.ts'
 
 /** The parts of a JSON Schema that shape a form. Checking the data is left to the node. */
 export interface Schema {
@@ -13,7 +13,7 @@ export interface Schema {
   readonly items?: Schema
 }
 
-/** The control with which a member is edited. */
+/** The control with which a field is edited. */
 export type Kind = 'text' | 'number' | 'flag' | 'choice' | 'file' | 'object' | 'list' | 'json'
 
 const KINDS: Readonly<Record<string, Kind>> = {
@@ -31,14 +31,14 @@ export function resolved(schema: Schema | undefined, root: Schema | undefined): 
   return { ...(target as Schema | undefined), ...schema }
 }
 
-/** Lists the members that a schema names, in its order. */
+/** Lists the fields that a schema names, in its order. */
 export function namesIn({ properties = {}, required = [] }: Schema): string[] {
   return [...new Set([...Object.keys(properties), ...required])]
 }
 
 /**
  * Picks the control for a value. One that a plain control would alter, or that the schema does not expect, gets JSON.
- * @param value its JSON text; undefined if the member is not there
+ * @param value its JSON text; undefined if the field is not there
  */
 export function kindOf(value: string | undefined, schema: Schema): Kind {
   if (schema.enum !== undefined) return 'choice'
@@ -53,7 +53,7 @@ export function kindOf(value: string | undefined, schema: Schema): Kind {
 
 function kindOfValue(value: string): Kind {
   if (value.startsWith('{')) {
-    return FILE_HASH.test(membersOf(value).get('$file')?.slice(1, -1) ?? '') ? 'file' : 'object'
+    return FILE_HASH.test(fieldsOf(value).get('$file')?.slice(1, -1) ?? '') ? 'file' : 'object'
   }
   if (value.startsWith('[')) return 'list'
   if (!value.startsWith('"')) return /^[tf]/.test(value) ? 'flag' : 'number'

@@ -1,6 +1,6 @@
 import { changesOf, type Side, signatureOf } from './changes.tsx'
 
-const MAX_MEMBERS = 20
+const MAX_FIELDS = 20
 
 const TITLES = ['Won', 'Overruled']
 
@@ -21,7 +21,7 @@ export function Sides({ sides }: { sides: readonly [winner: Side, loser: Side] }
         </tr>
       </thead>
       <tbody>
-        {changes.slice(0, MAX_MEMBERS).map(({ name, before, after }) => (
+        {changes.slice(0, MAX_FIELDS).map(({ name, before, after }) => (
           <tr key={name}>
             <th scope="row">{name || 'value'}</th>
             {[before, after].map((text, at) => (
@@ -33,8 +33,8 @@ export function Sides({ sides }: { sides: readonly [winner: Side, loser: Side] }
       {changes.length === 0 && (
         <caption>No differing field is kept here: see the history of the entry.</caption>
       )}
-      {changes.length > MAX_MEMBERS && (
-        <caption>and {changes.length - MAX_MEMBERS} more fields</caption>
+      {changes.length > MAX_FIELDS && (
+        <caption>and {changes.length - MAX_FIELDS} more fields</caption>
       )}
     </table>
   )

@@ -3,7 +3,7 @@ import { compact, indented } from '../json.ts'
 import type { Session } from '../session.ts'
 import { JsonArea, type JsonAreaProps } from './area.tsx'
 import { Fields, type StoredEntry } from './form.tsx'
-import type { EntryMembers } from './fields.ts'
+import type { EntryFields } from './fields.ts'
 import { resolved } from './schema.ts'
 
 /** Limits on a value that gets a form, which is drawn again at each key press. */
@@ -12,7 +12,7 @@ const MAX_LINES = 500
 
 interface ValueTabsProps extends JsonAreaProps {
   readonly session: Session
-  readonly members: EntryMembers | undefined
+  readonly members: EntryFields | undefined
   readonly stored?: StoredEntry | undefined
   readonly takesFocus?: boolean
 }

@@ -1,4 +1,4 @@
-import { elementsOf, membersOf } from '../json.ts'
+import { elementsOf, fieldsOf } from '../json.ts'
 import { encodePath, type Session } from '../session.ts'
 import type { Written } from './changes.tsx'
 
@@ -17,7 +17,7 @@ export interface Version extends Written {
    * The author and time of each JSON field's last change. The keys serve only to recognise the same change in other
    * versions.
    */
-  readonly memberChanges: ReadonlyMap<string, Written & { readonly isAddition: boolean }>
+  readonly fieldChanges: ReadonlyMap<string, Written & { readonly isAddition: boolean }>
 }
 
 /** An addition to the count `name`. */
@@ -45,7 +45,7 @@ export async function versionsOf(session: Session, path: string, pages: number):
   do {
     const from = next === undefined ? '' : `&before=${next}`
     const target = `_skerry/history/${encodePath(path)}?limit=${PAGE_VERSIONS}${from}`
-    const page = membersOf(await session.text(target))
+    const page = fieldsOf(await session.text(target))
     versions.push(...elementsOf(page.get('versions') ?? '[]').map(versionIn))
     additions.push(...elementsOf(page.get('additions') ?? '[]').map(additionIn))
     next = page.get('next')
@@ -57,34 +57,34 @@ export async function versionsOf(session: Session, path: string, pages: number):
 }
 
 function versionIn(json: string): Version {
-  const members = membersOf(json)
-  const changes = elementsOf(members.get('members') ?? '[]')
+  const fields = fieldsOf(json)
+  const changes = elementsOf(fields.get('members') ?? '[]')
   return {
-    ...writtenIn(members),
-    version: JSON.parse(members.get('version')!) as string,
-    kind: JSON.parse(members.get('kind')!) as string,
-    isFirst: members.get('updated') === '0',
-    data: members.get('deleted') === 'true' ? null : members.get('data')!,
-    memberChanges: new Map(changes.map((change) => [change, changeIn(membersOf(change))])),
+    ...writtenIn(fields),
+    version: JSON.parse(fields.get('version')!) as string,
+    kind: JSON.parse(fields.get('kind')!) as string,
+    isFirst: fields.get('updated') === '0',
+    data: fields.get('deleted') === 'true' ? null : fields.get('data')!,
+    fieldChanges: new Map(changes.map((change) => [change, changeIn(fieldsOf(change))])),
   }
 }
 
-function changeIn(members: ReadonlyMap<string, string>) {
-  return { ...writtenIn(members), isAddition: members.get('change') === '"added"' }
+function changeIn(fields: ReadonlyMap<string, string>) {
+  return { ...writtenIn(fields), isAddition: fields.get('change') === '"added"' }
 }
 
 function additionIn(json: string): Addition {
-  const members = membersOf(json)
+  const fields = fieldsOf(json)
   return {
-    ...writtenIn(members),
-    name: JSON.parse(members.get('name')!) as string,
-    amount: members.get('amount')!,
+    ...writtenIn(fields),
+    name: JSON.parse(fields.get('name')!) as string,
+    amount: fields.get('amount')!,
   }
 }
 
-function writtenIn(members: ReadonlyMap<string, string>): Written {
-  const text = (name: string) => JSON.parse(members.get(name) ?? '""') as string
-  const timeMs = (name: string) => Number(BigInt(members.get(name) ?? 0) / 1_000_000n)
+function writtenIn(fields: ReadonlyMap<string, string>): Written {
+  const text = (name: string) => JSON.parse(fields.get(name) ?? '""') as string
+  const timeMs = (name: string) => Number(BigInt(fields.get(name) ?? 0) / 1_000_000n)
   return {
     atMs: Math.max(timeMs('created'), timeMs('updated')),
     origin: text('origin'),

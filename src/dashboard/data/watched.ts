@@ -29,7 +29,7 @@ export function useWatchedEntry(
   session: Session,
   path: string,
 ): WatchedEntry & { readonly reload: () => void } {
-  const [held, setHeld] = useState<WatchedEntry>(UNKNOWN)
+  const [stored, setHeld] = useState<WatchedEntry>(UNKNOWN)
   const [follower, setFollower] = useState<Follower>()
   useEffect(() => {
     setHeld(UNKNOWN)
@@ -39,7 +39,7 @@ export function useWatchedEntry(
     setFollower(made)
     return () => made.close()
   }, [session, path])
-  return { ...held, reload: () => follower?.read() }
+  return { ...stored, reload: () => follower?.read() }
 }
 
 /** Time to wait for the watch's first value before reading by REST, since some proxies block WebSockets. */

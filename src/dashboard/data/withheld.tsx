@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { countOf } from '../../features/status/format.ts'
 import { Ask } from '../ask.tsx'
-import { cut, elementsOf, membersOf, visible } from '../json.ts'
+import { cut, elementsOf, fieldsOf, visible } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
 import { hashOf } from '../route.ts'
@@ -147,17 +147,17 @@ function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide })
 }
 
 async function withheldOf(session: Session): Promise<WithheldVersion[]> {
-  const answer = membersOf(await session.text('_skerry/withheld'))
+  const answer = fieldsOf(await session.text('_skerry/withheld'))
   return elementsOf(answer.get('withheld') ?? '[]').map((text) => {
-    const members = membersOf(text)
-    const textOf = (name: string): string => JSON.parse(members.get(name) ?? '""') as string
-    const [created, updated] = ['created', 'updated'].map((name) => BigInt(members.get(name) ?? 0))
+    const fields = fieldsOf(text)
+    const textOf = (name: string): string => JSON.parse(fields.get(name) ?? '""') as string
+    const [created, updated] = ['created', 'updated'].map((name) => BigInt(fields.get(name) ?? 0))
     return {
       path: textOf('path'),
       peer: textOf('peer'),
       written: created! > updated! ? created! : updated!,
-      data: members.get('data') ?? 'null',
-      replacesEvicted: members.has('replacesEvicted'),
+      data: fields.get('data') ?? 'null',
+      replacesEvicted: fields.has('replacesEvicted'),
     }
   })
 }

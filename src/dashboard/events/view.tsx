@@ -4,7 +4,7 @@ import { countOf, counted } from '../../features/status/format.ts'
 import { CopyEvents } from '../fleet/items.tsx'
 import { Facts, Failure, Panel, Table } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import { bodyOf, type Session } from '../session.ts'
 import type { FeatureView, ViewProps } from '../status.ts'
 import { momentMs, shortMoment } from '../time.ts'
@@ -55,7 +55,7 @@ export const events: FeatureView = {
 function Events(props: ViewProps) {
   const { session, status, tick } = props
   const events = status.events!
-  const isAdmin = useRights().may('admin')
+  const isAdmin = usePermissions().may('admin')
   const { underReplicated, puts, repair } = events
   const { acknowledged = 0, ...failed } = puts
   const rate = useRate(acknowledged)

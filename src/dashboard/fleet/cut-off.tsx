@@ -1,13 +1,13 @@
 import { counted, listed } from '../../features/status/format.ts'
 import { hashOf } from '../route.ts'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import { dayAndTime } from '../time.ts'
 import { useFleet } from '../fleet-view.ts'
 
 /** A banner that warns when this node is cut off, so its data may differ from that of the others. */
 export function CutOff() {
   const { cutOffFrom, peers } = useFleet()
-  const mayRead = useRights().mayAny('read')
+  const mayRead = usePermissions().mayAny('read')
   // The peer that was lost last dates the outage, and its lag counts the changes that exist only here.
   const [last] = [...cutOffFrom].sort((a, b) => (b.sinceMs ?? 0) - (a.sinceMs ?? 0))
   if (last === undefined) return null

@@ -5,7 +5,7 @@ import { listed, spanOf } from '../../features/status/format.ts'
 import { Ask } from '../ask.tsx'
 import { clockOf, pageOf, useFleet } from '../fleet-view.ts'
 import { hashOf } from '../route.ts'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { momentMs, dayAndTime } from '../time.ts'
 import { unbrokenUnits } from './items.tsx'
@@ -68,7 +68,7 @@ export function Details({ node, verdict: { items, overview }, session }: Details
 }
 
 function Links({ node }: { node: FleetNode }) {
-  const mayRead = useRights().mayAny('read')
+  const mayRead = usePermissions().mayAny('read')
   const isPeer = useFleet().peers.includes(node)
   const page = pageOf(node, { tab: 'fleet' })
   return (

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks'
 import { countOf } from '../../features/status/format.ts'
 import { visible } from '../json.ts'
 import { hashOf } from '../route.ts'
-import { useRights } from '../permissions.ts'
+import { usePermissions } from '../permissions.ts'
 import { dayAndTime } from '../time.ts'
 import type { LogLine } from './log-lines.ts'
 
@@ -11,7 +11,7 @@ const MORE_LINES = 50
 /** Lists incidents and write conflicts. Each timestamp is a link to the timeline around that moment. */
 export function Log({ logLines, lines }: { logLines: readonly LogLine[]; lines: number }) {
   const [shown, setShown] = useState(lines)
-  const mayRead = useRights().mayAny('read')
+  const mayRead = usePermissions().mayAny('read')
   return (
     <>
       <ol class="log">

@@ -1,5 +1,5 @@
 import { jsonKind } from '../../core/json.ts'
-import { memberJson } from '../../core/query/fields.ts'
+import { fieldJson } from '../../core/query/fields.ts'
 import { type RecordChange, type Records, segment, under } from './records.ts'
 
 const BY_SUBJECT = 'subject/by/'
@@ -14,7 +14,7 @@ const SUBJECT_MAX = 256
  */
 export function subjectOf(text: string, member: string): string | undefined {
   // Cut the member out, since a whole event may take seconds to parse.
-  const json = memberJson(text, [member])
+  const json = fieldJson(text, [member])
   if (json === undefined || !['string', 'number'].includes(jsonKind(json))) return undefined
   const value = JSON.parse(json) as unknown
   const subject = typeof value === 'number' ? String(value) : value

@@ -256,7 +256,7 @@ export class Reader {
       const found = holders.filter(({ value }) => !isStandIn(value))
       const texts = new Map<string, string>()
       for (const { value } of found) texts.set(standInFor(value, options.env), value)
-      for (const { id, value } of holders.filter((held) => isStandIn(held.value))) {
+      for (const { id, value } of holders.filter((stored) => isStandIn(stored.value))) {
         const text =
           texts.get(value) ??
           (await read(id).catch((error: unknown) => void unreachable(id, error)))
@@ -331,5 +331,5 @@ function hasTwoTexts({ holders }: WalkedRow): boolean {
 
 /** Picks the text of an event, so that all nodes give the same one even if its replicas differ. */
 function leastText({ holders }: WalkedRow): string {
-  return holders.reduce((least, held) => (held.value < least.value ? held : least)).value
+  return holders.reduce((least, stored) => (stored.value < least.value ? stored : least)).value
 }

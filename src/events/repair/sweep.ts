@@ -99,13 +99,13 @@ export class Sweep {
   }
 
   /** Resolves to true if the event needed nothing done. */
-  async #repair({ key, holders: held }: WalkedRow): Promise<boolean> {
+  async #repair({ key, holders: stored }: WalkedRow): Promise<boolean> {
     const { nodes, underReplicated, places, conflict } = this.#host
-    const holders = held.map(({ id }) => id)
+    const holders = stored.map(({ id }) => id)
     const isOwn = holders.includes(nodes.localId) || underReplicated.has(key)
     if (this.#scope === 'own' && !isOwn) return false
     this.#counts.events++
-    if (!hasOneDigest(held) && !(await nodes.replicasAgree(key, holders, REPAIR))) {
+    if (!hasOneDigest(stored) && !(await nodes.replicasAgree(key, holders, REPAIR))) {
       this.#counts.conflicts++
       conflict(key, holders)
       return false
@@ -123,7 +123,7 @@ export class Sweep {
     if (plan.unconfirmed > 0) this.#counts.unconfirmed++
     if (plan.missing > 0) this.#counts.missing++
     else if (!underReplicated.has(key))
-      return holders.length === held.length && plan.unconfirmed > 0
+      return holders.length === stored.length && plan.unconfirmed > 0
     await this.#host.list(key, holders, reasons.join('; ') || this.#whyMissing(plan))
     return false
   }

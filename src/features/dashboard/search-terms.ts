@@ -6,7 +6,7 @@ export interface SearchTerms {
   readonly words: readonly string[]
   readonly globs: readonly string[]
   /** Conditions in the syntax of the list parameter `where`, such as `stock<5`. */
-  readonly conditions: readonly { readonly member: string; readonly text: string }[]
+  readonly conditions: readonly { readonly field: string; readonly text: string }[]
 }
 
 /** Matches a search condition such as `price<5` or `name:ada`, but not a URL such as `https://host`. */
@@ -20,8 +20,8 @@ export function termsOf(search: string): SearchTerms {
   const words: string[] = []
   const globs: string[] = []
   const conditions = []
-  for (const [text, member, phrase] of search.matchAll(TERM)) {
-    if (member !== undefined) conditions.push({ member, text })
+  for (const [text, field, phrase] of search.matchAll(TERM)) {
+    if (field !== undefined) conditions.push({ field, text })
     else if (phrase === undefined && isGlob(text)) globs.push(text)
     else if (phrase !== '') words.push((phrase ?? text).toLowerCase())
   }

@@ -10,7 +10,7 @@ import { damagedName, type Fact, queriesOf } from './ledger.ts'
 /** The most references of one writer that wait for their files. */
 const MAX_CLAIMS = 20_000
 
-/** The most paths that a claim names in place of its writer's conditional rights. */
+/** The most paths that a claim names in place of its writer's conditional permissions. */
 const MAX_SOURCES = 100
 
 /**
@@ -79,11 +79,11 @@ export class Attachments {
   /** True if the file is here, and the bearer may attach it to these paths without sending its bytes. */
   async mayAttach(bearer: Bearer, paths: readonly string[], file: string): Promise<boolean> {
     if ((await this.#context.volume.size(file)) === undefined) return false
-    const needsRight =
+    const needsPermission =
       bearer.isRestricted === true ||
       paths.length === 0 ||
       (await this.#unattached(paths, file)).length > 0
-    return !needsRight || (await this.#possession(bearer, file)) !== undefined
+    return !needsPermission || (await this.#possession(bearer, file)) !== undefined
   }
 
   /** Attaches a file that was just checked to paths that the bearer may write. False if it has been removed since. */
@@ -286,7 +286,7 @@ export async function sourcesOf(context: FileContext, claim: Fact): Promise<read
   return [...reads, ...[...left, ...current].slice(0, MAX_SOURCES)]
 }
 
-/** Notes the references that a conditional reader takes out of an entry, which then no longer shows that right. */
+/** Notes the references that a conditional reader takes out of an entry, which then no longer shows that permission. */
 function removalsOf(bearer: Bearer, before: Entry | undefined, files: readonly string[]): Fact[] {
   if (before === undefined || files.length === 0) return []
   const isReadable = queriesOf(bearer.scopes).some((one) => one.accepts(before, fieldsOf(before)))

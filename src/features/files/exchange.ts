@@ -48,7 +48,7 @@ export class Exchange {
     this.#link = link
     this.#sharing = sharing
     this.courier = new Courier(context, link, isLeader)
-    // A peer chooses its id itself, so its uploads count only under the same rights.
+    // A peer chooses its id itself, so its uploads count only under the same permissions.
     const standing = context.env.hash(JSON.stringify([peer.epoch, sharing.sent, sharing.taken]))
     const reads = link.restricted ? sharing.sent : sharing.keys
     this.#bearer = { owner: `peer ${peer.nodeId} ${standing}`, reads, isLeader }

@@ -5,14 +5,14 @@ import { scopeOf } from '../../core/query/permission.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { serial } from '../../core/serial.ts'
 import { RECORD } from '../../store/records.ts'
-import type { Note, Store } from '../../store/store.ts'
+import type { MetadataRecord, Store } from '../../store/store.ts'
 
 /**
  * What a node knows of a file:
  * - `partial`: `owner` has begun to send it
  * - `upload`: `owner` has sent all of it
  * - `claim`: `owner`, who may read `reads`, has written a reference to it at `path`
- * - `removal`: `owner` has taken a reference to it out of `path`, which a conditional right let `owner` read
+ * - `removal`: `owner` has taken a reference to it out of `path`, which a conditional permission let `owner` read
  * - `attachment`: it may be read through `path`
  * - `owed`: the leader lacks this attachment, or with an `owner` this claim
  * - `wanted`: it is to be fetched for `path`
@@ -25,7 +25,7 @@ export interface Fact {
   readonly path?: string
   readonly owner?: string
   readonly reads?: readonly string[]
-  /** For `claim`: the paths and conditions of the conditional rights by which `owner` may read. */
+  /** For `claim`: the paths and conditions of the conditional permissions by which `owner` may read. */
   readonly scopes?: readonly Pick<QueryOptions, 'within' | 'where'>[] | undefined
   /** The size of the whole file. For `partial`, the bytes that had arrived at the last collection. */
   readonly size?: number
@@ -39,7 +39,7 @@ export interface Fact {
   readonly dueInMs?: number
   /**
    * For `wanted`: set if this node has, or may have, lost the file; see `losses.ts`. `unattached` means that a claim is
-   * overdue or, with a `source`, that its writer has no right to the file.
+   * overdue or, with a `source`, that its writer has no permission to the file.
    */
   readonly loss?: 'suspected' | 'known' | 'unattached'
   /** For an `unattached` file: a path to which it is attached. */
@@ -123,8 +123,8 @@ export class Ledger {
 
   /** Lists the facts of a kind about the files whose hashes begin with `prefix`. */
   async list(kind: Kind, prefix: string): Promise<Fact[]> {
-    const notes = await this.#store.notes(`${RECORD.files}${kind}/${prefix}`)
-    return notes.map(({ value }) => JSON.parse(readText(unpack(value), 'fact')) as Fact)
+    const records = await this.#store.notes(`${RECORD.files}${kind}/${prefix}`)
+    return records.map(({ value }) => JSON.parse(readText(unpack(value), 'fact')) as Fact)
   }
 
   /** Passes all facts of a kind to `visit`, a sixteenth in each turn. */
@@ -154,12 +154,12 @@ export class Ledger {
   }
 
   /** Encodes facts for a commit. Call {@link saved} after it. */
-  notesOf(facts: readonly Fact[]): Note[] {
-    const notes = facts.map((fact) => ({
+  notesOf(facts: readonly Fact[]): MetadataRecord[] {
+    const records = facts.map((fact) => ({
       name: this.nameOf(fact),
       value: pack(JSON.stringify(fact)),
     }))
-    return [...notes, { name: REVISION, value: pack(randomId(this.#env)) }]
+    return [...records, { name: REVISION, value: pack(randomId(this.#env)) }]
   }
 
   saved(facts: readonly Fact[], dropped: readonly Fact[] = []): void {
@@ -175,8 +175,8 @@ export class Ledger {
   }
 
   async text(name: string): Promise<string | undefined> {
-    const note = (await this.#store.notes(name)).find((each) => each.name === name)
-    return note && readText(unpack(note.value), name)
+    const record = (await this.#store.notes(name)).find((each) => each.name === name)
+    return record && readText(unpack(record.value), name)
   }
 
   saveText(name: string, text: string): Promise<void> {

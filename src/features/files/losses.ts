@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
-import { isMergedOrigin, returnedWrite, stampOrigin } from '../../core/merge/merge.ts'
+import { isMergedOrigin, returnedWrite, timestampOrigin } from '../../core/merge/merge.ts'
 import { hasLostEntries } from '../../store/disk-health.ts'
 import type { Change } from '../../store/entry-store.ts'
 import { JOINED } from '../../store/stored-version.ts'
@@ -87,7 +87,7 @@ export class Losses {
 
 /** True if a node has made the last write of a version, whole or as a patch, or has taken it from an offline client. */
 function isWrittenAt(entry: Entry, nodeId: string): boolean {
-  const origin = stampOrigin(entry)
+  const origin = timestampOrigin(entry)
   // A merge on another node keeps the `via` of its last write, and may add that node's files.
   return origin === nodeId || (entry.via === nodeId && !isMergedOrigin(origin))
 }
@@ -115,7 +115,7 @@ export function lostFiles(ledger: Ledger): Fact[] {
   return lost.filter((fact) => !claimed.has(keyOf(fact)))
 }
 
-/** Lists the references whose writers have neither sent the file nor a right to it. */
+/** Lists the references whose writers have neither sent the file nor a permission to it. */
 export function unattachedFiles(ledger: Ledger): Fact[] {
   return [...ledger.open.values()].filter(({ loss }) => loss === 'unattached')
 }

@@ -43,7 +43,7 @@ export function* matchingRows(
   candidates: Iterable<Row | undefined>,
 ) {
   const plans = query.plans.map((plan) =>
-    plan.map((clauses) => clauses.filter(({ member }) => rows.has(member))),
+    plan.map((clauses) => clauses.filter(({ field }) => rows.has(field))),
   )
   for (const row of candidates) {
     if (row === undefined) {

@@ -9,9 +9,9 @@ const MAX_CHARACTERS = 4096
 /** Stands in for the elements of longer arrays, and makes their entry a candidate for any element. */
 const ANY = -1
 
-/** Hashes the elements of the arrays among an entry's indexed members, which are given as JSON. */
-export function elementHashes(members: readonly (string | undefined)[]): number[] {
-  const arrays = members.map((json) => (json?.[0] === '[' ? json : ''))
+/** Hashes the elements of the arrays among an entry's indexed fields, which are given as JSON. */
+export function elementHashes(fields: readonly (string | undefined)[]): number[] {
+  const arrays = fields.map((json) => (json?.[0] === '[' ? json : ''))
   if (arrays.reduce((sum, { length }) => sum + length, 0) > MAX_CHARACTERS) return [ANY]
   return [
     ...new Set(
@@ -20,7 +20,7 @@ export function elementHashes(members: readonly (string | undefined)[]): number[
   ]
 }
 
-/** Lists the hashes to look up, to find one of the elements in the indexed member at position `at`. */
+/** Lists the hashes to look up, to find one of the elements in the indexed field at position `at`. */
 export function hashesFor(at: number, elements: readonly Key[]): number[] {
   return [ANY, ...elements.map((key) => hashOf(at, key))]
 }

@@ -10,7 +10,7 @@ import { LONG_CHARACTERS } from '../../store/store-engine.ts'
 import { Rows, take, type Update } from './rows.ts'
 import { IndexSnapshot, type SnapshotOptions } from './snapshots.ts'
 
-/** The most duplicate values per member, and paths per value, listed in the status. */
+/** The most duplicate values per field, and paths per value, listed in the status. */
 const MAX_NAMED = 10
 
 /** The number of entries that are added to an index together. */
@@ -25,7 +25,7 @@ interface Changed {
   readonly isBeforeKnown: boolean
 }
 
-/** A violation of uniqueness: entries that have the same value in a unique member. */
+/** A violation of uniqueness: entries that have the same value in a unique field. */
 export interface Duplicate {
   readonly member: string
   readonly paths: readonly string[]
@@ -140,10 +140,10 @@ export class Index {
    * Tells if an entry has `key` in its field `member`.
    * @param counts a filter on the paths of those entries
    */
-  isHeld(member: string, key: Key, counts: (path: string) => boolean): boolean {
+  isHeld(field: string, key: Key, counts: (path: string) => boolean): boolean {
     const exists = (path: string) =>
       this.state === 'ready' || this.#options.store.readNow!(path) !== undefined
-    return this.rows.holders(member, key, 1, (path) => counts(path) && exists(path)).length > 0
+    return this.rows.holders(field, key, 1, (path) => counts(path) && exists(path)).length > 0
   }
 
   follow({ changes, deleted, rewound, summarized, late, ...commit }: Commit): void {
@@ -210,10 +210,10 @@ export class Index {
       ...{ ...this.definition, state, entries: rows.size, bytes: rows.bytes },
       ...(state === 'failed' && { error: this.#error }),
       duplicateCount: all.reduce((sum, [, keys]) => sum + keys.size, 0),
-      duplicates: all.flatMap(([member, keys]) =>
+      duplicates: all.flatMap(([field, keys]) =>
         take(keys, MAX_NAMED).map((key) => ({
-          member,
-          paths: this.#scanned.holders(member, key, MAX_NAMED),
+          member: field,
+          paths: this.#scanned.holders(field, key, MAX_NAMED),
         })),
       ),
     }

@@ -12,13 +12,13 @@ import type { EntryStore } from '../../store/entry-store.ts'
 import { matchingRows, placesOf } from './candidates.ts'
 import { Index, type IndexContext, type IndexStatus } from './index.ts'
 import { Moment } from './moment.ts'
-import { UniqueMembers } from './uniqueness.ts'
+import { UniqueFields } from './uniqueness.ts'
 
 /** The number of concurrent reads from a remote store. */
 const READS_AT_ONCE = 32
 
 export interface IndexOptions extends IndexContext {
-  /** The members to index, by glob. Default none. */
+  /** The fields to index, by glob. Default none. */
   readonly index?: Readonly<Record<string, readonly string[]>>
   /** Unique constraints: maps a glob to the JSON fields that must be unique. Each gets an index. Default none. */
   readonly unique?: Readonly<Record<string, readonly string[]>>
@@ -31,7 +31,7 @@ export interface IndexOptions extends IndexContext {
  * commit before subscribers do. A subscriber may then query them.
  */
 export class Indexes implements SecondaryIndexes {
-  readonly uniqueness: UniqueMembers | undefined
+  readonly uniqueness: UniqueFields | undefined
   readonly #all: readonly Index[]
   readonly #store: EntryStore
   readonly #env: Env
@@ -45,14 +45,14 @@ export class Indexes implements SecondaryIndexes {
     this.#all = Object.keys({ ...index, ...unique }).map((pattern) => {
       const unique = uniques.get(pattern) ?? []
       const named = new Set([...(indexed.get(pattern) ?? []), ...unique])
-      const members = [...named].filter((member) => member !== PATH)
+      const members = [...named].filter((field) => field !== PATH)
       return new Index({ pattern, members, unique }, options, hasRoom)
     })
     if (this.#all.length > 0) {
       store.watch((commit) => this.#all.forEach((each) => each.follow(commit)))
     }
     const withUnique = this.#all.filter(({ definition }) => definition.unique.length > 0)
-    if (withUnique.length > 0) this.uniqueness = new UniqueMembers(store, env, withUnique)
+    if (withUnique.length > 0) this.uniqueness = new UniqueFields(store, env, withUnique)
     snapshots?.files
       .keepOnly(this.#all.map(({ snapshot }) => snapshot!.name))
       .catch(snapshots.failed)
@@ -72,9 +72,9 @@ export class Indexes implements SecondaryIndexes {
     return this.#selective(glob, query) !== undefined
   }
 
-  examples(glob: string, member: string): Key[] {
-    const index = this.#best(glob, [member])
-    return index?.isUsable ? index.rows.examples(member, (path) => matches(glob, path)) : []
+  examples(glob: string, field: string): Key[] {
+    const index = this.#best(glob, [field])
+    return index?.isUsable ? index.rows.examples(field, (path) => matches(glob, path)) : []
   }
 
   async select(
@@ -97,29 +97,29 @@ export class Indexes implements SecondaryIndexes {
   async each(
     glob: string,
     query: Query,
-    members: readonly string[],
+    fieldNames: readonly string[],
     visitor: (place: Position, fields: Fields) => void,
   ): Promise<boolean> {
-    const needed = [...members, ...query.allClauses.map(({ member }) => member)]
+    const needed = [...fieldNames, ...query.allClauses.map(({ field }) => field)]
     const best = this.#best(glob, needed)
     const selective = this.#selective(glob, query)
     await selective?.built(false)
     // Reading the candidates is faster than waiting for the check of an index.
     const readsFirst = best?.state === 'checking' && selective !== undefined
     const readsWhole = query.allClauses.some(({ operator }) => OPERATORS[operator].readsWhole)
-    const isCovered = !readsFirst && !readsWhole && needed.every((member) => best?.rows.has(member))
+    const isCovered = !readsFirst && !readsWhole && needed.every((field) => best?.rows.has(field))
     const index = isCovered ? best : selective
     if (index === undefined || !(await index.isCurrent(isCovered))) return false
     const { rows } = index
-    const found = matchingRows(glob, query, rows, rows.candidates(query, members).rows)
+    const found = matchingRows(glob, query, rows, rows.candidates(query, fieldNames).rows)
     if (!isCovered) return this.#read(glob, found, (entry) => visitor(entry, fieldsOf(entry)))
     // A row lacks the values inside arrays, so such an entry is read.
     const ofPermissions = query.options.anyOf?.flatMap((scope) => scope.members) ?? []
-    const inner = [...members, ...needed.filter(isNested), ...ofPermissions]
+    const inner = [...fieldNames, ...needed.filter(isNested), ...ofPermissions]
     function* unread(): Generator<Position | undefined> {
       for (const row of found) {
         const fields = row && rows.fieldsOf(row)
-        const hasArray = fields && inner.some((member) => fields(member) === COMPOSITE)
+        const hasArray = fields && inner.some((field) => fields(field) === COMPOSITE)
         if (fields && !hasArray) visitor(row, fields)
         yield hasArray ? row : undefined
       }
@@ -131,17 +131,17 @@ export class Indexes implements SecondaryIndexes {
   #selective(glob: string, query: Query): Index | undefined {
     const { orderBy } = query.options
     const sorted = orderBy !== undefined && query.limit < Infinity ? [orderBy] : []
-    const index = this.#best(glob, [...query.allClauses.map(({ member }) => member), ...sorted])
+    const index = this.#best(glob, [...query.allClauses.map(({ field }) => field), ...sorted])
     if (index === undefined) return undefined
     const { rows } = index
-    return sorted.some((member) => rows.has(member)) || rows.plansOf(query).length > 0
+    return sorted.some((field) => rows.has(field)) || rows.plansOf(query).length > 0
       ? index
       : undefined
   }
 
   /** Picks the best index for a glob: the one that includes the most of the JSON fields in `members`. */
-  #best(glob: string, members: readonly string[]): Index | undefined {
-    const score = ({ rows }: Index): number => members.filter((member) => rows.has(member)).length
+  #best(glob: string, fields: readonly string[]): Index | undefined {
+    const score = ({ rows }: Index): number => fields.filter((field) => rows.has(field)).length
     return this.#all
       .filter(({ definition, state }) => state !== 'too-large' && covers(definition.pattern, glob))
       .sort((a, b) => score(b) - score(a) || a.rows.size - b.rows.size)[0]

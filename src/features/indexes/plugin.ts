@@ -11,7 +11,7 @@ export const indexes: Plugin = {
 
 declare module '../../server/health/health.ts' {
   interface NodeStatus {
-    /** The state and size of each index, and the duplicate values of its unique members. */
+    /** The state and size of each index, and the duplicate values of its unique fields. */
     readonly indexes: readonly IndexStatus[]
   }
 }

@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { memberJson } from '../../core/query/fields.ts'
+import { fieldJson } from '../../core/query/fields.ts'
 import {
   COMPOSITE,
   compareKeys,
@@ -22,7 +22,7 @@ import { spansOf, TYPE_SPANS } from '../../core/query/spans.ts'
 import { elementHashes, hashesFor } from './elements.ts'
 import { type RecordReader, RecordWriter } from './encoding.ts'
 import { RecordTree } from './tree.ts'
-import { keyOfMember } from '../../core/query/whole.ts'
+import { keyOfField } from '../../core/query/whole.ts'
 
 /** The number of examples that hints get of each type of value, and the most rows that are read to find them. */
 const [EXAMPLES, MAX_EXAMPLE_ROWS] = [8, 200]
@@ -56,7 +56,7 @@ export interface Update {
 
 /** The parameters of a range scan over a secondary index, in the order of one indexed JSON field. */
 interface Walk {
-  readonly member: string
+  readonly field: string
   readonly spans: readonly Span[]
   readonly isDescending?: boolean
   readonly after?: Position | undefined
@@ -72,21 +72,21 @@ export interface Candidates {
   readonly isOrdered: boolean
 }
 
-/** The contents of a secondary index: one tree sorted by path, and one sorted by each indexed member. */
+/** The contents of a secondary index: one tree sorted by path, and one sorted by each indexed field. */
 export class Rows {
-  /** The search trees: the first by path, with all values; one by each member; the last by the elements of arrays. */
+  /** The search trees: the first by path, with all values; one by each field; the last by the elements of arrays. */
   readonly trees: readonly RecordTree[]
   size = 0
   /** The values that violate uniqueness, by the name of each JSON field declared unique. */
   readonly duplicates: ReadonlyMap<string, Set<Key>>
-  readonly #members: readonly string[]
+  readonly #fields: readonly string[]
   readonly #names: readonly (readonly string[])[]
 
-  constructor(members: readonly string[], unique: readonly string[], trees?: RecordTree[]) {
-    this.#members = members
-    this.#names = members.map(namesOf)
-    this.duplicates = new Map(unique.map((member) => [member, new Set()]))
-    this.trees = trees ?? Array.from({ length: members.length + 2 }, () => new RecordTree())
+  constructor(fields: readonly string[], unique: readonly string[], trees?: RecordTree[]) {
+    this.#fields = fields
+    this.#names = fields.map(namesOf)
+    this.duplicates = new Map(unique.map((field) => [field, new Set()]))
+    this.trees = trees ?? Array.from({ length: fields.length + 2 }, () => new RecordTree())
   }
 
   /** The memory used by the index records, in bytes. A running compaction needs the same amount again. */
@@ -96,33 +96,31 @@ export class Rows {
     return Int32Array.BYTES_PER_ELEMENT * words
   }
 
-  has(member: string): boolean {
-    return member === PATH || this.#members.includes(member)
+  has(field: string): boolean {
+    return field === PATH || this.#fields.includes(field)
   }
 
   fieldsOf(row: Row): Fields {
-    return (member) => (member === PATH ? row.path : row.keys[this.#members.indexOf(member)])
+    return (field) => (field === PATH ? row.path : row.keys[this.#fields.indexOf(field)])
   }
 
   /** Makes a read-only snapshot of the rows, without copying them. */
   snapshot(): Rows {
     const trees = this.trees.map((tree) => new RecordTree(tree.runs()))
-    return Object.assign(new Rows(this.#members, [], trees), { size: this.size })
+    return Object.assign(new Rows(this.#fields, [], trees), { size: this.size })
   }
 
   rowOf(entry: Entry): Row {
-    const texts = this.#names.map((names) => memberJson(entry.data!, names))
-    const keys = texts.map(
-      (json, at): Key => ownKey(entry, this.#members[at]!) ?? keyOfMember(json),
-    )
+    const texts = this.#names.map((names) => fieldJson(entry.data!, names))
+    const keys = texts.map((json, at): Key => ownKey(entry, this.#fields[at]!) ?? keyOfField(json))
     const elements = keys.includes(COMPOSITE) ? elementHashes(texts) : undefined
     return { path: entry.path, created: entry.created, keys, elements }
   }
 
   /** True if two versions of an entry have the same indexed values, as after most overwrites. No value is parsed. */
   isSame(a: Entry, b: Entry): boolean {
-    if (a.created !== b.created || this.#members.includes(UPDATED)) return false
-    return this.#names.every((names) => memberJson(a.data!, names) === memberJson(b.data!, names))
+    if (a.created !== b.created || this.#fields.includes(UPDATED)) return false
+    return this.#names.every((names) => fieldJson(a.data!, names) === fieldJson(b.data!, names))
   }
 
   apply(updates: readonly Update[]): void {
@@ -133,9 +131,9 @@ export class Rows {
       const { path, row } = updates[n]!
       this.#write(path, olds[n], row, changed)
     }
-    for (const [member, key] of changed) {
-      const duplicates = this.duplicates.get(member)!
-      if (this.holders(member, key, 2).length === 2) duplicates.add(key)
+    for (const [field, key] of changed) {
+      const duplicates = this.duplicates.get(field)!
+      if (this.holders(field, key, 2).length === 2) duplicates.add(key)
       else duplicates.delete(key)
     }
   }
@@ -144,9 +142,9 @@ export class Rows {
    * Lists the paths of the entries whose field `member` equals `key`.
    * @param counts a filter on the paths, which must not use the index. Default: none.
    */
-  holders(member: string, key: Key, limit: number, counts?: (path: string) => boolean): string[] {
+  holders(field: string, key: Key, limit: number, counts?: (path: string) => boolean): string[] {
     const paths: string[] = []
-    const tree = this.trees[this.#members.indexOf(member) + 1]!
+    const tree = this.trees[this.#fields.indexOf(field) + 1]!
     tree.some(writer.reset().key(key).endKey(), (record) => {
       const path = record.text()
       return counts?.(path) !== false && paths.push(path) === limit
@@ -154,13 +152,13 @@ export class Rows {
     return paths
   }
 
-  /** Returns a few values of each type that a member has at the paths that count; none if a type might be missed. */
-  examples(member: string, counts: (path: string) => boolean): Key[] {
-    const at = this.#members.indexOf(member)
+  /** Returns a few values of each type that a field has at the paths that count; none if a type might be missed. */
+  examples(field: string, counts: (path: string) => boolean): Key[] {
+    const at = this.#fields.indexOf(field)
     const examples: Key[] = []
     for (const span of at === -1 ? [] : TYPE_SPANS) {
       let [read, found] = [0, 0]
-      for (const { path, keys } of this.#walk({ member, spans: [span] })) {
+      for (const { path, keys } of this.#walk({ field, spans: [span] })) {
         if (counts(path)) {
           examples.push(keys[at])
           found++
@@ -175,7 +173,7 @@ export class Rows {
   /** Lists the plans of a query that this index can serve: those with an indexed field in each conjunction. */
   plansOf({ plans }: Query): (readonly Conjunction[])[] {
     return plans.filter((plan) =>
-      plan.every((clauses) => clauses.some(({ member }) => this.has(member))),
+      plan.every((clauses) => clauses.some(({ field }) => this.has(field))),
     )
   }
 
@@ -188,9 +186,7 @@ export class Rows {
     const needed = [...wanted, ...query.members]
     const sizeOf = (clauses: Conjunction): number =>
       Math.min(
-        ...clauses.flatMap(({ member }) =>
-          this.has(member) ? this.#estimate(member, clauses) : [],
-        ),
+        ...clauses.flatMap(({ field }) => (this.has(field) ? this.#estimate(field, clauses) : [])),
       )
     const [best] = this.plansOf(query)
       .map((plan) => ({ plan, size: plan.reduce((sum, clauses) => sum + sizeOf(clauses), 0) }))
@@ -211,11 +207,11 @@ export class Rows {
   #candidates(clauses: Conjunction, wanted: readonly string[], ordered?: Query): Candidates {
     const { options = {}, limit = Infinity, isDescending = false } = ordered ?? {}
     const { orderBy, collate, after } = options
-    const named = clauses.map(({ member }) => member)
+    const named = clauses.map(({ field }) => field)
     const preferred = orderBy !== undefined && limit < Infinity ? [orderBy] : []
-    const choices = [...new Set([...preferred, ...named])].filter((member) => this.has(member))
+    const choices = [...new Set([...preferred, ...named])].filter((field) => this.has(field))
     const hasChoice = choices.length + wanted.length > 1
-    const sizes = choices.map((member) => (hasChoice ? this.#estimate(member, clauses) : 0))
+    const sizes = choices.map((field) => (hasChoice ? this.#estimate(field, clauses) : 0))
     const fewest = Math.min(...sizes)
     const isPreferred = fewest >= MANY && choices[0] === preferred[0] && collate === undefined
     const best = choices[isPreferred ? 0 : sizes.indexOf(fewest)] ?? PATH
@@ -226,31 +222,31 @@ export class Rows {
     const inArrays = snapshot.#inArrays(best, clauses)
     if (inArrays) return { rows: { [Symbol.iterator]: inArrays }, isOrdered: false }
     const needsAllKeys = [...choices, ...wanted].some(
-      (other) => other !== best && this.#members.includes(other),
+      (other) => other !== best && this.#fields.includes(other),
     )
     const isWalkFaster = needsAllKeys && best !== preferred[0] && fewest * LOOKUP_COST > this.size
-    const member = isWalkFaster ? PATH : best
-    const isOrdered = member === orderBy && collate === undefined
-    const spans = spansOf(member, clauses)
-    const walk = { member, spans, needsAllKeys, ...(isOrdered && { isDescending, after }) }
+    const field = isWalkFaster ? PATH : best
+    const isOrdered = field === orderBy && collate === undefined
+    const spans = spansOf(field, clauses)
+    const walk = { field, spans, needsAllKeys, ...(isOrdered && { isDescending, after }) }
     return { rows: { [Symbol.iterator]: () => snapshot.#walk(walk) }, isOrdered }
   }
 
   /**
-   * Walks the candidates of a member that some entries have inside arrays, such as `lines.sku`; undefined for any other.
+   * Walks the candidates of a field that some entries have inside arrays, such as `lines.sku`; undefined for any other.
    * An equality finds those by their elements. Any other condition takes them all.
    */
   #inArrays(
-    member: string,
+    field: string,
     clauses: readonly Clause[],
   ): (() => Generator<Row | undefined>) | undefined {
     const own = clauses.filter(
-      (each) => each.member === member && looksIntoArrays(each.operator, member),
+      (each) => each.field === field && looksIntoArrays(each.operator, field),
     )
-    const arrays: Walk = { member, spans: [[COMPOSITE, COMPOSITE]], needsAllKeys: true }
+    const arrays: Walk = { field, spans: [[COMPOSITE, COMPOSITE]], needsAllKeys: true }
     if (own.length === 0 || this.#walk(arrays).next().done) return undefined
-    const [at, equality] = [this.#members.indexOf(member), own.find(isEquality)]
-    const plain = () => this.#walk({ ...arrays, spans: spansOf(member, clauses) })
+    const [at, equality] = [this.#fields.indexOf(field), own.find(isEquality)]
+    const plain = () => this.#walk({ ...arrays, spans: spansOf(field, clauses) })
     const nested = () =>
       equality ? this.#having(hashesFor(at, equality.operands)) : this.#walk(arrays)
     return function* () {
@@ -283,18 +279,18 @@ export class Rows {
     }
     this.trees[0]!.write(writer, old !== undefined)
     if (old?.elements ?? row?.elements) this.#writeElements(path, old, row)
-    for (let at = 0; at < this.#members.length; at++) {
+    for (let at = 0; at < this.#fields.length; at++) {
       const oldKey: Key = old?.keys[at]
       const key: Key = row?.keys[at]
       if (old?.created === row?.created && oldKey === key) continue
       const tree = this.trees[at + 1]!
       if (old) tree.write(writer.reset().key(oldKey).key(path).endKey(), true)
       if (row) tree.write(writer.reset().key(key).key(path).endKey().time(row.created), false)
-      const member = this.#members[at]!
-      const duplicates = this.duplicates.get(member)
+      const field = this.#fields[at]!
+      const duplicates = this.duplicates.get(field)
       if (duplicates === undefined) continue
-      if (duplicates.has(oldKey)) changed.push([member, oldKey])
-      if (isClaimable(key)) changed.push([member, key])
+      if (duplicates.has(oldKey)) changed.push([field, oldKey])
+      if (isClaimable(key)) changed.push([field, key])
     }
   }
 
@@ -309,10 +305,10 @@ export class Rows {
     for (const hash of gone) tree.write(writer.reset().key(hash).key(path).endKey(), true)
   }
 
-  /** Lists the hashes of the elements that a condition asks of the member; undefined if none does. */
-  #hashesIn(member: string, clauses: readonly Clause[]): number[] | undefined {
-    const clause = clauses.find((each) => each.member === member && isContainment(each))
-    return clause && hashesFor(this.#members.indexOf(member), clause.operands)
+  /** Lists the hashes of the elements that a condition asks of the field; undefined if none does. */
+  #hashesIn(field: string, clauses: readonly Clause[]): number[] | undefined {
+    const clause = clauses.find((each) => each.field === field && isContainment(each))
+    return clause && hashesFor(this.#fields.indexOf(field), clause.operands)
   }
 
   /** Yields each row with one of the hashes once, and undefined for a repeat. */
@@ -328,10 +324,10 @@ export class Rows {
     }
   }
 
-  #estimate(member: string, clauses: readonly Clause[]): number {
-    const hashes = this.#hashesIn(member, clauses)
-    const spans = hashes?.map((hash): Span => [hash, hash]) ?? spansOf(member, clauses)
-    const tree = this.trees.at(hashes ? -1 : this.#members.indexOf(member) + 1)!
+  #estimate(field: string, clauses: readonly Clause[]): number {
+    const hashes = this.#hashesIn(field, clauses)
+    const spans = hashes?.map((hash): Span => [hash, hash]) ?? spansOf(field, clauses)
+    const tree = this.trees.at(hashes ? -1 : this.#fields.indexOf(field) + 1)!
     const rank = (key: Key, isInclusive: boolean) =>
       tree.rank(writer.reset().key(key).endKey(), isInclusive)
     let count = 0
@@ -339,8 +335,8 @@ export class Rows {
     return count
   }
 
-  *#walk({ member, spans, isDescending = false, after, needsAllKeys }: Walk): Generator<Row> {
-    const at = this.#members.indexOf(member)
+  *#walk({ field, spans, isDescending = false, after, needsAllKeys }: Walk): Generator<Row> {
+    const at = this.#fields.indexOf(field)
     const sign = isDescending ? -1 : 1
     for (const [low, high] of isDescending ? spans.toReversed() : spans) {
       const [first, last]: Span = isDescending ? [high, low] : [low, high]
@@ -348,7 +344,7 @@ export class Rows {
       writer.reset().key(isResumed ? after.key : first)
       if (isResumed && at !== -1) writer.key(after.path)
       for (const record of this.trees[at + 1]!.from(writer.endKey(), isDescending)) {
-        const row = at === -1 ? this.#rowIn(record.text(), record) : memberRowIn(record, at)
+        const row = at === -1 ? this.#rowIn(record.text(), record) : fieldRowIn(record, at)
         if (sign * compareKeys(at === -1 ? row.path : row.keys[at], last) > 0) break
         yield needsAllKeys && at !== -1 ? this.#rowAt(row.path)! : row
       }
@@ -363,7 +359,7 @@ export class Rows {
   /** Decodes a row from the index tree that is sorted by path. `record` must be positioned just after the path. */
   #rowIn(path: string, record: RecordReader): Row {
     const created = record.time()
-    const keys = this.#members.map((): Key => record.key())
+    const keys = this.#fields.map((): Key => record.key())
     const number = () => record.key() as number
     const elements = keys.includes(COMPOSITE) ? Array.from({ length: number() }, number) : undefined
     return { path, created, keys, elements }
@@ -378,7 +374,7 @@ function* distinct(lookups: readonly Candidates['rows'][]): Generator<Row | unde
 }
 
 /** Decodes an index record into a row. The record's indexed value is placed at position `at` of the row's keys. */
-function memberRowIn(record: RecordReader, at: number): Row {
+function fieldRowIn(record: RecordReader, at: number): Row {
   const keys: Key[] = []
   keys[at] = record.key()
   return { path: record.text(), created: record.time(), keys }

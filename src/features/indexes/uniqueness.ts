@@ -1,7 +1,7 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { wholeStamp } from '../../core/merge/merge.ts'
+import { wholeTimestamp } from '../../core/merge/merge.ts'
 import { intersect, matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { keyJson, PATH } from '../../core/query/key.ts'
@@ -47,7 +47,7 @@ interface Decision {
  * unique values until it commits. An overwritten or deleted value becomes free only after the commit, since the commit
  * may fail.
  */
-export class UniqueMembers implements Uniqueness {
+export class UniqueFields implements Uniqueness {
   readonly #store: EntryStore
   readonly #env: Env
   readonly #unique: readonly Index[]
@@ -87,18 +87,18 @@ export class UniqueMembers implements Uniqueness {
     const claims: Claim[] = []
     for (const index of this.#unique) {
       const { pattern, unique } = index.definition
-      for (const member of matches(pattern, path) ? unique : []) {
-        const key = fields(member)
-        if (member === PATH || isOwnTime(member) || !isClaimable(key)) continue
-        const claim = { name: `${pattern}\n${member}\n${keyJson(key)}`, path }
+      for (const field of matches(pattern, path) ? unique : []) {
+        const key = fields(field)
+        if (field === PATH || isOwnTime(field) || !isClaimable(key)) continue
+        const claim = { name: `${pattern}\n${field}\n${keyJson(key)}`, path }
         claims.push(claim)
-        if (index.isUsable && !index.isHeld(member, key, isOther) && !this.#isClaimed(claim))
+        if (index.isUsable && !index.isHeld(field, key, isOther) && !this.#isClaimed(claim))
           continue
         // Duplicates that came from other nodes can still be edited.
         const isGivenAway = call.get(path) === VACATED && this.#isClaimed(claim)
-        if (key === before?.(member) && !isGivenAway) continue
+        if (key === before?.(field) && !isGivenAway) continue
         if (!index.isUsable) throw skerryError('INDEX_UNAVAILABLE', pattern, index.state)
-        throw skerryError('VALUE_TAKEN', pattern, member)
+        throw skerryError('VALUE_TAKEN', pattern, field)
       }
     }
     decision.path = path
@@ -119,8 +119,8 @@ export class UniqueMembers implements Uniqueness {
     const fields = fieldsOf({ path, data })
     return this.#concerned([{ path }]).flatMap(({ definition: { pattern, unique } }) =>
       unique
-        .filter((member) => member !== PATH && !isOwnTime(member) && isClaimable(fields(member)))
-        .map((member): [string, string, string] => [pattern, member, keyJson(fields(member))]),
+        .filter((field) => field !== PATH && !isOwnTime(field) && isClaimable(fields(field)))
+        .map((field): [string, string, string] => [pattern, field, keyJson(fields(field))]),
     )
   }
 
@@ -187,7 +187,7 @@ export class UniqueMembers implements Uniqueness {
       const at = positions.get(path) ?? before
       const entry = at < before ? this.#store.readNow?.(path) : undefined
       const write = writes[at]!
-      return entry !== undefined && (!('stamp' in write) || wholeStamp(entry) < write.stamp)
+      return entry !== undefined && (!('stamp' in write) || wholeTimestamp(entry) < write.stamp)
     }
   }
 

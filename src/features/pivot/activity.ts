@@ -1,12 +1,12 @@
-import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readCount, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import { untilDone } from '../../core/once.ts'
-import { stampOf } from '../../core/entry.ts'
+import { timestampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Change, SequencedEntry } from '../../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
 import { isForGo } from './protocol/wire.ts'
-import { feedPages, readNote } from '../../store/reading.ts'
+import { feedPages, readMetadata } from '../../store/reading.ts'
 
 const PAGE = 1000
 
@@ -36,7 +36,7 @@ export interface Last {
  */
 export class Activity {
   readonly #key: PivotKey
-  readonly #noteName: string
+  readonly #recordName: string
   #last: Last = { all: 0n, go: 0n }
   /** The sequence number of the last change that this tracker has read from the change feed. */
   #seq = 0
@@ -50,7 +50,7 @@ export class Activity {
 
   constructor(key: PivotKey) {
     this.#key = key
-    this.#noteName = RECORD.pivotActivity + key.path
+    this.#recordName = RECORD.pivotActivity + key.path
   }
 
   /**
@@ -62,17 +62,20 @@ export class Activity {
   async #load(): Promise<void> {
     const { store } = this.#key
     this.#bufferedChanges = []
-    const note = await readNote(store, this.#noteName)
+    const note = await readMetadata(store, this.#recordName)
     if (note !== undefined) {
       const [last, seq, go] = readTuple(unpack(note), 'activity')
-      const all = readStamp(last, 'last entry')
-      this.#last = { all, go: go === undefined ? all : readStamp(go, 'last entry for Go nodes') }
+      const all = readTimestamp(last, 'last entry')
+      this.#last = {
+        all,
+        go: go === undefined ? all : readTimestamp(go, 'last entry for Go nodes'),
+      }
       this.#seq = readCount(seq, 'sequence')
       this.#saved = this.#last
     }
     for await (const page of feedPages(store, this.#seq, PAGE)) {
       for (const { entry } of page.changes) {
-        if (matches(this.#key.path, entry.path)) this.#advance(stampOf(entry), isForGo(entry))
+        if (matches(this.#key.path, entry.path)) this.#advance(timestampOf(entry), isForGo(entry))
       }
       this.#seq = Math.max(this.#seq, page.upTo)
     }
@@ -92,7 +95,7 @@ export class Activity {
     }
     const { seq, entry, before, after } = change
     if (before !== after && matches(this.#key.path, entry.path))
-      this.#advance(stampOf(entry), isForGo(entry))
+      this.#advance(timestampOf(entry), isForGo(entry))
     this.#seq = Math.max(this.#seq, seq)
   }
 
@@ -129,13 +132,13 @@ export class Activity {
     const last = this.#last
     if (last === this.#saved) return
     const value = pack([last.all, this.#seq, last.go])
-    await this.#key.store.saveNotes([{ name: this.#noteName, value }])
+    await this.#key.store.saveNotes([{ name: this.#recordName, value }])
     this.#saved = last
   }
 
-  #advance(stamp: bigint, forGo: boolean): void {
-    const isAhead = stamp > this.#key.store.time() + MAX_AHEAD_NS
-    const next = (last: bigint): bigint => (stamp > last && !isAhead ? stamp : last + 1n)
+  #advance(timestamp: bigint, forGo: boolean): void {
+    const isAhead = timestamp > this.#key.store.time() + MAX_AHEAD_NS
+    const next = (last: bigint): bigint => (timestamp > last && !isAhead ? timestamp : last + 1n)
     const { all, go } = this.#last
     this.#last = { all: next(all), go: forGo ? next(go) : go }
   }

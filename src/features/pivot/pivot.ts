@@ -1,5 +1,5 @@
 import { listJson, type ListOptions } from './protocol/list.ts'
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertPattern, isGlob, matches, pathFault } from '../../core/path.ts'
 import type { Commit, Store, Writer } from '../../store/store.ts'
@@ -358,9 +358,9 @@ export class Pivot {
     const stored = await target.key.store.newest(path)
     const isKnown = caller.isSkerry || (stored !== undefined && isSameWrite(stored, entry))
     if (data === entry.data && isKnown) return this.#receiver.post(target, entry)
-    // Stamp above the posted version, so that the sender pulls it. A Go node pulls only above its own newest stamp,
+    // Timestamp above the posted version, so that the sender pulls it. A Go node pulls only above its own newest timestamp,
     // and would otherwise miss recent writes of others.
-    return this.#receiver.post(target, { ...entry, data, updated: stampOf(entry) + 1n })
+    return this.#receiver.post(target, { ...entry, data, updated: timestampOf(entry) + 1n })
   }
 
   /**

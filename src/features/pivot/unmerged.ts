@@ -3,12 +3,12 @@ import { skerryError } from '../../core/errors.ts'
 import type { Entry } from '../../core/entry.ts'
 import { countedKeys, versionIn } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
-import { readNote } from '../../store/reading.ts'
+import { readMetadata } from '../../store/reading.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Change, Store } from '../../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
 
-/** A key with counts or merged members that a peer takes as whole values. */
+/** A key with counts or merged fields that a peer takes as whole values. */
 export interface MergeWarning {
   readonly key: string
   readonly code: string
@@ -36,7 +36,7 @@ export class Unmerged {
 
   async open(): Promise<void> {
     for (const key of this.#parts.keys) {
-      const note = await readNote(key.store, RECORD.pivotUnmerged + key.path)
+      const note = await readMetadata(key.store, RECORD.pivotUnmerged + key.path)
       if (note !== undefined) this.#paths.set(key, readText(unpack(note), 'path'))
     }
   }
@@ -48,8 +48,8 @@ export class Unmerged {
       const first = changes.find(({ entry }) => this.#needsMerging(key, entry))
       if (first === undefined) continue
       this.#paths.set(key, first.entry.path)
-      const note = { name: RECORD.pivotUnmerged + key.path, value: pack(first.entry.path) }
-      store.saveNotes([note]).catch((error: unknown) => this.#parts.warn(error))
+      const record = { name: RECORD.pivotUnmerged + key.path, value: pack(first.entry.path) }
+      store.saveNotes([record]).catch((error: unknown) => this.#parts.warn(error))
       this.log()
     }
   }
@@ -69,7 +69,7 @@ export class Unmerged {
     }
   }
 
-  /** Names only keys, since whoever reads the status may have no right to their paths. */
+  /** Names only keys, since whoever reads the status may have no permission to their paths. */
   get warnings(): MergeWarning[] {
     const keys = [...this.#paths.keys()].filter((key) => this.#parts.hasPivotPeer(key))
     return keys.map(({ path: key }) => {

@@ -48,7 +48,7 @@ export class Database implements Queryable {
   }
 
   /**
-   * Runs `definitions` as one transaction, unless the schema `skerry` has `relation`. Then no right to create is needed.
+   * Runs `definitions` as one transaction, unless the schema `skerry` has `relation`. Then no permission to create is needed.
    * @param isFirstUse false if this process has used the schema before. If it is gone now, somebody is about to
    * restore it, and a schema in its place would fail that restore.
    */

@@ -1,8 +1,8 @@
-import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
+import { type Entry, type Hash, timestampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { jsonMembers } from '../../core/json.ts'
 import { scanData } from '../../core/json-scan.ts'
-import { memberJson } from '../../core/query/fields.ts'
+import { fieldJson } from '../../core/query/fields.ts'
 import {
   MAX_ERROR_CHARACTERS,
   MAX_VERSION_CHARACTERS,
@@ -16,13 +16,13 @@ import type { RolloutState } from './rollout.ts'
 /** Caches each setting's version id. Computing it hashes the data, and one request needs it often. */
 const ids = new WeakMap<Entry, string>()
 
-/** Caches the member `version` of each setting, since finding it may scan all the data. */
+/** Caches the field `version` of each setting, since finding it may scan all the data. */
 const labels = new WeakMap<Entry, string>()
 
-/** Returns the id of a setting's version. It covers the data, since a merge of members may leave the stamp as it is. */
+/** Returns the id of a setting's version. It covers the data, since a merge of fields may leave the timestamp as it is. */
 export function versionIdOf(entry: Entry, hash: Hash): string {
   if (ids.has(entry)) return ids.get(entry)!
-  ids.set(entry, hash(`${stampOf(entry)} ${entry.data}`).slice(0, 16))
+  ids.set(entry, hash(`${timestampOf(entry)} ${entry.data}`).slice(0, 16))
   return ids.get(entry)!
 }
 
@@ -31,19 +31,19 @@ export function versionIdOf(entry: Entry, hash: Hash): string {
  * @param named the version in a program's report. Any but the current one gets an empty id, which is never up to date.
  */
 export function versionOf(entry: Entry, hash: Hash, named?: Applied['version']): SettingVersion {
-  const stamp = String(stampOf(entry))
-  const label = labels.get(entry) ?? labels.set(entry, labelOf(entry) ?? stamp).get(entry)!
+  const timestamp = String(timestampOf(entry))
+  const label = labels.get(entry) ?? labels.set(entry, labelOf(entry) ?? timestamp).get(entry)!
   const name = oneLine(label, MAX_VERSION_CHARACTERS)
-  if (named !== undefined && ![name, stamp, label].includes(String(named))) {
+  if (named !== undefined && ![name, timestamp, label].includes(String(named))) {
     return { id: '', name: oneLine(String(named), MAX_VERSION_CHARACTERS) }
   }
   return { id: versionIdOf(entry, hash), name }
 }
 
 function labelOf({ data }: Entry): string | undefined {
-  const member = memberJson(data ?? '', ['version'])
-  if (member === undefined || !/^["\d]/.test(member)) return undefined
-  return String(JSON.parse(member))
+  const field = fieldJson(data ?? '', ['version'])
+  if (field === undefined || !/^["\d]/.test(field)) return undefined
+  return String(JSON.parse(field))
 }
 
 /**

@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { untilDone } from '../../core/once.ts'
@@ -183,7 +183,7 @@ export class Rollouts implements SyncExtension {
     await new TimeSlice(env).each(paths, async (path) => {
       const entry = await store.read(path)
       if (entry === undefined && path !== APP_PATH) return
-      const isFresh = entry !== undefined && store.time() - stampOf(entry) < FRESH_VERSION_NS
+      const isFresh = entry !== undefined && store.time() - timestampOf(entry) < FRESH_VERSION_NS
       for (const peer of this.#peersOf(path)) {
         if (isFresh || !isUrgentByPeer.has(peer)) isUrgentByPeer.set(peer, isFresh)
       }

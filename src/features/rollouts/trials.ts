@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { RECORD } from '../../store/records.ts'
@@ -107,8 +107,10 @@ export class Trials {
       data = entry.data
     }
     if (applied < trial.nodes.length) return
-    const decide = (held?: Entry) =>
-      held?.data === setting.data && stampOf(held) === stampOf(setting) ? data : undefined
+    const decide = (stored?: Entry) =>
+      stored?.data === setting.data && timestampOf(stored) === timestampOf(setting)
+        ? data
+        : undefined
     const [written] = await this.#store.write([{ path, decide }])
     if (written?.changed) await this.#end(path, { state: 'passed' })
   }

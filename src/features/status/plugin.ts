@@ -1,6 +1,6 @@
 import type { Plugin } from '../../server/feature.ts'
 import type { NegativeCount } from './server/below-zero.ts'
-import type { DoubtfulCount } from './server/uncertain-counters.ts'
+import type { UncertainCounter } from './server/uncertain-counters.ts'
 import type { OverruledVersion } from './server/overruled.ts'
 import type { UnsharedEntries } from './server/unshared.ts'
 
@@ -17,7 +17,7 @@ declare module '../../server/health/health.ts' {
     /** The counters that have dropped below 0 since the node started. Covers only the latest 20 affected entries. */
     readonly belowZero: readonly NegativeCount[]
     /** The counts that may be wrong. Covers the latest 100 entries. */
-    readonly inDoubt: readonly DoubtfulCount[]
+    readonly inDoubt: readonly UncertainCounter[]
     /** The entries that stay on this node only, because their paths match no replicated path or glob. */
     readonly unshared: readonly UnsharedEntries[]
   }

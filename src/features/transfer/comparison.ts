@@ -1,26 +1,26 @@
 import type { JsonKind } from '../../core/json.ts'
 
-/** The names that lead to a member, as `['sizes', 'm']`; none for the whole value. */
+/** The names that lead to a field, as `['sizes', 'm']`; none for the whole value. */
 export type Names = readonly string[]
 
 /** How a record differs from the entry at its path, as `POST /_skerry/compare` tells it. */
 export interface Comparison {
-  /** The members that the record adds or gives another value. `was` is the type of the present one. */
+  /** The fields that the record adds or gives another value. `was` is the type of the present one. */
   readonly changed: readonly {
     readonly names: Names
     readonly was?: JsonKind | undefined
     /** The beginning of the present value, as JSON. A node of 0.3.0 does not tell it. */
     readonly before?: string | undefined
-    /** The stamp of the last write that set or removed it, in nanoseconds. A node of 0.3.0 does not tell it. */
+    /** The timestamp of the last write that set or removed it, in nanoseconds. A node of 0.3.0 does not tell it. */
     readonly assigned?: string | undefined
     /** The checksum of the stored value, if there is one and the entry's checksum is told. */
     readonly checksum?: string | undefined
   }[]
-  /** The members that the entry has and the record lacks. */
+  /** The fields that the entry has and the record lacks. */
   readonly removed: readonly Names[]
-  /** The members of the entry that are counters. */
+  /** The fields of the entry that are counters. */
   readonly counts: readonly Names[]
-  /** The stamp of the last write of the whole entry, in nanoseconds. A node of 0.3.0 does not tell it. */
+  /** The timestamp of the last write of the whole entry, in nanoseconds. A node of 0.3.0 does not tell it. */
   readonly written?: string | undefined
   /** The checksum of the stored data, if the caller may see all of it. A node of 0.3.0 does not tell it. */
   readonly checksum?: string | undefined

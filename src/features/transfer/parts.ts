@@ -5,7 +5,7 @@ import { type CancelTimer, type Env, randomId, throwLater } from '../../core/env
 import { messageOf, SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { RECORD } from '../../store/records.ts'
-import type { Note, Store, Writer } from '../../store/store.ts'
+import type { MetadataRecord, Store, Writer } from '../../store/store.ts'
 
 /** The most entries of an import that are merged in one commit. */
 export const PART_ENTRIES = 2000
@@ -116,16 +116,16 @@ export class Imports {
 
   /** Saves the parts, with the commit record last. A shared store gets them in one commit, so it has no undecided ones. */
   async #decide(parts: Parts): Promise<void> {
-    const notes: Note[] = []
+    const records: MetadataRecord[] = []
     await new TimeSlice(this.#env).each([...parts].reverse(), async ([name, part]) => {
-      notes.push({ name, value: pack(part.map(entryTuple)) })
-      const isDue = !this.#isShared || notes.length === parts.size
-      if (isDue) await this.#save(notes.splice(0))
+      records.push({ name, value: pack(part.map(entryTuple)) })
+      const isDue = !this.#isShared || records.length === parts.size
+      if (isDue) await this.#save(records.splice(0))
     })
   }
 
-  #save(notes: readonly Note[]): Promise<void> {
-    return this.#store.saveNotes(notes, 'any server')
+  #save(records: readonly MetadataRecord[]): Promise<void> {
+    return this.#store.saveNotes(records, 'any server')
   }
 
   async #finish(parts: Parts, by: Writer | undefined): Promise<number> {

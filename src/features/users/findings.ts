@@ -3,8 +3,8 @@ import { listed, spanOf } from '../../core/fleet/format.ts'
 import type { FollowerList } from './handout.ts'
 import type { PeopleStatus } from './status.ts'
 
-/** Reports lists of people that lack a change or can't arrive, and people who are locked out. */
-export function diagnosePeople(node: string, status: PeopleStatus, nowMs: number): Finding[] {
+/** Reports lists of users that lack a change or can't arrive, and users who are locked out. */
+export function diagnoseUsers(node: string, status: PeopleStatus, nowMs: number): Finding[] {
   const { list, followers, locked, fileDiffers, missingRevision } = status
   // A linked follower is getting its list, or reports by itself why not.
   const stale = followers.filter(({ outdated, linked }) => outdated && !linked)

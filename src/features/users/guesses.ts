@@ -1,7 +1,7 @@
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
-import { notedBelow, noteOf } from './records.ts'
+import { readRecords, recordOf } from './records.ts'
 
 /** The wrong passwords in a row after which a name must wait: a second at first, and twice as long each time. */
 const FREE_FAILURES = 5
@@ -22,16 +22,16 @@ const MAX_REMEMBERED = 10_000
 export interface Guess {
   readonly address: string
   readonly name: string
-  /** The {@link guessTarget} of that name; undefined if there is no such person. */
+  /** The {@link guessTarget} of that name; undefined if there is no such user. */
   readonly password: string | undefined
 }
 
 /** What wrong passwords are counted against. It changes with a new password, and with an unlock. */
-export function guessTarget(person?: {
+export function guessTarget(user?: {
   password: string
   unlocks?: number | undefined
 }): string | undefined {
-  return person && `${person.password}${person.unlocks ?? ''}`
+  return user && `${user.password}${user.unlocks ?? ''}`
 }
 
 interface Failures {
@@ -41,12 +41,12 @@ interface Failures {
   readonly of: string
 }
 
-/** Slows the guessing of passwords, by address and by name. Unknown names are slowed like those of people. */
+/** Slows the guessing of passwords, by address and by name. Unknown names are slowed like those of users. */
 export class Guesses {
   readonly #store: Store
   readonly #env: Env
-  /** The failures of people, by name. They are never evicted, or a flood of other names would reset a count. */
-  #people = new Map<string, Failures>()
+  /** The failures of users, by name. They are never evicted, or a flood of other names would reset a count. */
+  #users = new Map<string, Failures>()
   /** The failures of unknown names, by digest. They are not saved: a name may be a password in the wrong field. */
   readonly #unknown = new Map<string, Failures>()
   /** For each address, the monotonic time at which its failures are forgiven. */
@@ -58,12 +58,12 @@ export class Guesses {
   }
 
   async load(): Promise<void> {
-    this.#people = await notedBelow<Failures>(this.#store, RECORD.signInFailures)
+    this.#users = await readRecords<Failures>(this.#store, RECORD.signInFailures)
   }
 
-  /** The names that are locked. @param passwordOf returns a person's present {@link guessTarget} */
+  /** The names that are locked. @param passwordOf returns a user's present {@link guessTarget} */
   locked(passwordOf: (name: string) => string | undefined): string[] {
-    return [...this.#people]
+    return [...this.#users]
       .filter(([, { count }]) => count >= MAX_FAILURES)
       .filter(([name, { of }]) => of === this.#env.hash(passwordOf(name) ?? ''))
       .map(([name]) => name)
@@ -90,18 +90,18 @@ export class Guesses {
     const count = (this.#failuresOf(guess)?.count ?? 0) + 1
     const failures = { count, lastMs: this.#nowMs(), of: this.#env.hash(password ?? '') }
     if (password === undefined) return remember(this.#unknown, this.#env.hash(name), failures)
-    this.#people.set(name, failures)
-    await this.#store.saveNotes([noteOf(RECORD.signInFailures + name, failures)], 'any server')
+    this.#users.set(name, failures)
+    await this.#store.saveNotes([recordOf(RECORD.signInFailures + name, failures)], 'any server')
   }
 
   async succeeded({ name }: Guess): Promise<void> {
-    if (this.#people.delete(name))
+    if (this.#users.delete(name))
       await this.#store.saveNotes([{ name: RECORD.signInFailures + name }], 'any server')
   }
 
   #failuresOf({ name, password }: Guess): Failures | undefined {
     if (password === undefined) return this.#unknown.get(this.#env.hash(name))
-    const failures = this.#people.get(name)
+    const failures = this.#users.get(name)
     return failures?.of === this.#env.hash(password) ? failures : undefined
   }
 

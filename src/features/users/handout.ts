@@ -5,11 +5,11 @@ import { RECORD } from '../../store/records.ts'
 import type { SyncContext } from '../../sync/link/context.ts'
 import type { SyncExtension } from '../../sync/link/extension.ts'
 import type { Link } from '../../sync/link/link.ts'
-import { type FeatureMessage, type PeopleOffer, supports } from '../../sync/protocol/messages.ts'
-import { notedBelow, noteOf } from './records.ts'
+import { type FeatureMessage, type UserListOffer, supports } from '../../sync/protocol/messages.ts'
+import { readRecords, recordOf } from './records.ts'
 import type { Parts, Recipient } from './places.ts'
 
-/** A part goes in one frame, also at three bytes a character. That is room for about 25,000 people. */
+/** A part goes in one frame, also at three bytes a character. That is room for about 25,000 users. */
 const MAX_PART_CHARACTERS = 5_000_000
 
 const MAX_FAULT_CHARACTERS = 300
@@ -30,7 +30,7 @@ export interface HandoutHost {
   readonly failed: (error: unknown) => void
 }
 
-/** The list of people that a follower has. */
+/** The list of users that a follower has. */
 export interface FollowerList {
   readonly node: string
   readonly linked: boolean
@@ -38,9 +38,9 @@ export interface FollowerList {
   readonly place: string | undefined
   /** The last time at which its list was known to be the office's newest; undefined if it never was. */
   readonly asOfMs: number | undefined
-  /** True if its people or their rights have changed since. */
+  /** True if its users or their permissions have changed since. */
   readonly outdated: boolean
-  /** Set if it gets its people without their conditional rights, since its release does not know those. */
+  /** Set if it gets its users without their conditional permissions, since its release does not know those. */
   readonly lacksRights?: true
   /** Set if it does not get the users whose id differs from their name, for the same reason. */
   readonly lacksPeople?: true
@@ -65,7 +65,7 @@ interface Asker {
   fault?: string | undefined
 }
 
-/** A leader's side of the links: hands each follower that asks its part of the people, and knows how old that is. */
+/** A leader's side of the links: hands each follower that asks its part of the users, and knows how old that is. */
 export class Handout implements SyncExtension {
   readonly #context: SyncContext
   readonly #host: HandoutHost
@@ -84,7 +84,7 @@ export class Handout implements SyncExtension {
 
   /** The followers as last saved, by whichever server of the store has the links. */
   async savedFollowers(): Promise<FollowerList[]> {
-    return this.#describe(await notedBelow<Follower>(this.#context.store, RECORD.userListFollower))
+    return this.#describe(await readRecords<Follower>(this.#context.store, RECORD.userListFollower))
   }
 
   #describe(followers: ReadonlyMap<string, Follower> = new Map()): FollowerList[] {
@@ -104,8 +104,8 @@ export class Handout implements SyncExtension {
           place,
           asOfMs,
           outdated,
-          ...(parts?.omitsRights(follower) && { lacksRights: true }),
-          ...(parts?.omitsPeople(follower) && { lacksPeople: true }),
+          ...(parts?.omitsPermissions(follower) && { lacksRights: true }),
+          ...(parts?.omitsUsers(follower) && { lacksPeople: true }),
           fault: fault ?? asker?.fault,
         }
       })
@@ -114,7 +114,7 @@ export class Handout implements SyncExtension {
   load(): Promise<Map<string, Follower>> {
     return this.#inTurn(
       async () =>
-        (this.#followers ??= await notedBelow(this.#context.store, RECORD.userListFollower)),
+        (this.#followers ??= await readRecords(this.#context.store, RECORD.userListFollower)),
     )
   }
 
@@ -175,7 +175,7 @@ export class Handout implements SyncExtension {
     asker.fault = part.fault
   }
 
-  #partFor(link: Link, asker: Asker): Omit<PeopleOffer, 'kind' | 'ageMs'> {
+  #partFor(link: Link, asker: Asker): Omit<UserListOffer, 'kind' | 'ageMs'> {
     const parts = this.#host.parts()
     if (parts === undefined) return { digest: '', list: undefined, fault: NO_LIST }
     const recipient = recipientOf(link)
@@ -193,13 +193,13 @@ export class Handout implements SyncExtension {
   }
 
   async #save(links: readonly Link[]): Promise<void> {
-    const notes = links.map((link) => {
+    const records = links.map((link) => {
       const { nodeId } = link.peer!
       const follower = this.#followers!.get(nodeId)!
       if (this.#askers.get(link)!.wants) this.#touch(follower, link.wire.silentMs)
-      return noteOf(RECORD.userListFollower + nodeId, follower)
+      return recordOf(RECORD.userListFollower + nodeId, follower)
     })
-    if (notes.length > 0) await this.#context.store.saveNotes(notes).catch(this.#host.failed)
+    if (records.length > 0) await this.#context.store.saveNotes(records).catch(this.#host.failed)
   }
 
   #nowMs(): number {

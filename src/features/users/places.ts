@@ -1,7 +1,7 @@
 import type { Env } from '../../core/env.ts'
 import { covers, EVERYTHING, intersect, matches } from '../../core/path.ts'
 
-/** A person or a token. Only those with `at` travel. */
+/** A user or a token. Only those with `at` travel. */
 interface Placed {
   readonly name?: string
   readonly id?: string | undefined
@@ -14,14 +14,14 @@ interface Placed {
 /** The node that gets a part. */
 export interface Recipient {
   readonly place: string | undefined
-  /** True for a release that would refuse a whole list with a conditional right, and go on with its old one. */
+  /** True for a release that would refuse a whole list with a conditional permission, and go on with its old one. */
   readonly lacksConditions?: boolean | undefined
   /** True for a release that would do the same with a user's `id` or `unlocks`. */
   readonly lacksIds?: boolean | undefined
 }
 
-/** The people and tokens that a node can hand to its followers, in the form of a token file. */
-export interface PeopleList {
+/** The users and tokens that a node can hand to its followers, in the form of a token file. */
+export interface SharedUserList {
   readonly roles?: Readonly<Record<string, readonly object[]>>
   readonly people?: readonly Placed[]
   readonly tokens?: readonly Placed[]
@@ -50,20 +50,20 @@ export function unmatched(patterns: readonly string[], places: readonly string[]
 
 /** Cuts a list into the parts for each place. */
 export class Parts {
-  readonly #list: PeopleList
+  readonly #list: SharedUserList
   readonly #hash: Env['hash']
   readonly #digests = new Map<string, string>()
   #withOwnId: readonly Placed[] | undefined
 
-  constructor(list: PeopleList, hash: Env['hash']) {
+  constructor(list: SharedUserList, hash: Env['hash']) {
     this.#list = list
     this.#hash = hash
   }
 
   /** The part as JSON. It holds nothing of other places, so it does not change with them. No place gets nobody. */
   textOf({ place, lacksConditions, lacksIds }: Recipient): string {
-    const usable = (rights: readonly object[] | undefined) =>
-      rights?.filter((right) => !(lacksConditions && ('where' in right || 'fields' in right)))
+    const usable = (permissions: readonly object[] | undefined) =>
+      permissions?.filter((right) => !(lacksConditions && ('where' in right || 'fields' in right)))
     const known = new Map<string, boolean>()
     const isReached = (pattern: string): boolean => {
       if (!known.has(pattern)) known.set(pattern, place !== undefined && reaches(pattern, place))
@@ -78,12 +78,12 @@ export class Parts {
           rights: usable(record.rights),
         }))
     const [placed, tokens] = [within(this.#list.people), within(this.#list.tokens)]
-    const people = lacksIds ? placed.flatMap(withoutId) : placed
-    const used = new Set([...people, ...tokens].flatMap(({ roles = [] }) => roles))
+    const users = lacksIds ? placed.flatMap(withoutId) : placed
+    const used = new Set([...users, ...tokens].flatMap(({ roles = [] }) => roles))
     const roles = Object.fromEntries(
       [...used].map((name) => [name, usable(this.#list.roles![name])]),
     )
-    return JSON.stringify({ place, roles, people, tokens })
+    return JSON.stringify({ place, roles, people: users, tokens })
   }
 
   digestOf(recipient: Recipient): string {
@@ -93,13 +93,13 @@ export class Parts {
     return this.#digests.get(key)!
   }
 
-  /** True if the recipient's part lacks rights that a newer release would get. */
-  omitsRights(recipient: Recipient): boolean {
+  /** True if the recipient's part lacks permissions that a newer release would get. */
+  omitsPermissions(recipient: Recipient): boolean {
     return this.digestOf(recipient) !== this.digestOf({ ...recipient, lacksConditions: false })
   }
 
   /** True if the recipient's part lacks users that a newer release would get. */
-  omitsPeople({ place, lacksIds }: Recipient): boolean {
+  omitsUsers({ place, lacksIds }: Recipient): boolean {
     if (!lacksIds || place === undefined) return false
     this.#withOwnId ??= this.#list.people?.filter(hasOwnId) ?? []
     return this.#withOwnId.some(({ at }) => at?.some((pattern) => reaches(pattern, place)))
@@ -111,6 +111,6 @@ function hasOwnId({ name, id = name }: Placed): boolean {
 }
 
 /** Release 0.3.0 takes the name for the id, so it would give a user with another id somebody else's data. */
-function withoutId(person: Placed): Placed[] {
-  return hasOwnId(person) ? [] : [{ ...person, id: undefined, unlocks: undefined }]
+function withoutId(user: Placed): Placed[] {
+  return hasOwnId(user) ? [] : [{ ...user, id: undefined, unlocks: undefined }]
 }

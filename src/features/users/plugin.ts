@@ -1,12 +1,12 @@
 import { skerryError } from '../../core/errors.ts'
 import type { Plugin } from '../../server/feature.ts'
-import { peopleOptions } from './server/table.ts'
+import { userOptions } from './server/table.ts'
 import type { PeopleStatus } from './status.ts'
 
 export type { PeopleStatus }
 
-export const people: Plugin = {
-  options: peopleOptions,
+export const users: Plugin = {
+  options: userOptions,
   adjust(options) {
     if (options.managePeople && options.leader !== undefined)
       throw skerryError(
@@ -30,18 +30,18 @@ export const people: Plugin = {
   async open(context) {
     // Only nodes with tokens load the schema validator and the JWT library.
     return context.options.authenticates
-      ? (await import('./server/feature.ts')).peopleFeature(context)
-      : (await import('./server/absent.ts')).withoutPeople
+      ? (await import('./server/feature.ts')).usersFeature(context)
+      : (await import('./server/absent.ts')).withoutUsers
   },
 }
 
 declare module '../../server/health/health.ts' {
   interface NodeStatus {
-    /** Absent at a node that has no people, and neither takes nor hands out any. */
+    /** Absent at a node that has no users, and neither takes nor hands out any. */
     readonly people?: PeopleStatus
   }
 }
 
 declare module '../../server/options/resolve.ts' {
-  interface OptionTable extends Readonly<typeof peopleOptions> {}
+  interface OptionTable extends Readonly<typeof userOptions> {}
 }

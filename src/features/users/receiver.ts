@@ -2,12 +2,12 @@ import { NS_PER_MS } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { SyncExtension } from '../../sync/link/extension.ts'
 import type { Link } from '../../sync/link/link.ts'
-import { type FeatureMessage, type PeopleOffer, supports } from '../../sync/protocol/messages.ts'
+import { type FeatureMessage, type UserListOffer, supports } from '../../sync/protocol/messages.ts'
 import type { Sync } from '../../sync/sync.ts'
-import type { HeldList } from './stored-list.ts'
+import type { StoredUserList } from './stored-list.ts'
 
 export interface ReceiverHost {
-  readonly held: HeldList
+  readonly stored: StoredUserList
   /** True if nobody else can read or forge what travels to this address of the leader. */
   isPrivate(url: string): boolean
   /** Called when the list or its age has changed. */
@@ -18,7 +18,7 @@ export interface ReceiverHost {
 const OLD_LEADER = 'the leader runs a release that hands out no people; upgrade it'
 const PLAIN_LINK = 'the link to the leader is not encrypted; use https:// or a cluster secret'
 
-/** A follower's side of the links: asks its leader, and nobody else, for its people. */
+/** A follower's side of the links: asks its leader, and nobody else, for its users. */
 export class Receiver implements SyncExtension {
   /** The reason why the last link brought no list, or an empty one. */
   fault: string | undefined
@@ -46,7 +46,7 @@ export class Receiver implements SyncExtension {
     this.fault = wants ? undefined : PLAIN_LINK
     this.#link = wants ? link : undefined
     // Another server of this store may have had the link before. What can't be read is replaced by the answer.
-    await this.#host.held.load().catch(this.#host.failed)
+    await this.#host.stored.load().catch(this.#host.failed)
     this.#report(link, this.fault)
   }
 
@@ -76,22 +76,22 @@ export class Receiver implements SyncExtension {
   async save(): Promise<void> {
     if (!this.#isCurrent) return
     const heardMs = this.#nowMs() - Math.round(this.#link!.wire.silentMs)
-    await this.#host.held.confirm(heardMs).catch(this.#host.failed)
+    await this.#host.stored.confirm(heardMs).catch(this.#host.failed)
   }
 
-  async #take(offer: PeopleOffer): Promise<undefined> {
-    const { held } = this.#host
+  async #take(offer: UserListOffer): Promise<undefined> {
+    const { stored } = this.#host
     const asOfMs = this.#nowMs() - (offer.ageMs ?? 0)
-    if (offer.list !== undefined) await held.replace(offer.list, asOfMs)
-    else if (this.#holds(offer)) await held.confirm(asOfMs)
+    if (offer.list !== undefined) await stored.replace(offer.list, asOfMs)
+    else if (this.#holds(offer)) await stored.confirm(asOfMs)
   }
 
-  #holds({ digest }: PeopleOffer): boolean {
-    return digest !== '' && digest === this.#host.held.digest
+  #holds({ digest }: UserListOffer): boolean {
+    return digest !== '' && digest === this.#host.stored.digest
   }
 
   #report(link: Link, fault: string | undefined): void {
-    const { digest } = this.#host.held
+    const { digest } = this.#host.stored
     link.wire.send({ kind: 'people-held', digest, wants: link === this.#link, fault })
   }
 

@@ -2,7 +2,7 @@ import type { FollowerList } from './handout.ts'
 
 /** Who can sign in at a node, and how old that knowledge is there and at its followers. */
 export interface PeopleStatus {
-  /** The number of people who can sign in at this node. */
+  /** The number of users who can sign in at this node. */
   readonly count: number
   /** Those of them whom too many wrong passwords have locked out. */
   readonly locked: readonly string[]

@@ -2,7 +2,7 @@ import type { Env } from '../../core/env.ts'
 import { serial } from '../../core/serial.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
-import { noted, noteOf } from './records.ts'
+import { readRecord, recordOf } from './records.ts'
 
 interface Version {
   readonly digest: string
@@ -10,7 +10,7 @@ interface Version {
 }
 
 /** The list that a node has from its leader. It is kept through restarts. */
-export class HeldList {
+export class StoredUserList {
   /** The last time at which the list was known to be the office's newest; undefined without a list. */
   asOfMs: number | undefined
   readonly #store: Store
@@ -38,9 +38,9 @@ export class HeldList {
    */
   load(): Promise<void> {
     return this.#inTurn(async () => {
-      const version = await noted<Version>(this.#store, RECORD.userListVersion)
+      const version = await readRecord<Version>(this.#store, RECORD.userListVersion)
       if (version?.digest !== this.#savedDigest) {
-        const text = version && (await noted<string>(this.#store, RECORD.userList))
+        const text = version && (await readRecord<string>(this.#store, RECORD.userList))
         if (text === undefined) return void (this.#savedDigest = '')
         this.#apply(text)
         this.#appliedDigest = this.#savedDigest = this.#hash(text)
@@ -56,8 +56,8 @@ export class HeldList {
       const digest = (this.#appliedDigest = this.#hash(text))
       this.asOfMs = asOfMs
       await this.#store.saveNotes([
-        noteOf(RECORD.userList, text),
-        noteOf(RECORD.userListVersion, { digest, asOfMs }),
+        recordOf(RECORD.userList, text),
+        recordOf(RECORD.userListVersion, { digest, asOfMs }),
       ])
       this.#savedDigest = digest
     })
@@ -69,7 +69,7 @@ export class HeldList {
     return this.#inTurn(async () => {
       const { digest } = this
       if (digest !== '')
-        await this.#store.saveNotes([noteOf(RECORD.userListVersion, { digest, asOfMs })])
+        await this.#store.saveNotes([recordOf(RECORD.userListVersion, { digest, asOfMs })])
     })
   }
 }

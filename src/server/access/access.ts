@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import type { FastifyContextConfig, FastifyInstance, FastifyRequest } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import { covers, EVERYTHING, isGlob } from '../../core/path.ts'
-import type { ConditionalRight } from '../../core/query/permission.ts'
+import type { ConditionalPermission } from '../../core/query/permission.ts'
 import type { Store } from '../../store/store.ts'
 
 /**
@@ -19,7 +19,7 @@ export const BEARER_PROTOCOL = 'bearer'
 
 export const VERBS: readonly Verb[] = ['read', 'write', 'delete', 'monitor', 'admin']
 
-/** The identity and rights of a caller. */
+/** The identity and permissions of a caller. */
 export interface Principal {
   /** The name used in logs and limits. */
   readonly name: string
@@ -27,25 +27,25 @@ export interface Principal {
   readonly userName?: string | undefined
   /** True if identified by a token. */
   readonly authenticated: boolean
-  /** True for a caller without a token on a node that accepts tokens. A missing right then gives 401, not 403. */
+  /** True for a caller without a token on a node that accepts tokens. A missing permission then gives 401, not 403. */
   readonly anonymous: boolean
   /** The token's expiry in ms since the Unix epoch; undefined if it never expires. */
   readonly expiresMs?: number | undefined
   /** The node ids under which this caller may open a replication link. Undefined allows any id. */
   readonly nodes?: readonly string[] | undefined
-  /** The place of the node that links with this token, such as `north/depot`. It gets the people of that place. */
+  /** The place of the node that links with this token, such as `north/depot`. It gets the users of that place. */
   readonly place?: string | undefined
-  /** True once the token or person is gone, or its rights have changed. Default: never. */
+  /** True once the token or user is gone, or its permissions have changed. Default: never. */
   readonly isWithdrawn?: (() => boolean) | undefined
-  /** True if the verb is allowed on every path that the pattern can match. Conditional rights don't count. */
+  /** True if the verb is allowed on every path that the pattern can match. Conditional permissions don't count. */
   may(verb: Verb, pattern: string): boolean
   /** Lists the paths and globs on which `verb` is allowed. Present only on principals that come from a token. */
   paths?(verb: Verb): readonly string[]
-  /** Lists the rights with `where` or `fields` that overlap the pattern. Neither `may` nor `paths` counts them. */
-  conditions?(verb: Verb, pattern: string): readonly ConditionalRight[]
+  /** Lists the permissions with `where` or `fields` that overlap the pattern. Neither `may` nor `paths` counts them. */
+  conditions?(verb: Verb, pattern: string): readonly ConditionalPermission[]
 }
 
-/** The identity of every caller on a node without authentication. It has all rights. */
+/** The identity of every caller on a node without authentication. It has all permissions. */
 export const EVERYONE: Principal = Object.freeze({
   name: 'everyone',
   authenticated: false,
@@ -83,7 +83,7 @@ export interface Open {
 export interface Session {
   /**
    * Replaces the session's token.
-   * @throws SKERRY_UNAUTHENTICATED if the new one has another user or fewer rights
+   * @throws SKERRY_UNAUTHENTICATED if the new one has another user or fewer permissions
    */
   renew(token: string): Promise<void>
   close(): void
@@ -110,7 +110,7 @@ export const openAccess: Authenticator = { principalOf: () => EVERYONE }
 export const staticAccess: Authenticator = { principalOf: () => VISITOR }
 
 /**
- * Checks a right of the principal.
+ * Checks a permission of the principal.
  * @throws SKERRY_FORBIDDEN, or SKERRY_UNAUTHENTICATED for a caller without a token
  * @example
  * assertMay(request.principal, 'read', 'users/*')
@@ -123,22 +123,22 @@ export function assertMay(principal: Principal, verb: Verb, pattern: string): vo
 }
 
 /**
- * True if only a conditional right covers the pattern. Use it only on a way to the data that enforces the conditions:
+ * True if only a conditional permission covers the pattern. Use it only on a way to the data that enforces the conditions:
  * a read with `anyOf`, or a write with the principal as its `by`.
  */
 export function mayConditionally(principal: Principal, verb: Verb, pattern: string): boolean {
-  const rights = principal.conditions?.(verb, pattern)
-  if (!rights?.length || principal.may(verb, pattern)) return false
+  const permissions = principal.conditions?.(verb, pattern)
+  if (!permissions?.length || principal.may(verb, pattern)) return false
   if (verb === 'delete' && isGlob(pattern)) return false
-  return rights.some(({ paths }) => paths.some((path) => covers(path, pattern)))
+  return permissions.some(({ paths }) => paths.some((path) => covers(path, pattern)))
 }
 
-/** Like {@link assertMay}, but also takes a conditional right; see {@link mayConditionally}. */
+/** Like {@link assertMay}, but also takes a conditional permission; see {@link mayConditionally}. */
 export function assertMayTry(principal: Principal, verb: Verb, pattern: string): void {
   if (!mayConditionally(principal, verb, pattern)) assertMay(principal, verb, pattern)
 }
 
-/** Sets `request.principal`. A route with `config: { open: true }` needs no token, and its principal has no rights. */
+/** Sets `request.principal`. A route with `config: { open: true }` needs no token, and its principal has no permissions. */
 export function authenticate(app: FastifyInstance, authenticator: Authenticator): void {
   app.decorateRequest('principal')
   const open = new OpenRoutes(app)
@@ -204,7 +204,7 @@ function headOf(target: string): string {
   return target.slice(1, end)
 }
 
-/** The identity of every caller on a route that needs no token. It has no rights. */
+/** The identity of every caller on a route that needs no token. It has no permissions. */
 const ANYBODY: Principal = Object.freeze({
   name: 'anybody',
   authenticated: false,

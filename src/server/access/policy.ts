@@ -3,7 +3,7 @@ import type { Commitment } from '../../core/commitment.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import { assertMay, EVERYONE, mayConditionally, type Principal, type Verb } from './access.ts'
 
-/** A required right: the verb, and the path or glob that it must cover. */
+/** A required permission: the verb, and the path or glob that it must cover. */
 export type Demand = readonly [verb: Verb, pattern: string]
 
 /**
@@ -11,22 +11,22 @@ export type Demand = readonly [verb: Verb, pattern: string]
  *
  * - `nothing`: no authentication
  * - `identity`: any principal
- * - `within`: the handler checks the rights on the paths in the request, once it has read them
- * - a list of rights, all of which are required
+ * - `within`: the handler checks the permissions on the paths in the request, once it has read them
+ * - a list of permissions, all of which are required
  */
 export type Access =
   'nothing' | 'identity' | 'within' | readonly Demand[] | ((request: FastifyRequest) => Demand[])
 
-/** The right to administer the node. */
+/** The permission to administer the node. */
 export const OPERATORS: readonly Demand[] = [['admin', EVERYTHING]]
 
-/** The right to see status and metrics. */
+/** The permission to see status and metrics. */
 export const MONITORS: readonly Demand[] = [['monitor', EVERYTHING]]
 
-/** A placeholder path used in access rights. A token with `admin` on this path may connect for replication. */
-export const LINK_RIGHT = 'link'
+/** A placeholder path used in access permissions. A token with `admin` on this path may connect for replication. */
+export const LINK_PERMISSION = 'link'
 
-/** Demands a right of a route that enforces conditions itself: nothing, if the caller's right is conditional. */
+/** Demands a permission of a route that enforces conditions itself: nothing, if the caller's permission is conditional. */
 export function unlessConditional({ principal }: FastifyRequest, ...demand: Demand): Demand[] {
   return mayConditionally(principal, ...demand) ? [] : [demand]
 }
@@ -55,7 +55,7 @@ export function enforceAccess(app: FastifyInstance): void {
 }
 
 /**
- * Checks that the principal has every demanded right.
+ * Checks that the principal has every demanded permission.
  * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
  */
 function assertAll(principal: Principal, demands: readonly Demand[]): void {
@@ -87,7 +87,7 @@ export function writerIn({ principal }: Pick<FastifyRequest, 'principal'>): Prin
  * node without authentication this is always false, since anybody could claim to be a peer.
  */
 export function isNode(principal: Principal): boolean {
-  return principal.authenticated && principal.may('admin', LINK_RIGHT)
+  return principal.authenticated && principal.may('admin', LINK_PERMISSION)
 }
 
 declare module 'fastify' {

@@ -5,7 +5,7 @@ import type { Range } from '../../state/reads/range.ts'
 import { assertMay, grantedTo, mayConditionally, type Principal } from './access.ts'
 
 /**
- * Checks the right to read a pattern, and narrows the query by the conditions of that right. With `readable`, narrows
+ * Checks the permission to read a pattern, and narrows the query by the conditions of that permission. With `readable`, narrows
  * it to the paths that the caller may read instead of refusing.
  * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
  */
@@ -25,7 +25,7 @@ export function allowedRange(
 }
 
 /**
- * Checks the right to read a pattern. Returns the queries of which an entry must meet one; undefined if the right has
+ * Checks the permission to read a pattern. Returns the queries of which an entry must meet one; undefined if the permission has
  * no condition.
  * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
  */

@@ -39,7 +39,7 @@ function bytesOf(file: string): Buffer {
 /** The write permission bits for group and others. */
 const WRITABLE_BY_OTHERS = 0o022
 
-/** Warns if other users can write the file, and so grant themselves every right. */
+/** Warns if other users can write the file, and so grant themselves every permission. */
 export function warnIfWritable(file: string, logger: Logger): void {
   const mode = modeWith(WRITABLE_BY_OTHERS, file)
   if (mode) logger.warn({ file, mode }, 'others than its owner can write this file: chmod go-w')

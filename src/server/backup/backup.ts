@@ -13,7 +13,7 @@ import { backupBytes } from '../../store/disk/backup.ts'
 import { joinedBackup } from '../../store/backup/joined.ts'
 import type { Engine } from '../../store/engine.ts'
 import { type Identity, unpackIdentity } from '../../store/epochs/identity.ts'
-import { IDENTITY_KEY, noteKey, pathOfHeldKey } from '../../store/layout.ts'
+import { IDENTITY_KEY, metadataKey, pathOfVersionKey } from '../../store/layout.ts'
 import { FolderVolume } from '../../store/folder-volume.ts'
 import { FILES, volumeBackup } from '../../store/volume.ts'
 import { openEngine } from '../../store/sqlite.ts'
@@ -226,10 +226,11 @@ class Tally {
   add([part, items, missing]: BackupPiece): void {
     // Throws for a part that this release could not restore.
     if (part !== FILES) directoryOf('', part)
-    this.#damaged.push(...missing.map((key) => (part === STORE && pathOfHeldKey(key)) || key))
+    this.#damaged.push(...missing.map((key) => (part === STORE && pathOfVersionKey(key)) || key))
     for (const [key, value] of items) {
       if (part === STORE && key === IDENTITY_KEY) this.#identity = unpackIdentity(value)
-      if (part === STORE && key === noteKey(RECORD.emptyStart)) this.#beganEmpty = isReported(value)
+      if (part === STORE && key === metadataKey(RECORD.emptyStart))
+        this.#beganEmpty = isReported(value)
       if (part === STORE) this.#files.record(key, value)
       if (part === FILES) this.#addPiece(key, value)
     }

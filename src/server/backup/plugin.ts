@@ -12,8 +12,8 @@ interface BackupRoute {
   Querystring: { data?: string }
 }
 
-/** A backup contains all data, so it also needs the right to read everything. */
-const BACKUP_RIGHTS: readonly Demand[] = [
+/** A backup contains all data, so it also needs the permission to read everything. */
+const BACKUP_PERMISSIONS: readonly Demand[] = [
   ['admin', EVERYTHING],
   ['read', EVERYTHING],
 ]
@@ -62,7 +62,7 @@ export const backup: Plugin = {
       operations,
       attach: (parts) => void (features = parts.features),
       routes(app) {
-        const config = { access: BACKUP_RIGHTS }
+        const config = { access: BACKUP_PERMISSIONS }
         app.get<BackupRoute>('/_skerry/backup', { config }, async (request, reply) => {
           await assertSameData(request.query.data, options.data)
           if (store.backup === undefined) throw skerryError('BACKUP_UNAVAILABLE')

@@ -97,9 +97,9 @@ function pageJson({ changes, cursor, more }: FeedAnswer<TextChange>): string {
 
 /** Serialises a change without parsing its data, which would round large numbers. */
 function changeJson({ entry, cursor, isDeferred }: TextChange): string {
-  const members =
+  const fields =
     entry.data === null
       ? `"path":${pathJson(entry.path)},"deleted":true`
       : entryJson(entry).slice(1, -1)
-  return `{${members}${isDeferred ? ',"deferred":true' : ''},"cursor":"${cursor}"}`
+  return `{${fields}${isDeferred ? ',"deferred":true' : ''},"cursor":"${cursor}"}`
 }

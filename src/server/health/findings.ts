@@ -46,7 +46,7 @@ export function diagnoseAll(node: string, parts: readonly DiagnosedPart[]): Diag
   }
 }
 
-/** The members of a node's status that describe the server itself. */
+/** The fields of a node's status that describe the server itself. */
 export type ServerFacts = Pick<
   NodeStatus,
   | 'id'
@@ -103,8 +103,8 @@ export function diagnoseReaders(node: string, disk: DiskHealth | undefined): Dia
   return { findings: [finding] }
 }
 
-/** Reports a clock that was set back. Stamps never fall, so they stay ahead until a link has them corrected. */
-export function diagnoseStamps(node: string, aheadMs = 0): Diagnosis {
+/** Reports a clock that was set back. Timestamps never fall, so they stay ahead until a link has them corrected. */
+export function diagnoseTimestamps(node: string, aheadMs = 0): Diagnosis {
   if (aheadMs === 0) return {}
   const finding: Finding = {
     ...{ kind: 'clock', urgency: 'now', node },

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { isWrittenBy } from '../../core/author.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
-import { stampOf } from '../../core/entry.ts'
+import { timestampOf } from '../../core/entry.ts'
 import { assertKey, EVERYTHING, matches } from '../../core/path.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { PathVersion } from '../../state/reads/history-reader.ts'
@@ -12,7 +12,7 @@ import { OPERATORS } from '../access/policy.ts'
 import { targetQuery } from '../http/address.ts'
 import { machineEnv } from '../machine/env.ts'
 import { single } from '../rest/query.ts'
-import { lengthOf, sendPage, versionMembers } from './versions.ts'
+import { lengthOf, sendPage, versionFields } from './versions.ts'
 
 /** The maximum number of changed paths that one response of `GET /_skerry/changes` examines. */
 const MAX_LOOKED_PATHS = 1000
@@ -31,7 +31,7 @@ interface Asked {
 }
 
 /**
- * Adds `GET /_skerry/changes?origin=&by=&since=&key=&after=`, which lists the writes and deletes by a node or person
+ * Adds `GET /_skerry/changes?origin=&by=&since=&key=&after=`, which lists the writes and deletes by a node or user
  * since a time. The list has each path's newest change, plus earlier changes if history is kept. To get the next page,
  * pass the response's `next` as `after`.
  */
@@ -70,7 +70,7 @@ async function pagePieces(
   let [upTo, characters] = [page.upTo, 0]
   for (const { entry, seq } of page.changes) {
     // Earlier changes of a path are older than its newest one.
-    if (stampOf(entry) < asked.since || !matches(asked.key, entry.path)) continue
+    if (timestampOf(entry) < asked.since || !matches(asked.key, entry.path)) continue
     if (!asked.principal.may('read', entry.path)) continue
     if (slice.isOver) await slice.next()
     for (const text of await written(state, entry.path, asked)) {
@@ -94,7 +94,7 @@ async function written(
   { origin, by, since }: Asked,
 ): Promise<string[]> {
   const isAsked = ({ entry, writer, members = [] }: PathVersion): boolean =>
-    [{ ...entry, origin: writer, updated: stampOf(entry) }, ...members].some(
+    [{ ...entry, origin: writer, updated: timestampOf(entry) }, ...members].some(
       (write) =>
         write.updated >= since &&
         (origin === undefined || origin === write.origin || origin === write.via) &&
@@ -103,7 +103,7 @@ async function written(
   try {
     const { versions } = await state.history(path, { limit: MAX_LOOKED_PATHS })
     return versions.filter(isAsked).map((version) => {
-      return `{"path":${JSON.stringify(path)},${versionMembers(version)}}`
+      return `{"path":${JSON.stringify(path)},${versionFields(version)}}`
     })
   } catch (error) {
     // A static node lists only the paths that its filters open.

@@ -8,7 +8,7 @@ import { connectionOf } from '../access/client.ts'
 import { OPERATORS, writerIn } from '../access/policy.ts'
 import type { NodeParts } from '../feature.ts'
 import { targetQuery } from '../http/address.ts'
-import { bodyMembers } from '../operator/body.ts'
+import { bodyFields } from '../operator/body.ts'
 import { unseenPeers } from './unseen.ts'
 import { isDryRun, sendPage } from './versions.ts'
 
@@ -22,7 +22,7 @@ export function revertRoute(
   let inquired: (() => string[]) | undefined
   app.post('/_skerry/revert', { config: { access: OPERATORS } }, async (request, reply) => {
     const names = ['key', 'since', 'until', 'by', 'after']
-    const fields = bodyMembers(request.body as Buffer | undefined, names)
+    const fields = bodyFields(request.body as Buffer | undefined, names)
     const [pattern, since, until, by, after] = names.map((name) => textIn(fields, name))
     if (pattern === undefined || since === undefined)
       throw skerryError('REQUEST_INVALID', "'key' and 'since' are required")
@@ -66,8 +66,8 @@ function timeOf(name: string, text: string): bigint {
   throw skerryError('REQUEST_INVALID', `'${name}' must be a time such as 2026-01-31T09:00Z`)
 }
 
-/** Writes a stamp in RFC 3339, with all its digits. */
-function textOf(stamp: bigint): string {
-  const nanoseconds = String(stamp % 1_000_000n).padStart(6, '0')
-  return new Date(Number(stamp / 1_000_000n)).toISOString().replace('Z', `${nanoseconds}Z`)
+/** Writes a timestamp in RFC 3339, with all its digits. */
+function textOf(timestamp: bigint): string {
+  const nanoseconds = String(timestamp % 1_000_000n).padStart(6, '0')
+  return new Date(Number(timestamp / 1_000_000n)).toISOString().replace('Z', `${nanoseconds}Z`)
 }

@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { authorMembers } from '../../core/author.ts'
+import { authorFields } from '../../core/author.ts'
 import { skerryError } from '../../core/errors.ts'
-import { splitMembers } from '../../core/json.ts'
+import { splitFields } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
 import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
 import type {
@@ -56,10 +56,10 @@ export function historyRoutes(app: FastifyInstance, state: State): void {
     const pieces = await page().finally(release)
     return sendPage(reply, pieces)
   })
-  // Restoring shows a version and writes it, so it takes both rights.
+  // Restoring shows a version and writes it, so it takes both permissions.
   const restoring = { config: { access: onPath('write', 'read') } }
   app.post('/_skerry/history/*', restoring, (request, reply) => revert(state, request, reply))
-  // The right to delete must not include erasing the record of the delete.
+  // The permission to delete must not include erasing the record of the delete.
   app.delete('/_skerry/history/*', { config: { access: OPERATORS } }, async (request) => {
     return { cleared: await state.clearHistory(pathOf(request)) }
   })
@@ -116,10 +116,10 @@ function pathOf({ raw }: FastifyRequest): string {
  */
 function reversionIn(body: string): Pick<Reversion, 'how' | 'version'> {
   scanRequest(body)
-  const members = splitMembers(body)
-  const how = members.has('undo') ? 'undo' : 'restore'
-  const version: unknown = JSON.parse(members.get(how) ?? 'null')
-  if (members.size === 1 && typeof version === 'string') return { how, version }
+  const fields = splitFields(body)
+  const how = fields.has('undo') ? 'undo' : 'restore'
+  const version: unknown = JSON.parse(fields.get(how) ?? 'null')
+  if (fields.size === 1 && typeof version === 'string') return { how, version }
   throw skerryError(
     'REQUEST_INVALID',
     'send {"restore":"<version>"} or {"undo":"<version>"}, nothing else',
@@ -162,18 +162,18 @@ export function sendPage(reply: FastifyReply, pieces: readonly string[]): Fastif
 }
 
 function versionJson(version: PathVersion): string {
-  return `{${versionMembers(version)}}`
+  return `{${versionFields(version)}}`
 }
 
 /** Serialises one version from a path's history as a JSON object, without the enclosing braces. */
-export function versionMembers(found: PathVersion): string {
+export function versionFields(found: PathVersion): string {
   const { version, kind, entry, writer, keptAt, members } = found
   const changed = members === undefined ? '' : `,"members":[${members.map(changeJson).join(',')}]`
   const { created, updated, data } = entry
   const kept = keptAt === undefined ? '' : `,"keptAt":${keptAt}`
   return (
     `"version":"${version}","kind":"${kind}","created":${created},"updated":${updated}` +
-    `,"origin":${JSON.stringify(writer)}${authorMembers(entry)}${kept}${changed},"deleted":${data === null},"data":${data}`
+    `,"origin":${JSON.stringify(writer)}${authorFields(entry)}${kept}${changed},"deleted":${data === null},"data":${data}`
   )
 }
 

@@ -6,7 +6,7 @@ import { bodyText } from '../rest/body.ts'
  * Parses a request body that must be a JSON object with at least one of the fields `names`, and no others.
  * @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID
  */
-export function bodyMembers(
+export function bodyFields(
   body: Buffer | undefined,
   names: readonly string[],
 ): Record<string, unknown> {
@@ -14,8 +14,8 @@ export function bodyMembers(
   scanData(text)
   const value: unknown = JSON.parse(text)
   const isObject = typeof value === 'object' && value !== null && !Array.isArray(value)
-  const members = isObject ? Object.keys(value) : []
-  if (members.length === 0 || members.some((name) => !names.includes(name))) {
+  const fields = isObject ? Object.keys(value) : []
+  if (fields.length === 0 || fields.some((name) => !names.includes(name))) {
     throw skerryError('REQUEST_INVALID', `send an object with ${names.join(' or ')}, nothing else`)
   }
   return value as Record<string, unknown>

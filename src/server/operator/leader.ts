@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import { OPERATORS } from '../access/policy.ts'
 import type { Links } from '../links/links.ts'
-import { bodyMembers } from './body.ts'
+import { bodyFields } from './body.ts'
 
 /**
  * `POST /_skerry/leader` changes a leader's address and returns the leadership status. The body is one of:
@@ -14,7 +14,7 @@ import { bodyMembers } from './body.ts'
 export function leaderRoute(app: FastifyInstance, links: Links): void {
   const operators = { config: { access: OPERATORS } }
   app.post<{ Body: Buffer | undefined }>('/_skerry/leader', operators, async ({ body }) => {
-    const { movesTo, node, addresses } = bodyMembers(body, ['movesTo', 'node', 'addresses'])
+    const { movesTo, node, addresses } = bodyFields(body, ['movesTo', 'node', 'addresses'])
     if ((movesTo === undefined) === (addresses === undefined)) {
       throw skerryError('REQUEST_INVALID', "send either 'movesTo' or 'addresses'")
     }

@@ -4,7 +4,7 @@ import type { UnrecoveredEntry } from '../../sync/retention/status.ts'
 import { assertMay } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
 import type { Links } from '../links/links.ts'
-import { bodyMembers } from './body.ts'
+import { bodyFields } from './body.ts'
 
 /** Adds `POST /_skerry/recover`, which `skerry recover` calls. */
 export function recoverRoute(app: FastifyInstance, links: Links): void {
@@ -12,7 +12,7 @@ export function recoverRoute(app: FastifyInstance, links: Links): void {
     '/_skerry/recover',
     { config: { access: OPERATORS } },
     async ({ body, principal }) => {
-      const fields = bodyMembers(body, ['from', 'dryRun', 'drop', 'done'])
+      const fields = bodyFields(body, ['from', 'dryRun', 'drop', 'done'])
       const { from, dryRun = false, drop = false, done } = fields
       if (typeof dryRun !== 'boolean' || typeof drop !== 'boolean')
         throw skerryError('REQUEST_INVALID', "'dryRun' and 'drop' must be true or false")

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify'
-import { authorMembers } from '../../core/author.ts'
+import { authorFields } from '../../core/author.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertPattern, matches, pathJson } from '../../core/path.ts'
@@ -8,7 +8,7 @@ import { MAX_PAGE_CHARACTERS, type Store, type Withheld } from '../../store/stor
 import { assertMay, type Principal } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
 import { JSON_TYPE } from '../rest/body.ts'
-import { bodyMembers } from './body.ts'
+import { bodyFields } from './body.ts'
 import { single } from '../rest/query.ts'
 import { targetQuery } from '../http/address.ts'
 import { sendAll } from '../http/ending.ts'
@@ -30,7 +30,7 @@ const MAX_WITHHELD_PATHS = 1000
 export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links): void {
   const operators = { config: { access: OPERATORS } }
   app.post<{ Body: Buffer | undefined }>('/_skerry/forget', operators, async ({ body }) => {
-    const { node } = bodyMembers(body, ['node'])
+    const { node } = bodyFields(body, ['node'])
     if (typeof node !== 'string') throw skerryError('REQUEST_INVALID', "'node' must be an id")
     await links.forget(node)
     return { node }
@@ -45,7 +45,7 @@ export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links
     '/_skerry/withheld',
     operators,
     async ({ body, principal }) => {
-      const { release, drop } = bodyMembers(body, ['release', 'drop'])
+      const { release, drop } = bodyFields(body, ['release', 'drop'])
       const [released, dropped] = [pathsOf('release', release), pathsOf('drop', drop)]
       const both = released.find((path) => dropped.includes(path))
       if (both !== undefined) {
@@ -76,7 +76,7 @@ function withheldJson({ entry, peer, replacesEvicted }: Withheld): string {
   const reason = replacesEvicted ? ',"replacesEvicted":true' : ''
   return (
     `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}",` +
-    `"peer":"${peer}"${reason}${authorMembers(entry)},"data":${data}}`
+    `"peer":"${peer}"${reason}${authorFields(entry)},"data":${data}}`
   )
 }
 

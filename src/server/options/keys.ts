@@ -35,7 +35,7 @@ export interface ResolvedKey {
   readonly direction: Direction | undefined
 }
 
-const members = {
+const fields = {
   path: pattern,
   store: value<Store>('a store', (given) => typeof given?.watch === 'function'),
   clusterUrl: keyLeaderUrl,
@@ -43,7 +43,7 @@ const members = {
   direction: oneOf('<direction>', ['pull', 'push']),
 }
 
-export const key = orText(object<KeyOptions>(members, ['path']), 'path', pattern)
+export const key = orText(object<KeyOptions>(fields, ['path']), 'path', pattern)
 
 /**
  * Determines the leader of each path or glob in the option `keys`.

@@ -153,21 +153,21 @@ function assertPath(name: string, path: string): void {
 }
 
 export function object<T extends object>(
-  members: { readonly [Name in keyof T]-?: Kind },
+  fields: { readonly [Name in keyof T]-?: Kind },
   required: readonly (keyof T & string)[],
 ): Kind<T, T> {
-  const kinds = Object.entries<Kind>(members)
+  const kinds = Object.entries<Kind>(fields)
   const properties = Object.fromEntries(kinds.map(([name, { schema }]) => [name, schema ?? false]))
   return {
     schema: { type: 'object', properties, required, additionalProperties: false },
     read(name, given) {
-      const expected = `use an object with ${Object.keys(members).join(', ')}`
+      const expected = `use an object with ${Object.keys(fields).join(', ')}`
       if (!isObject(given)) invalid(name, given, expected)
-      const unknown = Object.keys(given).find((member) => !Object.hasOwn(members, member))
+      const unknown = Object.keys(given).find((field) => !Object.hasOwn(fields, field))
       if (unknown !== undefined) throw skerryError('OPTION_UNKNOWN', `${name}.${unknown}`)
-      for (const [member, kind] of kinds) {
-        const isChecked = given[member] !== undefined || required.some((one) => one === member)
-        if (isChecked) kind.read(`${name}.${member}`, given[member] as never)
+      for (const [field, kind] of kinds) {
+        const isChecked = given[field] !== undefined || required.some((one) => one === field)
+        if (isChecked) kind.read(`${name}.${field}`, given[field] as never)
       }
       return Object.freeze({ ...given })
     },
@@ -179,10 +179,10 @@ export function nested<T>(): Kind<T, T> {
   return { ...value<T>('an object with options', isObject), schema: { type: 'object' } }
 }
 
-/** Makes a parser for an object option that also accepts a string. A string `s` stands for `{ [member]: s }`. */
+/** Makes a parser for an object option that also accepts a string. A string `s` stands for `{ [field]: s }`. */
 export function orText<T>(
   full: Kind<T, T>,
-  member: keyof T,
+  field: keyof T,
   short: Kind<string, string>,
 ): Kind<T | string, T> {
   return {
@@ -190,7 +190,7 @@ export function orText<T>(
     schema: { anyOf: [short.schema, full.schema] },
     read: (name, given) =>
       typeof given === 'string'
-        ? ({ [member]: short.read(name, given) } as T)
+        ? ({ [field]: short.read(name, given) } as T)
         : full.read(name, given),
   }
 }

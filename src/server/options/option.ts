@@ -87,26 +87,26 @@ export function nestOptions(table: Table, checked: Values, label = (name: string
   const placeOf = (name: string) => (table[name]!.into ?? name).split('.')
   const outerFirst = Object.keys(checked).sort((a, b) => placeOf(a).length - placeOf(b).length)
   let nested: Values = {}
-  for (const name of outerFirst) nested = withMember(nested, placeOf(name), checked[name])
+  for (const name of outerFirst) nested = withField(nested, placeOf(name), checked[name])
   for (const name of outerFirst) {
-    const missing = table[name]!.needs?.find((other) => !hasMember(nested, placeOf(other)))
+    const missing = table[name]!.needs?.find((other) => !hasField(nested, placeOf(other)))
     if (missing === undefined) continue
     throw skerryError('OPTION_INVALID', label(missing), 'missing', `${label(name)} needs it`)
   }
   return nested
 }
 
-function withMember(
+function withField(
   outer: Values | undefined,
   [name = '', ...rest]: string[],
   value: unknown,
 ): Values {
-  const inner = rest.length === 0 ? value : withMember(outer?.[name] as Values, rest, value)
+  const inner = rest.length === 0 ? value : withField(outer?.[name] as Values, rest, value)
   return { ...outer, [name]: inner }
 }
 
-function hasMember(outer: unknown, [name, ...rest]: string[]): boolean {
-  return outer !== undefined && (name === undefined || hasMember((outer as Values)[name], rest))
+function hasField(outer: unknown, [name, ...rest]: string[]): boolean {
+  return outer !== undefined && (name === undefined || hasField((outer as Values)[name], rest))
 }
 
 /**

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyInstance } from 'fastify'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { scanRequest } from '../../core/json-scan.ts'
-import { jsonKind, splitElements, splitMembers } from '../../core/json.ts'
+import { jsonKind, splitElements, splitFields } from '../../core/json.ts'
 import { lastSegment } from '../../core/path.ts'
 import { parseExact } from '../../core/query/parse.ts'
 import { invalidRange } from '../../core/query/words.ts'
@@ -17,7 +17,7 @@ import { bareVersion } from './conditions.ts'
 import { commitAskedBy, commitShortfall } from './commit.ts'
 
 /** The JSON fields that a write in a batch request may have, for each kind of write (`op`). */
-const MEMBERS: Readonly<Record<string, readonly string[]>> = {
+const FIELDS: Readonly<Record<string, readonly string[]>> = {
   set: ['op', 'path', 'data', 'ifMatch', 'ifNoneMatch'],
   push: ['op', 'path', 'data'],
   patch: ['op', 'path', 'data', 'form', 'ifMatch', 'ifNoneMatch'],
@@ -59,7 +59,7 @@ export function withPreferences(
 
 /**
  * Parses the body of a batch request, and checks that the principal may make each write.
- * @param assert checks a verb on a path. Default: conditional rights don't count.
+ * @param assert checks a verb on a path. Default: conditional permissions don't count.
  * @throws the errors of {@link readBatch}, and SKERRY_FORBIDDEN
  */
 export function allowedBatch(
@@ -68,12 +68,12 @@ export function allowedBatch(
   assert = assertMay,
 ): WriteRequest[] {
   const requests = readBatch(body)
-  for (const [item, write] of requests.entries()) assertRight(principal, write, item, assert)
+  for (const [item, write] of requests.entries()) assertPermission(principal, write, item, assert)
   const by = writerIn({ principal })
   return by === undefined ? requests : requests.map((write) => Object.assign(write, { by }))
 }
 
-/** Checks the right to read if a JSON Patch may contain a `test` operation, which reveals the stored value. */
+/** Checks the permission to read if a JSON Patch may contain a `test` operation, which reveals the stored value. */
 export function assertMayTest(
   principal: Principal,
   { path, data, form }: { path: string; data: string; form?: PatchForm },
@@ -83,7 +83,7 @@ export function assertMayTest(
   if (/"test"|\\u/i.test(data)) assertMayTry(principal, 'read', path)
 }
 
-function assertRight(
+function assertPermission(
   principal: Principal,
   write: WriteRequest,
   item: number,
@@ -119,7 +119,7 @@ function readBatch(body: string): WriteRequest[] {
   for (const [item, text] of items.entries()) {
     try {
       if (jsonKind(text) !== 'object') throw invalid('an object is expected')
-      requests.push(readWrite(splitMembers(text)))
+      requests.push(readWrite(splitFields(text)))
     } catch (error) {
       throw ofItem(item, error)
     }
@@ -127,29 +127,29 @@ function readBatch(body: string): WriteRequest[] {
   return requests
 }
 
-function readWrite(members: ReadonlyMap<string, string>): WriteRequest {
-  const op = readString(members, 'op')
-  const known = Object.hasOwn(MEMBERS, op) ? MEMBERS[op]! : undefined
+function readWrite(fields: ReadonlyMap<string, string>): WriteRequest {
+  const op = readString(fields, 'op')
+  const known = Object.hasOwn(FIELDS, op) ? FIELDS[op]! : undefined
   if (known === undefined) throw invalid("'op' must be set, push, patch, add or delete")
-  for (const name of members.keys()) {
+  for (const name of fields.keys()) {
     if (!known.includes(name)) throw invalid(`'${name}' does not go with ${op}`)
   }
-  const data = members.get('data')
+  const data = fields.get('data')
   if (known.includes('data') && data === undefined) throw invalid("'data' is missing")
-  const form = members.has('form') ? readString(members, 'form') : undefined
+  const form = fields.has('form') ? readString(fields, 'form') : undefined
   if (form !== undefined && !FORMS.includes(form)) {
     throw invalid(`'form' must be one of ${FORMS.join(', ')}`)
   }
-  const ifMatch = readVersions(members, 'ifMatch')
-  const ifNoneMatch = readVersions(members, 'ifNoneMatch')
+  const ifMatch = readVersions(fields, 'ifMatch')
+  const ifNoneMatch = readVersions(fields, 'ifNoneMatch')
   return {
     op,
-    path: readString(members, 'path'),
+    path: readString(fields, 'path'),
     ...(data !== undefined && { data }),
     ...(form !== undefined && { form }),
     ...(op === 'add' && { op: 'patch', form: op }),
-    ...(members.has('where') && {
-      where: parseExact('where', members.get('where')!, invalidRange),
+    ...(fields.has('where') && {
+      where: parseExact('where', fields.get('where')!, invalidRange),
     }),
     ...(ifMatch !== undefined && { ifMatch }),
     ...(ifNoneMatch !== undefined && { ifNoneMatch }),
@@ -157,10 +157,10 @@ function readWrite(members: ReadonlyMap<string, string>): WriteRequest {
 }
 
 function readVersions(
-  members: ReadonlyMap<string, string>,
+  fields: ReadonlyMap<string, string>,
   name: string,
 ): string | string[] | undefined {
-  const text = members.get(name)
+  const text = fields.get(name)
   if (text === undefined) return undefined
   const texts = jsonKind(text) === 'array' ? splitElements(text) : [text]
   if (texts.some((version) => jsonKind(version) !== 'string')) {
@@ -170,8 +170,8 @@ function readVersions(
   return jsonKind(text) === 'array' ? versions : versions[0]
 }
 
-function readString(members: ReadonlyMap<string, string>, name: string): string {
-  const text = members.get(name)
+function readString(fields: ReadonlyMap<string, string>, name: string): string {
+  const text = fields.get(name)
   if (text === undefined || jsonKind(text) !== 'string') throw invalid(`'${name}' must be a string`)
   return JSON.parse(text) as string
 }

@@ -67,7 +67,7 @@ export function restRoutes(state: State, { status, beforeRead }: RestParts) {
   }
 }
 
-/** Demands the right to read the target, except of a list that is narrowed to the caller's rights. */
+/** Demands the permission to read the target, except of a list that is narrowed to the caller's permissions. */
 function toRead(request: FastifyRequest): Demand[] {
   const { url } = request.raw
   const path = targetPath(url!)
@@ -76,7 +76,7 @@ function toRead(request: FastifyRequest): Demand[] {
     : unlessConditional(request, 'read', path)
 }
 
-/** Demands a right on the target. The commit checks the conditions of a conditional one. */
+/** Demands a permission on the target. The commit checks the conditions of a conditional one. */
 function onEntry(verb: Verb): (request: FastifyRequest) => Demand[] {
   return (request) => unlessConditional(request, verb, targetPath(request.raw.url!))
 }

@@ -1,4 +1,4 @@
-import { type Entry, entryJson, stampOf } from '../../core/entry.ts'
+import { type Entry, entryJson, timestampOf } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { DEPTH, MAX_QUESTIONS, type Question } from '../../core/hash-tree.ts'
 import { EVERYTHING, isGlob, matches } from '../../core/path.ts'
@@ -22,21 +22,21 @@ const MAX_OWN_WRITES = 100
 
 const BRANCH = new RegExp(`^[0-7]{0,${DEPTH}}$`)
 
-/** The rights for the greeting. They include conditional ones, since a client asks only for what it may read. */
-export function greetedRights(principal: Principal) {
-  const rights = { ...grantedTo(principal) }
+/** The permissions for the greeting. They include conditional ones, since a client asks only for what it may read. */
+export function greetedPermissions(principal: Principal) {
+  const permissions = { ...grantedTo(principal) }
   const pathsOf = (verb: 'read' | 'write' | 'delete') =>
     [...new Set(principal.conditions?.(verb, EVERYTHING).flatMap(({ paths }) => paths))].filter(
       (path) => !principal.may(verb, path),
     )
   for (const verb of ['read', 'write', 'delete'] as const)
-    rights[verb] = [...rights[verb], ...pathsOf(verb)]
+    permissions[verb] = [...permissions[verb], ...pathsOf(verb)]
   const conditional = pathsOf('read')
-  return { rights, ...(conditional.length > 0 && { conditional }) }
+  return { rights: permissions, ...(conditional.length > 0 && { conditional }) }
 }
 
 /**
- * Reads the target of a `keep` or `compare`, and checks the right to read it.
+ * Reads the target of a `keep` or `compare`, and checks the permission to read it.
  * @throws SKERRY_RANGE_INVALID, SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
  */
 export function keptIn(target: string, principal: Principal): Kept {
@@ -72,7 +72,7 @@ interface Asker {
 
 /**
  * Tells a device which of its writes, confirmed by another node, the entry lacks, and what it will show with them.
- * @returns members of a JSON object, each with a comma after it
+ * @returns fields of a JSON object, each with a comma after it
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
 async function ownJson(
@@ -108,7 +108,7 @@ function isAllowed(write: ClientWrite, stored: Entry): boolean {
 }
 
 /**
- * Answers a device's `get`. For a missing entry, the stamps of its tombstone and of the newest purged tombstone tell
+ * Answers a device's `get`. For a missing entry, the timestamps of its tombstone and of the newest purged tombstone tell
  * the device whether its version was deleted, or has not reached this node yet.
  * @param entry what a reader sees at the path
  * @param own the `data` of the request
@@ -125,11 +125,11 @@ export async function checkedJson(
     const listed = filter?.isListed(entry) ? '"listFiltered":true,' : ''
     return `{${listed}${await ownJson(asker, entry, own)}${entryJson(entry).slice(1)}`
   }
-  // Stamps would reveal the entries that a read filter or a conditional right hides.
+  // Timestamps would reveal the entries that a read filter or a conditional permission hides.
   if (filter !== undefined || !principal.may('read', path)) return 'null'
   const newest = await store.newest(path)
   let purged = state.evictedUpTo(path)
   for (const { key, stamp } of store.horizons())
     if (stamp > purged && matches(key, path)) purged = stamp
-  return `{"deleted":${newest?.data === null ? stampOf(newest) : 0},"purged":${purged}}`
+  return `{"deleted":${newest?.data === null ? timestampOf(newest) : 0},"purged":${purged}}`
 }

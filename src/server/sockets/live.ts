@@ -19,7 +19,7 @@ import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
 import { clientOf, endConnection } from '../access/client.ts'
 import { redactedCommitment } from '../access/policy.ts'
 import { allowedRange } from '../access/readable.ts'
-import { greetedRights, keptIn } from './devices.ts'
+import { greetedPermissions, keptIn } from './devices.ts'
 import type { LeaderStanding } from '../../core/fleet/report.ts'
 import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat, whileReceiving } from './heartbeat.ts'
@@ -191,7 +191,7 @@ class LiveSocket {
       renames: true,
       alone: this.#context.isAlone(),
       conditions: true,
-      ...greetedRights(this.#peer.principal),
+      ...greetedPermissions(this.#peer.principal),
       leader: this.#context.leader(),
     }
     this.#sentLeader = JSON.stringify(hello.leader)
@@ -251,7 +251,7 @@ class LiveSocket {
     }
   }
 
-  /** Hides the node names in a commit error, unless the caller has the right to see them. */
+  /** Hides the node names in a commit error, unless the caller has the permission to see them. */
   #redacted(failure: SkerryError): SkerryError {
     if (!(failure instanceof CommitError)) return failure
     const { committed, missing, results } = failure

@@ -1,7 +1,7 @@
 import type { Connection } from '../../core/commitment.ts'
 import { entryJson } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
-import { assertJson, splitMembers } from '../../core/json.ts'
+import { assertJson, splitFields } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
 import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
 import { optionsIn } from '../../core/query/parse.ts'
@@ -53,11 +53,11 @@ export interface LiveRequest {
   readonly client: string
   /** For writes: the commit level and its timeout. */
   readonly commit: CommitOptions
-  /** The names of all members of the message, unless it is a simple one. */
+  /** The names of all fields of the message, unless it is a simple one. */
   readonly names?: readonly string[]
 }
 
-const MEMBERS = ['id', 'op', 'path', 'data', 'version', 'client', 'commit', 'timeoutMs']
+const FIELDS = ['id', 'op', 'path', 'data', 'version', 'client', 'commit', 'timeoutMs']
 
 /** A parser fast path. Matches the start of a simple request: no commit level, and no escapes in the path. */
 const PLAIN =
@@ -71,7 +71,7 @@ export function parseRequest(text: string): LiveRequest {
   const plain = plainRequest(text)
   if (plain !== undefined && (plain.data === '' || isJson(plain.data))) return plain
   scanRequest(text)
-  return requestIn(splitMembers(text))
+  return requestIn(splitFields(text))
 }
 
 /** Parses a simple request by regex, three times as fast as the full parser. Doesn't check that `data` is JSON. */
@@ -93,23 +93,23 @@ function isJson(text: string): boolean {
   }
 }
 
-function requestIn(members: Map<string, string>): LiveRequest {
-  const member = (name: string): unknown => {
-    const value = members.get(name)
+function requestIn(fields: Map<string, string>): LiveRequest {
+  const field = (name: string): unknown => {
+    const value = fields.get(name)
     return value === undefined ? '' : scalarOf(value)
   }
-  const id = member('id')
+  const id = field('id')
   if (typeof id !== 'number' || !Number.isSafeInteger(id) || id < 0)
     invalid('a whole id is missing')
-  const asked = member('op')
+  const asked = field('op')
   const op = OPERATIONS.find((name) => name === asked)
   if (op === undefined) invalid('its op is unknown')
-  const [path, version, client] = ['path', 'version', 'client'].map(member)
+  const [path, version, client] = ['path', 'version', 'client'].map(field)
   if (typeof path !== 'string' || typeof version !== 'string' || typeof client !== 'string') {
     return invalid('path, version and client are texts')
   }
-  const data = members.get('data') ?? ''
-  const commit = commitIn(members)
+  const data = fields.get('data') ?? ''
+  const commit = commitIn(fields)
   return {
     id,
     op,
@@ -118,13 +118,13 @@ function requestIn(members: Map<string, string>): LiveRequest {
     version: version === '' ? undefined : version,
     client,
     commit,
-    names: [...members.keys()],
+    names: [...fields.keys()],
   }
 }
 
 /** Extracts a request's commit level and timeout. Their values are validated later, when the write runs. */
-function commitIn(members: ReadonlyMap<string, string>): CommitOptions {
-  const [level, timeoutMs] = [members.get('commit'), members.get('timeoutMs')]
+function commitIn(fields: ReadonlyMap<string, string>): CommitOptions {
+  const [level, timeoutMs] = [fields.get('commit'), fields.get('timeoutMs')]
   return {
     ...(level !== undefined && {
       commit: scalarOf(level) as NonNullable<CommitOptions['commit']>,
@@ -203,7 +203,7 @@ async function write(
   if (op === 'delete' && isGlob(path))
     assertAllKnown(
       names.map((name) => [name, '0']),
-      MEMBERS,
+      FIELDS,
     )
   const by = writerIn(performer)
   const asked = op === 'push' ? { op, path, data, by } : requestOf({ kind: op, path, data, by })

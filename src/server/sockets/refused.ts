@@ -5,11 +5,11 @@ import { PeriodicTask } from '../../core/periodic-task.ts'
 import { MAX_DEVICE_IDS, MAX_REPORT_TEXT, type RefusalReport } from '../../core/refusal-report.ts'
 import { serial } from '../../core/serial.ts'
 import { CLIENT_ID } from '../../state/writes/client-write.ts'
-import { readNote } from '../../store/reading.ts'
+import { readMetadata } from '../../store/reading.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { mayConditionally, type Principal } from '../access/access.ts'
-import { greetedRights } from './devices.ts'
+import { greetedPermissions } from './devices.ts'
 
 /** Limit on how many clients with refused writes the node status lists. Unlisted clients are still counted. */
 const MAX_NAMED = 20
@@ -152,7 +152,7 @@ export class RefusedWrites {
       const name = RECORD.refused + device
       const json = device === report?.device ? JSON.stringify(report) : undefined
       // Another server of the store may have saved the last report.
-      const before = await readNote(this.#store, name)
+      const before = await readMetadata(this.#store, name)
       if (json !== (before && unpack(before)))
         notes.push({ name, ...(json && { value: pack(json) }) })
     }
@@ -165,7 +165,8 @@ export class RefusedWrites {
 
   #mayStore(principal: Principal, client: string, devices: readonly string[]): boolean {
     // The visitors of a public, read-only node must leave nothing on its disk.
-    if (!principal.authenticated && greetedRights(principal).rights.write.length === 0) return false
+    if (!principal.authenticated && greetedPermissions(principal).rights.write.length === 0)
+      return false
     const others = [...this.#stored.values()].filter(({ device }) => !devices.includes(device!))
     const ofUser = others.filter((report) => report.client === client)
     return others.length < MAX_STORED && ofUser.length < MAX_STORED_OF_USER

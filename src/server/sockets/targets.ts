@@ -7,7 +7,7 @@ import type { EndReason, Subscriber, Subscription } from '../../state/live/subsc
 import type { Range } from '../../state/reads/range.ts'
 import type { State } from '../../state/state.ts'
 import type { TokenHolder } from '../../sync/link/link.ts'
-import type { PeerRights } from '../../sync/protocol/sharing.ts'
+import type { PeerPermissions } from '../../sync/protocol/sharing.ts'
 import { grantedTo, type Principal } from '../access/access.ts'
 import type { Links } from '../links/links.ts'
 import { SocketChannel } from './channel.ts'
@@ -37,7 +37,7 @@ interface TargetParts {
   readonly live: LiveSockets
 }
 
-/** A request to subscribe to a path or glob. Its parameters and the caller's rights are already checked. */
+/** A request to subscribe to a path or glob. Its parameters and the caller's permissions are already checked. */
 interface SubscriptionRequest {
   readonly pattern: string
   readonly range: Range
@@ -106,14 +106,14 @@ export class SocketTargets {
   }
 }
 
-/** Returns the replication rights and permitted node ids of a caller; undefined if it is not authenticated. */
+/** Returns the replication permissions and permitted node ids of a caller; undefined if it is not authenticated. */
 function holderOf(principal: Principal): TokenHolder | undefined {
   if (!principal.authenticated) return undefined
-  return { rights: peerRights(principal), nodes: principal.nodes, place: principal.place }
+  return { rights: peerPermissions(principal), nodes: principal.nodes, place: principal.place }
 }
 
 /** Returns the paths and globs that a peer may read and write. Undefined for an unrestricted administrator. */
-function peerRights(principal: Principal): PeerRights | undefined {
+function peerPermissions(principal: Principal): PeerPermissions | undefined {
   if (principal.may('admin', EVERYTHING)) return undefined
   const { read, write, delete: remove } = grantedTo(principal)
   return { read, write: sharedKeys(write, remove) }

@@ -7,7 +7,7 @@ import { assertMay, BEARER_PROTOCOL, type Principal, type Session } from '../acc
 import { LINK_PATH, LIVE_PATH, targetPath, targetQuery } from '../http/address.ts'
 import { MAX_FRAME_BYTES } from '../../sync/protocol/carrier.ts'
 import { clientOf, ClientCounts } from '../access/client.ts'
-import { LINK_RIGHT } from '../access/policy.ts'
+import { LINK_PERMISSION } from '../access/policy.ts'
 import { allowedRange } from '../access/readable.ts'
 import { answerRaw, failureOf } from '../http/failure.ts'
 import type { AccessControl } from '../access-control.ts'
@@ -123,7 +123,7 @@ export class Upgrades {
   /** A link waits for its turn before the upgrade, since the time limits of its handshake begin there. */
   async #admitLink(upgrade: Admitted): Promise<void> {
     const { principal, stream } = upgrade
-    assertMay(principal, 'admin', LINK_RIGHT)
+    assertMay(principal, 'admin', LINK_PERMISSION)
     const turn = this.#targets.linkTurn()
     const endTurn = turn && (await turn)
     if (stream.destroyed) return endTurn?.()

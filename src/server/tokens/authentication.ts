@@ -13,7 +13,7 @@ import {
   VERBS,
 } from '../access/access.ts'
 import { SIGNATURE_SCHEME } from '../trust/signature.ts'
-import { isSameRight } from './conditional.ts'
+import { isSamePermission } from './conditional.ts'
 import { isKeyFile } from './table.ts'
 import { Jwt } from './jwt.ts'
 import type { ResolvedOptions } from '../options/resolve.ts'
@@ -61,7 +61,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     return super.fault ?? this.#jwt?.fault
   }
 
-  /** The tokens and people of the token file; undefined without one. */
+  /** The tokens and users of the token file; undefined without one. */
   get file(): Tokens | undefined {
     return this.#tokens
   }
@@ -70,7 +70,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     this.#more = source
   }
 
-  /** Ends the sockets, links and answers of callers who are gone, or whose rights have changed. */
+  /** Ends the sockets, links and answers of callers who are gone, or whose permissions have changed. */
   endWithdrawn(): void {
     this.#sessions.withdraw((principal) => !principal.isWithdrawn?.())
   }
@@ -104,17 +104,17 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
 
   /**
    * Verifies a replacement token for an open socket, and returns the identity that the token proves.
-   * @throws SKERRY_UNAUTHENTICATED if the token is invalid, belongs to someone else, or grants fewer rights than
+   * @throws SKERRY_UNAUTHENTICATED if the token is invalid, belongs to someone else, or grants fewer permissions than
    * `principal` has
    * @throws SKERRY_KEYS_UNAVAILABLE if the token can't be verified now
    */
   async #successorOf(principal: Principal, token: string): Promise<Principal> {
     const next = await this.principalOf({ headers: { authorization: `Bearer ${token}` } })
-    // The socket's subscriptions were checked against the old rights, so the new token must keep them all.
+    // The socket's subscriptions were checked against the old permissions, so the new token must keep them all.
     const hasAll = VERBS.every((verb) => {
       const others = next.conditions?.(verb, EVERYTHING) ?? []
       const lost = (principal.conditions?.(verb, EVERYTHING) ?? [])
-        .filter((right) => !others.some((other) => isSameRight(right, other)))
+        .filter((right) => !others.some((other) => isSamePermission(right, other)))
         .flatMap(({ paths }) => paths)
       const needed = principal.paths?.(verb).concat(lost)
       return needed?.every((path) => next.may(verb, path)) === true
@@ -154,7 +154,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     return this.#asAnonymous(skerryError('UNAUTHENTICATED', `the one it brings ${why}`))
   }
 
-  /** Returns the token holder's principal, extended by the rights that anonymous callers have. */
+  /** Returns the token holder's principal, extended by the permissions that anonymous callers have. */
   #withAnonymousRights(holder: Principal): Principal {
     const anonymous = this.#tokens?.anonymous
     if (anonymous === undefined) return holder
@@ -181,7 +181,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   /**
-   * Gives a caller with a rejected token the anonymous rights. If it needs more, the permission check throws `error`,
+   * Gives a caller with a rejected token the anonymous permissions. If it needs more, the permission check throws `error`,
    * so that the caller learns why its token was rejected.
    */
   #asAnonymous(error: unknown): Principal {

@@ -1,8 +1,8 @@
 import { excerpt } from '../../core/errors/excerpt.ts'
 import { PATH } from '../../core/query/key.ts'
-import { isMember, isOwnTime, namesOf } from '../../core/query/field-name.ts'
+import { isField, isOwnTime, namesOf } from '../../core/query/field-name.ts'
 import type { Where } from '../../core/query/options.ts'
-import { type ConditionalRight, scopeOf } from '../../core/query/permission.ts'
+import { type ConditionalPermission, scopeOf } from '../../core/query/permission.ts'
 import { isObject } from '../../core/value.ts'
 import type { Verb } from '../access/access.ts'
 
@@ -11,7 +11,7 @@ const SUBJECT = '{sub}'
 /** Matches a placeholder, also a misspelt one. */
 const PLACEHOLDER = /\{\s*[\w.]+\s*\}/
 
-/** A right that has `where` or `fields`, as it is written. */
+/** A permission that has `where` or `fields`, as it is written. */
 interface Template {
   readonly verbs: readonly Verb[]
   readonly where?: Where
@@ -23,15 +23,15 @@ export function isConditional({ where, fields }: Omit<Template, 'verbs'>): boole
 }
 
 /**
- * Checks the `where` and `fields` of a right, and puts the subject in place of `{sub}`. Returns undefined if the right
+ * Checks the `where` and `fields` of a permission, and puts the subject in place of `{sub}`. Returns undefined if the right
  * needs a subject, and there is none.
  * @throws Error that describes the mistake
  */
-export function conditionalRight(
+export function conditionalPermission(
   { verbs, where, fields }: Template,
   paths: readonly string[],
   subject: string | undefined,
-): ConditionalRight | undefined {
+): ConditionalPermission | undefined {
   const verb = verbs.find((each) => each === 'admin' || each === 'monitor')
   if (verb !== undefined) throw new Error(`'${verb}' takes no 'where' or 'fields'`)
   if (fields !== undefined && !verbs.includes('write'))
@@ -43,16 +43,16 @@ export function conditionalRight(
   const time = scope.members.find(isOwnTime)
   if (time !== undefined) throw new Error(`'where' can't test ${time}, which writers can choose`)
   const names = fields?.map((field) => {
-    if (!isMember(field) || field === PATH || isOwnTime(field) || namesOf(field).includes('*'))
+    if (!isField(field) || field === PATH || isOwnTime(field) || namesOf(field).includes('*'))
       refuse('fields', field, 'name a field of the data, such as status or reports.{sub}')
     return namesOf(filler.field(field))
   })
   return filler.lacksSubject ? undefined : { paths, scope, fields: names }
 }
 
-/** True if two rights allow the same. */
-export function isSameRight(a: ConditionalRight, b: ConditionalRight): boolean {
-  const textOf = ({ paths, scope, fields }: ConditionalRight) =>
+/** True if two permissions allow the same. */
+export function isSamePermission(a: ConditionalPermission, b: ConditionalPermission): boolean {
+  const textOf = ({ paths, scope, fields }: ConditionalPermission) =>
     JSON.stringify([paths, scope.signature, fields])
   return textOf(a) === textOf(b)
 }

@@ -14,20 +14,26 @@ import type { Logger } from '../log.ts'
 import { isKeyFile, type JwtOptions } from './table.ts'
 import { RemoteKeys } from './jwks.ts'
 import { VerifiedTokens } from './verified.ts'
-import { assertPlace, Holder, nodesSchema, type Right, rightsSchema } from './permissions.ts'
+import {
+  assertPlace,
+  Holder,
+  nodesSchema,
+  type Permission,
+  permissionsSchema,
+} from './permissions.ts'
 import { decodedText } from '../access/secret-file.ts'
 import type { Store } from '../../store/store.ts'
 import { ajv } from './ajv.ts'
 
 const DEFAULT_ALGORITHMS = ['RS256', 'ES256', 'EdDSA']
-const DEFAULT_RIGHTS_CLAIM = 'skerry'
+const DEFAULT_PERMISSIONS_CLAIM = 'skerry'
 
 /** The allowed clock skew between issuer and node. */
 const CLOCK_TOLERANCE_SECONDS = 5
 
-const validRights = ajv.compile<readonly Right[]>(rightsSchema)
+const validPermissions = ajv.compile<readonly Permission[]>(permissionsSchema)
 
-/** Verifies JSON Web Tokens, and reads their holder and rights. */
+/** Verifies JSON Web Tokens, and reads their holder and permissions. */
 export class Jwt {
   readonly #options: JwtOptions
   readonly #cache: VerifiedTokens
@@ -91,19 +97,19 @@ export class Jwt {
     }).catch((error: unknown) => {
       throw refusalOf(error)
     })
-    return holderOf(payload, rightsClaim ?? DEFAULT_RIGHTS_CLAIM)
+    return holderOf(payload, rightsClaim ?? DEFAULT_PERMISSIONS_CLAIM)
   }
 }
 
-/** The suffix of the JWT claim that lists node ids: rights are in `skerry`, for example, and ids in `skerry_nodes`. */
+/** The suffix of the JWT claim that lists node ids: permissions are in `skerry`, for example, and ids in `skerry_nodes`. */
 const NODES = '_nodes'
 const PLACE = '_place'
 
 const validNodes = ajv.compile<readonly string[]>(nodesSchema)
 
 function holderOf(payload: JWTPayload, claim: string): Principal {
-  const rights = payload[claim] ?? []
-  if (!validRights(rights)) {
+  const permissions = payload[claim] ?? []
+  if (!validPermissions(permissions)) {
     throw skerryError('UNAUTHENTICATED', `its claim '${claim}' is not a list of rights`)
   }
   const nodes = payload[claim + NODES]
@@ -113,7 +119,12 @@ function holderOf(payload: JWTPayload, claim: string): Principal {
   try {
     const [subject, place] = [payload.sub!, payload[claim + PLACE]]
     if (place !== undefined) assertPlace(place)
-    return new Holder(subject, rights, { expiresMs: payload.exp! * 1000, subject, nodes, place })
+    return new Holder(subject, permissions, {
+      expiresMs: payload.exp! * 1000,
+      subject,
+      nodes,
+      place,
+    })
   } catch (error) {
     throw skerryErrorFrom(error, 'UNAUTHENTICATED', messageOf(error))
   }

@@ -26,7 +26,7 @@ export const PASSWORD_HASH =
   /^\$scrypt\$ln=([1-9]|1[0-7]),r=8,p=([1-9]|10)(,pin=1)?\$([A-Za-z0-9+/]{22})\$([A-Za-z0-9+/]{43})$/
 
 /**
- * Makes the member `password` of a person in a token file. A password of digits only, or of fewer than eight
+ * Makes the field `password` of a user in a token file. A password of digits only, or of fewer than eight
  * characters, is marked as a PIN.
  * @param cost lower it in tests only
  * @throws SKERRY_PASSWORD_INVALID unless it is one line of 4 to 256 characters

@@ -1,46 +1,46 @@
 import { skerryError } from '../../core/errors.ts'
 import { assertKey, covers, EVERYTHING, intersect, pathFault } from '../../core/path.ts'
 import type { Where } from '../../core/query/options.ts'
-import type { ConditionalRight } from '../../core/query/permission.ts'
+import type { ConditionalPermission } from '../../core/query/permission.ts'
 import { type Principal, type Verb, VERBS } from '../access/access.ts'
-import { conditionalRight, isConditional } from './conditional.ts'
+import { conditionalPermission, isConditional } from './conditional.ts'
 
 /** A grant of permissions (`verbs`) on paths and globs. */
-export interface Right {
+export interface Permission {
   readonly verbs: readonly Verb[]
   /**
-   * The paths and globs to which the right applies. `users/**` means everything below `users`, and `**` means all
+   * The paths and globs to which the permission applies. `users/**` means everything below `users`, and `**` means all
    * paths. A segment `{sub}` is replaced by the token holder's user id. A segment `{node}` is replaced by each node id
    * listed in the token. Default `['**']`.
    */
   readonly paths?: readonly string[]
-  /** Limits the right to the entries whose stored data meets these conditions. `{sub}` is the holder's user id. */
+  /** Limits the permission to the entries whose stored data meets these conditions. `{sub}` is the holder's user id. */
   readonly where?: Where
   /** Limits writes to patches and additions of these fields, such as `status` or `reports.{sub}`. */
   readonly fields?: readonly string[]
 }
 
-/** The most rights that one principal can have, and the most paths that one right can name. */
-const MAX_RIGHTS = 256
+/** The most permissions that one principal can have, and the most paths that one permission can name. */
+const MAX_PERMISSIONS = 256
 
-/** JSON Schema of a list of rights. */
-export const rightsSchema = {
+/** JSON Schema of a list of permissions. */
+export const permissionsSchema = {
   type: 'array',
-  maxItems: MAX_RIGHTS,
+  maxItems: MAX_PERMISSIONS,
   items: {
     type: 'object',
     additionalProperties: false,
     required: ['verbs'],
     properties: {
       verbs: { type: 'array', items: { enum: VERBS }, uniqueItems: true },
-      paths: { type: 'array', items: { type: 'string' }, maxItems: MAX_RIGHTS },
+      paths: { type: 'array', items: { type: 'string' }, maxItems: MAX_PERMISSIONS },
       where: {
         description: 'only the entries that meet these conditions, such as { "owner": "{sub}" }',
         type: 'object',
       },
       fields: {
         description: 'writes may only patch these fields, such as status or reports.{sub}',
-        ...{ type: 'array', items: { type: 'string' }, minItems: 1, maxItems: MAX_RIGHTS },
+        ...{ type: 'array', items: { type: 'string' }, minItems: 1, maxItems: MAX_PERMISSIONS },
       },
     },
   },
@@ -62,11 +62,11 @@ interface HolderOptions extends Pick<
   'userName' | 'expiresMs' | 'nodes' | 'place' | 'isWithdrawn'
 > {
   readonly anonymous?: boolean
-  /** The user id that replaces `{sub}` in the paths of rights. If absent, paths with `{sub}` grant nothing. */
+  /** The user id that replaces `{sub}` in the paths of permissions. If absent, paths with `{sub}` grant nothing. */
   readonly subject?: string
 }
 
-/** A principal with a name and a list of rights. */
+/** A principal with a name and a list of permissions. */
 export class Holder implements Principal {
   readonly name: string
   readonly userName: string | undefined
@@ -77,16 +77,16 @@ export class Holder implements Principal {
   readonly place: string | undefined
   readonly isWithdrawn: (() => boolean) | undefined
   readonly #paths: Readonly<Record<Verb, readonly string[]>>
-  readonly #conditional: { verbs: readonly Verb[]; right: ConditionalRight }[] = []
+  readonly #conditional: { verbs: readonly Verb[]; permission: ConditionalPermission }[] = []
 
   /**
-   * Creates a principal. `rights` must already be validated against {@link rightsSchema}.
-   * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if a right has an invalid path or glob
+   * Creates a principal. `rights` must already be validated against {@link permissionsSchema}.
+   * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if a permission has an invalid path or glob
    * @throws Error if it has a mistake in `where` or `fields`
    */
   constructor(
     name: string,
-    rights: readonly Right[],
+    permissions: readonly Permission[],
     {
       anonymous = false,
       userName,
@@ -110,12 +110,12 @@ export class Holder implements Principal {
       ...{ monitor: [], admin: [] },
     }
     const places = { '{sub}': subject === undefined ? [] : [subject], '{node}': nodes ?? [] }
-    for (const given of rights) {
+    for (const given of permissions) {
       const { verbs, paths: templates = [EVERYTHING] } = given
       const named = templates.flatMap((template) => filledIn(template, places))
       if (isConditional(given)) {
-        const right = conditionalRight(given, named, subject)
-        if (right !== undefined) this.#conditional.push({ verbs, right })
+        const permission = conditionalPermission(given, named, subject)
+        if (permission !== undefined) this.#conditional.push({ verbs, permission })
         continue
       }
       for (const verb of verbs) paths[verb].push(...named)
@@ -133,9 +133,11 @@ export class Holder implements Principal {
     return this.#paths[verb]
   }
 
-  conditions(verb: Verb, pattern: string): readonly ConditionalRight[] {
-    return this.#conditional.flatMap(({ verbs, right }) =>
-      verbs.includes(verb) && right.paths.some((path) => intersect(path, pattern)) ? right : [],
+  conditions(verb: Verb, pattern: string): readonly ConditionalPermission[] {
+    return this.#conditional.flatMap(({ verbs, permission }) =>
+      verbs.includes(verb) && permission.paths.some((path) => intersect(path, pattern))
+        ? permission
+        : [],
     )
   }
 }
@@ -143,7 +145,7 @@ export class Holder implements Principal {
 const BRACE = /[{}]/
 
 /**
- * Replaces `{sub}` and `{node}` in the path of a right. Skips a value such as `*` or `a/b`, which would widen it.
+ * Replaces `{sub}` and `{node}` in the path of a permission. Skips a value such as `*` or `a/b`, which would widen it.
  * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if the template itself is no path or glob
  */
 function filledIn(template: string, places: Readonly<Record<string, readonly string[]>>): string[] {

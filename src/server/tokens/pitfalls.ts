@@ -2,7 +2,7 @@ import { EVERYTHING, intersect } from '../../core/path.ts'
 import { VERBS } from '../access/access.ts'
 import type { ResolvedOptions } from '../options/resolve.ts'
 import { isConditional } from './conditional.ts'
-import { Holder, type Right } from './permissions.ts'
+import { Holder, type Permission } from './permissions.ts'
 import type { TokenFile } from './schema.ts'
 
 /** Lists warnings about a valid token file that allows more than its author probably means. */
@@ -10,12 +10,14 @@ export function pitfallsOf(file: TokenFile, history: ResolvedOptions['askedHisto
   const { roles = {}, tokens = [], anonymous = [] } = file
   // Roles are checked one by one, since a second role is the usual way to widen the first.
   const lists = [
-    ...Object.entries(roles).map(([name, rights]) => [`the role '${name}'`, rights] as const),
+    ...Object.entries(roles).map(
+      ([name, permissions]) => [`the role '${name}'`, permissions] as const,
+    ),
     ...tokens.map(({ name, rights = [] }) => [`the token '${name}'`, rights] as const),
     ["'anonymous'", anonymous] as const,
   ]
-  const warnings = lists.flatMap(([owner, rights]) =>
-    verbsWithVoidConditions(rights, anonymous).map(
+  const warnings = lists.flatMap(([owner, permissions]) =>
+    verbsWithVoidConditions(permissions, anonymous).map(
       (verb) =>
         `'where' or 'fields' of ${owner} does not limit '${verb}', since a plain permission of its own or of 'anonymous' covers the same paths`,
     ),
@@ -31,13 +33,16 @@ export function pitfallsOf(file: TokenFile, history: ResolvedOptions['askedHisto
 }
 
 /** Lists the verbs of each conditional permission that adds nothing to the plain ones. */
-function verbsWithVoidConditions(rights: readonly Right[], anonymous: readonly Right[]): string[] {
-  const holderOf = (some: readonly Right[]) => new Holder('', some, { subject: 'any-user' })
-  return rights.filter(isConditional).flatMap((right) => {
-    const [limited, whole] = [holderOf([right]), holderOf([...rights, ...anonymous])]
+function verbsWithVoidConditions(
+  permissions: readonly Permission[],
+  anonymous: readonly Permission[],
+): string[] {
+  const holderOf = (some: readonly Permission[]) => new Holder('', some, { subject: 'any-user' })
+  return permissions.filter(isConditional).flatMap((permission) => {
+    const [limited, whole] = [holderOf([permission]), holderOf([...permissions, ...anonymous])]
     return VERBS.filter((verb) => {
       // `fields` never limits reads.
-      if (verb === 'read' && right.where === undefined) return false
+      if (verb === 'read' && permission.where === undefined) return false
       const paths = limited.conditions(verb, EVERYTHING).flatMap((one) => one.paths)
       return paths.some((path) => whole.may(verb, path))
     })

@@ -1,11 +1,11 @@
 import { PASSWORD_HASH } from './password.ts'
-import { nodesSchema, type Right, rightsSchema } from './permissions.ts'
+import { nodesSchema, type Permission, permissionsSchema } from './permissions.ts'
 
 const MAX_TOKENS = 10_000
-const MAX_PEOPLE = 50_000
+const MAX_USERS = 50_000
 const MAX_ROLES = 1000
 
-/** The most roles, and the most places, of one person or token. */
+/** The most roles, and the most places, of one user or token. */
 const MAX_LISTED = 256
 
 /** Minimum length of an access token, since shorter ones could be guessed. */
@@ -40,7 +40,7 @@ export const tokenFileSchema = {
       description: 'lists of rights by name',
       type: 'object',
       maxProperties: MAX_ROLES,
-      additionalProperties: rightsSchema,
+      additionalProperties: permissionsSchema,
     },
     tokens: {
       type: 'array',
@@ -79,13 +79,13 @@ export const tokenFileSchema = {
           },
           at,
           roles,
-          rights: rightsSchema,
+          rights: permissionsSchema,
         },
       },
     },
     people: {
       type: 'array',
-      maxItems: MAX_PEOPLE,
+      maxItems: MAX_USERS,
       items: {
         type: 'object',
         additionalProperties: false,
@@ -114,7 +114,7 @@ export const tokenFileSchema = {
     },
     anonymous: {
       description: 'what may be done without a token; by default nothing',
-      ...rightsSchema,
+      ...permissionsSchema,
     },
   },
 }
@@ -128,10 +128,10 @@ export interface TokenRecord {
   readonly place?: string | undefined
   readonly at?: readonly string[] | undefined
   readonly roles?: readonly string[] | undefined
-  readonly rights?: readonly Right[] | undefined
+  readonly rights?: readonly Permission[] | undefined
 }
 
-export interface PersonRecord {
+export interface UserRecord {
   readonly name: string
   readonly id?: string | undefined
   readonly roles: readonly string[]
@@ -143,13 +143,13 @@ export interface PersonRecord {
 
 export interface TokenFile {
   readonly revision?: number
-  readonly roles?: Readonly<Record<string, readonly Right[]>>
+  readonly roles?: Readonly<Record<string, readonly Permission[]>>
   readonly tokens?: readonly TokenRecord[]
-  readonly people?: readonly PersonRecord[]
-  readonly anonymous?: readonly Right[]
+  readonly people?: readonly UserRecord[]
+  readonly anonymous?: readonly Permission[]
 }
 
 /** The id that stands for a user in tokens, in `{sub}`, in the history and on devices. */
-export function idOf({ id, name }: PersonRecord): string {
+export function idOf({ id, name }: UserRecord): string {
   return id ?? name
 }

@@ -1,12 +1,12 @@
 import { type Env, NS_PER_MS } from '../../core/env.ts'
-import { RIGHTS_CHANGED } from '../../core/follow.ts'
+import { PERMISSIONS_CHANGED } from '../../core/follow.ts'
 import type { Open, Principal } from '../access/access.ts'
 
 /** The interval between checks for ended tokens of streaming HTTP responses, and of sockets after a jump of the clock. */
 const LOOK_MS = 5_000
 
 const EXPIRED = 'the token has expired; connect again with a new one'
-const WITHDRAWN = `the token was withdrawn, or ${RIGHTS_CHANGED}`
+const WITHDRAWN = `the token was withdrawn, or ${PERMISSIONS_CHANGED}`
 
 /** A client or peer connection that was authenticated by a token. */
 export interface Tracked {
@@ -38,7 +38,7 @@ export class Sessions {
   begin(principal: Principal, end: (reason: string) => void): Tracked {
     const open = { principal, end }
     this.#open.add(open)
-    // The rights may have changed while the token was checked.
+    // The permissions may have changed while the token was checked.
     if (principal.isWithdrawn?.()) end(WITHDRAWN)
     let cancel = this.#expire(open)
     return {

@@ -6,11 +6,11 @@ import { faultOf } from '../../core/json-syntax.ts'
 import { momentIn } from '../../core/moment.ts'
 import { assertKey, isGlob } from '../../core/path.ts'
 import { isPinHash } from './password.ts'
-import { assertPlace, Holder, type Right } from './permissions.ts'
+import { assertPlace, Holder, type Permission } from './permissions.ts'
 import {
   idOf,
   MIN_TOKEN_LENGTH,
-  type PersonRecord,
+  type UserRecord,
   type TokenFile,
   tokenFileSchema,
   type TokenRecord,
@@ -46,9 +46,9 @@ export function checkTokenFile(file: unknown): TokenFile {
   if (!fitsSchema(file)) throw new Error(describeMismatch(fitsSchema.errors![0]!, file))
   const { roles = {}, tokens = [], people = [], anonymous = [] } = file
   if (!(file.tokens ?? file.people ?? file.roles)) throw new Error("it lacks 'tokens' or 'people'")
-  about("'anonymous'", () => assertRights(anonymous))
-  for (const [name, rights] of Object.entries(roles))
-    about(`the role '${name}'`, () => assertRights(rights))
+  about("'anonymous'", () => assertPermissions(anonymous))
+  for (const [name, permissions] of Object.entries(roles))
+    about(`the role '${name}'`, () => assertPermissions(permissions))
   const [digests, names, ids] = [new Set<string>(), new Set<string>(), new Set<string>()]
   for (const [index, token] of tokens.entries()) {
     about(`the token '${token.name}' (/tokens/${index})`, () => {
@@ -56,11 +56,11 @@ export function checkTokenFile(file: unknown): TokenFile {
       assertNew(digests, digestOf(token), 'its token is there already')
     })
   }
-  for (const [index, person] of people.entries()) {
-    about(`the person '${person.name}' (/people/${index})`, () => {
-      assertPerson(person, file)
-      assertNew(names, foldedName(person.name), 'a person of that name is there already')
-      assertNew(ids, idOf(person), `another person has the id '${idOf(person)}'`)
+  for (const [index, user] of people.entries()) {
+    about(`the person '${user.name}' (/people/${index})`, () => {
+      assertUser(user, file)
+      assertNew(names, foldedName(user.name), 'a person of that name is there already')
+      assertNew(ids, idOf(user), `another person has the id '${idOf(user)}'`)
     })
   }
   return file
@@ -76,8 +76,11 @@ export function expiryMs(expires: string): number {
   return Date.parse(momentIn(expires) ?? '')
 }
 
-/** The rights of a person or token: its own, and those of its roles. */
-export function rightsOf(record: Pick<TokenRecord, 'rights' | 'roles'>, file: TokenFile): Right[] {
+/** The permissions of a user or token: its own, and those of its roles. */
+export function permissionsOf(
+  record: Pick<TokenRecord, 'rights' | 'roles'>,
+  file: TokenFile,
+): Permission[] {
   const { rights = [], roles = [] } = record
   return [...rights, ...roles.flatMap((role) => file.roles![role]!)]
 }
@@ -95,8 +98,8 @@ function assertNew(seen: Set<string>, key: string, why: string): void {
   seen.add(key)
 }
 
-function assertRights(rights: readonly Right[]): void {
-  new Holder('', rights)
+function assertPermissions(permissions: readonly Permission[]): void {
+  new Holder('', permissions)
 }
 
 function assertToken(record: TokenRecord, file: TokenFile): void {
@@ -107,29 +110,29 @@ function assertToken(record: TokenRecord, file: TokenFile): void {
   if (expires !== undefined && Number.isNaN(expiryMs(expires)))
     throw new Error("'expires' is no time that there is")
   if (place !== undefined) assertPlace(place)
-  assertRights(rights ?? [])
+  assertPermissions(rights ?? [])
   assertRolesAndPlaces(record, file)
 }
 
-export function assertPerson(person: PersonRecord, file: TokenFile): void {
-  const { name, id = '', password } = person
+export function assertUser(user: UserRecord, file: TokenFile): void {
+  const { name, id = '', password } = user
   for (const [what, text] of Object.entries({ 'a name': name, 'an id': id }))
     if (/[/*{}\p{Cc}]|^\s|\s$/u.test(text))
       throw new Error(`${what} has none of / * { }, and no space at its ends`)
-  assertRolesAndPlaces(person, file)
-  const why = isPinHash(password) && whyNoPin(person, file)
+  assertRolesAndPlaces(user, file)
+  const why = isPinHash(password) && whyNoPin(user, file)
   if (why) throw new Error(`${why}; use a password of eight characters or more, not only digits`)
 }
 
 /** The reason why this user may not have a PIN, if any. A thief finds a PIN from its hash within hours. */
-export function whyNoPin(person: PersonRecord, file: TokenFile): string | undefined {
-  const { at = [] } = person
+export function whyNoPin(user: UserRecord, file: TokenFile): string | undefined {
+  const { at = [] } = user
   if (at.length > 1 || at.some(isGlob)) return 'a PIN is for one place only'
-  const isAdmin = rightsOf(person, file).some(({ verbs }) => verbs.includes('admin'))
+  const isAdmin = permissionsOf(user, file).some(({ verbs }) => verbs.includes('admin'))
   return isAdmin ? "a PIN is too weak for the right 'admin'" : undefined
 }
 
-function assertRolesAndPlaces(record: TokenRecord | PersonRecord, { roles = {} }: TokenFile): void {
+function assertRolesAndPlaces(record: TokenRecord | UserRecord, { roles = {} }: TokenFile): void {
   record.at?.forEach(assertKey)
   const unknown = record.roles?.find((role) => !Object.hasOwn(roles, role))
   if (unknown === undefined) return
@@ -139,7 +142,7 @@ function assertRolesAndPlaces(record: TokenRecord | PersonRecord, { roles = {} }
   throw new Error(`there is no role '${unknown}'; ${advice}`)
 }
 
-/** What each member with a pattern in the schema must look like. */
+/** What each field with a pattern in the schema must look like. */
 const FORMS: Readonly<Record<string, string>> = {
   token: 'may have only letters, digits and . _ ~ + / -, and = at its end',
   sha256: 'must be 64 hex digits',
@@ -173,9 +176,9 @@ function mistakeOf({ keyword, params, instancePath, message }: ErrorObject): str
     case 'required':
       return `lacks '${given('missingProperty')}'`
     case 'additionalProperties': {
-      const member = given('additionalProperty')
+      const field = given('additionalProperty')
       // A longer name may be a token in the wrong place.
-      return `has an unknown member${member.length < MIN_TOKEN_LENGTH ? ` '${member}'` : ''}`
+      return `has an unknown member${field.length < MIN_TOKEN_LENGTH ? ` '${field}'` : ''}`
     }
     case 'pattern':
       return FORMS[instancePath.split('/').at(-1)!]!

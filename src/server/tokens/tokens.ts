@@ -1,9 +1,9 @@
 import { foldedName } from '../../core/author.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Principal, Verb } from '../access/access.ts'
-import { Holder, type Right } from './permissions.ts'
+import { Holder, type Permission } from './permissions.ts'
 import { idOf, type TokenFile, type TokenRecord } from './schema.ts'
-import { digestOf, expiryMs, parseTokenFile, rightsOf } from './token-file.ts'
+import { digestOf, expiryMs, parseTokenFile, permissionsOf } from './token-file.ts'
 
 /** What a token allows. The object lasts through reloads, for as long as its record is unchanged. */
 interface TokenGrant {
@@ -13,27 +13,27 @@ interface TokenGrant {
   isWithdrawn: boolean
 }
 
-/** A person who can sign in. The object lasts through reloads, for as long as its fields are unchanged. */
-export interface Person {
+/** A user who can sign in. The object lasts through reloads, for as long as its fields are unchanged. */
+export interface LocalUser {
   readonly id: string
   readonly name: string
   /** The hash of the password. */
   readonly password: string
   /** How often an administrator has reset the count of wrong passwords. */
   readonly unlocks?: number | undefined
-  readonly rights: readonly Right[]
+  readonly rights: readonly Permission[]
 }
 
-/** The key of the anonymous rights among the digests of tokens. */
+/** The key of the anonymous permissions among the digests of tokens. */
 const NO_TOKEN = ''
 
-/** The tokens and people that count at a node, from its token file or from the list of its leader. */
+/** The tokens and users that count at a node, from its token file or from the list of its leader. */
 export class Tokens {
   /** All records, also those for other places. */
   readonly file: TokenFile
   readonly #tokens = new Map<string, TokenGrant>()
-  readonly #people = new Map<string, Person>()
-  readonly #peopleById = new Map<string, Person>()
+  readonly #users = new Map<string, LocalUser>()
+  readonly #usersById = new Map<string, LocalUser>()
 
   /**
    * @param source the text of a token file, or a checked one
@@ -45,15 +45,15 @@ export class Tokens {
     const file = (this.file = typeof source === 'string' ? parseTokenFile(source) : source)
     const counts = ({ at }: Pick<TokenRecord, 'at'>): boolean =>
       place === undefined ? at === undefined : at?.some((each) => covers(each, place)) === true
-    const [tokens, people] = before ? [before.#tokens, before.#people] : []
+    const [tokens, users] = before ? [before.#tokens, before.#users] : []
     const { anonymous } = file
     for (const record of file.tokens?.filter(counts) ?? []) {
       const { name, expires, nodes } = record
       const expiresMs = expires === undefined ? undefined : expiryMs(expires)
-      const rights = [...rightsOf(record, file), ...(anonymous ?? [])]
+      const permissions = [...permissionsOf(record, file), ...(anonymous ?? [])]
       const options = { expiresMs, nodes, place: record.place, subject: name }
       const key = digestOf(record)
-      this.#tokens.set(key, tokenGrant(tokens?.get(key), name, rights, options))
+      this.#tokens.set(key, tokenGrant(tokens?.get(key), name, permissions, options))
     }
     if (anonymous !== undefined) {
       const grant = tokenGrant(tokens?.get(NO_TOKEN), 'anonymous', anonymous, { anonymous: true })
@@ -61,27 +61,33 @@ export class Tokens {
     }
     for (const record of file.people?.filter(counts) ?? []) {
       const { name, password, unlocks } = record
-      const person = { id: idOf(record), name, password, unlocks, rights: rightsOf(record, file) }
-      const known = people?.get(foldedName(name))
-      const isSame = known !== undefined && JSON.stringify(known) === JSON.stringify(person)
-      this.#people.set(foldedName(name), isSame ? known : person)
-      this.#peopleById.set(person.id, isSame ? known : person)
+      const user = {
+        id: idOf(record),
+        name,
+        password,
+        unlocks,
+        rights: permissionsOf(record, file),
+      }
+      const known = users?.get(foldedName(name))
+      const isSame = known !== undefined && JSON.stringify(known) === JSON.stringify(user)
+      this.#users.set(foldedName(name), isSame ? known : user)
+      this.#usersById.set(user.id, isSame ? known : user)
     }
     for (const [key, grant] of tokens ?? []) grant.isWithdrawn = this.#tokens.get(key) !== grant
   }
 
-  /** The principal of callers without a token, if the file grants them rights. */
+  /** The principal of callers without a token, if the file grants them permissions. */
   get anonymous(): Principal | undefined {
     return this.#tokens.get(NO_TOKEN)?.principal
   }
 
-  /** The people by their {@link foldedName}. */
-  get people(): ReadonlyMap<string, Person> {
-    return this.#people
+  /** The users by their {@link foldedName}. */
+  get people(): ReadonlyMap<string, LocalUser> {
+    return this.#users
   }
 
-  get peopleById(): ReadonlyMap<string, Person> {
-    return this.#peopleById
+  get usersById(): ReadonlyMap<string, LocalUser> {
+    return this.#usersById
   }
 
   /** The names of tokens that have the `admin` right, but lack read or write access to some paths. */
@@ -103,11 +109,14 @@ export class Tokens {
 /** Returns `known` if it allows the same, and otherwise a new grant. */
 function tokenGrant(
   known: TokenGrant | undefined,
-  ...[name, rights, options]: ConstructorParameters<typeof Holder>
+  ...[name, permissions, options]: ConstructorParameters<typeof Holder>
 ): TokenGrant {
-  const definition = JSON.stringify([name, rights, options])
+  const definition = JSON.stringify([name, permissions, options])
   if (known?.definition === definition) return known
-  const principal = new Holder(name, rights, { isWithdrawn: () => grant.isWithdrawn, ...options })
+  const principal = new Holder(name, permissions, {
+    isWithdrawn: () => grant.isWithdrawn,
+    ...options,
+  })
   const grant: TokenGrant = { definition, principal, isWithdrawn: false }
   return grant
 }

@@ -6,7 +6,7 @@ import type { Asked, Authenticator, Principal } from '../access/access.ts'
 import type { OwnNames } from './names.ts'
 import { CALLED_HEADER, SIGNATURE_SCHEME, type SignatureCheck } from './signature.ts'
 
-/** A cluster node that sent a signed request. It has all rights if the request is addressed to this node. */
+/** A cluster node that sent a signed request. It has all permissions if the request is addressed to this node. */
 export class ClusterPrincipal implements Principal {
   readonly name = 'cluster'
   readonly anonymous = false
@@ -23,7 +23,7 @@ export class ClusterPrincipal implements Principal {
   }
 
   /**
-   * Grants every right, provided that the signed request is addressed to this node.
+   * Grants every permission, provided that the signed request is addressed to this node.
    * @throws SKERRY_UNAUTHENTICATED if this node can't confirm that it is the request's intended recipient
    */
   may(): boolean {

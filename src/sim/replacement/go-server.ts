@@ -50,12 +50,12 @@ export abstract class GoServer {
   protected abstract send(request: PeerRequest): Promise<HttpAnswer>
 
   async set(path: string, data: string): Promise<void> {
-    const held = this.entries.get(path)
+    const stored = this.entries.get(path)
     const now = this.now()
     const entry =
-      held === undefined
+      stored === undefined
         ? { created: now, updated: 0n, data }
-        : { created: held.created, updated: now, data }
+        : { created: stored.created, updated: now, data }
     this.entries.set(path, entry)
     this.deletes.delete(this.#baseOf(path))
     await this.#announce(path)
@@ -138,8 +138,8 @@ export abstract class GoServer {
       if (this.#keyOf(path) === key && !listed.has(path)) news = this.entries.delete(path)
     }
     for (const [path, entry] of listed) {
-      const held = this.entries.get(path)
-      if (held !== undefined && entry.updated <= held.updated) continue
+      const stored = this.entries.get(path)
+      if (stored !== undefined && entry.updated <= stored.updated) continue
       this.entries.set(path, entry)
       news = true
     }

@@ -111,9 +111,9 @@ class Follower {
   /** Compares the copy with the node's disk, except for paths that have changed after `seq`. */
   #compare(seq: number): void {
     const stored = records(this.#node.disk.copy())
-    const held = new Map(stored.map((record) => [record.entry.path, record]))
-    for (const path of new Set([...held.keys(), ...this.#copy.keys()])) {
-      const record = held.get(path)
+    const current = new Map(stored.map((record) => [record.entry.path, record]))
+    for (const path of new Set([...current.keys(), ...this.#copy.keys()])) {
+      const record = current.get(path)
       if (!matches(this.#pattern, path) || (record?.seq ?? 0) > seq) continue
       const [has, copied] = [record?.entry.data ?? undefined, this.#copy.get(path)]
       if (has === copied) continue

@@ -21,7 +21,7 @@ export function withTokens(alter?: (sync: Sync) => void): Build {
   }
 }
 
-export const rights: Scene = {
+export const permissions: Scene = {
   name: 'rights',
   summary: 'nodes link by tokens, and none is believed about another node',
   plan: (random) => ({

@@ -1,7 +1,7 @@
 import { Client } from '../../client/client.ts'
 import type { AnyClientOptions } from '../../client/options.ts'
 import type { Where } from '../../core/query/options.ts'
-import { type ConditionalRight, type DataVerb, scopeOf } from '../../core/query/permission.ts'
+import { type ConditionalPermission, type DataVerb, scopeOf } from '../../core/query/permission.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { Cluster } from '../cluster.ts'
 import { Process } from '../process.ts'
@@ -36,14 +36,16 @@ interface Visit {
 }
 
 /** A carer reads her visits, and reports on those and on the ones that name her as a former carer. */
-function rightsOf(user: string, verb: DataVerb): ConditionalRight[] {
-  const right = (where: Where): ConditionalRight => ({
+function permissionsOf(user: string, verb: DataVerb): ConditionalPermission[] {
+  const permission = (where: Where): ConditionalPermission => ({
     paths: [GLOB],
     scope: scopeOf({ within: [GLOB], where }, invalidRange),
     fields: [['reports', user]],
   })
-  const own = right({ carer: user })
-  return { read: [own], write: [own, right({ formerCarers: { has: user } })], delete: [] }[verb]
+  const own = permission({ carer: user })
+  return { read: [own], write: [own, permission({ formerCarers: { has: user } })], delete: [] }[
+    verb
+  ]
 }
 
 /** A carer's browser with two tabs. */
@@ -106,7 +108,7 @@ class Rounds {
   constructor(world: World) {
     this.#world = world
     this.#cluster = new Cluster(world, { topology: 'star', size: 1 })
-    this.#shop = new Shop(this.#office, { glob: GLOB, rightsOf })
+    this.#shop = new Shop(this.#office, { glob: GLOB, rightsOf: permissionsOf })
     this.#shop.onSent = (user, text) => {
       for (const [, carer] of text.matchAll(/\\?"carer\\?":\\?"(\w+)/g))
         if (carer !== user) world.fail('privacy', `${user} is sent a visit of ${carer}`)

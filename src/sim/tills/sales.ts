@@ -65,14 +65,14 @@ export class Sales {
   /** Checks, after all has been delivered, that the office has each accepted sale once and no failed one. */
   check({ disk }: Node): void {
     const fail = (message: string) => this.#world.fail('sales', message)
-    const held = [...disk.visiblePaths]
+    const stored = [...disk.visiblePaths]
       .filter((path) => /^(sales|moves)\//.test(path))
       .map((path): Entry => disk.shown(path)!)
-    const moves = held.filter(({ path }) => path.startsWith('moves/')).length
+    const moves = stored.filter(({ path }) => path.startsWith('moves/')).length
     const { left } = JSON.parse(disk.shown(STOCK)!.data!) as { left: number }
     if (left !== -moves) fail(`the stock is ${left} after ${moves} moves`)
     for (const [number, { paths, photo, answer }] of this.#sales.entries()) {
-      const found = held.filter(({ data }) => numberIn(data!) === number)
+      const found = stored.filter(({ data }) => numberIn(data!) === number)
       const allowed = { accepted: [paths.length], failed: [0], unknown: [0, paths.length] }[answer]
       if (!allowed.includes(found.length))
         fail(

@@ -7,7 +7,7 @@ import { Prices } from './prices.ts'
 import { Sales, STOCK } from './sales.ts'
 import { Shop } from './shop.ts'
 import { KEPT, type Tab, Till, unlessRefused } from './till.ts'
-import { PEOPLE, USERS } from './users.ts'
+import { CASHIERS, USERS } from './users.ts'
 
 /** The number of simulated days. Each has a few sales and one fault. */
 const DAYS = 90
@@ -94,7 +94,7 @@ class Season {
     const { till } = tab
     const dice = random.next()
     if (dice < 0.25) till.open(till.tabs.indexOf(tab), random.pick(USERS))
-    else if (dice < 0.4) void tab.signIn(random.pick(PEOPLE))
+    else if (dice < 0.4) void tab.signIn(random.pick(CASHIERS))
     else if (dice < 0.7) tab.network.cut(random.pick([10, 1000, 8000]))
     else if (dice < 0.75) till.browser.clock.step(random.pick([-24, -1, 1, 24]) * HOUR_MS)
     else if (dice < 0.8) this.#cluster.isolate(node, random.chance(0.5))

@@ -1,13 +1,13 @@
 import type { HttpRequest } from '../../client/platform.ts'
-import { entryJson, stampOf } from '../../core/entry.ts'
+import { entryJson, timestampOf } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { FILES_ROUTE } from '../../core/file.ts'
 import type { Question } from '../../core/hash-tree.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
-import { splitMembers } from '../../core/json.ts'
+import { splitFields } from '../../core/json.ts'
 import { covers } from '../../core/path.ts'
 import { optionsIn } from '../../core/query/parse.ts'
-import type { ConditionalRight, DataVerb } from '../../core/query/permission.ts'
+import type { ConditionalPermission, DataVerb } from '../../core/query/permission.ts'
 import { patternOf } from '../../core/query/target.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import type { Subscription } from '../../state/live/subscription.ts'
@@ -17,13 +17,13 @@ import type { Node } from '../node.ts'
 import { type HttpAnswer, ShopFiles } from './shop-files.ts'
 import { readableBy, SUPERVISOR, tokenOf, userOf } from './users.ts'
 
-/** A glob on which users have only conditional rights. The node's own code enforces those. */
+/** A glob on which users have only conditional permissions. The node's own code enforces those. */
 interface Conditional {
   readonly glob: string
-  rightsOf(user: string, verb: DataVerb): ConditionalRight[]
+  rightsOf(user: string, verb: DataVerb): ConditionalPermission[]
 }
 
-/** A shop's node as its tills see it. Data and subscriptions are real; the socket API, rights and files are models. */
+/** A shop's node as its tills see it. Data and subscriptions are real; the socket API, permissions and files are models. */
 export class Shop {
   readonly node: Node
   readonly files = new ShopFiles()
@@ -41,7 +41,7 @@ export class Shop {
     this.conditional = conditional
   }
 
-  conditionsOf(user: string, verb: DataVerb, pattern: string): ConditionalRight[] {
+  conditionsOf(user: string, verb: DataVerb, pattern: string): ConditionalPermission[] {
     const { conditional } = this
     return conditional && covers(conditional.glob, pattern) ? conditional.rightsOf(user, verb) : []
   }
@@ -133,9 +133,9 @@ export class ShopSession {
     const { store } = this.#shop.node
     const state = this.#shop.node.state!
     if (op === 'ping') return path === 'time' ? `${store.time()}` : 'null'
-    if (op === 'deliver') return this.#deliver(request.client!, splitMembers(text).get('data')!)
-    const rights = this.#shop.conditionsOf(this.#user, 'read', path)
-    const anyOf = rights.length > 0 ? rights.map(({ scope }) => scope) : undefined
+    if (op === 'deliver') return this.#deliver(request.client!, splitFields(text).get('data')!)
+    const permissions = this.#shop.conditionsOf(this.#user, 'read', path)
+    const anyOf = permissions.length > 0 ? permissions.map(({ scope }) => scope) : undefined
     const range = { where: optionsIn(target, invalidRange)?.where, anyOf }
     if (!anyOf && !readableBy(this.#user).some((glob) => covers(glob, path)))
       throw skerryError('FORBIDDEN', this.#user, 'read', path)
@@ -151,7 +151,7 @@ export class ShopSession {
     }
     const newest = await store.newest(path)
     if (newest?.data) return entryJson(newest)
-    return `{"deleted":${newest ? stampOf(newest) : 0},"purged":0}`
+    return `{"deleted":${newest ? timestampOf(newest) : 0},"purged":0}`
   }
 
   #subscribe({ id, op, version }: Request, path: string, range: Kept): string {

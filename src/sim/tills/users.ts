@@ -1,13 +1,13 @@
 /** The name of a till's own token. */
 export const DEVICE = 'device'
 
-/** The person who may change prices. */
+/** The user who may change prices. */
 export const SUPERVISOR = 'sue'
 
-export const PEOPLE = ['ada', SUPERVISOR]
-export const USERS = [DEVICE, ...PEOPLE]
+export const CASHIERS = ['ada', SUPERVISOR]
+export const USERS = [DEVICE, ...CASHIERS]
 
-/** Makes a user's token. As at a real node, that of a person is a JWT. */
+/** Makes a user's token. As at a real node, that of a user is a JWT. */
 export function tokenOf(user: string): string {
   return user === DEVICE ? DEVICE : `head.${btoa(JSON.stringify({ sub: user }))}.signature`
 }

@@ -1,4 +1,4 @@
-import { stampOf } from '../../core/entry.ts'
+import { timestampOf } from '../../core/entry.ts'
 import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { intersect } from '../../core/path.ts'
 import type { Commit, Write } from '../../store/entry-store.ts'
@@ -142,7 +142,7 @@ export class Evictor {
 }
 
 function writeOf({ path, created, stamp }: Eviction): Write {
-  const decide: Write['decide'] = (held) =>
-    held && (held.created === created || stampOf(held) === stamp) ? null : undefined
+  const decide: Write['decide'] = (stored) =>
+    stored && (stored.created === created || timestampOf(stored) === stamp) ? null : undefined
   return { path, inferred: true, decide }
 }

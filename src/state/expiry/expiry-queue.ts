@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import type { Limit, Retention } from '../rules/limit.ts'
 
@@ -39,7 +39,7 @@ export interface ExpiryQueue {
 export function expiryOf(entry: Entry, { limit, ttlMs }: Retention): bigint | undefined {
   return ttlMs === undefined
     ? expiryByAge(entry, limit!)
-    : stampOf(entry) + BigInt(ttlMs) * NS_PER_MS
+    : timestampOf(entry) + BigInt(ttlMs) * NS_PER_MS
 }
 
 export function expiryByAge({ created }: Pick<Entry, 'created'>, { maxAgeMs }: Limit) {

@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import type { Retention } from '../rules/limit.ts'
 import {
   type Eviction,
@@ -45,7 +45,7 @@ export class ExpiryScan implements ExpiryQueue {
       const expiry = expiryOf(entry, this.#retention)
       if (expiry === undefined || expiry > now) this.#noteExpiry(expiry)
       else if (collected.length === MAX_COLLECTED) this.#isCutOff = true
-      else collected.push({ path: entry.path, stamp: stampOf(entry) })
+      else collected.push({ path: entry.path, stamp: timestampOf(entry) })
     })
     this.#collected = collected
   }

@@ -1,4 +1,4 @@
-import { type Entry, sizeOf, stampOf } from '../../core/entry.ts'
+import { type Entry, sizeOf, timestampOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { FeedAnswer, FeedRequest } from '../../core/follow.ts'
@@ -169,9 +169,9 @@ export class ChangeFeed {
   async #deferredAmong(entries: readonly Entry[]): Promise<Set<Entry>> {
     const now = this.#store.time()
     const deferred = new Set<Entry>()
-    for (const entry of entries.filter((each) => stampOf(each) > now)) {
+    for (const entry of entries.filter((each) => timestampOf(each) > now)) {
       const seen = await this.#store.read(entry.path)
-      if (seen ? stampOf(seen) < stampOf(entry) : entry.data !== null) deferred.add(entry)
+      if (seen ? timestampOf(seen) < timestampOf(entry) : entry.data !== null) deferred.add(entry)
     }
     return deferred
   }

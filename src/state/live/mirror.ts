@@ -1,7 +1,7 @@
 import { Copy } from '../../core/copy.ts'
 import { skerryError, type SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { isolated } from '../../core/isolated.ts'
-import { membersIn } from '../../core/json.ts'
+import { fieldsIn } from '../../core/json.ts'
 import type { Value } from '../../core/value.ts'
 import { Watch, type Watched } from '../../core/watch.ts'
 import type { Subscriber, Subscription } from './subscription.ts'
@@ -32,7 +32,7 @@ export class Mirror implements Watched<SkerryError> {
     this.#subscription = subscribe({
       bufferedBytes: 0,
       frame: ({ text }) => {
-        this.#copy.take(membersIn(text))
+        this.#copy.take(fieldsIn(text))
         this.#notify(this.#listeners)
       },
       ended: (reason) => {

@@ -106,13 +106,13 @@ export class Router {
 }
 
 function nameOf(pattern: string, clause: Clause | undefined): string {
-  return clause ? `${pattern}\n${isEquality(clause)} ${clause.member}` : pattern
+  return clause ? `${pattern}\n${isEquality(clause)} ${clause.field}` : pattern
 }
 
 /** Lists the values of an entry to look up in the table for a kind of condition. */
 function keysFor(clause: Clause | undefined, fields: Fields): Key[] {
   if (clause === undefined) return [undefined]
-  const { member } = clause
-  if (isEquality(clause)) return keysAt(fields, member)
-  return fields(member) === COMPOSITE ? [...(fields.whole!(member).elements ?? [])] : []
+  const { field } = clause
+  if (isEquality(clause)) return keysAt(fields, field)
+  return fields(field) === COMPOSITE ? [...(fields.whole!(field).elements ?? [])] : []
 }

@@ -1,18 +1,18 @@
-import { pack, readStamp, unpack } from '../../core/codec.ts'
+import { pack, readTimestamp, unpack } from '../../core/codec.ts'
 import { countsOf } from '../../core/differences.ts'
-import { compare, type Entry, stampOf } from '../../core/entry.ts'
+import { compare, type Entry, timestampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { type Author, withAuthor } from '../../core/author.ts'
 import {
   additionsIn,
   lastWriteIn,
-  memberChangesIn,
+  fieldChangesIn,
   newEditIn,
-  type Stamped,
+  type Timestamped,
 } from '../../core/merge/merge.ts'
 import { assertPattern, isGlob } from '../../core/path.ts'
 import { RECORD } from '../../store/records.ts'
-import type { HistoryPage, Note } from '../../store/store.ts'
+import type { HistoryPage, MetadataRecord } from '../../store/store.ts'
 import type { StateOptions } from '../options.ts'
 import { HistoryRetention } from '../rules/history-retention.ts'
 import type { Rules } from '../rules/rules.ts'
@@ -60,11 +60,11 @@ export interface PathVersion {
   readonly members?: readonly MemberChange[]
 }
 
-/** The newest assignment of one member of an entry's data, or the newest addition since. */
+/** The newest assignment of one field of an entry's data, or the newest addition since. */
 export interface MemberChange extends Author {
   readonly name: string
   readonly change: 'set' | 'added' | 'removed'
-  /** The time at which this JSON member last changed, in nanoseconds since the Unix epoch. */
+  /** The time at which this JSON field last changed, in nanoseconds since the Unix epoch. */
   readonly updated: bigint
   /** The id of the node that made the change, or `client.<digits>` for an offline client. */
   readonly origin: string
@@ -88,7 +88,7 @@ export interface PathVersions {
 const DEFAULT_PAGE = 100
 const MAX_HISTORY_PAGE = 1000
 
-const NOTES_AT_ONCE = 1000
+const RECORDS_AT_ONCE = 1000
 
 const VERSION = /^[0-9a-f]{24}$/
 
@@ -138,7 +138,7 @@ export class HistoryReader {
     if (!showsPast)
       return {
         versions: versions.map(({ members: _, ...rest }) =>
-          this.#unnamed(rest, stampOf(rest.entry)),
+          this.#unnamed(rest, timestampOf(rest.entry)),
         ),
       }
     const cleared = versions.some(({ entry }) => this.#isMerged(entry))
@@ -199,22 +199,22 @@ export class HistoryReader {
     return count
   }
 
-  /** Hides the additions and removed members so far. They stay in their entries, since a late stocktake is counted by them. */
+  /** Hides the additions and removed fields so far. They stay in their entries, since a late stocktake is counted by them. */
   async #clearAdditions(pattern: string): Promise<void> {
-    const notes: Note[] = []
-    const save = () => this.#store.saveNotes?.(notes.splice(0), 'any server')
+    const records: MetadataRecord[] = []
+    const save = () => this.#store.saveNotes?.(records.splice(0), 'any server')
     await this.#store.visit(pattern, (entry) => {
       if (this.#isMerged(entry))
-        notes.push({ name: this.#noteOf(entry.path), value: pack(stampOf(entry)) })
-      return notes.length === NOTES_AT_ONCE ? save() : undefined
+        records.push({ name: this.#noteOf(entry.path), value: pack(timestampOf(entry)) })
+      return records.length === RECORDS_AT_ONCE ? save() : undefined
     })
-    if (notes.length > 0) await save()
+    if (records.length > 0) await save()
   }
 
-  /** Returns the stamp up to which the additions of a path were cleared; 0 if they never were. */
+  /** Returns the timestamp up to which the additions of a path were cleared; 0 if they never were. */
   async #clearedAt(path: string): Promise<bigint> {
-    const [note] = (await this.#store.notes?.(this.#noteOf(path))) ?? []
-    return note === undefined ? 0n : readStamp(unpack(note.value), 'stamp')
+    const [record] = (await this.#store.notes?.(this.#noteOf(path))) ?? []
+    return record === undefined ? 0n : readTimestamp(unpack(record.value), 'stamp')
   }
 
   #noteOf(path: string): string {
@@ -225,14 +225,14 @@ export class HistoryReader {
     return (this.#stored.get(shown) ?? shown).members !== undefined
   }
 
-  /** Leaves out of a version what was added or removed up to a stamp. If its writer may have added, names only the node. */
+  /** Leaves out of a version what was added or removed up to a timestamp. If its writer may have added, names only the node. */
   #unnamed(version: PathVersion, upTo: bigint): PathVersion {
     const { entry, members: all = [], ...rest } = version
     if (upTo === 0n) return version
     const stored = this.#stored.get(entry) ?? entry
     const members = all.filter(({ change, updated }) => change === 'set' || updated > upTo)
     const shown = { ...rest, entry, ...(members.length > 0 && { members }) }
-    if (stampOf(entry) > upTo || countsOf(stored).length === 0) return shown
+    if (timestampOf(entry) > upTo || countsOf(stored).length === 0) return shown
     const { path, created, updated, origin, data, via } = entry
     const unsigned = { path, created, updated, origin, data }
     this.#stored.set(unsigned, stored)
@@ -296,20 +296,20 @@ export class HistoryReader {
     const writer = edit
       ? this.#versions.shownOrigin(edit.author.origin)
       : this.#versions.writerOf(stored)
-    const members = this.#members(stored, entry)
+    const members = this.#fields(stored, entry)
     const signed =
       edit && edit.stamp !== lastWriteIn(stored).stamp ? this.#signed(entry, edit.author) : entry
     return { version, kind, entry: signed, writer, keptAt, ...(members.length > 0 && { members }) }
   }
 
-  #signed(entry: Entry, author: Stamped['author']): Entry {
+  #signed(entry: Entry, author: Timestamped['author']): Entry {
     const { path, created, updated, origin, data } = entry
     const signed = withAuthor({ path, created, updated, origin, data }, author)
     this.#stored.set(signed, this.#stored.get(entry) ?? entry)
     return signed
   }
 
-  /** Lists the latest additions of a version. Omits those to members that a read filter hides or changes. */
+  /** Lists the latest additions of a version. Omits those to fields that a read filter hides or changes. */
   #additions(shown: Entry, limit: number): Addition[] {
     return additionsIn(this.#stored.get(shown) ?? shown, limit, this.#filtered(shown))
       .map(({ name, amount, ...write }) => ({ name, amount, ...this.#written(write) }))
@@ -317,8 +317,8 @@ export class HistoryReader {
   }
 
   /** Lists the latest changes to each JSON field of a version. Omits the fields that a read filter hides. */
-  #members(stored: Entry, shown: Entry): MemberChange[] {
-    return memberChangesIn(stored, this.#filtered(shown)).map(({ name, change, ...write }) => {
+  #fields(stored: Entry, shown: Entry): MemberChange[] {
+    return fieldChangesIn(stored, this.#filtered(shown)).map(({ name, change, ...write }) => {
       return { name, change, ...this.#written(write) }
     })
   }
@@ -328,7 +328,7 @@ export class HistoryReader {
     return this.#rules.reader(path) && (data ?? '{}')
   }
 
-  #written({ stamp, author }: Stamped) {
+  #written({ stamp, author }: Timestamped) {
     return withAuthor({ updated: stamp, origin: this.#versions.shownOrigin(author.origin) }, author)
   }
 }

@@ -71,7 +71,7 @@ export class Queries {
 
   /**
    * Reads an entry like {@link Queries.get}. Returns a promise only if it must wait for the store or a filter.
-   * @param anyOf the conditions of the caller's rights. An entry that meets none counts as missing.
+   * @param anyOf the conditions of the caller's permissions. An entry that meets none counts as missing.
    */
   read(path: string, anyOf?: Range['anyOf']): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
@@ -146,7 +146,7 @@ export class Queries {
     let tally = new Tally(options, invalidRange)
     const restart = () => (tally = new Tally(options, invalidRange))
     const query = await this.#checkedQuery(glob, { where, from, to, within, anyOf })
-    const members = [groupBy, sum].filter((member) => member !== undefined)
+    const members = [groupBy, sum].filter((field) => field !== undefined)
     const hints = new Hints(query, options)
     const source = await this.#search.each(glob, query, { members, hints, restart }, (fields) =>
       tally.add(fields),

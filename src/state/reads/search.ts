@@ -23,7 +23,7 @@ const MAX_ONE_BY_ONE = 10_000
 /** The longest wait to be notified of writes that other servers made to a shared store. */
 const CATCH_UP_MS = 1000
 
-/** The most globs of which the operator is told that rights make them slow to read. */
+/** The most globs of which the operator is told that permissions make them slow to read. */
 const MAX_WARNINGS = 100
 
 /** Runs queries through the read filters: by a secondary index, by the index of creation times, or by a scan. */
@@ -147,7 +147,7 @@ export class Search {
   }
 
   #indexed(glob: string, hints: Hints | undefined): Source {
-    hints?.sample((member) => this.#indexes!.examples(glob, member))
+    hints?.sample((field) => this.#indexes!.examples(glob, field))
     return 'index'
   }
 
@@ -175,7 +175,7 @@ export class Search {
 
 /** Entries that are found by creation time count as scanned if other conditions had to be tested on them. */
 function sourceOf({ allClauses }: Query): Source {
-  return allClauses.every(({ member }) => member === CREATED) ? 'index' : 'scan'
+  return allClauses.every(({ field }) => field === CREATED) ? 'index' : 'scan'
 }
 
 /** Waits until the store has announced all its commits to this server's listeners. Returns false on timeout. */

@@ -1,6 +1,6 @@
-import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readTimestamp, readText, readTuple, unpack } from '../../core/codec.ts'
 import type { RevertRun } from '../../core/merge/merge.ts'
-import { stampKey } from '../../store/layout.ts'
+import { timestampKey } from '../../store/layout.ts'
 import { RECORD } from '../../store/records.ts'
 import type { StateOptions } from '../options.ts'
 
@@ -24,11 +24,11 @@ export async function loadRuns(store: StateOptions['store']): Promise<StoredRun[
       readTuple(unpack(value), 'revert')
     return {
       pattern: readText(pattern, 'pattern'),
-      since: readStamp(since, 'time'),
-      until: readStamp(until, 'time'),
+      since: readTimestamp(since, 'time'),
+      until: readTimestamp(until, 'time'),
       by: by === null ? undefined : readText(by, 'author'),
-      beganAt: readStamp(beganAt, 'time'),
-      endedAt: readStamp(endedAt, 'time'),
+      beganAt: readTimestamp(beganAt, 'time'),
+      endedAt: readTimestamp(endedAt, 'time'),
       upTo: upTo === null ? undefined : readText(upTo, 'path'),
       hasRefusals: hasRefusals === true,
       isInterrupted: isInterrupted === true,
@@ -60,5 +60,5 @@ export async function saveRun(
 }
 
 function nameOf({ beganAt }: StoredRun): string {
-  return RECORD.reverted + stampKey(beganAt)
+  return RECORD.reverted + timestampKey(beganAt)
 }

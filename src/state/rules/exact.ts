@@ -27,7 +27,7 @@ type Printed = string | undefined
 /** Prints a part of a filter's result, given its original `text`. */
 type Print<T> = (text: string | undefined, part: T, depth: number) => Printed
 
-/** The members or elements of a container in the result. Elements have empty names. */
+/** The fields or elements of a container in the result. Elements have empty names. */
 type After<T> = Iterable<[name: string, part: T]>
 
 /** Serialises a long value part by part against its original text. A full copy would take much memory. */
@@ -57,12 +57,12 @@ function isSplit(text: string, kind: JsonKind, depth: number): boolean {
   return depth < MAX_DEPTH && (kind === 'object' || kind === 'array') && kind === jsonKind(text)
 }
 
-/** Prints the members or elements of a container. Gives undefined if an array has changed its length. */
+/** Prints the fields or elements of a container. Gives undefined if an array has changed its length. */
 function ofParts<T>(text: string, after: After<T>, print: Print<T>, depth: number): Printed {
-  return (jsonKind(text) === 'object' ? ofMembers : ofElements)(text, after, print, depth + 1)
+  return (jsonKind(text) === 'object' ? ofFields : ofElements)(text, after, print, depth + 1)
 }
 
-function ofMembers<T>(text: string, after: After<T>, print: Print<T>, depth: number) {
+function ofFields<T>(text: string, after: After<T>, print: Print<T>, depth: number) {
   const [before, names] = [new Map<string, string>(), [] as string[]]
   for (const [name, value] of partsIn(text)) {
     if (!before.has(name) && !INDEX.test(name)) names.push(name)
@@ -97,7 +97,7 @@ function ofElements<T>(text: string, after: After<T>, print: Print<T>, depth: nu
   return isSame ? text : `[${parts.text}]`
 }
 
-/** Lists the members or elements of a value, as `partsIn` does for a text. */
+/** Lists the fields or elements of a value, as `partsIn` does for a text. */
 function* partsOf(value: object): After<unknown> {
   if (Array.isArray(value)) for (const element of value as unknown[]) yield ['', element]
   else for (const name of Object.keys(value)) yield [name, Reflect.get(value, name)]

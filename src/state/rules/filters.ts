@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { lastSegment } from '../../core/path.ts'
 import type { StateEntry } from '../../core/value.ts'
 import type { Limit } from './limit.ts'
@@ -91,5 +91,5 @@ export function valueOf(entry: Entry, data: unknown = JSON.parse(entry.data!)): 
 /** True if two entries have the same data and times, so that subscribers need no update. */
 export function looksLike(a: Entry | undefined, b: Entry | undefined): boolean {
   if (a === undefined || b === undefined) return a === b
-  return a.data === b.data && a.created === b.created && stampOf(a) === stampOf(b)
+  return a.data === b.data && a.created === b.created && timestampOf(a) === timestampOf(b)
 }

@@ -12,7 +12,7 @@ import type { Rule, RuleMatcher } from './rule.ts'
 /** The hash of the stored data of each filtered entry from a pivot peer. Its version id is made of that hash. */
 export const storedHashes = new WeakMap<object, string>()
 
-/** Applies the caller's conditional rights and the user's read filters to the reads of one path or glob. */
+/** Applies the caller's conditional permissions and the user's read filters to the reads of one path or glob. */
 export class ReadFilter {
   readonly #pattern: string
   readonly #read: RuleMatcher

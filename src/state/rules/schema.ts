@@ -3,7 +3,7 @@ import { CommaList } from '../../core/comma-list.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import {
   isStandardSchema,
-  memberAt,
+  fieldAt,
   standardFaultIn,
   type StandardSchema,
   stepTo,
@@ -27,14 +27,14 @@ const UNIQUE_ITEMS: FuncKeywordDefinition = {
     !isAsked || items.length < 2 || areUnique(items),
 }
 
-/** True if no two elements are deeply equal. The order of an object's members does not matter. */
+/** True if no two elements are deeply equal. The order of an object's fields does not matter. */
 function areUnique(items: readonly unknown[]): boolean {
   // Sort, since a set would be slow: V8 hashes long strings by their length only.
   const texts = items.map(sortedJson).sort()
   return texts.every((text, at) => text !== texts[at + 1])
 }
 
-/** Prints a parsed value, with members in the order of their names. */
+/** Prints a parsed value, with fields in the order of their names. */
 function sortedJson(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value)
   if (typeof value !== 'object' || value === null) return String(value)
@@ -120,12 +120,10 @@ function compiled(name: string, schema: JsonSchema): Check {
 }
 
 function faultText({ instancePath, message, params, propertyName }: ErrorObject): string {
-  // Ajv's path ends at the object if a member must not be there.
+  // Ajv's path ends at the object if a field must not be there.
   const { additionalProperty, unevaluatedProperty } = params as Record<string, string | undefined>
   const unwanted = additionalProperty ?? unevaluatedProperty ?? propertyName
-  if (unwanted === undefined) return `${memberAt(instancePath)} ${message}`
-  const member = memberAt(instancePath + stepTo(unwanted))
-  return propertyName === undefined
-    ? `${member} is not allowed`
-    : `the name of ${member} ${message}`
+  if (unwanted === undefined) return `${fieldAt(instancePath)} ${message}`
+  const field = fieldAt(instancePath + stepTo(unwanted))
+  return propertyName === undefined ? `${field} is not allowed` : `the name of ${field} ${message}`
 }

@@ -35,18 +35,18 @@ export function standardFaultIn(value: unknown, schema: StandardSchema): string 
     if (!outcome.issues) return undefined
     const { message = 'no reason given', path = [] } = outcome.issues[0] ?? {}
     const pointer = path.map((step) => stepTo(typeof step === 'object' ? step.key : step)).join('')
-    return `${memberAt(pointer)} is refused: ${message}`
+    return `${fieldAt(pointer)} is refused: ${message}`
   } catch (error) {
     return `a check of the schema has thrown: ${messageOf(error)}`
   }
 }
 
-/** Formats a member's name as one step of a JSON Pointer. */
+/** Formats a field's name as one step of a JSON Pointer. */
 export function stepTo(name: PropertyKey): string {
   return `/${String(name).replaceAll('~', '~0').replaceAll('/', '~1')}`
 }
 
-/** Names the member at a JSON Pointer, for an error message. */
-export function memberAt(pointer: string): string {
+/** Names the field at a JSON Pointer, for an error message. */
+export function fieldAt(pointer: string): string {
   return pointer === '' ? 'the data' : `'${pointer}'`
 }

@@ -43,7 +43,7 @@ const MAX_ENTRIES = 2
 const MAX_PASSES = 4
 
 /** The most JSON fields that the patches of one write batch may merge in total. Merging blocks the event loop. */
-const MAX_MERGED_MEMBERS = 25_000
+const MAX_MERGED_FIELDS = 25_000
 const MAX_MERGES_OF_PATH = 200
 
 /**
@@ -56,7 +56,7 @@ export class BatchLimits {
   readonly #limit: number
   #written = 0
   #read = 0
-  #mergedMembers = 0
+  #mergedFields = 0
   /** For each path, the number of patches in this write batch that use field-by-field merging. */
   readonly #merges = new Map<string, number>()
 
@@ -68,18 +68,18 @@ export class BatchLimits {
    * Returns a callback that adds one patch's cost to the batch's total, and throws SKERRY_BATCH_TOO_HEAVY beyond a
    * limit. A second call replaces the cost of the first, since a patch may be retried.
    */
-  counter(path: string): (characters: number, members: number, read: number) => void {
+  counter(path: string): (characters: number, fields: number, read: number) => void {
     let last = { characters: 0, members: 0, read: 0 }
     return (characters, members, read) => {
       const merges = (this.#merges.get(path) ?? 0) + Math.sign(members) - Math.sign(last.members)
       this.#merges.set(path, merges)
       this.#written += characters - last.characters
-      this.#mergedMembers += members - last.members
+      this.#mergedFields += members - last.members
       this.#read += read - last.read
       last = { characters, members, read }
       assertWithin(this.#read, MAX_PASSES * this.#limit, 'characters')
       assertWithin(this.#written, this.#limit, 'characters')
-      assertWithin(this.#mergedMembers, MAX_MERGED_MEMBERS, 'members')
+      assertWithin(this.#mergedFields, MAX_MERGED_FIELDS, 'members')
       assertWithin(merges, MAX_MERGES_OF_PATH, 'versions of one entry')
     }
   }

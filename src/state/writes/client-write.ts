@@ -1,6 +1,6 @@
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { scanRequest } from '../../core/json-scan.ts'
-import { jsonKind, parseInt64, splitElements, splitMembers } from '../../core/json.ts'
+import { jsonKind, parseInt64, splitElements, splitFields } from '../../core/json.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
 import { MAX_BATCH_WRITES } from './batch.ts'
 import { assertHonoured } from './narrowing.ts'
@@ -12,7 +12,7 @@ export const CLIENT_ID = /^[0-9a-f]{32}$/
 /** The maximum number of queued offline writes that a client may send in one request. A batch counts as one. */
 const MAX_DELIVERED = 100
 
-const MEMBERS = ['kind', 'path', 'data', 'stamp', 'setBack', 'outbox', 'after', 'ifExists']
+const FIELDS = ['kind', 'path', 'data', 'stamp', 'setBack', 'outbox', 'after', 'ifExists']
 
 /** A write that a client queued locally, possibly while offline, and has now sent to this node. */
 export interface ClientWrite extends Pick<Delivery, 'place' | 'setBack'> {
@@ -63,22 +63,22 @@ export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
   let room = MAX_BATCH_WRITES
   const items: DeliveryItem[] = []
   for (const text of texts) {
-    const members = splitMembers(text)
-    const place = placeIn(members)
-    const ifExists = members.get('ifExists') === 'true'
+    const fields = splitFields(text)
+    const place = placeIn(fields)
+    const ifExists = fields.get('ifExists') === 'true'
     const placed = (write: ClientWrite) => Object.assign(write, { by, place, ifExists })
-    if (members.get('kind') !== '"batch"') {
-      items.push(placed(readWrite(members)))
+    if (fields.get('kind') !== '"batch"') {
+      items.push(placed(readWrite(fields)))
       continue
     }
-    assertHonoured(members.keys(), MEMBERS)
-    const data = members.get('data') ?? 'null'
+    assertHonoured(fields.keys(), FIELDS)
+    const data = fields.get('data') ?? 'null'
     scanRequest(data)
     const parts = jsonKind(data) === 'array' ? splitElements(data) : []
     if ((room -= parts.length) < 0) invalid(`its batches have more than ${MAX_BATCH_WRITES} writes`)
     const writes: ClientWrite[] = []
     for (const part of parts) {
-      writes.push(placed(readWrite(splitMembers(part))))
+      writes.push(placed(readWrite(splitFields(part))))
     }
     if (place === undefined || place.span[1] !== writes.at(-1)?.stamp) {
       invalid('a batch has an outbox, and the stamp of its last write')
@@ -88,28 +88,34 @@ export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
   return items
 }
 
-function readWrite(members: ReadonlyMap<string, string>): ClientWrite {
-  assertHonoured(members.keys(), MEMBERS)
-  const kind: unknown = JSON.parse(members.get('kind') ?? 'null')
-  const path: unknown = JSON.parse(members.get('path') ?? 'null')
+function readWrite(fields: ReadonlyMap<string, string>): ClientWrite {
+  assertHonoured(fields.keys(), FIELDS)
+  const kind: unknown = JSON.parse(fields.get('kind') ?? 'null')
+  const path: unknown = JSON.parse(fields.get('path') ?? 'null')
   if (kind !== 'set' && kind !== 'patch' && kind !== 'add' && kind !== 'delete')
     return invalid('its kind is unknown')
   if (typeof path !== 'string') return invalid('a write has a path')
-  const setBack = members.has('setBack') ? stampIn(members, 'setBack') : undefined
-  return { kind, path, data: members.get('data') ?? '', stamp: stampIn(members, 'stamp'), setBack }
+  const setBack = fields.has('setBack') ? timestampIn(fields, 'setBack') : undefined
+  return {
+    kind,
+    path,
+    data: fields.get('data') ?? '',
+    stamp: timestampIn(fields, 'stamp'),
+    setBack,
+  }
 }
 
-function placeIn(members: ReadonlyMap<string, string>): Delivery['place'] {
-  if (!members.has('outbox')) return undefined
-  const outbox: unknown = JSON.parse(members.get('outbox')!)
+function placeIn(fields: ReadonlyMap<string, string>): Delivery['place'] {
+  if (!fields.has('outbox')) return undefined
+  const outbox: unknown = JSON.parse(fields.get('outbox')!)
   if (typeof outbox !== 'string' || !CLIENT_ID.test(outbox)) invalid('an outbox has 32 hex digits')
-  const span = [stampIn(members, 'after'), stampIn(members, 'stamp')] as const
+  const span = [timestampIn(fields, 'after'), timestampIn(fields, 'stamp')] as const
   if (span[0] >= span[1]) invalid("'after' lies below the stamp")
   return { outbox: CLIENT_ORIGIN + outbox, span }
 }
 
-function stampIn(members: ReadonlyMap<string, string>, name: string): bigint {
-  return parseInt64(members.get(name) ?? '')
+function timestampIn(fields: ReadonlyMap<string, string>, name: string): bigint {
+  return parseInt64(fields.get(name) ?? '')
 }
 
 /** Builds the answer to an offline client: the outcome of each write. */

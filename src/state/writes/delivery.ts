@@ -20,7 +20,7 @@ import type { Planner, WriteRequest } from './writing.ts'
 /** Limits the writes passed to the store at once, with the entries that they replace. A single write may exceed it. */
 const MAX_BATCH_CHARACTERS = 1024 * 1024
 
-const MAX_STAMP = 2n ** 63n - 1n
+const MAX_TIMESTAMP = 2n ** 63n - 1n
 
 type Delivery = StoreDelivery & { readonly isDelete: boolean }
 
@@ -243,7 +243,7 @@ function assertClient(client: string, writes: readonly ClientWrite[]): void {
   }
   let last = 0n
   for (const { stamp } of writes) {
-    if (stamp <= last || stamp > MAX_STAMP) {
+    if (stamp <= last || stamp > MAX_TIMESTAMP) {
       throw skerryError('REQUEST_INVALID', 'the stamps of a delivery must grow, within 63 bits')
     }
     last = stamp

@@ -2,19 +2,19 @@ import { type Entry, tombstone } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { type Edit, isObject, valuesOf } from '../../core/merge/merge.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
-import type { ConditionalRight, DataVerb } from '../../core/query/permission.ts'
+import type { ConditionalPermission, DataVerb } from '../../core/query/permission.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
 import { PatchEdit } from './patch-edit.ts'
 import { readPointersIn } from './operations.ts'
 
-/** A writer whose rights may have conditions. */
+/** A writer whose permissions may have conditions. */
 interface Caller extends Pick<Writer, 'name'> {
   readonly anonymous?: boolean
   may(verb: DataVerb, pattern: string): boolean
-  conditions?(verb: DataVerb, pattern: string): readonly ConditionalRight[]
+  conditions?(verb: DataVerb, pattern: string): readonly ConditionalPermission[]
 }
 
-/** The parts of a write request that rights depend on. */
+/** The parts of a write request that permissions depend on. */
 interface Asked {
   readonly op: 'set' | 'push' | 'patch' | 'delete'
   readonly path: string
@@ -24,41 +24,41 @@ interface Asked {
   readonly by?: Caller | undefined
 }
 
-/** The errors of writes to entries that a conditional right lets their writer read. They need no redaction. */
+/** The errors of writes to entries that a conditional permission lets their writer read. They need no redaction. */
 export const readableErrors = new WeakSet<object>()
 
 /**
- * Enforces conditional rights on one write, inside its commit. One right must hold on the stored entry and on the
- * result. A missing entry is refused like one that no right covers.
+ * Enforces conditional permissions on one write, inside its commit. One permission must hold on the stored entry and on the
+ * result. A missing entry is refused like one that no permission covers.
  */
 export class WriteGuard {
   readonly #asked: Asked
   readonly #by: Caller
-  /** The rights of which the write needs one; undefined if the writer has the verb without a condition. */
-  readonly #rights: readonly ConditionalRight[] | undefined
+  /** The permissions of which the write needs one; undefined if the writer has the verb without a condition. */
+  readonly #permissions: readonly ConditionalPermission[] | undefined
   /** Those of them that hold on the entry that was last checked. */
-  #holding: readonly ConditionalRight[] = []
+  #holding: readonly ConditionalPermission[] = []
 
-  /** Returns undefined if no conditional right bears on the write. Its route has then checked all that is needed. */
+  /** Returns undefined if no conditional permission bears on the write. Its route has then checked all that is needed. */
   static of(asked: Asked): WriteGuard | undefined {
     const { op, path, by } = asked
     if (by?.conditions === undefined) return undefined
     const conditionsOn = (verb: DataVerb) => {
-      const rights = by.conditions!(verb, path)
-      return rights.length > 0 && !by.may(verb, path) ? rights : undefined
+      const permissions = by.conditions!(verb, path)
+      return permissions.length > 0 && !by.may(verb, path) ? permissions : undefined
     }
-    const rights = conditionsOn(op === 'delete' ? op : 'write')
-    const isNeeded = rights ?? (op !== 'delete' && conditionsOn('read'))
-    return isNeeded ? new WriteGuard(asked, rights) : undefined
+    const permissions = conditionsOn(op === 'delete' ? op : 'write')
+    const isNeeded = permissions ?? (op !== 'delete' && conditionsOn('read'))
+    return isNeeded ? new WriteGuard(asked, permissions) : undefined
   }
 
-  constructor(asked: Asked, rights: readonly ConditionalRight[] | undefined) {
+  constructor(asked: Asked, permissions: readonly ConditionalPermission[] | undefined) {
     this.#asked = asked
     this.#by = asked.by!
-    this.#rights = rights
+    this.#permissions = permissions
   }
 
-  /** Answers a repeated write as if its entry were missing, if conditional rights now hide that from the writer. */
+  /** Answers a repeated write as if its entry were missing, if conditional permissions now hide that from the writer. */
   static redacted(written: Written, by: Caller | undefined): Written {
     const { entry, isRetry } = written
     const guard = isRetry && entry && WriteGuard.of({ op: 'set', path: entry.path, by })
@@ -66,19 +66,19 @@ export class WriteGuard {
     return { ...written, entry: tombstone(entry.path, 0n, '') }
   }
 
-  /** Makes a planned write check the rights, before any condition, patch or filter sees the entry. */
+  /** Makes a planned write check the permissions, before any condition, patch or filter sees the entry. */
   guarded(write: Write): Write {
     const { path: given } = write
     let at = this.#asked.path
-    const decide: Decide = (held, ...state) => {
-      this.assertStored(held, ...state)
+    const decide: Decide = (stored, ...state) => {
+      this.assertStored(stored, ...state)
       try {
-        const data = write.decide(held, ...state)
+        const data = write.decide(stored, ...state)
         if (typeof data === 'string')
           this.assertResult(typeof given === 'string' ? given : at, data)
         return data
       } catch (error) {
-        if (error instanceof Error && this.#mayRead(held)) readableErrors.add(error)
+        if (error instanceof Error && this.#mayRead(stored)) readableErrors.add(error)
         throw error
       }
     }
@@ -92,32 +92,32 @@ export class WriteGuard {
    * which the write would replace unseen.
    * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
    */
-  assertStored(...[held, isDamaged = false, isDeferred = false]: Parameters<Decide>): void {
+  assertStored(...[stored, isDamaged = false, isDeferred = false]: Parameters<Decide>): void {
     const { op, data, form, ifMatch } = this.#asked
     const isWhole = op === 'set' || op === 'push'
-    if (this.#rights !== undefined) {
+    if (this.#permissions !== undefined) {
       const creates = isWhole && ifMatch === undefined
-      this.#holding = this.#rights.filter(
+      this.#holding = this.#permissions.filter(
         ({ scope, fields }) =>
-          (held ? scope.accepts(held, fieldsOf(held)) : creates) && !(isWhole && fields),
+          (stored ? scope.accepts(stored, fieldsOf(stored)) : creates) && !(isWhole && fields),
       )
       if (op === 'patch' && this.#holding.some(({ fields }) => fields)) {
-        const named = namedBy({ data: data!, ...(form && { form }) }, held!)
+        const named = namedBy({ data: data!, ...(form && { form }) }, stored!)
         const candidates = this.#holding
         this.#holding = candidates.filter(
-          ({ fields }) => !fields || !refusedIn(named, fields, held!),
+          ({ fields }) => !fields || !refusedIn(named, fields, stored!),
         )
         if (this.#holding.length === 0) {
           // Prefer a field that no permission allows to one that only needs a patch of its own.
           const all = candidates.flatMap(({ fields }) => fields!)
           const field =
-            refusedIn(named, all, held!) ?? refusedIn(named, candidates[0]!.fields!, held!)!
+            refusedIn(named, all, stored!) ?? refusedIn(named, candidates[0]!.fields!, stored!)!
           this.#refuse('write', field.join('.'))
         }
       }
       if (this.#holding.length === 0 || isDamaged || isDeferred) this.#refuse()
     }
-    if (form === 'json-patch' && !this.#mayRead(held) && readPointersIn(data!).length > 0)
+    if (form === 'json-patch' && !this.#mayRead(stored) && readPointersIn(data!).length > 0)
       this.#refuse('read')
   }
 
@@ -126,7 +126,7 @@ export class WriteGuard {
    * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
    */
   assertResult(path: string, data: string): void {
-    if (this.#rights === undefined) return
+    if (this.#permissions === undefined) return
     const result = { path, data, created: 0n }
     if (!this.#holding.some(({ scope }) => scope.accepts(result, fieldsOf(result)))) this.#refuse()
   }
@@ -137,16 +137,19 @@ export class WriteGuard {
    */
   isAbsent(stored: Entry | undefined, isShown: (stored: Entry) => boolean): boolean {
     if (stored === undefined) return true
-    if (this.#rights?.some(({ scope }) => scope.accepts(stored, fieldsOf(stored))) ?? true)
+    if (this.#permissions?.some(({ scope }) => scope.accepts(stored, fieldsOf(stored))) ?? true)
       return false
     return !this.#mayRead(stored) || !isShown(stored)
   }
 
-  #mayRead(held: Entry | undefined): boolean {
+  #mayRead(stored: Entry | undefined): boolean {
     const { path } = this.#asked
     if (this.#by.may('read', path)) return true
-    const rights = this.#by.conditions!('read', path)
-    return held !== undefined && rights.some(({ scope }) => scope.accepts(held, fieldsOf(held)))
+    const permissions = this.#by.conditions!('read', path)
+    return (
+      stored !== undefined &&
+      permissions.some(({ scope }) => scope.accepts(stored, fieldsOf(stored)))
+    )
   }
 
   #refuse(verb = this.#asked.op === 'delete' ? 'delete' : 'write', field = ''): never {
@@ -160,14 +163,14 @@ export class WriteGuard {
 type Field = readonly string[]
 
 /** Lists the fields that a patch replaces when nodes merge it. Beyond the limits of merging, those are outer ones. */
-function namedBy(patch: { data: string; form?: string }, held: Entry): Field[] {
+function namedBy(patch: { data: string; form?: string }, stored: Entry): Field[] {
   const leavesOf = (edit: Edit | bigint | undefined, outer: Field): Field[] =>
     typeof edit === 'object' && (edit.size > 0 || outer.length === 0)
       ? [...edit].flatMap(([name, inner]) => leavesOf(inner, [...outer, name]))
       : [outer]
   const read = patch.form === 'json-patch' ? readPointersIn(patch.data) : []
   const moved = read.filter(({ op }) => op === 'move').map(({ names }) => names)
-  return [...leavesOf(new PatchEdit(patch, false).of(held), []), ...moved]
+  return [...leavesOf(new PatchEdit(patch, false).of(stored), []), ...moved]
 }
 
 /**

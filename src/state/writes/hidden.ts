@@ -1,7 +1,7 @@
 import { runThrough } from '../../core/backlog.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { isSameJson, jsonKind, membersIn } from '../../core/json.ts'
+import { isSameJson, jsonKind, fieldsIn } from '../../core/json.ts'
 import type { ReadFilter } from '../rules/read-filter.ts'
 import { readPointersIn } from './operations.ts'
 
@@ -10,10 +10,14 @@ import { readPointersIn } from './operations.ts'
  * value, since an earlier operation may have shifted its elements.
  * @throws SKERRY_PATCH_INVALID
  */
-export function assertReadsShown(patch: string, held: Entry, filter: ReadFilter | undefined): void {
+export function assertReadsShown(
+  patch: string,
+  stored: Entry,
+  filter: ReadFilter | undefined,
+): void {
   const reads = filter ? readPointersIn(patch) : []
   if (reads.length === 0) return
-  const root = new Pair(held.data!, runThrough(filter!.showAll([held]))[0]?.data ?? undefined)
+  const root = new Pair(stored.data!, runThrough(filter!.showAll([stored]))[0]?.data ?? undefined)
   for (const { at, pointer, names } of reads) {
     const pair = names.reduce((outer, name) => outer.child(name), root)
     if (pair.isSame) continue
@@ -49,7 +53,7 @@ class Pair {
   child(name: string): Pair {
     const texts = [this.#stored, this.#shown]
     if (texts.some((text) => text === undefined || jsonKind(text) !== 'object')) return this
-    const [stored, shown] = (this.#fields ??= texts.map((text) => membersIn(text!)))
+    const [stored, shown] = (this.#fields ??= texts.map((text) => fieldsIn(text!)))
     if (!this.#children.has(name))
       this.#children.set(name, new Pair(stored!.get(name), shown!.get(name)))
     return this.#children.get(name)!

@@ -21,8 +21,8 @@ const [MAX_USES, SHORT_PART] = [4, 32]
 interface Patch {
   /** The JSON text of this part of the merge patch. */
   readonly text: string
-  /** The members of an object; undefined for other values, and for objects nested beyond the depth limit. */
-  readonly members: ReadonlyMap<string, Patch> | undefined
+  /** The fields of an object; undefined for other values, and for objects nested beyond the depth limit. */
+  readonly fields: ReadonlyMap<string, Patch> | undefined
   uses: number
 }
 
@@ -56,7 +56,7 @@ export function mergeData(data: string, patch: string): string {
 function mergeValue(data: string, at: number, patch: Patch, pointer: string): Merged {
   const kind = jsonKind(data, at)
   if (jsonKind(patch.text) === 'object') {
-    if (kind === 'object') return mergeMembers(data, at, patch, { pointer, merge: mergeValue })
+    if (kind === 'object') return mergeFields(data, at, patch, { pointer, merge: mergeValue })
     if (kind === 'array') return mergeElements(data, at, patch, pointer)
   }
   if (kind === 'object') throw invalid(`only an object can be merged into '${pointer}'`)
@@ -64,7 +64,7 @@ function mergeValue(data: string, at: number, patch: Patch, pointer: string): Me
 }
 
 /**
- * Applies a JSON Merge Patch (RFC 7396). Objects merge recursively, null removes a member, and arrays are replaced
+ * Applies a JSON Merge Patch (RFC 7396). Objects merge recursively, null removes a field, and arrays are replaced
  * whole. A non-object patch replaces the data.
  * @param data valid JSON
  * @param patch valid JSON
@@ -79,7 +79,7 @@ function replaceValue(data: string, at: number, patch: Patch, pointer: string): 
   if (jsonKind(patch.text) !== 'object' || jsonKind(data, at) !== 'object') {
     return { text: withoutNulls(patch), end: valueEnd(data, at) }
   }
-  return mergeMembers(data, at, patch, { pointer, merge: replaceValue, dropsNulls: true })
+  return mergeFields(data, at, patch, { pointer, merge: replaceValue, dropsNulls: true })
 }
 
 /** Returns a merge patch's JSON with its null fields removed, for adding it as a new value; undefined for null. */
@@ -87,20 +87,20 @@ function withoutNulls(patch: Patch): string | undefined {
   const kind = jsonKind(patch.text)
   if (kind === 'null') return undefined
   if (kind !== 'object') return patch.text
-  const members = new ListBuilder()
-  addMembers(members, membersOf(patch), true)
-  return `{${members.text}}`
+  const fields = new ListBuilder()
+  addFields(fields, fieldsOf(patch), true)
+  return `{${fields.text}}`
 }
 
-function addMembers(
-  members: ListBuilder,
+function addFields(
+  fields: ListBuilder,
   added: Iterable<[string, Patch]>,
   dropsNulls: boolean,
   merged?: ReadonlySet<string>,
 ): void {
   for (const [name, value] of added) {
     if (merged?.has(name)) continue
-    members.addNamed(name, dropsNulls ? withoutNulls(value) : value.text)
+    fields.addNamed(name, dropsNulls ? withoutNulls(value) : value.text)
   }
 }
 
@@ -111,15 +111,15 @@ interface Place {
   readonly dropsNulls?: boolean
 }
 
-function mergeMembers(
+function mergeFields(
   data: string,
   start: number,
   patch: Patch,
   { pointer, merge, dropsNulls = false }: Place,
 ): Merged<string> {
-  const changes = membersOf(patch)
+  const changes = fieldsOf(patch)
   const merged = new Set<string>()
-  const members = new ListBuilder(data)
+  const fields = new ListBuilder(data)
   let at = skipSpace(data, start + 1)
   while (data[at] !== '}') {
     const nameEnd = stringEnd(data, at)
@@ -129,7 +129,7 @@ function mergeMembers(
     let end: number
     if (change === undefined) {
       end = valueEnd(data, valueAt)
-      members.keep(at, end)
+      fields.keep(at, end)
     } else {
       if (++change.uses > MAX_USES && change.text.length > SHORT_PART) {
         throw invalid(`the data has '${pointer}/${name}' more than ${MAX_USES} times`)
@@ -137,16 +137,16 @@ function mergeMembers(
       const value = merge(data, valueAt, change, `${pointer}/${name}`)
       ;({ end } = value)
       merged.add(name)
-      members.addNamed(name, value.text)
+      fields.addNamed(name, value.text)
     }
     at = nextPart(data, end)
   }
-  if (merged.size < changes.size) addMembers(members, changes, dropsNulls, merged)
-  return { text: `{${members.text}}`, end: at + 1 }
+  if (merged.size < changes.size) addFields(fields, changes, dropsNulls, merged)
+  return { text: `{${fields.text}}`, end: at + 1 }
 }
 
 function mergeElements(data: string, start: number, patch: Patch, pointer: string): Merged<string> {
-  const changes = membersOf(patch)
+  const changes = fieldsOf(patch)
   const elements = new ListBuilder(data)
   let merged = 0
   let index = 0
@@ -204,7 +204,7 @@ class ListBuilder {
   }
 
   addNamed(name: string, value: string | undefined): void {
-    // A removed member ends the stretch too, or it would be copied with its neighbours.
+    // A removed field ends the stretch too, or it would be copied with its neighbours.
     if (value === undefined) this.#flush()
     else this.add(`${JSON.stringify(name)}:${value}`)
   }
@@ -223,23 +223,23 @@ function readPatch(text: string): Patch {
 function patchAt(text: string, start: number, depth: number): { patch: Patch; end: number } {
   if (text[start] !== '{' || depth === MAX_MERGE_DEPTH) {
     const end = valueEnd(text, start)
-    return { patch: { text: text.slice(start, end), members: undefined, uses: 0 }, end }
+    return { patch: { text: text.slice(start, end), fields: undefined, uses: 0 }, end }
   }
-  const members = new Map<string, Patch>()
+  const fields = new Map<string, Patch>()
   let at = skipSpace(text, start + 1)
   while (text[at] !== '}') {
     const nameEnd = stringEnd(text, at)
     const valueAt = valueStart(text, nameEnd)
     const { patch, end } = patchAt(text, valueAt, depth + 1)
-    members.set(nameIn(text, at, nameEnd), patch)
+    fields.set(nameIn(text, at, nameEnd), patch)
     at = nextPart(text, end)
   }
-  return { patch: { text: text.slice(start, at + 1), members, uses: 0 }, end: at + 1 }
+  return { patch: { text: text.slice(start, at + 1), fields, uses: 0 }, end: at + 1 }
 }
 
-function membersOf({ members }: Patch): ReadonlyMap<string, Patch> {
-  if (members === undefined) throw invalid(`it reaches deeper than ${MAX_MERGE_DEPTH} levels`)
-  return members
+function fieldsOf({ fields }: Patch): ReadonlyMap<string, Patch> {
+  if (fields === undefined) throw invalid(`it reaches deeper than ${MAX_MERGE_DEPTH} levels`)
+  return fields
 }
 
 function invalid(why: string): Error {

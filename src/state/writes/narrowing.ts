@@ -26,7 +26,7 @@ export function assertHonoured(given: Iterable<string>, honoured: readonly strin
   }
 }
 
-/** Matches a parameter that only defeats caches. Names that a member may have too count only with a number. */
+/** Matches a parameter that only defeats caches. Names that a field may have too count only with a number. */
 const CACHE_BUSTER =
   /^(_+|cb|no-?cache|cache[-_]?bust(er)?|[\d.]+)=|^(t|ts|v|timestamp|rand|random|rnd)=[\d.]+$/i
 

@@ -8,7 +8,7 @@ import {
   nextPart,
   skipSpace,
   splitElements,
-  splitMembers,
+  splitFields,
   stringEnd,
   valueStart,
 } from '../../core/json.ts'
@@ -33,10 +33,10 @@ const COMPARE_COST = 32
 const ELEMENTS_MOVED = 8
 
 /** A partly parsed JSON value: raw JSON text, or an array or object of such values. */
-type Tree = string | Tree[] | Members
+type Tree = string | Tree[] | Fields
 
 /** A lazily parsed JSON object. Only the fields named by a JSON Patch are parsed; the rest stays raw text. */
-interface Members {
+interface Fields {
   [name: string]: Tree
   /** The object's contents in their original order: the names of parsed fields, and unparsed text between them. */
   [ORDER]?: readonly Part[]
@@ -143,7 +143,7 @@ class Patching {
     }
     if (pointer === '') return void (this.#tree = value!)
     if (op !== 'add') this.#find(pointer, at)
-    const parent = this.#unfold(pointer, at) as Tree[] | Members
+    const parent = this.#unfold(pointer, at) as Tree[] | Fields
     const name = namesIn(pointer, at).at(-1)!
     if (Array.isArray(parent)) {
       const index = name === '-' ? parent.length : Number(name)
@@ -219,21 +219,21 @@ const NEEDS: Readonly<Record<string, 'value' | 'from' | undefined>> = {
 
 function readOperation(text: string, at: number): PatchOperation {
   if (jsonKind(text) !== 'object') throw invalid(at, 'an object is expected')
-  const members = splitMembers(text)
-  const op = readString(members, 'op', at)
+  const fields = splitFields(text)
+  const op = readString(fields, 'op', at)
   if (!Object.hasOwn(NEEDS, op)) throw invalid(at, `'${op}' is not an operation of RFC 6902`)
-  const pointer = readString(members, 'path', at)
-  const value = members.get('value')
+  const pointer = readString(fields, 'path', at)
+  const value = fields.get('value')
   if (NEEDS[op] === 'value' && value === undefined) throw invalid(at, "'value' is missing")
-  const from = NEEDS[op] === 'from' ? readString(members, 'from', at) : undefined
+  const from = NEEDS[op] === 'from' ? readString(fields, 'from', at) : undefined
   if (op === 'move' && pointer.startsWith(`${from}/`)) {
     throw invalid(at, 'nothing can be moved into itself')
   }
   return { at, op, pointer, from, value }
 }
 
-function readString(members: ReadonlyMap<string, string>, name: string, at: number): string {
-  const text = members.get(name)
+function readString(fields: ReadonlyMap<string, string>, name: string, at: number): string {
+  const text = fields.get(name)
   if (text === undefined || jsonKind(text) !== 'string') {
     throw invalid(at, `'${name}' must be a string`)
   }
@@ -297,19 +297,19 @@ interface Unfolded {
  */
 function unfoldAt(place: Place, names: readonly string[], all: ReadonlySet<string>): Unfolded {
   const { text, start } = place
-  if (names.length > 0 && text[start] === '{') return unfoldMembers(place, names, all)
+  if (names.length > 0 && text[start] === '{') return unfoldFields(place, names, all)
   if (names.length > 0 && text[start] === '[') return unfoldElements(place, names, all)
   const end = valueEnd(text, start)
   return { tree: text.slice(start, end), end }
 }
 
-function unfoldMembers(
+function unfoldFields(
   { text, start }: Place,
   [next, ...rest]: readonly string[],
   all: ReadonlySet<string>,
 ): Unfolded {
-  // Without a prototype, `__proto__` is an ordinary member name.
-  const tree = Object.create(null) as Members
+  // Without a prototype, `__proto__` is an ordinary field name.
+  const tree = Object.create(null) as Fields
   const order: Part[] = []
   let from = skipSpace(text, start + 1)
   let [at, to] = [from, from]

@@ -1,25 +1,25 @@
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { countMembers, membersIn } from '../../core/json.ts'
+import { countFields, fieldsIn } from '../../core/json.ts'
 import {
   checkedAmounts,
   type Edit,
   type Excess,
   isObject,
-  MAX_MEMBER_DEPTH,
+  MAX_FIELD_DEPTH,
   Room,
 } from '../../core/merge/merge.ts'
 import { changedPointersIn } from './operations.ts'
 
-// Finds the members that a patch names, and holds it to the limits of merging.
+// Finds the fields that a patch names, and holds it to the limits of merging.
 
-/** Size limits of an entry that is merged member by member. Each patch parses the entry's JSON several times. */
-const MAX_TOP_MEMBERS = 10_000
+/** Size limits of an entry that is merged field by field. Each patch parses the entry's JSON several times. */
+const MAX_TOP_FIELDS = 10_000
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
-const TOO_MANY_MEMBERS: Excess = ['members to merge or add to', MAX_TOP_MEMBERS]
+const TOO_MANY_FIELDS: Excess = ['members to merge or add to', MAX_TOP_FIELDS]
 /**
- * The members that one patch changes. Beyond a limit, the patch is refused if the entry has counts, and otherwise
+ * The fields that one patch changes. Beyond a limit, the patch is refused if the entry has counts, and otherwise
  * writes the entry whole.
  */
 export class PatchEdit {
@@ -39,54 +39,54 @@ export class PatchEdit {
   }
 
   /** Returns undefined if the patch counts as a write of the whole entry. */
-  readonly of = (held: Entry): Edit | undefined => this.#at(held).edit
+  readonly of = (stored: Entry): Edit | undefined => this.#at(stored).edit
 
   /**
-   * Returns the cost of a patch that has to merge, as a weighted count of members; 0 for any other.
+   * Returns the cost of a patch that has to merge, as a weighted count of fields; 0 for any other.
    * @throws SKERRY_DATA_TOO_COMPLEX
    */
-  check(held: Entry, patched: string): number {
-    const { edit, room } = this.#at(held)
+  check(stored: Entry, patched: string): number {
+    const { edit, room } = this.#at(stored)
     const isCounted = this.#amounts !== undefined || room.hasCounts
     if (edit === undefined || !(isCounted || this.#mustMerge)) return 0
-    const excess = sizeExcess(held.data!) ?? sizeExcess(patched) ?? room.excessOf(edit)
+    const excess = sizeExcess(stored.data!) ?? sizeExcess(patched) ?? room.excessOf(edit)
     if (excess !== undefined) throw skerryError('DATA_TOO_COMPLEX', ...excess)
-    return topMembers(patched) + room.costOf(edit)
+    return topFields(patched) + room.costOf(edit)
   }
 
-  #at(held: Entry) {
-    if (this.#known?.held === held) return this.#known
-    const room = new Room(held)
-    return (this.#known = { held, room, edit: this.#amounts ?? this.#find(held, room) })
+  #at(stored: Entry) {
+    if (this.#known?.held === stored) return this.#known
+    const room = new Room(stored)
+    return (this.#known = { held: stored, room, edit: this.#amounts ?? this.#find(stored, room) })
   }
 
-  #find(held: Entry, room: Room): Edit | undefined {
+  #find(stored: Entry, room: Room): Edit | undefined {
     const { data, form } = this.#request
-    const isLarge = data.length > MAX_CHARACTERS || sizeExcess(held.data!) !== undefined
+    const isLarge = data.length > MAX_CHARACTERS || sizeExcess(stored.data!) !== undefined
     if (isLarge && !room.hasCounts && !this.#mustMerge) return undefined
     const find = form === 'json-patch' ? operationsEdit : mergeEdit
-    const leaves = find(data, MAX_MEMBER_DEPTH)
+    const leaves = find(data, MAX_FIELD_DEPTH)
     if (leaves === undefined || room.excessOf(leaves) === undefined) return leaves
     if (room.hasNestedCounts) return leaves
-    // Set the outermost members whole, since there is no room for all leaves.
+    // Set the outermost fields whole, since there is no room for all leaves.
     const outermost = find(data, 1)!
     return room.hasCounts || room.excessOf(outermost) === undefined ? outermost : undefined
   }
 }
 
-/** Lists the members that a merge patch names, until there are too many; undefined if it is no object. */
+/** Lists the fields that a merge patch names, until there are too many; undefined if it is no object. */
 function mergeEdit(
   patch: string,
   depth: number,
-  room = { members: MAX_TOP_MEMBERS },
+  room = { members: MAX_TOP_FIELDS },
 ): Edit | undefined {
   if (!isObject(patch) || depth === 0 || room.members < 0) return undefined
-  const members = membersIn(patch, MAX_TOP_MEMBERS + 1)
-  room.members -= members.size
-  return new Map(Array.from(members, ([name, text]) => [name, mergeEdit(text, depth - 1, room)]))
+  const fields = fieldsIn(patch, MAX_TOP_FIELDS + 1)
+  room.members -= fields.size
+  return new Map(Array.from(fields, ([name, text]) => [name, mergeEdit(text, depth - 1, room)]))
 }
 
-/** Lists the members that a valid JSON Patch changes; undefined if it replaces the whole entry. */
+/** Lists the fields that a valid JSON Patch changes; undefined if it replaces the whole entry. */
 function operationsEdit(patch: string, depth: number): Edit | undefined {
   return editOf(changedPointersIn(patch).map((names) => names.slice(0, depth)))
 }
@@ -102,11 +102,11 @@ function editOf(pointers: readonly string[][]): Edit | undefined {
 
 function sizeExcess(data: string): Excess | undefined {
   if (data.length > MAX_CHARACTERS) return ['characters to merge or add to', MAX_CHARACTERS]
-  return data.length > MAX_TOP_MEMBERS && topMembers(data) > MAX_TOP_MEMBERS
-    ? TOO_MANY_MEMBERS
+  return data.length > MAX_TOP_FIELDS && topFields(data) > MAX_TOP_FIELDS
+    ? TOO_MANY_FIELDS
     : undefined
 }
 
-function topMembers(data: string): number {
-  return isObject(data) ? countMembers(data, MAX_TOP_MEMBERS) : 0
+function topFields(data: string): number {
+  return isObject(data) ? countFields(data, MAX_TOP_FIELDS) : 0
 }

@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { SkerryError } from '../../core/errors.ts'
-import { joinMembers } from '../../core/json.ts'
+import { joinFields } from '../../core/json.ts'
 import { applyAddition, isObject, isSame, Preview, valuesOf } from '../../core/merge/merge.ts'
 import type { TimeSlice } from '../../core/time-slice.ts'
 import type { ClientWrite } from './client-write.ts'
@@ -16,7 +16,7 @@ export interface Previewed {
 
 /**
  * Works out what an entry will show once it has these writes. Returns undefined if it lacks none of them.
- * @param shown the data that the read filters show. Members that they hide or change stay as shown.
+ * @param shown the data that the read filters show. Fields that they hide or change stay as shown.
  */
 export async function previewed(
   stored: Entry,
@@ -40,7 +40,7 @@ export async function previewed(
     if (after.has(name)) values.set(name, after.get(name)!)
     else values.delete(name)
   }
-  return { lacks, data: joinMembers(values) }
+  return { lacks, data: joinFields(values) }
 }
 
 function isLacking(preview: Preview, stored: Entry, write: ClientWrite): boolean {

@@ -15,8 +15,8 @@ import {
   isSame,
   isWrite,
   lastAssignment,
-  MAX_CHANGED_MEMBERS,
-  MemberTree,
+  MAX_CHANGED_FIELDS,
+  FieldTree,
   versionIn,
 } from '../../core/merge/merge.ts'
 import type { PathVersion } from '../reads/history-reader.ts'
@@ -32,7 +32,7 @@ export function countsSetBack(
 ): string[] {
   const counts = countsOf(stored)
   if (counts.length === 0) return []
-  const [now, visible, next] = [stored!.data, shown?.data, data].map((text) => new MemberTree(text))
+  const [now, visible, next] = [stored!.data, shown?.data, data].map((text) => new FieldTree(text))
   return counts
     .filter((key) => visible!.get(key) !== undefined && !isSame(now!.get(key), next!.get(key)))
     .map(dotted)
@@ -97,10 +97,10 @@ export async function undoing(
   )
   const patch = { op: 'patch', path } as const
   const changed = new Set([
-    ...versionIn(current!.entry).members.keys(),
+    ...versionIn(current!.entry).fields.keys(),
     ...resets.map(({ key }) => key),
   ])
-  const isTooMany = resets.length > MAX_OPERATIONS || changed.size > MAX_CHANGED_MEMBERS
+  const isTooMany = resets.length > MAX_OPERATIONS || changed.size > MAX_CHANGED_FIELDS
   const { writes, numbers } =
     resets.length > 0 && isTooMany
       ? setWhole(withResets(now, resets))
@@ -139,7 +139,7 @@ function patchOf(path: string, resets: readonly Reset[], unchanged: Condition): 
 }
 
 function withResets(data: string, resets: readonly Reset[]): string {
-  const tree = new MemberTree(data)
+  const tree = new FieldTree(data)
   for (const { key, before } of resets) tree.set(key, before)
   return tree.text
 }
@@ -158,7 +158,7 @@ async function versionsAround(sought: string, history: AsyncIterable<PathVersion
   return { current, change, base: undefined, hasGap }
 }
 
-/** Decides for each changed member how it gets its earlier value: by a JSON Patch, or for a count by an addition. */
+/** Decides for each changed field how it gets its earlier value: by a JSON Patch, or for a count by an addition. */
 function takenBack(
   differences: readonly Difference[],
   [base, change, current]: readonly [Entry, Entry, Entry],
@@ -177,7 +177,7 @@ function takenBack(
     refuse('it only added to counts, so add the opposite instead')
   const { whole } = versionIn(change)
   const isFromPeer = (whole.author.via ?? whole.author.origin) !== nodeId
-  const [values, amounts] = [new MemberTree(current.data), new MemberTree('{}')]
+  const [values, amounts] = [new FieldTree(current.data), new FieldTree('{}')]
   const [resets, changed]: [Reset[], string[]] = [[], []]
   for (const { key: given, before, after } of set) {
     const key = given!

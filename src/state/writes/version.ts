@@ -1,4 +1,4 @@
-import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
+import { type Entry, type Hash, timestampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { lastWriteIn } from '../../core/merge/merge.ts'
 import { storedHashes } from '../rules/read-filter.ts'
@@ -28,7 +28,7 @@ export class Versions {
 
   /** Returns the entry's version id, of 24 hex digits. */
   of(entry: Entry): string {
-    return stampOf(entry).toString(16).padStart(16, '0') + this.#digest(entry)
+    return timestampOf(entry).toString(16).padStart(16, '0') + this.#digest(entry)
   }
 
   /** Returns the id of the node or client that last wrote the entry. A client's id is secret, so it is hashed. */
@@ -44,27 +44,27 @@ export class Versions {
 
   /**
    * Checks a write's `ifMatch` and `ifNoneMatch` conditions.
-   * @param held the entry that readers see at the path
+   * @param stored the entry that readers see at the path
    * @throws SKERRY_PRECONDITION_FAILED
    */
-  assert(path: string, held: Entry | undefined, { ifMatch, ifNoneMatch }: Condition): void {
-    const fits = ifMatch === undefined || this.names(ifMatch, held)
-    if (fits && (ifNoneMatch === undefined || !this.names(ifNoneMatch, held))) return
-    throw skerryError('PRECONDITION_FAILED', path, held && this.of(held))
+  assert(path: string, stored: Entry | undefined, { ifMatch, ifNoneMatch }: Condition): void {
+    const fits = ifMatch === undefined || this.names(ifMatch, stored)
+    if (fits && (ifNoneMatch === undefined || !this.names(ifNoneMatch, stored))) return
+    throw skerryError('PRECONDITION_FAILED', path, stored && this.of(stored))
   }
 
-  /** True if the stored entry `held` has one of the given version ids. The id `*` matches any existing entry. */
-  names(versions: string | readonly string[], held: Entry | undefined): boolean {
-    if (held === undefined) return false
+  /** True if the stored entry `stored` has one of the given version ids. The id `*` matches any existing entry. */
+  names(versions: string | readonly string[], stored: Entry | undefined): boolean {
+    if (stored === undefined) return false
     if (versions === '*') return true
-    const version = this.of(held)
-    // A client knows only the stamp of an entry, with which its id begins.
+    const version = this.of(stored)
+    // A client knows only the timestamp of an entry, with which its id begins.
     return [versions].flat().some((named) => named === version || named === version.slice(0, 16))
   }
 
   #digest(entry: Pick<Entry, 'origin' | 'data'>): string {
     const { origin, data } = entry
-    // Hash the data too: a pivot peer has no origin, and may use a stamp twice.
+    // Hash the data too: a pivot peer has no origin, and may use a timestamp twice.
     if (origin === '') return (storedHashes.get(entry) ?? this.#hash(data ?? '')).slice(0, 8)
     let digest = this.#digests.get(origin)
     if (digest === undefined) {

@@ -5,7 +5,7 @@ type Task<T> = (pass: () => void) => Promise<T>
  * Keeps the writes of one connection in order. Each begins once the one before it is in the store's queue, so writes
  * that are not awaited still share a commit.
  */
-export class Line {
+export class WriteQueue {
   readonly #waiting: { readonly begin: () => void; readonly isAlone: boolean }[] = []
   /** The number of writes that have begun and not ended. */
   #open = 0

@@ -17,7 +17,7 @@ import {
 } from './commitment.ts'
 import { deliver, requestOf } from './delivery.ts'
 import { WriteGuard } from './guard.ts'
-import { Line } from './write-queue.ts'
+import { WriteQueue } from './write-queue.ts'
 import { allWithKey, plannedOnce, repeatIn, withKey } from './once.ts'
 import type { Rules } from '../rules/rules.ts'
 import {
@@ -31,7 +31,7 @@ import {
 export interface WriterParts {
   readonly store: EntryStore
   readonly env: Env
-  /** Takes all writes in place of the store, if any member must be unique. */
+  /** Takes all writes in place of the store, if any field must be unique. */
   readonly uniqueness: Uniqueness | undefined
   readonly planner: Planner
   readonly rules: Rules
@@ -47,7 +47,7 @@ export interface Tried {
 /** Takes single writes, batches and deliveries to the store, in the order in which each connection made them. */
 export class Writer {
   readonly #parts: WriterParts
-  readonly #lines = new WeakMap<object, Line>()
+  readonly #lines = new WeakMap<object, WriteQueue>()
   /** Lets one request at a time hold a delete for each entry of a glob in memory. */
   readonly #listings = new FairSemaphore({ total: 1, each: 1 })
 
@@ -56,9 +56,9 @@ export class Writer {
   }
 
   /** Returns the line of a connection, or that of this process. */
-  lineOf(from?: Connection): Line {
+  lineOf(from?: Connection): WriteQueue {
     const key = from?.ended ?? this
-    return this.#lines.get(key) ?? this.#lines.set(key, new Line()).get(key)!
+    return this.#lines.get(key) ?? this.#lines.set(key, new WriteQueue()).get(key)!
   }
 
   /** Performs one write, and resolves once it is durable locally. */

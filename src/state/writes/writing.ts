@@ -33,7 +33,7 @@ import { PatchEdit } from './patch-edit.ts'
 
 /**
  * The format of a patch: `merge`, a deep merge that removes nothing; `merge-patch`, RFC 7396; `json-patch`, RFC 6902;
- * `add`, numbers to add to members.
+ * `add`, numbers to add to fields.
  */
 export type PatchForm = 'merge' | 'merge-patch' | 'json-patch' | 'add'
 
@@ -53,7 +53,7 @@ export interface Matching {
   readonly where?: Where | undefined
 }
 
-/** The members that each kind of write honours. */
+/** The fields that each kind of write honours. */
 const HONOURED: Readonly<Record<WriteRequest['op'], readonly string[]>> = {
   set: ['op', 'path', 'by', 'data', 'skipsUnchanged', 'ifMatch', 'ifNoneMatch'],
   push: ['op', 'path', 'by', 'data'],
@@ -178,9 +178,9 @@ export class Planner {
    * Validates the data that the commit has worked out for a write, as for a revert. Returns the data to store.
    * @throws the errors of a set or a delete
    */
-  admit({ path, data }: Pick<Entry, 'path' | 'data'>, by?: Writer, held?: Entry): string | null {
+  admit({ path, data }: Pick<Entry, 'path' | 'data'>, by?: Writer, stored?: Entry): string | null {
     this.#options.rules.assertOpen(path, data === null ? 'delete' : 'write')
-    if (data !== null) return this.#admitted(path, data, by, held)
+    if (data !== null) return this.#admitted(path, data, by, stored)
     this.#options.rules.delete(path, by)
     return null
   }
@@ -229,11 +229,11 @@ export class Planner {
 
   #set(request: WriteRequest & { op: 'set' }, caller: string | undefined): Write {
     const { path, data, by } = request
-    const decide: Decide = (held, isDamaged) => {
-      this.#assertCondition(request, held, isDamaged)
-      const admitted = this.#admitted(path, data, by, held)
+    const decide: Decide = (stored, isDamaged) => {
+      this.#assertCondition(request, stored, isDamaged)
+      const admitted = this.#admitted(path, data, by, stored)
       const isSkipped =
-        request.skipsUnchanged && isSame(held?.data ?? undefined, admitted, admitted)
+        request.skipsUnchanged && isSame(stored?.data ?? undefined, admitted, admitted)
       return isSkipped ? undefined : admitted
     }
     return { path, decide, by, caller }
@@ -244,12 +244,12 @@ export class Planner {
     if (key !== undefined) {
       const index = this.#options.env.hash(JSON.stringify([authorName(by), key]) + data)
       const path = glob.slice(0, -1) + index.slice(0, INDEX_LENGTH)
-      const decide: Decide = (held) => (held ? undefined : this.#admitted(path, data, by))
+      const decide: Decide = (stored) => (stored ? undefined : this.#admitted(path, data, by))
       return { path, decide, by, caller, isKeyedPath: true }
     }
     let path = glob
     return {
-      path: (stamp) => (path = this.#pushed(glob, stamp)),
+      path: (timestamp) => (path = this.#pushed(glob, timestamp)),
       decide: () => this.#admitted(path, data, by),
       by,
       caller,
@@ -261,18 +261,18 @@ export class Planner {
     const count = batch?.counter(path)
     const mustMerge = this.#options.merge?.some((key) => matches(key, path)) === true
     const edit = new PatchEdit(request, mustMerge)
-    const decide: Decide = (held, isDamaged) => {
+    const decide: Decide = (stored, isDamaged) => {
       if (isDamaged) throw skerryError('ENTRY_DAMAGED', path)
-      this.#assertCondition(request, held)
-      if (held === undefined) throw skerryError('NOT_FOUND', path)
+      this.#assertCondition(request, stored)
+      if (stored === undefined) throw skerryError('NOT_FOUND', path)
       if (request.form === 'json-patch')
-        assertReadsShown(request.data, held, this.#options.rules.reader(path))
+        assertReadsShown(request.data, stored, this.#options.rules.reader(path))
       let read = 0
-      const patched = this.#patched(held.data!, request, (characters) => (read = characters))
-      const members = edit.check(held, patched)
-      const metadata = (held.members?.length ?? 0) / METADATA_BYTES
-      count?.(Math.max(patched.length, held.data!.length, metadata), members, read)
-      return this.#admitted(path, patched, request.by, held)
+      const patched = this.#patched(stored.data!, request, (characters) => (read = characters))
+      const fields = edit.check(stored, patched)
+      const metadata = (stored.members?.length ?? 0) / METADATA_BYTES
+      count?.(Math.max(patched.length, stored.data!.length, metadata), fields, read)
+      return this.#admitted(path, patched, request.by, stored)
     }
     const idempotencyKey = request.form === 'add' ? request.idempotencyKey : undefined
     const isFiltered = idempotencyKey !== undefined && this.#options.rules.judgesWrites(path)
@@ -311,8 +311,8 @@ export class Planner {
     if (request.where !== undefined) return this.#matching(request, caller, batch)
     if (isGlob(path)) return this.#expand(request, caller, batch)
     this.#options.rules.delete(path, by)
-    const checked: Decide = (held, isDamaged) => {
-      this.#assertCondition(request, held, isDamaged)
+    const checked: Decide = (stored, isDamaged) => {
+      this.#assertCondition(request, stored, isDamaged)
       return null
     }
     const decide = isUnconditional(request) ? DELETE : checked
@@ -358,8 +358,8 @@ export class Planner {
     rules.assertOpen(glob, 'read')
     await rules.beforeRead(glob)
     const reader = rules.reader(glob)
-    const decide: Decide = (held) => {
-      const shown = held && reader ? runThrough(reader.showAll([held]))[0] : held
+    const decide: Decide = (stored) => {
+      const shown = stored && reader ? runThrough(reader.showAll([stored]))[0] : stored
       const fields = shown && fieldsOf(shown)
       return fields && query.accepts(shown, fields) && !misfitIn(query, fields) ? null : undefined
     }
@@ -372,9 +372,9 @@ export class Planner {
       }
       const path = fields(PATH) as string
       const misfit = misfitIn(query, fields)
-      if (misfit) throw skerryError('CONDITION_MISFIT', misfit.member, path)
+      if (misfit) throw skerryError('CONDITION_MISFIT', misfit.field, path)
       rules.delete(path, by)
-      for (const member of unseen) if (hasField(fields, member)) unseen.delete(member)
+      for (const field of unseen) if (hasField(fields, field)) unseen.delete(field)
       writes.push({ path, decide, by, caller })
     })
     if (writes.length > 0 && unseen.size > 0) await this.#assertKnown(glob, query, unseen)
@@ -385,15 +385,15 @@ export class Planner {
   async #assertKnown(glob: string, query: Query, unseen: Set<string>): Promise<void> {
     const see = (entry: Entry): void => {
       const fields = fieldsOf(entry)
-      for (const member of unseen) {
+      for (const field of unseen) {
         // Read all fields in one pass.
-        fields(member, query.members)
-        if (hasField(fields, member)) unseen.delete(member)
+        fields(field, query.members)
+        if (hasField(fields, field)) unseen.delete(field)
       }
     }
     await this.#options.search.scan(glob, see, query)
-    const [member] = unseen
-    if (member !== undefined) throw skerryError('CONDITION_FIELD_UNKNOWN', member, glob)
+    const [field] = unseen
+    if (field !== undefined) throw skerryError('CONDITION_FIELD_UNKNOWN', field, glob)
   }
 
   #assertDeletes(request: WriteRequest & { op: 'delete' }): void {
@@ -412,12 +412,12 @@ export class Planner {
   /** Throws if a conditional write's precondition fails, or can't be checked because the entry is damaged. */
   #assertCondition(
     request: Condition & { readonly path: string },
-    held: Entry | undefined,
+    stored: Entry | undefined,
     isDamaged = false,
   ): void {
     if (isUnconditional(request)) return
     if (isDamaged) throw skerryError('ENTRY_DAMAGED', request.path)
-    this.#options.versions.assert(request.path, held, request)
+    this.#options.versions.assert(request.path, stored, request)
   }
 
   /** Runs the write filters, checks the size limit and unique constraints, and returns the data to store. */
@@ -449,12 +449,12 @@ export class Planner {
   }
 
   /** Generates the path of a push. Its last eight digits keep different nodes from generating the same path. */
-  #pushed(glob: string, stamp: bigint): string {
+  #pushed(glob: string, timestamp: bigint): string {
     const { nodeId, epoch } = this.#options.store
     if (this.#suffix.epoch !== epoch) {
       this.#suffix = { epoch, digits: this.#options.env.hash(`${nodeId}\n${epoch}`).slice(0, 8) }
     }
-    return glob.slice(0, -1) + stamp.toString(16).padStart(16, '0') + this.#suffix.digits
+    return glob.slice(0, -1) + timestamp.toString(16).padStart(16, '0') + this.#suffix.digits
   }
 }
 

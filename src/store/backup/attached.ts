@@ -1,10 +1,10 @@
 import { readText, unpack } from '../../core/codec.ts'
 import type { Engine } from '../engine.ts'
-import { noteKey, recordsAt } from '../layout.ts'
+import { metadataKey, recordsAt } from '../layout.ts'
 import { RECORD } from '../records.ts'
 
 /** The prefix of the notes in which `features/files/ledger.ts` records what a node knows of files. */
-const FACTS = noteKey(RECORD.files)
+const FACTS = metadataKey(RECORD.files)
 const READ_FACTS = /^(attachment|claim|wanted)\//
 
 /** A file that is not as its entry says. */

@@ -2,7 +2,7 @@ import { readdir } from 'node:fs/promises'
 import { skerryError } from '../../core/errors.ts'
 import { FolderVolume, hashOf } from '../folder-volume.ts'
 import { FILES } from '../volume.ts'
-import { COPY_LABEL_KEY, pathOfHeldKey } from '../layout.ts'
+import { COPY_LABEL_KEY, pathOfVersionKey } from '../layout.ts'
 import { isOldData } from '../sqlite/building.ts'
 import { AttachedFiles, faultWords } from './attached.ts'
 import { checkSqlite } from './database.ts'
@@ -41,7 +41,7 @@ export async function checkData(data: string): Promise<PartFaults[]> {
     await assertConverted(dir)
     const { files, keys } = await checkSqlite(dir, part === STORE ? visit : undefined)
     if (files.length + keys.length === 0) continue
-    const paths = keys.flatMap((key) => (part === 'store' ? (pathOfHeldKey(key) ?? []) : []))
+    const paths = keys.flatMap((key) => (part === 'store' ? (pathOfVersionKey(key) ?? []) : []))
     found.push({ part, files, paths, others: keys.length - paths.length })
   }
   const volume = new FolderVolume(data)

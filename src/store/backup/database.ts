@@ -2,13 +2,13 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { messageOf } from '../../core/errors.ts'
 import { SCAN_CHUNK } from '../engine.ts'
-import { heldKey } from '../layout.ts'
+import { versionKey } from '../layout.ts'
 import { assertPresent, isCutShort, missingWrites } from '../sqlite/check.ts'
 import { connect, type Connection } from '../sqlite/driver.ts'
 import { isDamage } from '../sqlite/failure.ts'
 import { MARK, readMark, sizeOfFile } from '../sqlite/files.ts'
 import { CHUNK_PREFIX } from '../sqlite/ledgers.ts'
-import { HELD, heldOf, valueOf } from '../sqlite/rows.ts'
+import { VERSION_COLUMNS, storedVersionOf, valueOf } from '../sqlite/rows.ts'
 import { DATABASE } from '../sqlite/schema.ts'
 import { lockDirectory } from '../sqlite/lock.ts'
 
@@ -41,8 +41,8 @@ export async function checkSqlite(
       else if (!key.startsWith(CHUNK_PREFIX)) keys.push(key)
       if (++count % SCAN_CHUNK === 0) await nextTurn()
     }
-    for (const row of connection.rows(`SELECT ${HELD} FROM versions`)) {
-      if (heldOf(row, connection) === undefined) keys.push(heldKey(String(row[0])))
+    for (const row of connection.rows(`SELECT ${VERSION_COLUMNS} FROM versions`)) {
+      if (storedVersionOf(row, connection) === undefined) keys.push(versionKey(String(row[0])))
       if (++count % SCAN_CHUNK === 0) await nextTurn()
     }
   } catch (error) {

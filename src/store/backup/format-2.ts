@@ -24,10 +24,10 @@ async function* allRecords(
   damaged: DamageListener | undefined,
 ): AsyncGenerator<readonly EngineItem[]> {
   for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING, damaged })) {
-    yield chunk.flatMap((held) => {
-      const { path } = held.entry
-      const indexes = indexOps({ path, held, old: undefined }, hash)
-      return [itemOf(held), ...indexes.map(({ key, value }): EngineItem => [key, value!])]
+    yield chunk.flatMap((stored) => {
+      const { path } = stored.entry
+      const indexes = indexOps({ path, held: stored, old: undefined }, hash)
+      return [itemOf(stored), ...indexes.map(({ key, value }): EngineItem => [key, value!])]
     })
   }
   for await (const chunk of engine.walk({ by: 'change', after: 0 })) {

@@ -1,5 +1,5 @@
 import { readEntry, unpack } from '../../core/codec.ts'
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { Group } from '../commit/group.ts'
@@ -52,7 +52,7 @@ export class DeferredVersions {
 
   schedule(records: Iterable<StoredVersion>): void {
     for (const { entry, visibleEntry } of records) {
-      if (visibleEntry !== undefined) this.#expect(stampOf(entry))
+      if (visibleEntry !== undefined) this.#expect(timestampOf(entry))
     }
   }
 
@@ -68,9 +68,9 @@ export class DeferredVersions {
     const paths: string[] = []
     let next: bigint | undefined
     for (const { entry } of await allOf(this.#engine.walk({ by: 'due', limit: RELEASE_BATCH }))) {
-      const stamp = stampOf(entry)
-      if (!this.#clock.isAhead(stamp)) paths.push(entry.path)
-      else next ??= stamp
+      const timestamp = timestampOf(entry)
+      if (!this.#clock.isAhead(timestamp)) paths.push(entry.path)
+      else next ??= timestamp
     }
     if (this.#closed) return
     if (paths.length > 0) {
@@ -104,13 +104,13 @@ export class DeferredVersions {
     this.#cancel?.()
   }
 
-  #expect(stamp: bigint): void {
-    if (this.#soonest === undefined || stamp < this.#soonest) this.#wait(stamp)
+  #expect(timestamp: bigint): void {
+    if (this.#soonest === undefined || timestamp < this.#soonest) this.#wait(timestamp)
   }
 
-  #wait(stamp: bigint): void {
-    this.#soonest = stamp
-    const ms = Number((stamp - this.#clock.horizon()) / NS_PER_MS) + 1
+  #wait(timestamp: bigint): void {
+    this.#soonest = timestamp
+    const ms = Number((timestamp - this.#clock.horizon()) / NS_PER_MS) + 1
     this.#reviewIn(Math.min(Math.max(ms, 0), MAX_WAIT_MS))
   }
 

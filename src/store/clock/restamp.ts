@@ -1,7 +1,7 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import { EVERYTHING } from '../../core/path.ts'
-import { stampOrigin } from '../../core/merge/merge.ts'
+import { timestampOrigin } from '../../core/merge/merge.ts'
 import type { Feed } from '../feed/feed.ts'
 import type { Group } from '../commit/group.ts'
 import type { Submit } from '../commit/queue.ts'
@@ -32,13 +32,13 @@ export async function restamp(host: RestampHost): Promise<number> {
   const wrong = new Set<string>()
   const note = ({ entry, seq }: Pick<StoredVersion, 'entry' | 'seq'>): void => {
     survey.note(entry)
-    if (written.rightStamp(seq, stampOf(entry)) !== undefined) wrong.add(entry.path)
+    if (written.correctedTimestamp(seq, timestampOf(entry)) !== undefined) wrong.add(entry.path)
   }
   const stop = feed.watch(({ changes }) => changes.forEach(note))
   try {
     for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING })) chunk.forEach(note)
     return await host.submit((group) => {
-      for (const held of group.records.values()) note(held)
+      for (const stored of group.records.values()) note(stored)
       return restampOwn(host, survey, wrong, group)
     })
   } finally {
@@ -58,16 +58,16 @@ export class DriftSurvey {
   }
 
   note(entry: Entry): void {
-    const stamp = stampOf(entry)
-    if (this.#clock.isAhead(stamp)) this.ahead.add(entry.path)
-    else if (stamp > this.highest) this.highest = stamp
+    const timestamp = timestampOf(entry)
+    if (this.#clock.isAhead(timestamp)) this.ahead.add(entry.path)
+    else if (timestamp > this.highest) this.highest = timestamp
   }
 }
 
 /** True if a clock correction may lower this version's timestamp. Only unacknowledged local writes qualify. */
 export function mayLower({ entry, seq, from }: StoredVersion, knowledge: Knowledge): boolean {
-  // A write that overrules a future-dated version needs its high stamp to keep winning.
-  if (stampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
+  // A write that overrules a future-dated version needs its high timestamp to keep winning.
+  if (timestampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
   // A merged version from a peer also contains other nodes' timestamps, which can't be told from ours.
   if (entry.members !== undefined && from !== '') return false
   return !knowledge.acknowledged(entry.path, seq)
@@ -81,14 +81,17 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
   const { clock, knowledge, written } = host
   const due: { held: StoredVersion; stamp: bigint | undefined }[] = []
   for (const path of new Set([...survey.ahead, ...wrong])) {
-    const held = group.held(path)
-    if (held === undefined || !mayLower(held, knowledge)) continue
-    const stamp = stampOf(held.entry)
-    const right = written.rightStamp(held.seq, stamp)
-    if (right === undefined && !clock.isAhead(stamp)) continue
-    due.push({ held, stamp: right ?? likelyStamp(stamp, written.likelyOffset(held.seq), clock) })
+    const stored = group.held(path)
+    if (stored === undefined || !mayLower(stored, knowledge)) continue
+    const timestamp = timestampOf(stored.entry)
+    const right = written.correctedTimestamp(stored.seq, timestamp)
+    if (right === undefined && !clock.isAhead(timestamp)) continue
+    due.push({
+      held: stored,
+      stamp: right ?? likelyTimestamp(timestamp, written.likelyOffset(stored.seq), clock),
+    })
   }
-  due.sort((a, b) => (stampOf(a.held.entry) < stampOf(b.held.entry) ? -1 : 1))
+  due.sort((a, b) => (timestampOf(a.held.entry) < timestampOf(b.held.entry) ? -1 : 1))
   if (clock.isAhead(clock.mark)) clock.lower(survey.highest)
   for (const { held, stamp } of due) group.restamp(held, stamp)
   // A peer may have merged versions without acknowledging them, so a full repair follows.
@@ -101,7 +104,11 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
  * Estimates the right timestamp of a write whose real time is unknown, by subtracting the clock's error.
  * Undefined if the clock is not fast, or if the estimate is still too far in the future.
  */
-function likelyStamp(stamp: bigint, offset: bigint, clock: HybridClock): bigint | undefined {
-  const likely = stamp + offset
+function likelyTimestamp(
+  timestamp: bigint,
+  offset: bigint,
+  clock: HybridClock,
+): bigint | undefined {
+  const likely = timestamp + offset
   return offset < 0n && !clock.isAhead(likely) ? likely : undefined
 }

@@ -1,4 +1,4 @@
-import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readCount, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { EngineItem, EngineOp } from '../engine.ts'
@@ -42,7 +42,7 @@ export class WriteTimes {
     for (const [key, value] of saved) {
       const [first, of, ms, time] = readTuple(unpack(value), 'sample')
       const [seq, monotonicMs] = [readCount(first, key), readCount(ms, 'uptime')]
-      if (of === boot) this.#samples.push({ seq, monotonicMs, time: readStamp(time, 'time') })
+      if (of === boot) this.#samples.push({ seq, monotonicMs, time: readTimestamp(time, 'time') })
       else this.#unsaved.push({ key })
     }
     this.#extremes = extremesOf(this.#samples)
@@ -91,12 +91,12 @@ export class WriteTimes {
   }
 
   /** Corrects the timestamp of a local write. Undefined if its clock was right, or the write has no sample. */
-  rightStamp(seq: number, stamp: bigint): bigint | undefined {
+  correctedTimestamp(seq: number, timestamp: bigint): bigint | undefined {
     const sample = this.#sampleOf(seq)
     if (sample === undefined || !this.#isWrong(sample)) return undefined
     const right = this.#rightTime(sample)
-    const after = stamp - sample.time
-    // A stamp that was raised above another one does not show the time of its write, so only the order is kept.
+    const after = timestamp - sample.time
+    // A timestamp that was raised above another one does not show the time of its write, so only the order is kept.
     const isByClock = after >= 0n && after <= BigInt(this.#stepMs) * NS_PER_MS
     return right + (isByClock ? after : BigInt(seq - sample.seq))
   }

@@ -1,4 +1,4 @@
-import { type Entry, stampOf, tombstone } from '../../core/entry.ts'
+import { type Entry, timestampOf, tombstone } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import {
   assignmentsIn,
@@ -6,7 +6,7 @@ import {
   EntryWriter,
   isObject,
   type Outcome,
-  wholeStamp,
+  wholeTimestamp,
 } from '../../core/merge/merge.ts'
 import { authorName } from '../entry-store.ts'
 import { DEFAULT_TOMBSTONE_TTL_MS } from '../replication.ts'
@@ -16,29 +16,29 @@ import type { GroupContext } from './group-context.ts'
 import { type Decided, type Hand, restamped, versionOf } from './outcome.ts'
 import { ceilingOf } from './replaced.ts'
 
-// Hands writes of single members, and the writes of offline clients, to `core/merge`.
+// Hands writes of single fields, and the writes of offline clients, to `core/merge`.
 
-/** Applies a local write to single JSON members of the stored entry; undefined if it replaces the whole entry. */
+/** Applies a local write to single JSON fields of the stored entry; undefined if it replaces the whole entry. */
 export function editedEntry(
-  held: StoredVersion | undefined,
+  stored: StoredVersion | undefined,
   write: Write,
   { data, next, by }: Decided,
   context: GroupContext,
 ): Entry | undefined {
-  if (held === undefined) return undefined
-  if (write.restated && held.entry.members !== undefined && data === held.entry.data)
-    return writerOf(held, context).restate(next)
-  const edit = editOf(write, held)
+  if (stored === undefined) return undefined
+  if (write.restated && stored.entry.members !== undefined && data === stored.entry.data)
+    return writerOf(stored, context).restate(next)
+  const edit = editOf(write, stored)
   if (edit === undefined || !isObject(data)) return undefined
-  return writerOf(held, context).edit({ data, edit, next, by, id: keyId(write, context) })
+  return writerOf(stored, context).edit({ data, edit, next, by, id: keyId(write, context) })
 }
 
 /**
  * Applies a revert; undefined if it changes nothing.
- * @param horizon the stamp up to which tombstones of the path may have been purged
+ * @param horizon the timestamp up to which tombstones of the path may have been purged
  */
 export function restoredEntry(
-  held: StoredVersion | undefined,
+  stored: StoredVersion | undefined,
   { path, decide, by, restoration }: Write,
   horizon: bigint,
   context: GroupContext,
@@ -46,15 +46,15 @@ export function restoredEntry(
   const over = restoration!.whole?.over
   const purged = over && tombstone(path as string, over.stamp, over.author.origin)
   const record =
-    held ?? (purged && { entry: purged, seq: 0, from: '', replaced: { known: horizon } })
+    stored ?? (purged && { entry: purged, seq: 0, from: '', replaced: { known: horizon } })
   if (record === undefined || record.visibleEntry !== undefined) return undefined
   const { entry } = record
   return writerOf(record, context).restore({
     restoration: restoration!,
     next: context.clock.next(),
     by: authorName(by),
-    isPurged: entry.data === null && (held === undefined || wholeStamp(entry) <= horizon),
-    decide: (restored) => decide(visible(held), false, false, restored),
+    isPurged: entry.data === null && (stored === undefined || wholeTimestamp(entry) <= horizon),
+    decide: (restored) => decide(visible(stored), false, false, restored),
   })
 }
 
@@ -78,45 +78,45 @@ export function idOf(text: string, { hash }: GroupContext): bigint {
 
 /** Merges the write of an offline client with the stored entry. */
 export function deliveredEntry(
-  held: StoredVersion | undefined,
+  stored: StoredVersion | undefined,
   delivery: Delivery,
   hand: Hand,
   context: GroupContext,
 ): Outcome {
-  const plain = mergedAt(hand.stamp, held, delivery, { hand, context })
+  const plain = mergedAt(hand.stamp, stored, delivery, { hand, context })
   const hasLost = plain[0] === 'overruled' || plain[0] === 'partly'
-  if (!hasLost || delivery.amounts || held?.from !== '' || held.visibleEntry !== undefined)
+  if (!hasLost || delivery.amounts || stored?.from !== '' || stored.visibleEntry !== undefined)
     return plain
   const { clock, nodeId } = context
   const { setBack = 0n, place } = delivery
   // This node's clock was fast, and has been set right. A write of just now is later than all that it dated then.
   const isOld = setBack === 0n && clock.isBeyondDrift(clock.time() - hand.stamp)
-  if (!clock.isAhead(stampOf(held.entry)) || isOld) return plain
+  if (!clock.isAhead(timestampOf(stored.entry)) || isOld) return plain
   const minted = hand.stamp + setBack
-  const ahead = assignmentsIn(held.entry).filter(({ stamp }) => clock.isAhead(stamp))
+  const ahead = assignmentsIn(stored.entry).filter(({ stamp }) => clock.isAhead(stamp))
   const isOfOutbox = (origin: string) => place !== undefined && origin.endsWith(place.outbox)
   if (ahead.some(({ stamp, author }) => stamp === minted && isOfOutbox(author.origin)))
     return ['known']
   // What another node has dated may be this very write. Applied again, it would erase the additions since.
   if (ahead.some(({ author: { origin, via = origin } }) => via !== nodeId)) return plain
-  // A restamped write was made under the fast clock, so its first stamp tells what came after it.
-  const above = ceilingOf(held) + 1n
-  const stamp = setBack > 0n && minted < above ? minted : above
-  const [outcome, entry] = mergedAt(stamp, held, delivery, { hand, context })
+  // A restamped write was made under the fast clock, so its first timestamp tells what came after it.
+  const above = ceilingOf(stored) + 1n
+  const timestamp = setBack > 0n && minted < above ? minted : above
+  const [outcome, entry] = mergedAt(timestamp, stored, delivery, { hand, context })
   return entry ? [outcome, { ...entry, overrules: true }] : [outcome]
 }
 
 function mergedAt(
   stamp: bigint,
-  held: StoredVersion | undefined,
+  stored: StoredVersion | undefined,
   delivery: Delivery,
   { hand, context }: { hand: Hand; context: GroupContext },
 ): Outcome {
   const { path, place, amounts, decide } = delivery
-  const [seen, edit] = [visible(held), held && editOf(delivery, held)]
+  const [seen, edit] = [visible(stored), stored && editOf(delivery, stored)]
   const outbox = place?.outbox ?? hand.origin
   const minted = hand.stamp + (delivery.setBack ?? 0n)
-  return writerOf(held ?? { entry: tombstone(path, 0n, ''), seq: 0, from: '' }, context).deliver({
+  return writerOf(stored ?? { entry: tombstone(path, 0n, ''), seq: 0, from: '' }, context).deliver({
     stamp,
     author: hand,
     edit,
@@ -132,22 +132,22 @@ function mergedAt(
 }
 
 /**
- * Makes the entry that beats `earlier`, a future-dated version of this node that `held` has replaced. Returns undefined
+ * Makes the entry that beats `earlier`, a future-dated version of this node that `stored` has replaced. Returns undefined
  * if merging that version undoes no assignment.
  */
 export function reassertedEntry(
-  held: StoredVersion,
+  stored: StoredVersion,
   earlier: Entry,
   context: GroupContext,
 ): Entry | undefined {
-  const stamp = held.replaced!.own!.stamp + 1n
-  const isWholeAhead = context.clock.isAhead(wholeStamp(earlier))
-  if (earlier.members === undefined || (isWholeAhead && !held.entry.members))
-    return { ...restamped(held.entry, stamp), overrules: true }
-  return writerOf(held, context).reassert(earlier, stamp)
+  const timestamp = stored.replaced!.own!.stamp + 1n
+  const isWholeAhead = context.clock.isAhead(wholeTimestamp(earlier))
+  if (earlier.members === undefined || (isWholeAhead && !stored.entry.members))
+    return { ...restamped(stored.entry, timestamp), overrules: true }
+  return writerOf(stored, context).reassert(earlier, timestamp)
 }
 
-/** Returns the JSON members that a write changes; undefined if the write must replace the whole entry. */
+/** Returns the JSON fields that a write changes; undefined if the write must replace the whole entry. */
 function editOf(
   { edit }: Pick<Write, 'edit'>,
   { entry, visibleEntry }: StoredVersion,
@@ -155,8 +155,8 @@ function editOf(
   return edit && visibleEntry === undefined && isObject(entry.data) ? edit(entry) : undefined
 }
 
-function writerOf(held: StoredVersion, context: GroupContext): EntryWriter {
+function writerOf(stored: StoredVersion, context: GroupContext): EntryWriter {
   const { nodeId, epoch, clock, hash } = context
   const horizon = horizonAt(clock.time(), context)
-  return new EntryWriter(held.entry, ceilingOf(held), { nodeId, epoch, clock, hash, horizon })
+  return new EntryWriter(stored.entry, ceilingOf(stored), { nodeId, epoch, clock, hash, horizon })
 }

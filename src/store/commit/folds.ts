@@ -1,8 +1,8 @@
-import { pack, readBytes, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readBytes, readCount, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
-import { type EntryChange, foldIn, recountedMembers } from '../../core/merge/merge.ts'
+import { type EntryChange, foldIn, recountedMergeMetadata } from '../../core/merge/merge.ts'
 import type { EngineOp } from '../engine.ts'
-import { noteKey } from '../layout.ts'
+import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import { horizonAt, idOf } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
@@ -10,7 +10,7 @@ import type { GroupContext } from './group-context.ts'
 // A full ledger folds rows that are not behind the horizon yet. The node that accepted them keeps them beside the entry,
 // for a stocktake that may still arrive. Each fold is a note that never changes, and one more note lists them.
 
-const LIST_KEY = noteKey(RECORD.folds)
+const LIST_KEY = metadataKey(RECORD.folds)
 
 /** Bounds on the folds of all entries together. The oldest go first. */
 const MAX_FOLDS = 4096
@@ -51,7 +51,9 @@ export function recountedEntry(
   context: GroupContext,
 ): Promise<Entry> {
   const { path } = step.entry
-  return recountedMembers(step, context.nodeId, () => foldsOf(path, [...changes, step], context))
+  return recountedMergeMetadata(step, context.nodeId, () =>
+    foldsOf(path, [...changes, step], context),
+  )
 }
 
 async function* foldsOf(path: string, unsaved: readonly EntryChange[], context: GroupContext) {
@@ -72,13 +74,13 @@ async function readList(context: GroupContext): Promise<Listed[]> {
     const [number, path, bytes, time] = readTuple(each, 'fold')
     return [
       readCount(number, 'number'),
-      readStamp(path, 'path'),
+      readTimestamp(path, 'path'),
       readCount(bytes, 'bytes'),
-      readStamp(time, 'time'),
+      readTimestamp(time, 'time'),
     ]
   })
 }
 
 function keyOf(number: number): string {
-  return noteKey(RECORD.fold + number)
+  return metadataKey(RECORD.fold + number)
 }

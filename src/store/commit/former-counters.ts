@@ -1,8 +1,8 @@
-import { pack, readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import type { Entry, Hash } from '../../core/entry.ts'
-import { counterKeys, versionIn, wholeStamp } from '../../core/merge/merge.ts'
+import { counterKeys, versionIn, wholeTimestamp } from '../../core/merge/merge.ts'
 import type { EngineOp } from '../engine.ts'
-import { noteKey } from '../layout.ts'
+import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import type { Change, Store } from '../store.ts'
 
@@ -26,14 +26,14 @@ export function formerCounterOps(changes: readonly Change[], now: bigint, hash: 
     if (before?.members === undefined || entry.data === null) continue
     const version = versionIn(before)
     const counters = counterKeys(version)
-    if (counters.length === 0 || wholeStamp(entry) === version.whole.stamp) continue
+    if (counters.length === 0 || wholeTimestamp(entry) === version.whole.stamp) continue
     for (const key of counters)
       if (fields.size < MAX_NOTED_PER_COMMIT) fields.add(fieldOf(entry, key))
   }
   const slots = new Map<string, Uint8Array>()
   for (const field of fields) {
     const { name, id } = slotOf(field, hash)
-    slots.set(noteKey(name), pack([id, now]))
+    slots.set(metadataKey(name), pack([id, now]))
   }
   return Array.from(slots, ([key, value]) => ({ key, value }))
 }
@@ -58,9 +58,9 @@ export class FormerCounters {
 
   async #read(field: string): Promise<bigint> {
     const { name, id } = slotOf(field, this.#hash)
-    const [note] = (await this.#store.notes?.(name)) ?? []
-    const [noted, stamp] = note ? readTuple(unpack(note.value), 'counter') : []
-    return noted === id ? readStamp(stamp, 'stamp') : -1n
+    const [record] = (await this.#store.notes?.(name)) ?? []
+    const [noted, timestamp] = record ? readTuple(unpack(record.value), 'counter') : []
+    return noted === id ? readTimestamp(timestamp, 'stamp') : -1n
   }
 }
 

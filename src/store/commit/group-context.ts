@@ -1,6 +1,6 @@
 import type { TimeSlice } from '../../core/time-slice.ts'
 import type { HybridClock } from '../../core/hlc.ts'
-import type { Archive } from '../history/version-history.ts'
+import type { VersionHistory } from '../history/version-history.ts'
 import type { Annotator } from '../store.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import type { RangeDelete } from '../range-delete.ts'
@@ -14,7 +14,7 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   readonly tombstoneTtlMs?: number | undefined
   /** Returns an upper bound on the timestamps of any garbage-collected tombstones for `path`. */
   horizon(path: string): bigint
-  readonly archive?: Archive | undefined
+  readonly archive?: VersionHistory | undefined
   readonly annotator?: Annotator | undefined
   /** Returns the record that is durably stored for a path; undefined if there is none. */
   held(path: string): StoredVersion | undefined

@@ -1,8 +1,8 @@
-import { compareVersions, type Entry, sizeOf, stampOf, tombstone } from '../../core/entry.ts'
+import { compareVersions, type Entry, sizeOf, timestampOf, tombstone } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
-import { joinEntries, restampedMembers, returnedWrite } from '../../core/merge/merge.ts'
+import { joinEntries, restampedMergeMetadata, returnedWrite } from '../../core/merge/merge.ts'
 import { conflictsOf } from '../history/conflict.ts'
 import { deliveredEntry, editedEntry, reassertedEntry, restoredEntry } from './edits.ts'
 import { foldOps, recountedEntry } from './folds.ts'
@@ -20,7 +20,7 @@ import type { Beaten, Merged, MergeSource, StoredConflict } from '../replication
 import { type Decided, left, mint, restamped, tombstoneOf, versionOf } from './outcome.ts'
 import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replaced.ts'
 import type { StoreStep } from '../store-engine.ts'
-import { noteKey } from '../layout.ts'
+import { metadataKey } from '../layout.ts'
 import { Staging } from './staging.ts'
 import { decideInCommit, withholdingOps } from '../withheld/withholding.ts'
 
@@ -158,58 +158,58 @@ export class Group extends Staging {
     const minted =
       typeof path === 'string' ? undefined : mint(path, clock, (at) => this.held(at) !== undefined)
     const at = minted?.path ?? (path as string)
-    const held = this.held(at)
-    const seen = visible(held)
-    const isDamaged = held === undefined && this.#context.isDamaged?.(at) === true
-    const data = decide(seen, isDamaged, held?.visibleEntry !== undefined)
+    const stored = this.held(at)
+    const seen = visible(stored)
+    const isDamaged = stored === undefined && this.#context.isDamaged?.(at) === true
+    const data = decide(seen, isDamaged, stored?.visibleEntry !== undefined)
     const isThere = seen !== undefined || isDamaged
-    if (data === undefined || (data === null && !isThere)) return left(held)
+    if (data === undefined || (data === null && !isThere)) return left(stored)
     const now = minted?.stamp ?? clock.next()
     // Old data under the present time would beat writes that are still on their way here.
-    const least = write.restated && held !== undefined ? ceilingOf(held) + 1n : now
+    const least = write.restated && stored !== undefined ? ceilingOf(stored) + 1n : now
     const next = least < now ? least : now
     const by = write.restated ? seen?.by : authorName(write.by)
     const made = { path: at, data, next, by }
-    const edited = (write.edit ?? write.restated) && editedEntry(held, write, made, this.#context)
-    const entry = edited ?? this.#version(held, made)
-    if (write.restated && data === held?.entry.data) this.#recordRestamped(entry, held)
-    else this.#put(entry, '', held)
+    const edited = (write.edit ?? write.restated) && editedEntry(stored, write, made, this.#context)
+    const entry = edited ?? this.#version(stored, made)
+    if (write.restated && data === stored?.entry.data) this.#recordRestamped(entry, stored)
+    else this.#put(entry, '', stored)
     if (!write.restated && !write.relayed) this.#annotate(entry, seen)
     return { entry, changed: true, seq: this.seq }
   }
 
   #restore(write: Write): Written {
     const path = write.path as string
-    const held = this.held(path)
-    if (held === undefined && this.#context.isDamaged?.(path))
+    const stored = this.held(path)
+    if (stored === undefined && this.#context.isDamaged?.(path))
       throw skerryError('ENTRY_DAMAGED', path)
-    const entry = restoredEntry(held, write, this.#horizon(path), this.#context)
-    if (entry === undefined) return left(held)
-    this.#put(entry, '', held)
-    this.#annotate(entry, visible(held))
+    const entry = restoredEntry(stored, write, this.#horizon(path), this.#context)
+    if (entry === undefined) return left(stored)
+    this.#put(entry, '', stored)
+    this.#annotate(entry, visible(stored))
     return { entry, changed: true, seq: this.seq }
   }
 
   /** Applies an addition unless its key was used. A retry is answered as a change, so it waits for its commit level. */
   async #writeOnce(write: Write): Promise<Written> {
     await this.#keys.load(write)
-    const held = this.held(write.path as string)
-    const seen = visible(held)
+    const stored = this.held(write.path as string)
+    const seen = visible(stored)
     if (seen === undefined || !this.#keys.isRetry(write, seen)) {
       const written = this.write(write)
       if (written.changed) this.#keys.note(write, written.entry!)
       return written
     }
-    return { ...left(held), changed: true, isRetry: true }
+    return { ...left(stored), changed: true, isRetry: true }
   }
 
   /** Applies a push unless its entry has been here. A repeat is answered as a change, so it waits for its commit level. */
   #pushOnce(write: Write): Written {
     const path = write.path as string
-    const held = this.held(path)
+    const stored = this.held(path)
     // A delete of this commit may be part of the push's own batch, which would then lose its entry.
-    const isRepeat = held !== undefined && (held.entry.data !== null || !this.records.has(path))
-    return isRepeat ? { ...left(held), changed: true, isRetry: true } : this.write(write)
+    const isRepeat = stored !== undefined && (stored.entry.data !== null || !this.records.has(path))
+    return isRepeat ? { ...left(stored), changed: true, isRetry: true } : this.write(write)
   }
 
   /** Answers a request that was made before with what its paths hold now. */
@@ -217,11 +217,11 @@ export class Group extends Staging {
     if (opening.refusesRetry) this.#refuseRetry(opening)
     return writes.map(({ path, expansion }) => {
       const isOne = typeof path === 'string' && expansion === undefined && !isGlob(path)
-      const held = isOne ? this.held(path) : undefined
+      const stored = isOne ? this.held(path) : undefined
       this.#assertRoom()
       // The tombstone of an entry that was deleted since may be gone too.
-      const entry = held?.entry ?? tombstone(path as string, 0n, '')
-      return { entry, seq: held?.seq ?? 0, changed: held !== undefined, isRetry: true, outcome }
+      const entry = stored?.entry ?? tombstone(path as string, 0n, '')
+      return { entry, seq: stored?.seq ?? 0, changed: stored !== undefined, isRetry: true, outcome }
     })
   }
 
@@ -237,27 +237,27 @@ export class Group extends Staging {
   }
 
   /** Builds the entry for a local write. Uses the timestamp `next`, raised if needed above the stored version's. */
-  #version(held: StoredVersion | undefined, { path, data, next, by }: Decided): Entry {
+  #version(stored: StoredVersion | undefined, { path, data, next, by }: Decided): Entry {
     // Peers may still have a tombstone that was collected here.
-    const floor = held === undefined ? this.#horizon(path) : ceilingOf(held)
+    const floor = stored === undefined ? this.#horizon(path) : ceilingOf(stored)
     // Only a future-dated version can be above the clock. Overrule it, so that this write is visible at once.
     const overrules = floor >= next
     const stamp = overrules ? floor + 1n : next
     const hand = { stamp, origin: this.#context.nodeId, by }
-    const version = versionOf(path, visible(held), data, hand)
+    const version = versionOf(path, visible(stored), data, hand)
     return overrules ? { ...version, overrules } : version
   }
 
   /** Deletes an entry automatically, as on expiry. The tombstone gets the timestamp of the deleted version. */
   #deleteByRule({ path, decide }: Write): Written {
     const at = path as string
-    const held = this.held(at)
-    const seen = visible(held)
-    if (held === undefined || seen === undefined || held.visibleEntry !== undefined)
-      return left(held)
-    if (decide(seen) !== null) return left(held)
+    const stored = this.held(at)
+    const seen = visible(stored)
+    if (stored === undefined || seen === undefined || stored.visibleEntry !== undefined)
+      return left(stored)
+    if (decide(seen) !== null) return left(stored)
     const entry = tombstoneOf(seen)
-    this.#put(entry, '', held)
+    this.#put(entry, '', stored)
     return { entry, changed: true, seq: this.seq }
   }
 
@@ -271,32 +271,32 @@ export class Group extends Staging {
       return 'written'
     }
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
-    const held = this.held(path)
-    const isDamaged = () => held === undefined && this.#context.isDamaged?.(path) === true
-    if (delivery.isVoid?.(visible(held)) && !isDamaged()) {
+    const stored = this.held(path)
+    const isDamaged = () => stored === undefined && this.#context.isDamaged?.(path) === true
+    if (delivery.isVoid?.(visible(stored)) && !isDamaged()) {
       // The stored tombstone may be this very write, delivered to another node before.
       const [dry] = deliveredEntry(
-        held,
+        stored,
         { ...delivery, decide: () => undefined },
         hand,
         this.#context,
       )
       return dry === 'known' ? dry : 'overruled'
     }
-    const [outcome, entry] = deliveredEntry(held, delivery, hand, this.#context)
+    const [outcome, entry] = deliveredEntry(stored, delivery, hand, this.#context)
     if (outcome !== 'known' && delivery.authorize) {
-      const isDeferred = held?.visibleEntry !== undefined
-      if (delivery.authorize(visible(held), isDamaged(), isDeferred) === undefined) return 'left'
+      const isDeferred = stored?.visibleEntry !== undefined
+      if (delivery.authorize(visible(stored), isDamaged(), isDeferred) === undefined) return 'left'
     }
     if (entry?.data && delivery.admit && delivery.admit(entry) === undefined) return 'left'
     const { archive } = this.#context
     const loser =
-      held &&
+      stored &&
       archive?.keeps(path) &&
-      lostVersion({ delivery, hand, held, outcome }, archive, this.history)
+      lostVersion({ delivery, hand, held: stored, outcome }, archive, this.history)
     if (entry !== undefined) {
-      this.#putDelivered(entry, held)
-      this.#annotate(entry, held?.entry)
+      this.#putDelivered(entry, stored)
+      this.#annotate(entry, stored?.entry)
     }
     if (loser) this.#recordLoser(loser, this.held(path)!)
     return outcome
@@ -307,9 +307,9 @@ export class Group extends Staging {
     const edits = this.changes.slice(first).filter(({ entry }) => entry.members)
     const befores = new Map(edits.reverse().map(({ entry, before }) => [entry.path, before]))
     for (const [path, before] of befores) {
-      const held = this.held(path)!
-      const entry = await this.#recounted(before, held.entry)
-      if (entry !== held.entry) this.#take(entry, JOINED, held)
+      const stored = this.held(path)!
+      const entry = await this.#recounted(before, stored.entry)
+      if (entry !== stored.entry) this.#take(entry, JOINED, stored)
     }
   }
 
@@ -320,16 +320,16 @@ export class Group extends Staging {
   #annotate(entry: Entry, before: Entry | undefined): void {
     const annotation = this.#context.annotator?.(entry, before, this.by)
     if (annotation === undefined) return
-    for (const { name, ...note } of annotation.notes) this.keep({ key: noteKey(name), ...note })
+    for (const { name, ...note } of annotation.notes) this.keep({ key: metadataKey(name), ...note })
     this.afterwards(annotation.saved)
   }
 
-  #putDelivered(entry: Entry, held: StoredVersion | undefined): void {
-    this.#context.clock.observe(stampOf(entry))
-    this.#put(entry, '', held)
+  #putDelivered(entry: Entry, stored: StoredVersion | undefined): void {
+    this.#context.clock.observe(timestampOf(entry))
+    this.#put(entry, '', stored)
   }
 
-  /** Merges entries from a peer. The last writer wins, per entry or per JSON member. */
+  /** Merges entries from a peer. The last writer wins, per entry or per JSON field. */
   async merge(entries: Iterable<Entry>, source: MergeSource): Promise<Merged> {
     this.by = source.by
     const aside: string[] = []
@@ -340,28 +340,30 @@ export class Group extends Staging {
       if (this.slice.isOver) await this.slice.next()
       if (source.peer === '') this.#assertRoom()
       const { path } = entry
-      const held = this.held(path)
-      if (this.#withhold(entry, held, source)) {
+      const stored = this.held(path)
+      if (this.#withhold(entry, stored, source)) {
         aside.push(path)
         continue
       }
-      const order = held && compareVersions(entry, held.entry, this.#context.hash)
-      if (held !== undefined && order! > 0 && this.#beatPredecessor(entry, held)) {
+      const order = stored && compareVersions(entry, stored.entry, this.#context.hash)
+      if (stored !== undefined && order! > 0 && this.#beatPredecessor(entry, stored)) {
         beaten.push({ entry, by: this.held(path)! })
         continue
       }
-      const screened = entry.members ? await this.#keys.screen(entry, held?.entry) : entry
-      const joined = this.#winner(held, screened)
-      const winner = joined.members ? await this.#recounted(held?.entry, joined) : joined
-      if (held) contests.push(...conflictsOf(entry, held, winner, this.#context.nodeId))
-      if (winner !== held?.entry) {
-        this.#take(winner, winner === entry ? source.peer : JOINED, held)
+      const screened = entry.members ? await this.#keys.screen(entry, stored?.entry) : entry
+      const joined = this.#winner(stored, screened)
+      const winner = joined.members ? await this.#recounted(stored?.entry, joined) : joined
+      if (stored) contests.push(...conflictsOf(entry, stored, winner, this.#context.nodeId))
+      if (winner !== stored?.entry) {
+        this.#take(winner, winner === entry ? source.peer : JOINED, stored)
         this.#markGap(winner)
         changed++
       }
       if (winner !== entry && order !== 0) {
         const by = this.held(path)!
-        beaten.push(held && winner !== held.entry ? { entry, by, before: held } : { entry, by })
+        beaten.push(
+          stored && winner !== stored.entry ? { entry, by, before: stored } : { entry, by },
+        )
         if (this.#context.archive?.keepsLoser(entry, winner)) this.#recordLoser(entry, by)
         this.#raiseFloor(entry, by)
       }
@@ -371,54 +373,54 @@ export class Group extends Staging {
   }
 
   /** Hides a peer's version that may destroy data, or repeats the delete that it would undo. False if it can merge. */
-  #withhold(entry: Entry, held: StoredVersion | undefined, source: MergeSource): boolean {
+  #withhold(entry: Entry, stored: StoredVersion | undefined, source: MergeSource): boolean {
     const horizon = (path: string) => this.#horizon(path)
-    const decision = decideInCommit({ entry, stored: held, source }, this.#context, horizon)
+    const decision = decideInCommit({ entry, stored, source }, this.#context, horizon)
     const { peer } = source
-    if (decision === 'delete') this.#take(tombstoneOf(entry), '', held)
+    if (decision === 'delete') this.#take(tombstoneOf(entry), '', stored)
     if (decision === 'withhold') this.withheld.push({ entry, peer })
     if (decision === 'protect') this.withheld.push({ entry, peer, replacesEvicted: true })
     return decision !== 'merge'
   }
 
-  #winner(held: StoredVersion | undefined, offered: Entry): Entry {
-    return held === undefined ? offered : joinEntries(held.entry, offered, this.#context.hash)
+  #winner(stored: StoredVersion | undefined, offered: Entry): Entry {
+    return stored === undefined ? offered : joinEntries(stored.entry, offered, this.#context.hash)
   }
 
-  #take(entry: Entry, from: string, held: StoredVersion | undefined): void {
-    const stamp = stampOf(entry)
-    // Members are not deferred: one fast clock would hide the changes of all other nodes.
-    if (this.#context.clock.isAhead(stamp) && !entry.overrules && entry.members === undefined) {
-      this.#put(entry, from, held, visible(held) ?? null)
+  #take(entry: Entry, from: string, stored: StoredVersion | undefined): void {
+    const timestamp = timestampOf(entry)
+    // Fields are not deferred: one fast clock would hide the changes of all other nodes.
+    if (this.#context.clock.isAhead(timestamp) && !entry.overrules && entry.members === undefined) {
+      this.#put(entry, from, stored, visible(stored) ?? null)
     } else {
-      this.#context.clock.observe(stamp)
-      this.#put(entry, from, held)
+      this.#context.clock.observe(timestamp)
+      this.#put(entry, from, stored)
     }
   }
 
   /** Garbage-collects the path's tombstone with sequence number `seq`. False if it was replaced or removed meanwhile. */
   collect(path: string, seq: number): boolean {
-    const held = this.#remove(path, seq)
-    if (held && this.#context.archive)
-      this.history.push({ does: 'outlive', path, tombstone: held.entry })
-    return held !== undefined
+    const stored = this.#remove(path, seq)
+    if (stored && this.#context.archive)
+      this.history.push({ does: 'outlive', path, tombstone: stored.entry })
+    return stored !== undefined
   }
 
   /** Removes the path's entry with sequence number `seq`, and leaves no tombstone. False if it was replaced meanwhile. */
   evict(path: string, seq: number): boolean {
-    const held = this.#remove(path, seq)
-    if (held === undefined) return false
+    const stored = this.#remove(path, seq)
+    if (stored === undefined) return false
     if (this.#context.archive) this.history.push({ does: 'clear', path })
-    this.changes.push(evictionOf(held))
+    this.changes.push(evictionOf(stored))
     return true
   }
 
   #remove(path: string, seq: number): StoredVersion | undefined {
-    const held = this.held(path)
-    const durable = held !== undefined && !this.records.has(path)
-    if (!durable || held.seq !== seq || held.visibleEntry !== undefined) return undefined
-    this.set(this.collected, path, held)
-    return held
+    const stored = this.held(path)
+    const durable = stored !== undefined && !this.records.has(path)
+    if (!durable || stored.seq !== seq || stored.visibleEntry !== undefined) return undefined
+    this.set(this.collected, path, stored)
+    return stored
   }
 
   /** Accepts (`release`) or deletes (`drop`) a withheld version. The result replicates as a local change. */
@@ -428,33 +430,33 @@ export class Group extends Staging {
     const { entry } = kept
     // Count the version as read, so that a decision on many long ones takes several commits.
     this.loaded += sizeOf(entry)
-    const held = this.held(path)
-    if (how === 'drop' && kept.replacesEvicted && held?.entry.data) {
+    const stored = this.held(path)
+    if (how === 'drop' && kept.replacesEvicted && stored?.entry.data) {
       // Write the stored entry again, as a correction of the dropped version. The follower may then evict that.
-      const { data, by } = held.entry
-      const newest = stampOf(entry) > ceilingOf(held) ? stampOf(entry) : ceilingOf(held)
-      this.#take(this.#version(held, { path, data, by, next: newest + 1n }), '', held)
+      const { data, by } = stored.entry
+      const newest = timestampOf(entry) > ceilingOf(stored) ? timestampOf(entry) : ceilingOf(stored)
+      this.#take(this.#version(stored, { path, data, by, next: newest + 1n }), '', stored)
       return true
     }
     const decided = how === 'release' ? entry : tombstoneOf(entry)
-    const winner = this.#winner(held, decided)
-    if (winner !== held?.entry) this.#take(winner, winner.members ? JOINED : '', held)
+    const winner = this.#winner(stored, decided)
+    if (winner !== stored?.entry) this.#take(winner, winner.members ? JOINED : '', stored)
     return true
   }
 
   /** Makes the path's future-dated version visible, if the clock has caught up with its timestamp. */
   release(path: string): void {
-    const held = this.held(path)
-    if (held?.visibleEntry === undefined) return
-    const stamp = stampOf(held.entry)
-    if (this.#context.clock.isAhead(stamp)) return
-    this.#context.clock.observe(stamp)
+    const stored = this.held(path)
+    if (stored?.visibleEntry === undefined) return
+    const timestamp = timestampOf(stored.entry)
+    if (this.#context.clock.isAhead(timestamp)) return
+    this.#context.clock.observe(timestamp)
     this.hasReleased = true
-    const { entry, from, replaced } = held
+    const { entry, from, replaced } = stored
     // A range delete must spare a version that was hidden at the time, so the version gets a newer number.
-    const seq = coveredBy(held, this.rangeDeletes) ? ++this.seq : held.seq
+    const seq = coveredBy(stored, this.rangeDeletes) ? ++this.seq : stored.seq
     const record = { entry, seq, from, ...(replaced && { replaced }) }
-    this.#replace(held, record)
+    this.#replace(stored, record)
   }
 
   /**
@@ -462,37 +464,38 @@ export class Group extends Staging {
    * earlier versions, because peers may still have those versions.
    * @param at the desired timestamp; default: the clock's next timestamp
    */
-  restamp(held: StoredVersion, at?: bigint): void {
+  restamp(stored: StoredVersion, at?: bigint): void {
     const { clock } = this.#context
-    const floor = floorOf(held, this.#context)
+    const floor = floorOf(stored, this.#context)
     clock.observe(floor)
     const next = at ?? clock.next()
-    const stamp = floor < next ? next : floor + 1n
-    const entry = restampedMembers(held.entry, floor, stamp) ?? restamped(held.entry, stamp)
-    clock.observe(stampOf(entry))
-    this.#recordRestamped(clock.isAhead(floor) ? { ...entry, overrules: true } : entry, held)
+    const timestamp = floor < next ? next : floor + 1n
+    const entry =
+      restampedMergeMetadata(stored.entry, floor, timestamp) ?? restamped(stored.entry, timestamp)
+    clock.observe(timestampOf(entry))
+    this.#recordRestamped(clock.isAhead(floor) ? { ...entry, overrules: true } : entry, stored)
   }
 
   /**
    * Records that a peer's version `entry` lost a conflict against the stored version `held`. A later clock correction
    * must then keep the winner's timestamp above the loser's, so that the outcome stays the same.
    */
-  #raiseFloor(entry: Entry, held: StoredVersion): void {
+  #raiseFloor(entry: Entry, stored: StoredVersion): void {
     const { path } = entry
-    const replaced = overruling(entry, held, this.#context)
+    const replaced = overruling(entry, stored, this.#context)
     if (replaced === undefined) return
-    this.set(this.records, path, Object.assign({}, held, { replaced }))
+    this.set(this.records, path, Object.assign({}, stored, { replaced }))
   }
 
   /**
    * Handles a peer that sends back an overwritten local write with a future timestamp. The current version then gets an
    * even higher timestamp, so that it still wins. Returns false if `entry` is no such write.
    */
-  #beatPredecessor(entry: Entry, held: StoredVersion): boolean {
+  #beatPredecessor(entry: Entry, stored: StoredVersion): boolean {
     const { clock, nodeId } = this.#context
-    if (!clock.isAhead(stampOf(entry)) || !isOutlived(entry, held, nodeId)) return false
-    const winner = reassertedEntry(held, entry, this.#context)
-    if (winner !== undefined) this.#recordRestamped(winner, held)
+    if (!clock.isAhead(timestampOf(entry)) || !isOutlived(entry, stored, nodeId)) return false
+    const winner = reassertedEntry(stored, entry, this.#context)
+    if (winner !== undefined) this.#recordRestamped(winner, stored)
     return winner !== undefined
   }
 
@@ -507,8 +510,8 @@ export class Group extends Staging {
     if (edits.length > 0) steps.push(...(await foldOps(edits, this.#context)))
     steps.push(...formerCounterOps(this.changes, this.#context.clock.mark, this.#context.hash))
     for (const [path, old] of this.collected) steps.push({ path, old })
-    for (const [path, held] of this.records) {
-      steps.push({ path, held, old: this.replaced(path) })
+    for (const [path, stored] of this.records) {
+      steps.push({ path, held: stored, old: this.replaced(path) })
     }
     return steps
   }
@@ -527,8 +530,8 @@ export class Group extends Staging {
   #horizon(path: string): bigint {
     const horizon = this.#context.horizon(path)
     const collected = this.collected.get(path)
-    const stamp = collected === undefined ? 0n : stampOf(collected.entry)
-    return stamp > horizon ? stamp : horizon
+    const timestamp = collected === undefined ? 0n : timestampOf(collected.entry)
+    return timestamp > horizon ? timestamp : horizon
   }
 
   /** Stages the entry as the newest version of its path, with the next sequence number. */
@@ -539,7 +542,7 @@ export class Group extends Staging {
     visibleEntry?: Entry | null,
   ): void {
     if (old?.visibleEntry !== undefined && entry.overrules === true) {
-      const key = overruledKey(stampOf(old.entry), old.entry.path)
+      const key = overruledKey(timestampOf(old.entry), old.entry.path)
       this.keep({ key, value: pack(entryTuple(old.entry)) })
     }
     const plain = this.#numbered(entry, from, old)

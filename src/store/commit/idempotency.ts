@@ -1,6 +1,6 @@
-import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readCount, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import { crc32OfAscii } from '../../core/crc32.ts'
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import {
   additionWithId,
@@ -10,7 +10,7 @@ import {
   withoutRetries,
 } from '../../core/merge/merge.ts'
 import type { Write } from '../entry-store.ts'
-import { noteKey } from '../layout.ts'
+import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import { horizonAt, keyId } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
@@ -107,14 +107,14 @@ export class IdempotencyKeys {
   note(write: Write, entry: Entry): void {
     const id = keyId(write, this.#context)
     // There is no row if a filter has taken the amounts out.
-    const serial = additionWithId(entry, id)?.serial ?? stampOf(entry)
+    const serial = additionWithId(entry, id)?.serial ?? timestampOf(entry)
     this.#keep({ id, serial, checksum: this.#checksumOf(write, entry) })
   }
 
   /** Notes the keys in a peer's version. Returns it without the effect of those that had another use. */
-  async screen(offered: Entry, held: Entry | undefined): Promise<Entry> {
+  async screen(offered: Entry, stored: Entry | undefined): Promise<Entry> {
     const horizon = this.#horizon
-    const rows = keyedRowsIn(offered, held).filter(({ serial }) => serial >= horizon)
+    const rows = keyedRowsIn(offered, stored).filter(({ serial }) => serial >= horizon)
     await this.#load(rows.map(({ id }) => id))
     const repeats: [(typeof rows)[number], Use][] = []
     await this.#context.slice.each(rows, (row) => {
@@ -122,7 +122,7 @@ export class IdempotencyKeys {
       if (known !== undefined && known.serial !== row.serial) repeats.push([row, known])
       if (known === undefined || row.serial < known.serial) this.#keep(row)
     })
-    return withoutRetries(offered, held, repeats)
+    return withoutRetries(offered, stored, repeats)
   }
 
   get #horizon(): bigint {
@@ -171,7 +171,7 @@ export class IdempotencyKeys {
 }
 
 function bucketOf(id: bigint): string {
-  return noteKey(`${RECORD.idempotency}${id & (BUCKETS - 1n)}`)
+  return metadataKey(`${RECORD.idempotency}${id & (BUCKETS - 1n)}`)
 }
 
 function packUses(uses: readonly Use[]): Uint8Array {
@@ -184,8 +184,8 @@ function unpackUses(bucket: Uint8Array): Use[] {
   return readTuple(unpack(bucket), 'keys').map((use) => {
     const [id, serial, checksum, ...outcome] = readTuple(use, 'key')
     return {
-      id: readStamp(id, 'id'),
-      serial: readStamp(serial, 'serial'),
+      id: readTimestamp(id, 'id'),
+      serial: readTimestamp(serial, 'serial'),
       checksum: readCount(checksum, 'checksum'),
       outcome: outcome.length > 0 ? outcome.map((each) => readCount(each, 'outcome')) : undefined,
     }

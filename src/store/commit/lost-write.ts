@@ -1,5 +1,5 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
-import type { Archive } from '../history/version-history.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
+import type { VersionHistory } from '../history/version-history.ts'
 import type { HistoryChange } from '../history/change.ts'
 import type { Delivered, Delivery } from '../entry-store.ts'
 import { type StoredVersion, visible } from '../stored-version.ts'
@@ -22,7 +22,7 @@ interface Delivering {
  */
 export function lostVersion(
   { delivery: { path, edit, lost }, hand, held, outcome }: Delivering,
-  archive: Archive,
+  archive: VersionHistory,
   staged: readonly HistoryChange[],
 ): Entry | undefined {
   let base = visible(held)
@@ -37,8 +37,8 @@ export function lostVersion(
         .reverse(),
       ...archive.page(path, held, { limit: SOUGHT_VERSIONS }).versions,
     ].filter(({ entry }) => entry.data !== null)
-    // A client retries a refused write under a new id, with the same stamp.
-    if (kept.some(({ entry }) => stampOf(entry) === hand.stamp)) return undefined
+    // A client retries a refused write under a new id, with the same timestamp.
+    if (kept.some(({ entry }) => timestampOf(entry) === hand.stamp)) return undefined
     const known = kept.find(
       ({ kind, entry }) => kind !== 'overruled' || entry.origin === hand.origin,
     )

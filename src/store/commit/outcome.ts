@@ -1,5 +1,5 @@
 import { type AuthorFields, withAuthor } from '../../core/author.ts'
-import { type Entry, stampOf, tombstone } from '../../core/entry.ts'
+import { type Entry, timestampOf, tombstone } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import { detached } from '../../core/text.ts'
@@ -10,7 +10,7 @@ const MAX_MINTS = 1000
 
 /** Generates an unused path from a new timestamp. Returns the path and the timestamp. */
 export function mint(
-  path: (stamp: bigint, collisions: number) => string,
+  path: (timestamp: bigint, collisions: number) => string,
   clock: Pick<HybridClock, 'next'>,
   isTaken: (path: string) => boolean,
 ): { path: string; stamp: bigint } {
@@ -45,9 +45,9 @@ export function versionOf(
   return withAuthor({ path, created: seen?.created ?? stamp, updated, origin, data }, hand)
 }
 
-/** Builds the result of a write that left the stored record `held` unchanged. */
-export function left(held: StoredVersion | undefined): Written {
-  return { entry: held?.entry, changed: false, seq: held?.seq ?? 0 }
+/** Builds the result of a write that left the stored record `stored` unchanged. */
+export function left(stored: StoredVersion | undefined): Written {
+  return { entry: stored?.entry, changed: false, seq: stored?.seq ?? 0 }
 }
 
 export function restamped(entry: Entry, stamp: bigint): Entry {
@@ -58,5 +58,5 @@ export function restamped(entry: Entry, stamp: bigint): Entry {
 
 /** Creates a tombstone for an entry. It reuses the entry's timestamp, so any newer write wins over the delete. */
 export function tombstoneOf(entry: Entry): Entry {
-  return tombstone(entry.path, stampOf(entry), entry.origin)
+  return tombstone(entry.path, timestampOf(entry), entry.origin)
 }

@@ -1,5 +1,5 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
-import { stampOrigin } from '../../core/merge/merge.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
+import { timestampOrigin } from '../../core/merge/merge.ts'
 import type { StoredVersion, Replaced } from '../stored-version.ts'
 
 export interface Knowledge {
@@ -18,16 +18,20 @@ export function replacing(
   horizon: bigint,
   knowledge: Knowledge,
 ): Replaced | undefined {
-  if (from !== '' || stampOrigin(entry) !== knowledge.nodeId) return lagging(entry, old, horizon)
+  if (from !== '' || timestampOrigin(entry) !== knowledge.nodeId)
+    return lagging(entry, old, horizon)
   if (old === undefined) return horizon === 0n ? undefined : { known: horizon }
   const { seq, replaced } = old
-  const stamp = stampOf(old.entry)
+  const timestamp = timestampOf(old.entry)
   const known = replaced?.known ?? 0n
   if (isUnacknowledged(old, knowledge)) {
     const before = replaced?.own
-    return { known, own: { seq: before?.seq ?? seq, stamp: higher(before?.stamp ?? 0n, stamp) } }
+    return {
+      known,
+      own: { seq: before?.seq ?? seq, stamp: higher(before?.stamp ?? 0n, timestamp) },
+    }
   }
-  return withKnown(replaced, higher(known, stamp))
+  return withKnown(replaced, higher(known, timestamp))
 }
 
 /** Notes that a peer's version is older than a purged tombstone of its path. The next local write must exceed both. */
@@ -37,26 +41,27 @@ function lagging(
   horizon: bigint,
 ): Replaced | undefined {
   const known = old === undefined ? horizon : (old.replaced?.known ?? 0n)
-  return known > stampOf(entry) ? { known } : undefined
+  return known > timestampOf(entry) ? { known } : undefined
 }
 
 /** Returns the timestamp that a new write must exceed to win over this record and the versions it replaced. */
 export function ceilingOf({ entry, replaced }: StoredVersion): bigint {
-  return higher(stampOf(entry), replaced?.known ?? 0n)
+  return higher(timestampOf(entry), replaced?.known ?? 0n)
 }
 
 /**
- * Records the timestamp of a conflict's loser (`beaten`) as a lower bound for the local winner (`held`). A later clock
+ * Records the timestamp of a conflict's loser (`beaten`) as a lower bound for the local winner (`stored`). A later clock
  * correction then can't move the winner before the loser. Returns the winner's new metadata, or undefined if unchanged.
  */
 export function overruling(
   beaten: Entry,
-  held: StoredVersion,
+  stored: StoredVersion,
   knowledge: Knowledge,
 ): Replaced | undefined {
-  const stamp = stampOf(beaten)
-  if (!isUnacknowledged(held, knowledge) || stamp <= (held.replaced?.known ?? 0n)) return undefined
-  return withKnown(held.replaced, stamp)
+  const timestamp = timestampOf(beaten)
+  if (!isUnacknowledged(stored, knowledge) || timestamp <= (stored.replaced?.known ?? 0n))
+    return undefined
+  return withKnown(stored.replaced, timestamp)
 }
 
 function withKnown(replaced: Replaced | undefined, known: bigint): Replaced {
@@ -65,7 +70,7 @@ function withKnown(replaced: Replaced | undefined, known: bigint): Replaced {
 
 /** True if this node wrote the stored version and no peer has acknowledged it yet. */
 function isUnacknowledged({ entry, seq, from }: StoredVersion, knowledge: Knowledge): boolean {
-  const own = from === '' && stampOrigin(entry) === knowledge.nodeId
+  const own = from === '' && timestampOrigin(entry) === knowledge.nodeId
   return own && !knowledge.acknowledged(entry.path, seq)
 }
 
@@ -77,12 +82,16 @@ export function floorOf({ entry, replaced }: StoredVersion, knowledge: Knowledge
   return higher(known, own.stamp)
 }
 
-/** True if `entry` is an earlier local write that this node overwrote with `held`, whatever their timestamps. */
-export function isOutlived(entry: Entry, held: StoredVersion, nodeId: string): boolean {
-  const own = held.replaced?.own
+/** True if `entry` is an earlier local write that this node overwrote with `stored`, whatever their timestamps. */
+export function isOutlived(entry: Entry, stored: StoredVersion, nodeId: string): boolean {
+  const own = stored.replaced?.own
   const ours =
-    stampOrigin(entry) === nodeId && stampOrigin(held.entry) === nodeId && held.from === ''
-  return ours && own !== undefined && stampOf(entry) <= own.stamp && entry.data !== held.entry.data
+    timestampOrigin(entry) === nodeId &&
+    timestampOrigin(stored.entry) === nodeId &&
+    stored.from === ''
+  return (
+    ours && own !== undefined && timestampOf(entry) <= own.stamp && entry.data !== stored.entry.data
+  )
 }
 
 function higher(a: bigint, b: bigint): bigint {

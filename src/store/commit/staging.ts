@@ -98,11 +98,11 @@ export class Staging {
   }
 
   /** Adds a path's new record to the pending commit, and lists the change for the change feed. */
-  protected record(held: StoredVersion, old: StoredVersion | undefined): void {
-    const { entry, seq, from } = held
-    this.set(this.records, entry.path, held)
+  protected record(stored: StoredVersion, old: StoredVersion | undefined): void {
+    const { entry, seq, from } = stored
+    this.set(this.records, entry.path, stored)
     if (this.isCollected(entry.path)) this.set(this.collected, entry.path, undefined)
-    const change = { seq, entry, before: visible(old), after: visible(held), from }
+    const change = { seq, entry, before: visible(old), after: visible(stored), from }
     this.changes.push(this.by === undefined ? change : Object.assign(change, { by: this.by }))
     this.characters += Math.max(sizeOf(entry), old === undefined ? 0 : sizeOf(old.entry))
   }

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { depthOf } from '../../core/path.ts'
 import type { EngineItem } from '../engine.ts'
 import { isIndex, stepsOf } from '../items.ts'
-import { pathOfHeldKey } from '../layout.ts'
+import { pathOfVersionKey } from '../layout.ts'
 import { connect } from '../sqlite/driver.ts'
 import { sizeOfFile } from '../sqlite/files.ts'
 import { DATABASE, LIST_NEW, LOSE } from '../sqlite/schema.ts'
@@ -111,7 +111,7 @@ async function recordFaults(old: OldData, file: string, isStore: boolean): Promi
       "INSERT OR IGNORE INTO versions VALUES (NULL, ?, ?, -1, 0, '', 0, '', NULL, -1, NULL)"
     const record = "INSERT OR IGNORE INTO records VALUES (NULL, ?, x'', -1)"
     for (const key of old.damaged) {
-      const path = isStore ? pathOfHeldKey(key) : undefined
+      const path = isStore ? pathOfVersionKey(key) : undefined
       if (path !== undefined) connection.run(version, depthOf(path), path)
       else if (!isStore || !isIndex(key)) connection.run(record, key)
     }

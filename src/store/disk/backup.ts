@@ -6,16 +6,16 @@ import { type Crc32, withChecksum } from './checksum.ts'
 import type { Engine, EngineItem } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { itemOf } from '../items.ts'
-import { noteKey, prefixRange } from '../layout.ts'
+import { metadataKey, prefixRange } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
 // A backup is a snapshot of an engine, in frames: a big-endian length of four bytes, a checksum, and a MessagePack tuple of
-// [key, value] pairs. A third member of a pair names damaged keys nearby. The last frame has the number of pairs, so a cut
+// [key, value] pairs. A third field of a pair names damaged keys nearby. The last frame has the number of pairs, so a cut
 // is noticed. A node's backup is several of these, after a frame with their names.
 
 const FRAME_BYTES = 256 * 1024
 
-const SECRET_KEYS = noteKey(SECRET_PREFIX)
+const SECRET_KEYS = metadataKey(SECRET_PREFIX)
 
 export const LENGTH_BYTES = 4
 
@@ -37,8 +37,8 @@ export async function* backupBytes(
   }
   const damaged = (key: string): unknown => missing.push(key)
   const records = engine.scan({ ...prefixRange(''), damaged })
-  const held = engine.walk?.({ by: 'path', pattern: EVERYTHING, damaged })
-  for await (const chunk of itemsOf(held ?? [], records)) {
+  const stored = engine.walk?.({ by: 'path', pattern: EVERYTHING, damaged })
+  for await (const chunk of itemsOf(stored ?? [], records)) {
     for (const [key, value] of chunk) {
       if (key.startsWith(SECRET_KEYS)) continue
       // Close a frame only when another pair follows. So the last frame is never empty, and can carry damaged keys.
@@ -54,11 +54,11 @@ export async function* backupBytes(
 
 /** Yields the contents of a backup: all entries, then all metadata records. */
 async function* itemsOf(
-  held: AsyncIterable<readonly StoredVersion[]> | [],
+  stored: AsyncIterable<readonly StoredVersion[]> | [],
   records: AsyncIterable<readonly EngineItem[]>,
 ): AsyncGenerator<readonly EngineItem[]> {
   try {
-    for await (const chunk of held) yield chunk.map(itemOf)
+    for await (const chunk of stored) yield chunk.map(itemOf)
     yield* records
   } finally {
     await records[Symbol.asyncIterator]().return?.()

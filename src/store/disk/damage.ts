@@ -4,7 +4,7 @@ import { EVERYTHING } from '../../core/path.ts'
 import { restAfter } from '../../core/time-slice.ts'
 import type { Engine, Loss } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
-import { heldKey, pathOfHeldKey, prefixRange } from '../layout.ts'
+import { versionKey, pathOfVersionKey, prefixRange } from '../layout.ts'
 import type { DamageHealth } from '../disk-health.ts'
 import type { MergeSource } from '../store.ts'
 import type { StoreEngine } from '../store-engine.ts'
@@ -75,7 +75,7 @@ export class Damage implements DamageHealth {
   }
 
   list(limit: number): string[] {
-    return [...this.#keys].slice(0, limit).map((key) => pathOfHeldKey(key) ?? key)
+    return [...this.#keys].slice(0, limit).map((key) => pathOfVersionKey(key) ?? key)
   }
 
   get keys(): readonly string[] {
@@ -83,7 +83,7 @@ export class Damage implements DamageHealth {
   }
 
   paths(): string[] {
-    return [...this.#keys].flatMap((key) => pathOfHeldKey(key) ?? [])
+    return [...this.#keys].flatMap((key) => pathOfVersionKey(key) ?? [])
   }
 
   watch(listener: () => void): void {
@@ -95,12 +95,12 @@ export class Damage implements DamageHealth {
    * Distinguishes a corrupt record from a missing one. `held` is the result of reading `path`.
    * @throws SKERRY_ENTRY_DAMAGED if the read found nothing and the record is known to be corrupt
    */
-  assertWhole(path: string, held: StoredVersion | undefined): void {
-    if (held === undefined && this.has(path)) throw skerryError('ENTRY_DAMAGED', path)
+  assertWhole(path: string, stored: StoredVersion | undefined): void {
+    if (stored === undefined && this.has(path)) throw skerryError('ENTRY_DAMAGED', path)
   }
 
   has(path: string): boolean {
-    return this.#keys.size > 0 && this.#keys.has(heldKey(path))
+    return this.#keys.size > 0 && this.#keys.has(versionKey(path))
   }
 
   /** Lets a merge restore entries that are corrupt here. They look missing, and so would be suspected as deleted. */
@@ -115,7 +115,7 @@ export class Damage implements DamageHealth {
   /** Removes these paths from the list of damaged records, since they have been overwritten. */
   replaced(paths: Iterable<string>): void {
     if (this.#keys.size === 0) return
-    for (const path of paths) this.#keys.delete(heldKey(path))
+    for (const path of paths) this.#keys.delete(versionKey(path))
   }
 
   forget(): void {
@@ -180,7 +180,7 @@ export class Damage implements DamageHealth {
 
   #isWhole(key: string): boolean {
     const { engine, held } = this.#parts
-    const path = held && pathOfHeldKey(key)
+    const path = held && pathOfVersionKey(key)
     return (path === undefined ? engine.get(key) : held!.held(path)) !== undefined
   }
 

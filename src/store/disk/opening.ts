@@ -1,5 +1,5 @@
-import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
-import { NODE_ID, stampOf } from '../../core/entry.ts'
+import { pack, readCount, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
+import { NODE_ID, timestampOf } from '../../core/entry.ts'
 import { type Env, randomId } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { isMergedOrigin } from '../../core/merge/merge.ts'
@@ -8,7 +8,7 @@ import { COVERAGE_KEY, coverageAtStart } from '../history/coverage.ts'
 import type { HistoryPolicy } from '../history/policy.ts'
 import { newIdentity, packIdentity, startRun, unpackIdentity } from '../epochs/identity.ts'
 import { Horizons } from '../tombstones/horizons.ts'
-import { PeerLedger } from '../epochs/peer-positions.ts'
+import { PeerPositions } from '../epochs/peer-positions.ts'
 import { WithheldVersions } from '../withheld/withheld.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, KIND, recordsAt } from '../layout.ts'
@@ -59,7 +59,7 @@ export async function openStore(
     { key: IDENTITY_KEY, value: packIdentity(identity) },
     { key: CLOCK_KEY, value: packClock({ seq, mark, purgedSeq }) },
   ])
-  const ledger = await PeerLedger.load(engine, identity.acknowledgedTo)
+  const ledger = await PeerPositions.load(engine, identity.acknowledgedTo)
   const horizons = await Horizons.load(engine)
   const withheld = await WithheldVersions.load(engine)
   const archived = (await recordsAt(engine, KIND.history, 1)).length > 0
@@ -87,7 +87,7 @@ export function readClock(bytes: Uint8Array | undefined): Clock {
   const [seq, mark, purged = seq] = readTuple(unpack(bytes), 'clock')
   // A build before 0.2.0 stores a boolean in that place.
   const purgedSeq = readCount(typeof purged === 'boolean' ? seq : purged, 'purged sequence')
-  return { seq: readCount(seq, 'sequence'), mark: readStamp(mark, 'mark'), purgedSeq }
+  return { seq: readCount(seq, 'sequence'), mark: readTimestamp(mark, 'mark'), purgedSeq }
 }
 
 /** Scans all records for the highest sequence number and timestamp. Used if the saved values are lost or stale. */
@@ -96,7 +96,7 @@ async function rebuiltClock(engine: StoreEngine, { seq, mark, origin }: Clock) {
     for (const { entry, from, visibleEntry, seq: numbered } of chunk) {
       if (numbered > seq) seq = numbered
       // The clock must not follow a future-dated version.
-      if (stampOf(entry) > mark && visibleEntry === undefined) mark = stampOf(entry)
+      if (timestampOf(entry) > mark && visibleEntry === undefined) mark = timestampOf(entry)
       if (from === '' && !isMergedOrigin(entry.origin)) origin = entry.origin || origin
     }
   }

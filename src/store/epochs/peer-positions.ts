@@ -13,7 +13,7 @@ interface LedgerGroup {
 }
 
 /** Tracks how far this node has merged each peer's changes, and how far each peer has acknowledged this node's. */
-export class PeerLedger {
+export class PeerPositions {
   readonly #checkpoints = new Map<string, Position>()
   readonly #acknowledged = new Map<string, Acknowledgement>()
   /** The changes acknowledged by peers since startup, by peer and path pattern. Saved a few seconds later. */
@@ -28,8 +28,8 @@ export class PeerLedger {
     this.#floor = floor
   }
 
-  static async load(engine: Pick<Engine, 'scan'>, floor: number): Promise<PeerLedger> {
-    const ledger = new PeerLedger(floor)
+  static async load(engine: Pick<Engine, 'scan'>, floor: number): Promise<PeerPositions> {
+    const ledger = new PeerPositions(floor)
     for (const [key, value] of await recordsAt(engine, KIND.checkpoint)) {
       ledger.#checkpoints.set(key, unpackPosition(value))
     }

@@ -18,8 +18,8 @@ export function isBulk({ changes, loaded }: Group): boolean {
 /** Builds a summary of a large commit: the written entries, and a few globs covering every changed path. */
 export function summarize({ records, collected }: Group): Bulk {
   const written: Entry[] = []
-  for (const held of records.values()) {
-    const entry = visible(held)
+  for (const stored of records.values()) {
+    const entry = visible(stored)
     if (entry !== undefined) written.push(entry)
   }
   return { patterns: covering([...records.keys(), ...collected.keys()]), written }

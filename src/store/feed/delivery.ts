@@ -1,12 +1,12 @@
-import { pack, readStamp, unpack } from '../../core/codec.ts'
-import { stampOf } from '../../core/entry.ts'
+import { pack, readTimestamp, unpack } from '../../core/codec.ts'
+import { timestampOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { Engine } from '../engine.ts'
 import type { Group } from '../commit/group.ts'
-import { noteKey } from '../layout.ts'
+import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import type { Delivered, Delivery } from '../store.ts'
-import { lastStampOf, Losses, lossesKey } from './losses.ts'
+import { lastTimestampOf, Losses, lossesKey } from './losses.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
 /**
@@ -28,12 +28,12 @@ export async function deliver(
 ): Promise<Delivered[]> {
   const read = (key: string) => group.metadata.get(key)?.value ?? engine.get(key)
   const noted = read(markKey(origin))
-  const before = noted === undefined ? 0n : readStamp(unpack(noted), 'mark')
+  const before = noted === undefined ? 0n : readTimestamp(unpack(noted), 'mark')
   const settled = new Map<string, Span[]>()
   const restamped = new Map<string, Span[]>()
   for (const outbox of outboxesOf(deliveries)) {
-    const firstStamps = read(restampedKey(outbox))
-    restamped.set(outbox, firstStamps ? unpackSpans(firstStamps) : [])
+    const firstTimestamps = read(restampedKey(outbox))
+    restamped.set(outbox, firstTimestamps ? unpackSpans(firstTimestamps) : [])
     const bytes = read(spansKey(outbox))
     // Older releases saved no ranges for a client's first id. The highest timestamp alone decides then.
     if (bytes !== undefined) settled.set(outbox, unpackSpans(bytes))
@@ -49,35 +49,35 @@ export async function deliver(
   let joinedPlace: Delivery['place']
   /** True if a restamped write came before, under another id of its client. */
   function isStored({ path, stamp, setBack }: Delivery): boolean {
-    const held = setBack ? group.held(path) : undefined
-    return held !== undefined && stampOf(held.entry) === stamp
+    const stored = setBack ? group.held(path) : undefined
+    return stored !== undefined && timestampOf(stored.entry) === stamp
   }
   function apply(delivery: Delivery): Delivered {
     const { path, place } = delivery
-    const stamp = lastStampOf(delivery)
+    const timestamp = lastTimestampOf(delivery)
     const spans = place && settled.get(place.outbox)
-    // Ask for the write's own stamp, since a batch may be settled but for additions that wait.
+    // Ask for the write's own timestamp, since a batch may be settled but for additions that wait.
     const { stamp: own, setBack = 0n } = delivery
     const minted = own + setBack
-    // What was settled under a fast clock spans the corrected stamps too. So a restamped write that is new to this
-    // client id is a repeat only if its first stamp was settled.
-    const isNew = stamp > before && !includes(spans ?? [], minted) && !isStored(delivery)
-    const firstStamps = place ? restamped.get(place.outbox)! : []
-    if ((includes(spans ?? [], own) && !isNew) || includes(firstStamps, minted))
+    // What was settled under a fast clock spans the corrected timestamps too. So a restamped write that is new to this
+    // client id is a repeat only if its first timestamp was settled.
+    const isNew = timestamp > before && !includes(spans ?? [], minted) && !isStored(delivery)
+    const firstTimestamps = place ? restamped.get(place.outbox)! : []
+    if ((includes(spans ?? [], own) && !isNew) || includes(firstTimestamps, minted))
       return { path, outcome: losses.ofRepeat(delivery) }
-    if (stamp > horizon) return { path, outcome: 'ahead' }
-    if (stamp <= before)
+    if (timestamp > horizon) return { path, outcome: 'ahead' }
+    if (timestamp <= before)
       return { path, outcome: spans === undefined ? losses.ofRepeat(delivery) : 'passed' }
     const outcome = group.deliver(delivery, origin)
     if (outcome === 'left') return { path, outcome }
-    if (stamp > mark) mark = stamp
+    if (timestamp > mark) mark = timestamp
     // All deletes of one glob share their position in the client's queue, so it is added once.
     if (place !== undefined && place !== joinedPlace) {
       joinedPlace = place
       addSpan(spansKey(place.outbox), spans ?? [], place.span)
     }
     if (place !== undefined && setBack > 0n && minted === BigInt.asIntN(64, minted))
-      addSpan(restampedKey(place.outbox), firstStamps, [minted - 1n, minted])
+      addSpan(restampedKey(place.outbox), firstTimestamps, [minted - 1n, minted])
     return { path, outcome }
   }
   const delivered: Delivered[] = []
@@ -91,7 +91,7 @@ export async function deliver(
 }
 
 /** Lists the keys of the notes that {@link deliver} may read. */
-export function noteKeysOf(origin: string, deliveries: readonly Delivery[]): string[] {
+export function metadataKeysOf(origin: string, deliveries: readonly Delivery[]): string[] {
   const outboxes = outboxesOf(deliveries)
   return [
     markKey(origin),
@@ -106,13 +106,13 @@ function outboxesOf(deliveries: readonly Delivery[]): string[] {
 }
 
 function markKey(origin: string): string {
-  return noteKey(RECORD.delivered + origin)
+  return metadataKey(RECORD.delivered + origin)
 }
 
 function spansKey(outbox: string): string {
-  return noteKey(RECORD.settled + outbox)
+  return metadataKey(RECORD.settled + outbox)
 }
 
 function restampedKey(outbox: string): string {
-  return noteKey(RECORD.restamped + outbox)
+  return metadataKey(RECORD.restamped + outbox)
 }

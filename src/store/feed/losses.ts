@@ -1,7 +1,7 @@
-import { pack, readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import type { Group } from '../commit/group.ts'
 import type { Engine } from '../engine.ts'
-import { noteKey } from '../layout.ts'
+import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import type { Delivered, Delivery } from '../store.ts'
 
@@ -18,7 +18,7 @@ export class Losses {
   readonly #group: Group
   readonly #origin: string
   readonly #engine: Pick<Engine, 'get'>
-  /** Whether a part of the write stands, by outbox and stamp. */
+  /** Whether a part of the write stands, by outbox and timestamp. */
   readonly #outboxes = new Map<string, Map<bigint, boolean>>()
 
   constructor(group: Group, origin: string, engine: Pick<Engine, 'get'>) {
@@ -29,7 +29,7 @@ export class Losses {
 
   /** Returns the outcome of a write that was delivered before. */
   ofRepeat(delivery: Delivery): Outcome {
-    const partly = this.#of(delivery.place?.outbox ?? this.#origin).get(lastStampOf(delivery))
+    const partly = this.#of(delivery.place?.outbox ?? this.#origin).get(lastTimestampOf(delivery))
     if (partly === undefined) return 'known'
     return partly ? 'partly-known' : 'overruled'
   }
@@ -39,14 +39,14 @@ export class Losses {
     const changed = new Set<string>()
     let first = 0
     for (const [at, delivery] of deliveries.entries()) {
-      const [stamp, next] = [lastStampOf(delivery), deliveries[at + 1]]
-      if (next && lastStampOf(next) === stamp) continue
+      const [timestamp, next] = [lastTimestampOf(delivery), deliveries[at + 1]]
+      if (next && lastTimestampOf(next) === timestamp) continue
       const outcome = outcomeOfAll(delivered.slice(first, at + 1))
       first = at + 1
       if (outcome !== 'partly' && outcome !== 'overruled') continue
       const outbox = delivery.place?.outbox ?? this.#origin
-      if (this.#of(outbox).get(stamp) !== (outcome === 'partly')) changed.add(outbox)
-      this.#of(outbox).set(stamp, outcome === 'partly')
+      if (this.#of(outbox).get(timestamp) !== (outcome === 'partly')) changed.add(outbox)
+      this.#of(outbox).set(timestamp, outcome === 'partly')
     }
     for (const outbox of changed) {
       const value = pack([...this.#of(outbox)].slice(-MAX_LOSSES))
@@ -65,12 +65,12 @@ export class Losses {
 }
 
 function readLoss(loss: unknown): [bigint, boolean] {
-  const [stamp, partly] = readTuple(loss, 'loss')
-  return [readStamp(stamp, 'stamp'), partly === true]
+  const [timestamp, partly] = readTuple(loss, 'loss')
+  return [readTimestamp(timestamp, 'stamp'), partly === true]
 }
 
-/** Returns the stamp that a write is known by. All writes of a batch have that of the last. */
-export function lastStampOf({ place, stamp }: Delivery): bigint {
+/** Returns the timestamp that a write is known by. All writes of a batch have that of the last. */
+export function lastTimestampOf({ place, stamp }: Delivery): bigint {
   return place?.span[1] ?? stamp
 }
 
@@ -94,5 +94,5 @@ export function outcomeOfAll(parts: readonly Delivered[]): Outcome {
 }
 
 export function lossesKey(outbox: string): string {
-  return noteKey(RECORD.lost + outbox)
+  return metadataKey(RECORD.lost + outbox)
 }

@@ -2,7 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import type { Group } from '../commit/group.ts'
 import type { Submit } from '../commit/queue.ts'
 import type { Damage } from '../disk/damage.ts'
-import type { PeerLedger } from '../epochs/peer-positions.ts'
+import type { PeerPositions } from '../epochs/peer-positions.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import type { Merged, MergeSource } from '../replication.ts'
 
@@ -10,7 +10,7 @@ interface MergeParts {
   readonly submit: Submit
   readonly damage: Damage
   readonly pages: { get(path: string): StoredVersion | undefined }
-  readonly ledger: PeerLedger
+  readonly ledger: PeerPositions
 }
 
 /**

@@ -78,8 +78,8 @@ export class FeedRetention {
   }
 
   async #arrivals(): Promise<Arrival[]> {
-    const [note] = await this.#store.notes(RECORD.feedArrivals)
-    return readTuple(note ? unpack(note.value) : [], 'arrivals').map((arrival) => {
+    const [record] = await this.#store.notes(RECORD.feedArrivals)
+    return readTuple(record ? unpack(record.value) : [], 'arrivals').map((arrival) => {
       const [seq, timeMs] = readTuple(arrival, 'arrival')
       return [readCount(seq, 'sequence'), readCount(timeMs, 'time')]
     })

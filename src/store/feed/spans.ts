@@ -1,4 +1,4 @@
-import { readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 
 /** A range of timestamps: above `after`, up to and including `last`. */
 export type Span = readonly [after: bigint, last: bigint]
@@ -9,8 +9,8 @@ export type Span = readonly [after: bigint, last: bigint]
  */
 const MAX_SPANS = 10_001
 
-export function includes(spans: readonly Span[], stamp: bigint): boolean {
-  return spans.some(([after, last]) => after < stamp && stamp <= last)
+export function includes(spans: readonly Span[], timestamp: bigint): boolean {
+  return spans.some(([after, last]) => after < timestamp && timestamp <= last)
 }
 
 /** Inserts a timestamp range into a sorted list of ranges. Adjacent and overlapping ranges are merged. */
@@ -26,6 +26,6 @@ export function joined(spans: readonly Span[], [after, last]: Span): Span[] {
 export function unpackSpans(bytes: Uint8Array): Span[] {
   return readTuple(unpack(bytes), 'spans').map((span) => {
     const [after, last] = readTuple(span, 'span')
-    return [readStamp(after, 'after'), readStamp(last, 'last')]
+    return [readTimestamp(after, 'after'), readTimestamp(last, 'last')]
   })
 }

@@ -1,4 +1,4 @@
-import { stampOf, tombstone } from '../../core/entry.ts'
+import { timestampOf, tombstone } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { Group } from '../commit/group.ts'
@@ -159,7 +159,7 @@ export class Expansions {
       const { changes, upTo } = await this.#store.changesAfter(at, this.#ranges.deletesPerStep)
       for (const { entry } of changes) {
         // A future-dated tombstone leaves the entry visible.
-        if (entry.data !== null || stampOf(entry) > this.#store.time()) paths.add(entry.path)
+        if (entry.data !== null || timestampOf(entry) > this.#store.time()) paths.add(entry.path)
       }
       at = upTo
     }

@@ -123,10 +123,10 @@ export class RangeDeletes {
       await this.#env.nextSlice?.(false)
     }
     for await (const chunk of this.#engine.walk({ by: 'path', pattern: range.pattern })) {
-      for (const held of chunk) {
-        if (deletedBy(held, [range]) === undefined) continue
-        paths.push(held.entry.path)
-        characters += sizeOf(held.entry)
+      for (const stored of chunk) {
+        if (deletedBy(stored, [range]) === undefined) continue
+        paths.push(stored.entry.path)
+        characters += sizeOf(stored.entry)
         if (paths.length === this.deletesPerStep || characters > CHARACTERS_PER_STEP) await write()
       }
       if (this.#isClosed) return

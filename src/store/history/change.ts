@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { type StoredVersion, visible } from '../stored-version.ts'
 import type { KeptVersion } from '../store.ts'
 
@@ -53,5 +53,5 @@ export function isInferred(record: StoredVersion, old: StoredVersion): boolean {
   const { entry } = record
   const seen = visible(old)
   if (entry.data !== null || seen === undefined) return false
-  return stampOf(entry) === stampOf(seen) && entry.origin === seen.origin
+  return timestampOf(entry) === timestampOf(seen) && entry.origin === seen.origin
 }

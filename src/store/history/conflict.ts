@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { lossOf, ownLossOf } from '../../core/merge/merge.ts'
 import { type StoredVersion, JOINED } from '../stored-version.ts'
 import type { StoredConflict } from '../store.ts'
@@ -11,15 +11,15 @@ import type { StoredConflict } from '../store.ts'
  */
 export function conflictsOf(
   offered: Entry,
-  held: StoredVersion,
+  stored: StoredVersion,
   winner: Entry,
   nodeId?: string,
 ): StoredConflict[] {
-  const { entry, seq, from } = held
+  const { entry, seq, from } = stored
   const members = nodeId === undefined ? undefined : ownLossOf(nodeId, entry, winner)
   if (members !== undefined) return [{ winner, loser: entry, seq, members, isCertain: true }]
   if (from !== '' && from !== JOINED) return []
-  if (stampOf(offered) === stampOf(entry) && offered.origin === entry.origin) return []
+  if (timestampOf(offered) === timestampOf(entry) && offered.origin === entry.origin) return []
   return [entry, offered].flatMap((loser) => {
     const loss = lossOf(loser, winner)
     return loss === undefined ? [] : [{ winner, loser, seq, ...loss }]

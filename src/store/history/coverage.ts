@@ -1,14 +1,14 @@
-import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readTimestamp, readText, readTuple, unpack } from '../../core/codec.ts'
 import type { HistoryBreak } from '../../core/merge/merge.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
 import type { EngineOp } from '../engine.ts'
-import { noteKey } from '../layout.ts'
+import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import type { HistoryRules } from './policy.ts'
 
 // Records when the history of each path was kept. Without that, an entry that was deleted and written again looks new.
 
-export const COVERAGE_KEY = noteKey(RECORD.historyCoverage)
+export const COVERAGE_KEY = metadataKey(RECORD.historyCoverage)
 
 /** Older breaks than these count for all paths. */
 const MAX_BREAKS = 100
@@ -97,8 +97,8 @@ export function unpackCoverage(bytes: Uint8Array): Coverage {
   const [rules, since, floor, breaks] = readTuple(unpack(bytes), 'history coverage')
   return {
     rules: readRules(rules),
-    since: readStamp(since, 'time'),
-    floor: readStamp(floor, 'time'),
+    since: readTimestamp(since, 'time'),
+    floor: readTimestamp(floor, 'time'),
     breaks: readTuple(breaks, 'breaks').map(readBreak),
   }
 }
@@ -107,8 +107,8 @@ function readBreak(value: unknown): StoredBreak {
   const [kind, from, until, rules] = readTuple(value, 'break')
   return {
     kind: kind === 'off' || kind === 'new-store' ? kind : 'unknown',
-    from: readStamp(from, 'time'),
-    until: readStamp(until, 'time'),
+    from: readTimestamp(from, 'time'),
+    until: readTimestamp(until, 'time'),
     rules: readRules(rules),
   }
 }

@@ -3,13 +3,13 @@ import {
   pack,
   readCount,
   readEntry,
-  readStamp,
+  readTimestamp,
   readText,
   readTuple,
   unpack,
 } from '../../core/codec.ts'
 import { withoutPages } from '../../core/merge/merge.ts'
-import { escapePath, KIND, stampKey, unescapePath } from '../layout.ts'
+import { escapePath, KIND, timestampKey, unescapePath } from '../layout.ts'
 import type { KeptVersion } from '../store.ts'
 import type { Seen } from './seen-writes.ts'
 
@@ -36,15 +36,15 @@ export function keptKey(path: string, place: number): string {
   return `${KIND.earlierVersion}${escapePath(path)} ${place.toString(16).padStart(14, '0')}`
 }
 
-export function goneKey(stamp: bigint, path: string): string {
-  return `${KIND.gonePath}${stampKey(stamp)}${escapePath(path)}`
+export function goneKey(timestamp: bigint, path: string): string {
+  return `${KIND.gonePath}${timestampKey(timestamp)}${escapePath(path)}`
 }
 
 export function pathOfGone(key: string): string {
   return unescapePath(key.slice(GONE_KEY_PATH))
 }
 
-export function stampOfGone(key: string): bigint {
+export function timestampOfGone(key: string): bigint {
   return BigInt(`0x${key.slice(1, GONE_KEY_PATH)}`)
 }
 
@@ -60,10 +60,10 @@ export function unpackIndex(packed: Uint8Array): HistoryIndex {
     first: readCount(first, 'place'),
     next: readCount(next, 'place'),
     bytes: readCount(bytes, 'bytes'),
-    gone: readStamp(gone, 'stamp'),
+    gone: readTimestamp(gone, 'stamp'),
     seen: readTuple(seen, 'writes').map((write) => {
-      const [origin, stamp] = readTuple(write, 'write')
-      return [readText(origin, 'origin'), readStamp(stamp, 'stamp')]
+      const [origin, timestamp] = readTuple(write, 'write')
+      return [readText(origin, 'origin'), readTimestamp(timestamp, 'stamp')]
     }),
   }
 }
@@ -86,10 +86,10 @@ export function unpackKept(
   return {
     place,
     kind: readText(kind, 'kind') === 'overruled' ? 'overruled' : 'superseded',
-    keptAt: readStamp(keptAt, 'time'),
+    keptAt: readTimestamp(keptAt, 'time'),
     entry: readEntry(entry),
     marksGaps: gapUntil !== undefined,
     ...(gapUntil !== undefined &&
-      gapUntil !== null && { gapUntil: readStamp(gapUntil, 'end of a gap') }),
+      gapUntil !== null && { gapUntil: readTimestamp(gapUntil, 'end of a gap') }),
   }
 }

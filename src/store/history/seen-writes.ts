@@ -1,7 +1,7 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { isMergedOrigin } from '../../core/merge/merge.ts'
 
-// Detects losing versions that this node has received before. A node's stamps only rise, so the newest covers all its
+// Detects losing versions that this node has received before. A node's timestamps only rise, so the newest covers all its
 // earlier writes. Writes of pivot peers have no origin, and are remembered individually.
 
 export type Seen = readonly [origin: string, stamp: bigint]
@@ -10,9 +10,10 @@ export type Seen = readonly [origin: string, stamp: bigint]
 const MAX_SEEN = 16
 
 export function wasSeen(seen: readonly Seen[], entry: Entry): boolean {
-  const stamp = stampOf(entry)
+  const timestamp = timestampOf(entry)
   return seen.some(
-    ([origin, last]) => origin === entry.origin && (origin === '' ? last === stamp : last >= stamp),
+    ([origin, last]) =>
+      origin === entry.origin && (origin === '' ? last === timestamp : last >= timestamp),
   )
 }
 
@@ -23,7 +24,7 @@ export function withSeen(seen: readonly Seen[], entry: Entry): readonly Seen[] {
   const others = seen.filter(([other]) => origin === '' || other !== origin)
   const alike = others.filter(([other]) => isNameless(other) === isNameless(origin))
   const oldest = alike.length >= MAX_SEEN ? alike[0] : undefined
-  return [...others.filter((each) => each !== oldest), [origin, stampOf(entry)]]
+  return [...others.filter((each) => each !== oldest), [origin, timestampOf(entry)]]
 }
 
 function isNameless(origin: string): boolean {

@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { newEditIn } from '../../core/merge/merge.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import type { KeptVersion } from '../store.ts'
@@ -95,7 +95,7 @@ export class Step {
     let index = this.#index(path)
     if (index === EMPTY_INDEX) return
     if (index.gone !== 0n) this.#ops.set(goneKey(index.gone, path), undefined)
-    const gone = stampOf(tombstone)
+    const gone = timestampOf(tombstone)
     this.#ops.set(goneKey(gone, path), NOTHING)
     if (this.#parts.policy.versions(path) > 0) {
       const version = { entry: tombstone, kind: 'superseded' } as const
@@ -162,5 +162,5 @@ export class Step {
 }
 
 function isOlder(value: Uint8Array | undefined, oldest: bigint): boolean {
-  return value !== undefined && stampOf(unpackKept(0, value).entry) < oldest
+  return value !== undefined && timestampOf(unpackKept(0, value).entry) < oldest
 }

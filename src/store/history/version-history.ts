@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import {
   type HistoryBreak,
@@ -22,13 +22,20 @@ import {
 } from './coverage.ts'
 import { type StoredVersion, visible } from '../stored-version.ts'
 import { KIND, nameInKey, prefixRange } from '../layout.ts'
-import type { PeerLedger } from '../epochs/peer-positions.ts'
+import type { PeerPositions } from '../epochs/peer-positions.ts'
 import type { Deletion, HistoryPage, HistoryRange, KeptVersion } from '../history.ts'
 import { MAX_PAGE_CHARACTERS } from '../store.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { isInferred, type HistoryChange, historyChangesOf } from './change.ts'
 import { type HistoryPolicy, MAX_GONE_PATHS } from './policy.ts'
-import { keptKey, pathOfGone, indexKey, stampOfGone, unpackKept, unpackIndex } from './record.ts'
+import {
+  keptKey,
+  pathOfGone,
+  indexKey,
+  timestampOfGone,
+  unpackKept,
+  unpackIndex,
+} from './record.ts'
 import { type ArchiveParts, oldestOf, readIndex, Step } from './step.ts'
 
 /** The number of old versions to remove per transaction when version histories are cleared. */
@@ -42,11 +49,11 @@ const RECENT_VERSIONS = 20
 const RETURN_DELAY_NS = 2000n * NS_PER_MS
 
 interface ArchiveStore extends Omit<ArchiveParts, 'policy'> {
-  readonly ledger: PeerLedger
+  readonly ledger: PeerPositions
   readonly node: { readonly nodeId: string; readonly beganEmpty: boolean }
 }
 
-interface ArchiveGroup {
+interface HistoryGroup {
   readonly history: HistoryChange[]
   readonly metadata: ReadonlyMap<string, EngineOp>
   keep(op: EngineOp): void
@@ -54,12 +61,12 @@ interface ArchiveGroup {
   held(path: string): StoredVersion | undefined
 }
 
-type Submit = (run: (group: ArchiveGroup) => void) => Promise<void>
+type Submit = (run: (group: HistoryGroup) => void) => Promise<void>
 
 /** This node's history of replaced versions and conflict losers. It is updated in the same commit as the entry. */
-export class Archive {
+export class VersionHistory {
   readonly #parts: ArchiveParts
-  readonly #ledger: PeerLedger
+  readonly #ledger: PeerPositions
   readonly #node: ArchiveStore['node']
   /** False if history is disabled and none is stored, so writes can skip the archive. */
   readonly active: boolean
@@ -104,7 +111,11 @@ export class Archive {
   }
 
   /** Reads a page of a path's past versions, newest first. The result also has the path's current version. */
-  page(path: string, held: StoredVersion | undefined, { limit, before = Infinity }: HistoryRange) {
+  page(
+    path: string,
+    stored: StoredVersion | undefined,
+    { limit, before = Infinity }: HistoryRange,
+  ) {
     const versions: KeptVersion[] = []
     const { first, next } = readIndex(this.#parts.engine, path)
     const oldest = oldestOf(this.#parts, path)
@@ -115,11 +126,11 @@ export class Archive {
       const bytes = this.#parts.engine.get(keptKey(path, place))
       if (bytes === undefined) continue
       const { marksGaps, ...kept } = unpackKept(place, bytes)
-      if (stampOf(kept.entry) < oldest) continue
-      versions.push(marksGaps ? kept : this.#withInferredGap(kept, next, held))
+      if (timestampOf(kept.entry) < oldest) continue
+      versions.push(marksGaps ? kept : this.#withInferredGap(kept, next, stored))
       characters += kept.entry.data?.length ?? 0
     }
-    const page: HistoryPage = { current: currentOf(held), versions }
+    const page: HistoryPage = { current: currentOf(stored), versions }
     return place > first ? { ...page, next: place } : page
   }
 
@@ -127,14 +138,14 @@ export class Archive {
    * Marks a gap that an earlier release has not marked: in a restored store, a write of this node has
    * replaced the version long after it was made.
    */
-  #withInferredGap(kept: KeptVersion, end: number, held: StoredVersion | undefined): KeptVersion {
+  #withInferredGap(kept: KeptVersion, end: number, stored: StoredVersion | undefined): KeptVersion {
     if (this.#node.beganEmpty || kept.kind !== 'superseded') return kept
-    const successor = this.#nextSuperseded(kept, end) ?? currentOf(held)
+    const successor = this.#nextSuperseded(kept, end) ?? currentOf(stored)
     const write = successor && returnedWrite(this.#node.nodeId, successor, kept.entry)
     if (!write || kept.keptAt - write.stamp <= RETURN_DELAY_NS) return kept
     // A device's write and the tombstones of a large delete are stored late without any restore.
     const mayBeLate = write.author.via !== undefined || successor.data === null
-    const isFromPeer = successor === held?.entry && held.from !== ''
+    const isFromPeer = successor === stored?.entry && stored.from !== ''
     return { gapUntil: write.stamp, isGapDoubtful: mayBeLate && !isFromPeer, ...kept }
   }
 
@@ -154,11 +165,11 @@ export class Archive {
   }
 
   /** Records that the versions under a pattern from a time until now may be lost. */
-  recordLoss(group: ArchiveGroup, pattern: string, from: bigint): void {
+  recordLoss(group: HistoryGroup, pattern: string, from: bigint): void {
     this.#updateCoverage(group, (coverage) => withLoss(coverage, pattern, from, this.#parts.time()))
   }
 
-  #updateCoverage(group: ArchiveGroup, update: (coverage: Coverage) => Coverage): void {
+  #updateCoverage(group: HistoryGroup, update: (coverage: Coverage) => Coverage): void {
     const stored = group.metadata.get(COVERAGE_KEY)?.value ?? this.#parts.engine.get(COVERAGE_KEY)
     if (stored !== undefined) group.keep(coverageOp(update(unpackCoverage(stored))))
   }
@@ -185,7 +196,7 @@ export class Archive {
     for (let keys = await this.#due(expired); keys.length > 0; keys = await this.#due(expired)) {
       await submit((group) => {
         this.#updateCoverage(group, (coverage) =>
-          withFloor(coverage, stampOfGone(keys.at(-1)!) + 1n),
+          withFloor(coverage, timestampOfGone(keys.at(-1)!) + 1n),
         )
         for (const key of keys) {
           const path = pathOfGone(key)
@@ -227,31 +238,35 @@ export class Archive {
       oldest.push(...chunk.slice(0, GONE_BATCH - oldest.length).map(([key]) => key))
     }
     const surplus = count - MAX_GONE_PATHS
-    return oldest.filter((key, at) => at < surplus || stampOfGone(key) <= expired)
+    return oldest.filter((key, at) => at < surplus || timestampOfGone(key) <= expired)
   }
 
   /** True if a peer's version was written without knowledge of the stored version. */
-  #isUnseen(entry: Entry, held: StoredVersion): boolean {
+  #isUnseen(entry: Entry, stored: StoredVersion): boolean {
     // An empty origin marks a peer of the pivot protocol. It acknowledges nothing, so all its writes would look unseen.
-    if (entry.origin === '' || conflictsOf(entry, held, entry).length === 0) return false
-    return !this.#ledger.wasAcknowledged(entry.path, held.seq)
+    if (entry.origin === '' || conflictsOf(entry, stored, entry).length === 0) return false
+    return !this.#ledger.wasAcknowledged(entry.path, stored.seq)
   }
 }
 
 /** Lists deleted paths: first those with a tombstone, then those of which only the history remains. */
 export async function* deletionsIn(engine: StoreEngine): AsyncGenerator<readonly Deletion[]> {
   for await (const chunk of engine.walk({ by: 'deletion', after: 0 })) {
-    yield chunk.map(({ entry }) => ({ path: entry.path, stamp: stampOf(entry), tombstone: entry }))
+    yield chunk.map(({ entry }) => ({
+      path: entry.path,
+      stamp: timestampOf(entry),
+      tombstone: entry,
+    }))
   }
   for await (const chunk of engine.scan(prefixRange(KIND.gonePath))) {
-    const gone = chunk.map(([key]) => ({ path: pathOfGone(key), stamp: stampOfGone(key) }))
+    const gone = chunk.map(([key]) => ({ path: pathOfGone(key), stamp: timestampOfGone(key) }))
     // A path stays in this index for a while after it is written again. Don't read a long entry to learn that.
     yield gone.filter(({ path }) => !engine.lengthOf?.(path, 0) && !engine.held(path))
   }
 }
 
 /** Returns the path's current version for its history: the entry visible to readers, or else its tombstone. */
-function currentOf(held: StoredVersion | undefined): HistoryPage['current'] {
-  if (held === undefined) return undefined
-  return visible(held) ?? (held.visibleEntry === undefined ? held.entry : undefined)
+function currentOf(stored: StoredVersion | undefined): HistoryPage['current'] {
+  if (stored === undefined) return undefined
+  return visible(stored) ?? (stored.visibleEntry === undefined ? stored.entry : undefined)
 }

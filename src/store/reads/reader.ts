@@ -61,14 +61,14 @@ export class Reader implements OrderedReads, CreationIndex {
     this.#engine.assertOpen()
     const cached = this.#cached(path)
     if (cached !== undefined) return cached
-    const held = this.#engine.held(path)
-    if (held !== undefined) this.#keep(held)
-    return held
+    const stored = this.#engine.held(path)
+    if (stored !== undefined) this.#keep(stored)
+    return stored
   }
 
   /** Returns the entry that readers see of a record, unless one of the unfinished glob deletes hides it. */
-  visible(held: StoredVersion | undefined, pending = this.#ranges.pending): Entry | undefined {
-    return deletedBy(held, pending) === undefined ? visible(held) : undefined
+  visible(stored: StoredVersion | undefined, pending = this.#ranges.pending): Entry | undefined {
+    return deletedBy(stored, pending) === undefined ? visible(stored) : undefined
   }
 
   /** True if the entry was deleted as part of a glob, but its own tombstone is not written yet. */
@@ -93,8 +93,8 @@ export class Reader implements OrderedReads, CreationIndex {
   follow(group: Pick<Group, 'records' | 'collected' | 'replaced'>): void {
     const { records, collected } = group
     const isCopy = records.size >= COPY_RECORDS
-    for (const [path, held] of records) {
-      if (!isCopy || group.replaced(path) !== undefined) this.#keep(held)
+    for (const [path, stored] of records) {
+      if (!isCopy || group.replaced(path) !== undefined) this.#keep(stored)
     }
     for (const path of collected.keys())
       for (const kept of [this.#cache, this.#long]) kept.delete(path)
@@ -138,7 +138,7 @@ export class Reader implements OrderedReads, CreationIndex {
     const { pending } = this.#ranges
     for await (const chunk of this.#engine.walk(walk)) {
       yield chunk
-        .map((held) => this.visible(held, pending))
+        .map((stored) => this.visible(stored, pending))
         .filter((entry): entry is Entry => entry !== undefined && matches(pattern, entry.path))
     }
   }
@@ -150,12 +150,12 @@ export class Reader implements OrderedReads, CreationIndex {
     const after = mark === '' ? undefined : mark
     const walk = { by: 'path', pattern: key, after, limit: SCAN_CHUNK } as const
     for await (const chunk of this.#engine.walk(walk)) {
-      for (const held of chunk) {
-        const { path } = held.entry
+      for (const stored of chunk) {
+        const { path } = stored.entry
         // A pending range delete sends its tombstones later, by the feed.
-        if (!matches(key, path) || deletedBy(held, this.#ranges.pending) !== undefined) continue
-        placed.push(held)
-        characters += sizeOf(held.entry)
+        if (!matches(key, path) || deletedBy(stored, this.#ranges.pending) !== undefined) continue
+        placed.push(stored)
+        characters += sizeOf(stored.entry)
         if (characters >= MAX_PAGE_CHARACTERS) return { placed, mark: path }
       }
       read += chunk.length
@@ -169,11 +169,11 @@ export class Reader implements OrderedReads, CreationIndex {
     const changes: StoredVersion[] = []
     let characters = 0
     for await (const chunk of this.#engine.walk({ by: 'change', after: seq, limit })) {
-      for (const held of chunk) {
-        changes.push(held)
-        characters += sizeOf(held.entry)
+      for (const stored of chunk) {
+        changes.push(stored)
+        characters += sizeOf(stored.entry)
         if (changes.length === limit || characters >= MAX_PAGE_CHARACTERS) {
-          return { changes, upTo: held.seq }
+          return { changes, upTo: stored.seq }
         }
       }
     }
@@ -233,8 +233,8 @@ export class Reader implements OrderedReads, CreationIndex {
       }
     }
     for (const [, path] of found.sort(([a], [b]) => (a < b ? -1 : 1))) {
-      const held = this.#engine.held(path)
-      if (held !== undefined) yield [held]
+      const stored = this.#engine.held(path)
+      if (stored !== undefined) yield [stored]
     }
   }
 
@@ -242,10 +242,10 @@ export class Reader implements OrderedReads, CreationIndex {
     return this.#cache.get(path) ?? this.#long.get(path)?.deref()
   }
 
-  #keep(held: StoredVersion): void {
-    const [{ path }, size] = [held.entry, sizeOf(held.entry)]
-    this.#cache.set(path, held, size + OVERHEAD)
-    if (size >= LONG_CHARACTERS) this.#long.set(path, new WeakRef(held))
+  #keep(stored: StoredVersion): void {
+    const [{ path }, size] = [stored.entry, sizeOf(stored.entry)]
+    this.#cache.set(path, stored, size + OVERHEAD)
+    if (size >= LONG_CHARACTERS) this.#long.set(path, new WeakRef(stored))
     else this.#long.delete(path)
   }
 }

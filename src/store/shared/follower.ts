@@ -99,7 +99,7 @@ export class StoreFollower implements Follower {
     } else if (key === CLOCK_KEY) {
       const { seq, mark, purgedSeq } = readClock(value)
       setSeq(seq, purgedSeq)
-      // The mark falls when a server has corrected the stamps of a fast clock.
+      // The mark falls when a server has corrected the timestamps of a fast clock.
       clock.lower(mark)
       clock.raise(mark)
     }

@@ -4,9 +4,9 @@ import { evictionOf } from '../eviction.ts'
 import { type StoredVersion, visible } from '../stored-version.ts'
 import { RANGE_DELETE_KEY } from '../layout.ts'
 import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.ts'
-import { isHeldStep, type StoreStep } from '../store-engine.ts'
+import { isVersionStep, type StoreStep } from '../store-engine.ts'
 
-/** A commit of another server of this store, read back from its steps. Its members mean what those of a group do. */
+/** A commit of another server of this store, read back from its steps. Its fields mean what those of a group do. */
 export class ForeignCommit {
   readonly records = new Map<string, StoredVersion>()
   readonly collected = new Map<string, StoredVersion>()
@@ -20,12 +20,12 @@ export class ForeignCommit {
 
   /** @param pending the range deletes that were unfinished before this commit */
   constructor(steps: readonly StoreStep[], pending: readonly RangeDelete[]) {
-    this.metadata = steps.filter((step): step is EngineOp => !isHeldStep(step))
+    this.metadata = steps.filter((step): step is EngineOp => !isVersionStep(step))
     this.newRanges = this.metadata.flatMap(({ key, value }) =>
       value && RANGE_DELETE_KEY.test(key) ? unpackRangeDelete(value) : [],
     )
     const ranges = [...pending, ...this.newRanges]
-    for (const { path, held, old } of steps.filter(isHeldStep)) {
+    for (const { path, held, old } of steps.filter(isVersionStep)) {
       this.#replaced.set(path, old)
       if (held) this.#record(held, old, deletedBy(old, ranges))
       else if (old) this.collected.set(path, old)
@@ -38,13 +38,13 @@ export class ForeignCommit {
     return this.#replaced.get(path)
   }
 
-  #record(held: StoredVersion, old: StoredVersion | undefined, range: RangeDelete | undefined) {
-    const { entry, seq, from } = held
-    this.records.set(entry.path, held)
-    const isReleased = old?.visibleEntry !== undefined && held.visibleEntry === undefined
+  #record(stored: StoredVersion, old: StoredVersion | undefined, range: RangeDelete | undefined) {
+    const { entry, seq, from } = stored
+    this.records.set(entry.path, stored)
+    const isReleased = old?.visibleEntry !== undefined && stored.visibleEntry === undefined
     this.hasReleased ||= isReleased
     if (seq === old?.seq && !isReleased) return
-    const after = visible(held)
+    const after = visible(stored)
     // A write over an entry that a range delete hides makes a new entry.
     const before = range && after ? undefined : visible(old)
     // Listeners know an unchanged entry by its identity.

@@ -1,7 +1,7 @@
 import { depthOf } from '../../core/path.ts'
 import { RANGE_DELETE_KEY } from '../layout.ts'
 import { unpackRangeDelete } from '../range-delete.ts'
-import { isHeldStep, LONG_CHARACTERS, type StoreStep } from '../store-engine.ts'
+import { isVersionStep, LONG_CHARACTERS, type StoreStep } from '../store-engine.ts'
 import type { Connection, Row, Value } from './driver.ts'
 import { changedChunks, chunkKeys } from './ledgers.ts'
 import { createdOf, deferredRow, recordSum, versionRow } from './rows.ts'
@@ -49,7 +49,7 @@ export class Commands {
     const records = new Map<string, Uint8Array | undefined>()
     const rest: Command[] = []
     for (const step of steps) {
-      if (!isHeldStep(step)) {
+      if (!isVersionStep(step)) {
         records.set(step.key, step.value)
         continue
       }

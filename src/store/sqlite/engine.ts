@@ -11,9 +11,9 @@ import {
   type Extent,
 } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
-import { heldKey } from '../layout.ts'
+import { versionKey } from '../layout.ts'
 import {
-  isHeldStep,
+  isVersionStep,
   LONG_CHARACTERS,
   type StoreEngine,
   type StoreStep,
@@ -21,7 +21,7 @@ import {
 } from '../store-engine.ts'
 import type { Connection, Row } from './driver.ts'
 import { RecoveringEngine } from './recovery.ts'
-import { heldOf, valueOf } from './rows.ts'
+import { storedVersionOf, valueOf } from './rows.ts'
 import { type Chunks, Cursor } from './snapshots.ts'
 import { collections, recordsInBatches, rowsBy, SELECT } from './walks.ts'
 
@@ -90,17 +90,19 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
 
   override write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
     for (const step of steps) {
-      if (!isHeldStep(step)) continue
+      if (!isVersionStep(step)) continue
       this.#lengths.delete(step.path)
       this.#measure(step.held)
     }
     if (this.#damaged.size === 0) return super.write(steps, shown)
     // The store may have cached the record, but the chunks of its ledger can't be trusted. So all are written anew.
     const paths = new Set(
-      steps.flatMap((step) => (isHeldStep(step) && this.#damaged.has(step.path) ? step.path : [])),
+      steps.flatMap((step) =>
+        isVersionStep(step) && this.#damaged.has(step.path) ? step.path : [],
+      ),
     )
     const distrusted = steps.map((step) =>
-      isHeldStep(step) && paths.has(step.path)
+      isVersionStep(step) && paths.has(step.path)
         ? { ...step, old: undefined, isDamaged: true }
         : step,
     )
@@ -114,7 +116,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
     try {
       const connection = this.session.snapshots.forRead()
       const row = connection.get(AT_PATH, depthOf(path), path)
-      return row && this.#held(row, connection)
+      return row && this.#stored(row, connection)
     } catch (error) {
       throw this.readFailed(error)
     }
@@ -140,7 +142,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
     const connection = this.session.snapshots.current
     const rows =
       walk.by === 'hash' ? this.session.hashes.rows(connection, walk) : rowsBy(connection, walk)
-    const decode = (row: Row) => this.#held(row, connection, walk.damaged)
+    const decode = (row: Row) => this.#stored(row, connection, walk.damaged)
     return this.#cursor(chunksOf(rows, decode, ({ entry }) => sizeOf(entry), walk))
   }
 
@@ -161,17 +163,17 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
     return value === undefined ? this.#reportDamage(key, damaged) : [key, value]
   }
 
-  #held(row: Row, connection: Connection, damaged?: DamageListener): StoredVersion | undefined {
-    const held = heldOf(row, connection)
-    this.#measure(held)
-    if (held === undefined) this.#damaged.add(String(row[0]))
-    return held ?? this.#reportDamage(heldKey(String(row[0])), damaged)
+  #stored(row: Row, connection: Connection, damaged?: DamageListener): StoredVersion | undefined {
+    const stored = storedVersionOf(row, connection)
+    this.#measure(stored)
+    if (stored === undefined) this.#damaged.add(String(row[0]))
+    return stored ?? this.#reportDamage(versionKey(String(row[0])), damaged)
   }
 
-  #measure(held: StoredVersion | undefined): void {
-    if (held === undefined) return
-    const length = sizeOf(held.entry)
-    if (length >= LONG_CHARACTERS) this.#lengths.set(held.entry.path, length)
+  #measure(stored: StoredVersion | undefined): void {
+    if (stored === undefined) return
+    const length = sizeOf(stored.entry)
+    if (length >= LONG_CHARACTERS) this.#lengths.set(stored.entry.path, length)
   }
 
   #reportDamage(key: string, reader?: DamageListener): undefined {

@@ -51,6 +51,6 @@ export function giveToOwner(path: string): void {
   try {
     if (uid !== 0 || gid !== process.getegid?.()) chownSync(path, uid, gid)
   } catch {
-    // Root may lack that right, in a container or on NFS.
+    // Root may lack that permission, in a container or on NFS.
   }
 }

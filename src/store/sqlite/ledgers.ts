@@ -31,7 +31,7 @@ function chunked(entry: Entry | undefined): Uint8Array {
   return pages.subarray(0, full - (full % CHUNK_BYTES))
 }
 
-/** Returns what a row stores of an entry's members: the bytes outside of chunks, and `[length, checksum]` of those. */
+/** Returns what a row stores of an entry's fields: the bytes outside of chunks, and `[length, checksum]` of those. */
 export function withoutChunks(entry: Entry): [members: Packable, chunks: Packable] {
   const { members = null } = entry
   const apart = chunked(entry)

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { noteKey } from '../layout.ts'
+import { metadataKey } from '../layout.ts'
 import { SECRET_PREFIX } from '../records.ts'
 import type { Database, Row } from './driver.ts'
 
@@ -45,7 +45,7 @@ export function writeReportCopy(
     vacuumInto(source, file)
     const draft = open(file)
     try {
-      const prefix = Buffer.from(noteKey(SECRET_PREFIX)).toString('hex')
+      const prefix = Buffer.from(metadataKey(SECRET_PREFIX)).toString('hex')
       draft.exec(`DELETE FROM records WHERE hex(key) LIKE '${prefix}%'`)
       if (!existing) writeFileSync(target, '', { flag: 'wx', mode: COPY_MODE })
       isCreated = !existing

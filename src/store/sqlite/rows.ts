@@ -7,9 +7,9 @@ import {
   readAuthor,
   readTuple,
   unpack,
-  withMembers,
+  withMergeMetadata,
 } from '../../core/codec.ts'
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
 import { bytesOf, textOf, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
 import type { StoredVersion } from '../stored-version.ts'
@@ -20,7 +20,7 @@ import { withChunks, withoutChunks } from './ledgers.ts'
 // Encodes records and versions as rows of the tables in `schema.ts`. The column `sum` is the CRC-32 of the others.
 
 /** The columns of a record. Long data is read as bytes, since the driver decodes non-ASCII text slowly. */
-export const HELD = `path, versions.created, versions.updated, versions.origin,
+export const VERSION_COLUMNS = `path, versions.created, versions.updated, versions.origin,
   iif(octet_length(versions.data) < ${TRANSCODED_BYTES}, versions.data, CAST(versions.data AS BLOB)),
   seq, source, more, versions.sum, id`
 
@@ -50,16 +50,16 @@ export function createdOf({ entry, visibleEntry }: StoredVersion): bigint {
 }
 
 /** Encodes a path's record. Long data becomes bytes, so that it is encoded once for its checksum and its column. */
-export function versionRow(id: number, path: string, held: StoredVersion): Row {
-  const { entry, seq, from, visibleEntry } = held
+export function versionRow(id: number, path: string, stored: StoredVersion): Row {
+  const { entry, seq, from, visibleEntry } = stored
   const shown = visibleEntry === undefined ? entry : visibleEntry
   const text = shown?.data ?? null
   const bytes = text !== null && text.length >= TRANSCODED_BYTES ? bytesOf(text) : null
   const data = bytes ?? wellFormed(text)
-  const created = createdOf(held)
+  const created = createdOf(stored)
   const updated = shown?.updated ?? 0n
   const origin = shown?.origin ?? ''
-  const more = moreOf(held)
+  const more = moreOf(stored)
   const sum = sumOf([path, created, updated, origin, seq, from, bytes ? '' : data], bytes, more)
   return [id, depthOf(path), path, created, updated, origin, seq, from, more, sum, data]
 }
@@ -69,7 +69,7 @@ export function deferredRow(entry: Entry): Row {
   const { created, updated, origin, overrules = false } = entry
   const data = wellFormed(entry.data)
   const columns = [created, updated, origin, data, BigInt(overrules)]
-  return [stampOf(entry), ...columns, crc32(columns.join('\n'))]
+  return [timestampOf(entry), ...columns, crc32(columns.join('\n'))]
 }
 
 /** Serialises those fields of a record that have no SQL column of their own; null if none is set. */
@@ -79,7 +79,7 @@ function moreOf({ entry, visibleEntry, replaced }: StoredVersion): Uint8Array | 
   const shown = visibleEntry ?? entry
   const overrules = shown.overrules === true
   const author = authorTuple(entry)
-  // A version with members is never deferred.
+  // A version with fields is never deferred.
   const [members, chunks] = withoutChunks(shown)
   if (state === NEWEST && !overrules && (replaced ?? author ?? members) === null) return null
   const tuple: Packable[] = [
@@ -96,11 +96,11 @@ function moreOf({ entry, visibleEntry, replaced }: StoredVersion): Uint8Array | 
 }
 
 type DeferredRow = [bigint, bigint, string, string | null, bigint]
-type HeldRow = [string, bigint, bigint, string, Value, bigint, string, Uint8Array | null]
+type VersionRow = [string, bigint, bigint, string, Value, bigint, string, Uint8Array | null]
 
-/** Decodes a SQLite row with the columns {@link HELD} into a path's record; undefined if a checksum fails. */
-export function heldOf(row: Row, connection: Connection): StoredVersion | undefined {
-  const [path, created, updated, origin, stored, seq, source, more] = row as HeldRow
+/** Decodes a SQLite row with the columns {@link VERSION_COLUMNS} into a path's record; undefined if a checksum fails. */
+export function storedVersionOf(row: Row, connection: Connection): StoredVersion | undefined {
+  const [path, created, updated, origin, stored, seq, source, more] = row as VersionRow
   const { 8: sum, 9: id } = row
   const isBytes = stored instanceof Uint8Array
   const columns = [path, created, updated, origin, seq, source, isBytes ? '' : stored]
@@ -114,7 +114,7 @@ export function heldOf(row: Row, connection: Connection): StoredVersion | undefi
     'more',
   )
   const inRow: Entry = withAuthor(
-    withMembers(overrules === true ? { ...entry, overrules } : entry, members),
+    withMergeMetadata(overrules === true ? { ...entry, overrules } : entry, members),
     readAuthor(state === NEWEST ? author : olderAuthor),
   )
   const shown = chunks ? withChunks(inRow, readTuple(chunks, 'chunks'), connection) : inRow

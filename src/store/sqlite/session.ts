@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Loss } from '../engine.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
-import { isHeldStep, type StoreStep } from '../store-engine.ts'
+import { isVersionStep, type StoreStep } from '../store-engine.ts'
 import { assertPresent, isCutShort, missingWrites } from './check.ts'
 import { Commands } from './commands.ts'
 import { connect, createDatabase } from './driver.ts'
@@ -209,7 +209,7 @@ export class Session {
 }
 
 function sizeOfStep(step: StoreStep): number {
-  return (isHeldStep(step) ? step.held?.entry.data : step.value)?.length ?? 0
+  return (isVersionStep(step) ? step.held?.entry.data : step.value)?.length ?? 0
 }
 
 /** Creates the tables of a new database, or checks an existing database for lost acknowledged writes. */

@@ -10,7 +10,7 @@ import type { CreationRange } from '../creation-index.ts'
 import { mergedByCreation } from '../creation-merge.ts'
 import type { Order } from '../store-engine.ts'
 import type { Connection, Row } from './driver.ts'
-import { HELD } from './rows.ts'
+import { VERSION_COLUMNS } from './rows.ts'
 import { parentOf } from './schema.ts'
 
 const BATCH = { rows: 50, characters: 64 * 1024 }
@@ -19,7 +19,7 @@ const MAX_CREATIONS_AHEAD = 64
 
 const HIGHEST = 2n ** 63n - 1n
 
-export const SELECT = `SELECT ${HELD} FROM versions`
+export const SELECT = `SELECT ${VERSION_COLUMNS} FROM versions`
 
 const IS_DEFERRED = 'EXISTS (SELECT 1 FROM deferred WHERE deferred.id = versions.id)'
 
@@ -33,7 +33,7 @@ export function rowsBy(
       return byPath(connection, order)
     case 'change':
       return connection.rows(
-        `SELECT ${HELD} FROM changes CROSS JOIN versions USING (seq, id) WHERE seq > ? ORDER BY seq`,
+        `SELECT ${VERSION_COLUMNS} FROM changes CROSS JOIN versions USING (seq, id) WHERE seq > ? ORDER BY seq`,
         order.after,
       )
     case 'creation': {
@@ -51,7 +51,9 @@ export function rowsBy(
         Math.max(order.after, seqBeforeNewest(connection, order.newest)),
       )
     case 'due':
-      return connection.rows(`SELECT ${HELD} FROM deferred JOIN versions USING (id) ORDER BY due`)
+      return connection.rows(
+        `SELECT ${VERSION_COLUMNS} FROM deferred JOIN versions USING (id) ORDER BY due`,
+      )
   }
 }
 
@@ -155,7 +157,7 @@ function textAfterAll(prefix: string): string | undefined {
 }
 
 function inBatches(connection: Connection, range: string, values: Row): Generator<Row, void> {
-  const sql = `SELECT 1 FROM versions INDEXED BY paths WHERE ${range} AND collect(${HELD}) ORDER BY path`
+  const sql = `SELECT 1 FROM versions INDEXED BY paths WHERE ${range} AND collect(${VERSION_COLUMNS}) ORDER BY path`
   return collected(connection, sql, values)
 }
 

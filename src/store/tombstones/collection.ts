@@ -1,12 +1,12 @@
 import { isWaiting } from '../../core/merge/merge.ts'
-import { stampOf } from '../../core/entry.ts'
+import { timestampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { Group } from '../commit/group.ts'
 import type { Submit } from '../commit/queue.ts'
 import { allOf } from '../engine.ts'
 import type { Horizons } from './horizons.ts'
 import type { StoredVersion } from '../stored-version.ts'
-import type { PeerLedger } from '../epochs/peer-positions.ts'
+import type { PeerPositions } from '../epochs/peer-positions.ts'
 import type { CollectionRule } from '../replication.ts'
 import type { Horizon } from '../store.ts'
 import type { StoreEngine } from '../store-engine.ts'
@@ -22,7 +22,7 @@ interface Due {
 
 export interface CollectionParts {
   readonly engine: Pick<StoreEngine, 'walk'>
-  readonly ledger: PeerLedger
+  readonly ledger: PeerPositions
   readonly horizons: Horizons
   /** Queues `run` for the next group commit. `paths` lists the entries that `run` reads. */
   submit<T>(run: (group: Group) => T, paths: readonly string[]): Promise<T>
@@ -70,7 +70,7 @@ export class Collection {
       for (const { entry, seq } of chunk) {
         if (seq > (rule.keptAfter ?? Infinity)) return due
         const { path } = entry
-        const stamp = stampOf(entry)
+        const stamp = timestampOf(entry)
         // Stop here, or each round would read all retained tombstones. Later ones that have expired wait a little longer.
         if (stamp > rule.expired && seq >= retainedFrom) return due
         if (stamp > rule.expired && !this.#isAcknowledged(path, seq, rule)) continue
@@ -95,11 +95,11 @@ export class Collection {
     })
   }
 
-  /** True if the tombstone `held` was written on this node, and must be kept until some peer acknowledges it. */
-  #isOnlyHere(held: StoredVersion | undefined, { isAwaited }: CollectionRule): boolean {
-    if (held?.from !== '') return false
-    const { path } = held.entry
-    return isAwaited?.(path) === true && !this.#parts.ledger.wasAcknowledged(path, held.seq)
+  /** True if the tombstone `stored` was written on this node, and must be kept until some peer acknowledges it. */
+  #isOnlyHere(stored: StoredVersion | undefined, { isAwaited }: CollectionRule): boolean {
+    if (stored?.from !== '') return false
+    const { path } = stored.entry
+    return isAwaited?.(path) === true && !this.#parts.ledger.wasAcknowledged(path, stored.seq)
   }
 
   #collect(group: Group, due: readonly Due[], rule: CollectionRule): number {

@@ -1,4 +1,4 @@
-import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readCount, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import { Patterns } from '../../core/patterns.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import { horizonKey, KIND, nameInKey, recordsAt } from '../layout.ts'
@@ -78,6 +78,6 @@ function highest(one: Horizon, other = one): Horizon {
 }
 
 export function unpackHorizon(key: string, value: Uint8Array): Horizon {
-  const [stamp, seq] = readTuple(unpack(value), 'horizon')
-  return { key, stamp: readStamp(stamp, 'stamp'), seq: readCount(seq, 'sequence') }
+  const [timestamp, seq] = readTuple(unpack(value), 'horizon')
+  return { key, stamp: readTimestamp(timestamp, 'stamp'), seq: readCount(seq, 'sequence') }
 }

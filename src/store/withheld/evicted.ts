@@ -1,5 +1,5 @@
-import { type Entry, stampOf } from '../../core/entry.ts'
-import { assignmentsIn, wholeStamp } from '../../core/merge/merge.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
+import { assignmentsIn, wholeTimestamp } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
 import type { Cutoff, MergeSource, Withheld } from '../replication.ts'
 import type { StoredVersion } from '../stored-version.ts'
@@ -7,7 +7,7 @@ import type { StoredVersion } from '../stored-version.ts'
 export function isCutOff(
   entry: Entry,
   cutoffs: readonly Cutoff[] = [],
-  written = stampOf(entry),
+  written = timestampOf(entry),
 ): boolean {
   return cutoffs.some(({ glob, stamp }) => written <= stamp && matches(glob, entry.path))
 }
@@ -19,7 +19,7 @@ export function isCutOff(
  */
 export function replacesEvicted(
   offered: Entry,
-  { entry: held, from }: Pick<StoredVersion, 'entry' | 'from'>,
+  { entry: stored, from }: Pick<StoredVersion, 'entry' | 'from'>,
   { peer, evicted }: MergeSource,
   kept: Withheld | undefined,
 ): boolean {
@@ -27,20 +27,20 @@ export function replacesEvicted(
   const isUndecided = kept?.replacesEvicted === true && kept.peer === peer
   if (!isUndecided && !evicted?.length) return false
   // An overwrite keeps the creation time of the entry that its writer saw.
-  if (held.data === null || offered.created === held.created) return false
+  if (stored.data === null || offered.created === stored.created) return false
   // After a correction here, the timestamp of the follower's version is no longer known.
-  const written = from === peer ? stampOf(held) : held.created
-  const { origin, via = origin } = assignmentsIn(held)[0]!.author
+  const written = from === peer ? timestampOf(stored) : stored.created
+  const { origin, via = origin } = assignmentsIn(stored)[0]!.author
   const ranges =
     from === peer || via === peer ? evicted?.filter(({ isForeign }) => !isForeign) : evicted
   return (
-    (isUndecided || isCutOff(held, ranges, written)) &&
-    wholeStamp(offered) > wholeStamp(held) &&
-    !isExpiryOf(held, offered)
+    (isUndecided || isCutOff(stored, ranges, written)) &&
+    wholeTimestamp(offered) > wholeTimestamp(stored) &&
+    !isExpiryOf(stored, offered)
   )
 }
 
 /** An automatic delete has the timestamp of the version that it removes, so its node still had that version. */
-function isExpiryOf(held: Entry, offered: Entry): boolean {
-  return offered.data === null && stampOf(offered) === stampOf(held)
+function isExpiryOf(stored: Entry, offered: Entry): boolean {
+  return offered.data === null && timestampOf(offered) === timestampOf(stored)
 }

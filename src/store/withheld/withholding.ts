@@ -1,5 +1,5 @@
 import { compareVersions, type Entry, type Hash } from '../../core/entry.ts'
-import { wholeStamp } from '../../core/merge/merge.ts'
+import { wholeTimestamp } from '../../core/merge/merge.ts'
 import type { EngineOp } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { withheldKey } from '../layout.ts'
@@ -36,18 +36,19 @@ export function decideInCommit(
   const replaces = stored !== undefined && replacesEvicted(entry, stored, source, kept)
   // Nearly all versions end here, without the cost of the other facts.
   if (kept === undefined && suspicion === 'none' && !replaces) return 'merge'
-  const held = stored?.entry
-  const waits = kept !== undefined && !supersedes(held, kept, context)
+  const current = stored?.entry
+  const waits = kept !== undefined && !supersedes(current, kept, context)
   const order = waits ? compareVersions(entry, kept.entry, context.hash) : 0
   // A peer resends its version when it gets an older delete. Accept a resent version only if a live entry is stored.
-  const isRepeated = kept?.peer === peer && (held === undefined || held.data === null)
+  const isRepeated = kept?.peer === peer && (current === undefined || current.data === null)
   // An older delete may have arrived after the newer one was collected.
   const isVacant =
-    held === undefined || (held.data === null && wholeStamp(held) < wholeStamp(entry))
+    current === undefined ||
+    (current.data === null && wholeTimestamp(current) < wholeTimestamp(entry))
   return decide(COMMIT_RULES, {
     replacesEvicted: replaces,
     isWithheldAlready: waits && order <= 0 && (repair === true || isRepeated),
-    cannotUndoDelete: entry.data === null || !isVacant || wholeStamp(entry) > horizon(path),
+    cannotUndoDelete: entry.data === null || !isVacant || wholeTimestamp(entry) > horizon(path),
     followsWithheld: order > 0 && kept!.peer === peer && entry.origin !== peer,
     suspicion,
   })
@@ -79,8 +80,8 @@ export function withholdingOps(
   return ops
 }
 
-function supersedes(held: Entry | undefined, withheld: Withheld, { hash }: WithholdingContext) {
-  if (held === undefined || compareVersions(held, withheld.entry, hash) < 0) return false
+function supersedes(stored: Entry | undefined, withheld: Withheld, { hash }: WithholdingContext) {
+  if (stored === undefined || compareVersions(stored, withheld.entry, hash) < 0) return false
   // A patch of the evicted entry decides nothing about the other entry at its path.
-  return !withheld.replacesEvicted || wholeStamp(held) >= wholeStamp(withheld.entry)
+  return !withheld.replacesEvicted || wholeTimestamp(stored) >= wholeTimestamp(withheld.entry)
 }

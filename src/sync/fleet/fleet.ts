@@ -139,7 +139,7 @@ export class Fleet {
   strandedOn({ session, leads }: Link): Stranded | undefined {
     if (session === undefined || !(leads || session.peer.bounded)) return undefined
     const { sharing, peer } = session
-    // A node that names no keys leaves the choice to its leader. A token's rights are no such choice.
+    // A node that names no keys leaves the choice to its leader. A token's permissions are no such choice.
     const meant = sharing.unsent.filter((key) => peer.bounded === true || key !== EVERYTHING)
     if (meant.length === 0) return undefined
     const terms = JSON.stringify([meant, sharing.sent, this.#context.store.epoch])

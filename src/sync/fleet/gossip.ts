@@ -130,7 +130,7 @@ export class Gossip {
     this.#sendDue(link, this.#encodeOwnReport(this.#ownFacts()), this.#others())
   }
 
-  /** Stores the health reports gossiped by a peer. A peer with limited rights may report only on itself. */
+  /** Stores the health reports gossiped by a peer. A peer with limited permissions may report only on itself. */
   receive(link: Link, texts: readonly string[]): void {
     const peer = link.peer!.nodeId
     for (const text of texts) {
@@ -278,7 +278,7 @@ export class Gossip {
   }
 }
 
-/** Leaves the other nodes out of a report. A peer with limited rights also gets no details of the findings. */
+/** Leaves the other nodes out of a report. A peer with limited permissions also gets no details of the findings. */
 function aboutItself(report: NodeReport, { restricted, peer }: Link): NodeReport {
   const othersLinkedMs = allLinkedSinceMs([report], peer!.nodeId) || undefined
   if (!restricted) return { ...report, peers: [], othersLinkedMs }

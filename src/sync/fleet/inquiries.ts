@@ -156,7 +156,7 @@ export class Inquiries {
     const areFollowersInStep = !link.leads || (await this.#askFollowers(link, withinMs))
     const isDelivered = await this.#deliver(link, endMs - this.#context.env.monotonicMs())
     await this.#host.report(link)
-    // A peer with limited rights must not learn of other data, nor make this node read it all.
+    // A peer with limited permissions must not learn of other data, nor make this node read it all.
     const onlyHere =
       inquiry.audit && !link.restricted && link.open ? await this.#auditFor(link) : null
     this.#answering.set(link, this.#answering.get(link)! - 1)

@@ -1,4 +1,4 @@
-import { stampOf } from '../../core/entry.ts'
+import { timestampOf } from '../../core/entry.ts'
 import type { OnlyHere } from '../../core/fleet/findings.ts'
 import { counted } from '../../core/fleet/format.ts'
 import type { Session } from '../link/session.ts'
@@ -21,11 +21,11 @@ export async function auditPushedKeys(session: Session): Promise<OnlyHere[]> {
   for (const key of sharing.taken.filter((each) => !sharing.sent.includes(each))) {
     const take = async ({ entries }: Entries): Promise<void> => {
       for (const entry of session.intake.acceptable(entries, [key])) {
-        const held = await store.newest(entry.path)
-        if (entry.data === null || held?.data) continue
+        const stored = await store.newest(entry.path)
+        if (entry.data === null || stored?.data) continue
         // A newer entry is still on its way.
-        const deletedUpTo = held ? stampOf(held) : horizonOf(store.horizons(), entry.path)
-        if (stampOf(entry) <= deletedUpTo) paths.push(entry.path)
+        const deletedUpTo = stored ? timestampOf(stored) : horizonOf(store.horizons(), entry.path)
+        if (timestampOf(entry) <= deletedUpTo) paths.push(entry.path)
       }
     }
     await fetchAhead(session, session.repairs, { key, kind: 'items', scope: 'live', take, isDone })

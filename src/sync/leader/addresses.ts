@@ -4,7 +4,7 @@ import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { flag, list, record, stamp, text, texts } from '../protocol/fields.ts'
 import type { Relocation } from '../protocol/messages.ts'
-import { readDecodedNote } from '../protocol/records.ts'
+import { readDecodedMetadata } from '../protocol/records.ts'
 
 const MAX_ANNOUNCED = 8
 
@@ -48,7 +48,7 @@ export class LeaderAddresses {
   }
 
   readonly load = untilDone(async () => {
-    const saved = await readDecodedNote(this.#store, RECORD.leader, SAVED)
+    const saved = await readDecodedMetadata(this.#store, RECORD.leader, SAVED)
     if (saved === undefined) return
     const isSame = JSON.stringify(saved.configured) === JSON.stringify(this.#saved.configured)
     if (isSame) this.#saved = saved

@@ -26,7 +26,7 @@ export class Leadership {
   readonly #trust: LeaderTrust
   readonly #announcement: Announcement
   /** The timestamp of the leader's last address change that this node refused. Prevents duplicate reports. */
-  #refusedStamp: Relocation['stamp'] | undefined
+  #refusedTimestamp: Relocation['stamp'] | undefined
 
   constructor(context: SyncContext, trust: LeaderTrust) {
     this.#context = context
@@ -121,11 +121,11 @@ export class Leadership {
     const why = refusalOf(url, dialer.url, addresses.named, this.#trust)
     const error = why === undefined ? undefined : skerryError('RELOCATION_REFUSED', why)
     const refusal = error && `${error.code}: ${error.message}`
-    if (stamp !== this.#refusedStamp && addresses.isNew(message)) {
+    if (stamp !== this.#refusedTimestamp && addresses.isNew(message)) {
       if (refusal === undefined) {
         await addresses.take(message, dialer.url)
         dialer.readdress(addresses.urls)
-      } else this.#refusedStamp = stamp
+      } else this.#refusedTimestamp = stamp
       this.#context.emit({ type: 'relocation', peer, url, refusal })
     }
     link.wire.send({ kind: 'relocation-answer', stamp, refusal })

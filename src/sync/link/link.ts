@@ -13,7 +13,7 @@ import {
   type Offer,
   offerOf,
   offerWithin,
-  type PeerRights,
+  type PeerPermissions,
   plainKeys,
   Sharing,
 } from '../protocol/sharing.ts'
@@ -55,10 +55,10 @@ export interface LinkHost extends WireHost, SessionHost {
 /** The restrictions in a peer's access token: the paths that it may access, and the node ids that it may use. */
 export interface TokenHolder {
   /** The paths that the peer may read and write. Default: all. */
-  readonly rights?: PeerRights | undefined
+  readonly rights?: PeerPermissions | undefined
   /** The ids that the peer may have. Default: any. */
   readonly nodes?: readonly string[] | undefined
-  /** The place whose people the peer may get. Default: none. */
+  /** The place whose users the peer may get. Default: none. */
   readonly place?: string | undefined
 }
 
@@ -122,7 +122,7 @@ export class Link {
     this.#cancelHandshake = env.setTimer(HANDSHAKE_LIMIT_MS, () =>
       this.close(skerryError('LINK_TIMEOUT', HANDSHAKE_LIMIT_MS)),
     )
-    // A restricted peer must send its hello first, and learns only of keys within its rights.
+    // A restricted peer must send its hello first, and learns only of keys within its permissions.
     if (rights === undefined) this.#sendHello()
   }
 
@@ -136,7 +136,7 @@ export class Link {
     return this.#token.rights !== undefined
   }
 
-  /** The place whose people the peer may get. It is `**` for a peer with the cluster secret, which may be anywhere. */
+  /** The place whose users the peer may get. It is `**` for a peer with the cluster secret, which may be anywhere. */
   get place(): string | undefined {
     return this.#token.place
   }
@@ -217,7 +217,7 @@ export class Link {
     const own = this.#ownHello!
     this.wire.terms = this.dialed ? termsOf(own, hello) : termsOf(hello, own)
     await this.#host.greeted(this)
-    // Stamps that are too far ahead can be detected only once the peer's clock is measured.
+    // Timestamps that are too far ahead can be detected only once the peer's clock is measured.
     await this.wire.measureClock()
     if (this.#closed) return
     const known = await this.#host.admit(this, hello)

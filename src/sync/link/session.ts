@@ -30,7 +30,7 @@ import { Incoming } from '../stream/incoming.ts'
 import { type HasSeen, Outgoing, type OutgoingLink } from '../stream/outgoing.ts'
 import { omittedIn, TailSender } from '../stream/tails.ts'
 import type { Waker } from '../stream/waker.ts'
-import { Handover } from '../retention/tombstones/horizon-exchange.ts'
+import { HorizonExchange } from '../retention/tombstones/horizon-exchange.ts'
 import { NOTHING_WITHHELD, type WithheldCounts } from '../retention/tombstones/withheld-counts.ts'
 import type { Wire } from './wire.ts'
 
@@ -86,7 +86,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly first: readonly string[]
   readonly checkpointed: readonly string[]
   readonly carrier: EntryCarrier
-  readonly handover: Handover
+  readonly handover: HorizonExchange
   readonly intake: Intake
   readonly mirror = new Mirror(this)
   readonly repairs: Repairs
@@ -126,7 +126,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.extensions = extensions.flatMap((one) => one?.attach?.(this) ?? [])
     this.first = wire.terms.first
     this.carrier = new EntryCarrier(wire.uploads, peer)
-    this.handover = new Handover(this.store, this.keys)
+    this.handover = new HorizonExchange(this.store, this.keys)
     this.intake = new Intake(this)
     this.repairs = new Repairs(this)
     const resume = resumeOf(this.store, peer, this.keys)

@@ -2,7 +2,7 @@ import { pack } from '../../core/codec.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import { nullable, record, stamp, text } from '../protocol/fields.ts'
-import { DurableMap, readDecodedNote } from '../protocol/records.ts'
+import { DurableMap, readDecodedMetadata } from '../protocol/records.ts'
 
 /** The last known state of a peer, recorded when its connection ended. */
 export interface Departure {
@@ -38,7 +38,11 @@ export class Departures extends DurableMap<Departure> {
 
   /** Records an end time for the peer connections that were still open when this node last stopped or crashed. */
   async endAll(peers: readonly { nodeId: string; since: bigint }[]): Promise<void> {
-    const note = await readDecodedNote(this.#store, RECORD.linkedUntil, record({ until: stamp }))
+    const note = await readDecodedMetadata(
+      this.#store,
+      RECORD.linkedUntil,
+      record({ until: stamp }),
+    )
     if (note === undefined) return
     for (const { nodeId, since } of peers) {
       const ended = this.get(nodeId)?.ended

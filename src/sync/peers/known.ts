@@ -21,7 +21,7 @@ export interface KnownPeer {
   readonly receiveOnlyKeys: readonly string[]
   /** The part of `keys` that this node does not receive from the peer. Empty in a record of 0.4.0 or earlier. */
   readonly sendOnlyKeys: readonly string[]
-  /** True if the peer replicates only some paths with this node, since this node's token has limited rights. */
+  /** True if the peer replicates only some paths with this node, since this node's token has limited permissions. */
   readonly bounded: boolean
   /** False if the peer keeps data in memory only. Tombstone collection and quorums then don't wait for it. */
   readonly durable: boolean
@@ -98,7 +98,7 @@ export class KnownPeers {
 
   /**
    * Lists the peers that count towards a quorum, each with the paths and globs for which it counts. A peer that limits
-   * this node's access rights counts for all paths. A write that it won't accept then fails its quorum visibly.
+   * this node's access permissions counts for all paths. A write that it won't accept then fails its quorum visibly.
    */
   get sharing(): { readonly nodeId: string; readonly keys: readonly string[] }[] {
     return this.counted.map((peer) => {

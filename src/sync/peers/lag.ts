@@ -1,4 +1,4 @@
-import { sizeOf, stampOf } from '../../core/entry.ts'
+import { sizeOf, timestampOf } from '../../core/entry.ts'
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
 import type { Store } from '../../store/store.ts'
@@ -159,8 +159,8 @@ export class LagSurvey {
         if (entries === 0) start = change.seq - 1
         entries++
         last = change.seq
-        const stamp = stampOf(change.entry)
-        if (oldest === undefined || stamp < oldest) oldest = stamp
+        const timestamp = timestampOf(change.entry)
+        if (oldest === undefined || timestamp < oldest) oldest = timestamp
       }
       if (page.changes.length === 0) share.changes--
       upTo = page.upTo
@@ -169,7 +169,7 @@ export class LagSurvey {
     return { epoch, position, start, upTo, last, entries, oldest }
   }
 
-  /** Seconds since a stamp; 0 for one in the future. */
+  /** Seconds since a timestamp; 0 for one in the future. */
   #age(oldest: bigint | undefined): number {
     if (oldest === undefined) return 0
     return Math.max(0, Number((this.#env.now() - oldest) / NS_PER_MS) / 1000)

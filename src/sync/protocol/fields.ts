@@ -4,7 +4,7 @@ import {
   readBytes,
   readCount,
   readEntry,
-  readStamp,
+  readTimestamp,
   readText,
   readTuple,
 } from '../../core/codec.ts'
@@ -27,7 +27,7 @@ export interface Field<T> {
 const same = <T>(value: T): T => value
 
 export const count: Field<number> = { write: same, read: readCount }
-export const stamp: Field<bigint> = { write: same, read: readStamp }
+export const stamp: Field<bigint> = { write: same, read: readTimestamp }
 export const text: Field<string> = { write: same, read: readText }
 export const bytes: Field<Uint8Array> = { write: same, read: readBytes }
 export const flag: Field<boolean> = { write: same, read: (value) => value === true }
@@ -81,7 +81,7 @@ export function optional<T>(field: Field<T>, filler: Packable = null): Field<T |
   }
 }
 
-/** The encoding of each member of an object. */
+/** The encoding of each field of an object. */
 export type Fields<T> = { readonly [Name in keyof Required<T>]: Field<T[Name]> }
 
 /** Encodes an object as a tuple, in the order of `fields`. New fields are appended: older releases ignore them. */
@@ -98,8 +98,8 @@ export function record<T>(fields: Fields<T>): Field<T> {
       const tuple = readTuple(value, recordName)
       const result = {} as T
       members.forEach(([name, field], i) => {
-        const member = field.read(tuple[i], name, resolve)
-        if (member !== undefined || !field.isOmissible) result[name] = member
+        const fieldName = field.read(tuple[i], name, resolve)
+        if (fieldName !== undefined || !field.isOmissible) result[name] = fieldName
       })
       return result
     },

@@ -30,16 +30,16 @@ type Body<K extends Kind> = Omit<Extract<Message, { kind: K }>, 'kind'>
 
 interface Format<T> {
   /**
-   * The access rights that a peer needs to send this message. `none`: no rights. `shared`: rights to the paths
-   * replicated with that peer. `all`: unrestricted rights, for messages about the whole fleet. A message from a peer
-   * without these rights is ignored.
+   * The access permissions that a peer needs to send this message. `none`: no permissions. `shared`: permissions to the paths
+   * replicated with that peer. `all`: unrestricted permissions, for messages about the whole fleet. A message from a peer
+   * without these permissions is ignored.
    */
   readonly rights: 'none' | 'shared' | 'all'
   readonly body: Field<T>
 }
 
-function format<T>(rights: Format<T>['rights'], fields: NoInfer<Fields<T>>): Format<T> {
-  return { rights, body: record<T>(fields) }
+function format<T>(permissions: Format<T>['rights'], fields: NoInfer<Fields<T>>): Format<T> {
+  return { rights: permissions, body: record<T>(fields) }
 }
 
 const entries = list(entry)
@@ -176,7 +176,7 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   horizon: format('shared', { key: count, stamp }),
   part: format('shared', { id: text, total: count, at: count, bytes }),
   'part-received': format('shared', { id: text, upTo: count }),
-  // A peer with limited rights may report only itself; see `Gossip`.
+  // A peer with limited permissions may report only itself; see `Gossip`.
   reports: format('none', { reports: texts }),
   withheld: format('shared', { count, named: texts }),
   progress: format('shared', { key: count, done: count, total: count }),
@@ -184,7 +184,7 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   relocation: format('none', { stamp, url: nullable(text), node: text }),
   'relocation-answer': format('none', { stamp, refusal: nullable(text) }),
   copy: format('shared', { id: count, key: count, after: text, cutoffs }),
-  // The rights are checked on the inflated frame.
+  // The permissions are checked on the inflated frame.
   deflated: format('none', { bytes }),
   receipts: format('shared', { receipts: opaque }),
   files: format('shared', { body: opaque }),

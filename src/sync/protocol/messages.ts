@@ -18,14 +18,14 @@ export const OLDEST_PROTOCOL = 1
  * - `copy`: a repair may copy all entries instead of comparing hash trees
  * - `receipts`: nodes report which version of a setting they have applied
  * - `files`: nodes send each other the files that entries refer to
- * - `ledgers`: entries have the members of data format 5, and streams send only the tails of ledgers
+ * - `ledgers`: entries have the fields of data format 5, and streams send only the tails of ledgers
  * - `mirror`: a repair names the pulled entries that the leader lacks
  * - `inquiries`: nodes answer at once how they are, and what only they have
- * - `people`: a leader hands a follower that asks the people of its place
+ * - `people`: a leader hands a follower that asks the users of its place
  * - `recover`: a leader can ask a follower for the pulled versions that are ahead of its own
- * - `conditions`: a list of people may have rights with `where` and `fields`
+ * - `conditions`: a list of users may have permissions with `where` and `fields`
  * - `evict`: a leader confirms that it holds entries, before a follower evicts them
- * - `user-ids`: the people of a list may have the fields `id` and `unlocks`
+ * - `user-ids`: the users of a list may have the fields `id` and `unlocks`
  */
 export const FEATURES = [
   'withheld',
@@ -84,7 +84,7 @@ export interface Hello {
   readonly features?: readonly string[] | undefined
   /** The paths and globs that the sender offers to replicate, each with its direction. Older nodes omit this. */
   readonly offer?: Offer | undefined
-  /** True if the sender left some paths out of its replication offer, because the receiver lacks access rights. */
+  /** True if the sender left some paths out of its replication offer, because the receiver lacks access permissions. */
   readonly bounded?: boolean | undefined
   /** The paths and globs to replicate before all others. Nodes of older releases omit this field. */
   readonly first?: readonly string[] | undefined
@@ -411,8 +411,8 @@ export interface InquiryAnswer {
   readonly onlyHere: string
 }
 
-/** A follower's report to its leader on the list of people that it has. Requires the `people` extension. */
-export interface PeopleHeld {
+/** A follower's report to its leader on the list of users that it has. Requires the `people` extension. */
+export interface UserListStored {
   readonly kind: 'people-held'
   /** The SHA-256 of its list; empty if it has none. */
   readonly digest: string
@@ -422,8 +422,8 @@ export interface PeopleHeld {
   readonly fault: string | undefined
 }
 
-/** A leader's answer to {@link PeopleHeld}. It sends another whenever the list changes, or begins or ceases to age. */
-export interface PeopleOffer {
+/** A leader's answer to {@link UserListStored}. It sends another whenever the list changes, or begins or ceases to age. */
+export interface UserListOffer {
   readonly kind: 'people'
   /** The SHA-256 of the list that the follower should have; empty if the leader has none. */
   readonly digest: string
@@ -475,7 +475,8 @@ export interface EvictedUpTo {
 }
 
 /** A message that an extension handles. */
-export type FeatureMessage = ReceiptList | FileMessage | PeopleHeld | PeopleOffer | EvictionMessage
+export type FeatureMessage =
+  ReceiptList | FileMessage | UserListStored | UserListOffer | EvictionMessage
 
 type EvictionMessage = Confirm | Confirmed | Evicted | EvictedUpTo
 

@@ -1,8 +1,8 @@
 import { pack, unpack } from '../../core/codec.ts'
 import { untilDone } from '../../core/once.ts'
-import { readNote } from '../../store/reading.ts'
+import { readMetadata } from '../../store/reading.ts'
 import type { RecordName } from '../../store/records.ts'
-import type { Note, Store } from '../../store/store.ts'
+import type { MetadataRecord, Store } from '../../store/store.ts'
 import { type Field, text } from './fields.ts'
 
 /**
@@ -36,7 +36,7 @@ export class Metadata {
   /** Passes a single record to `take` once it is loaded, if the store has it. */
   single<T>(name: RecordName, field: Field<T>, take: (value: T) => unknown): void {
     this.onLoad(async () => {
-      const value = await readDecodedNote(this.#store, name, field)
+      const value = await readDecodedMetadata(this.#store, name, field)
       if (value !== undefined) take(value)
     })
   }
@@ -83,19 +83,19 @@ export class DurableMap<T> extends Map<string, T> {
     return this.#store.saveNotes(changes.map(([key, value]) => this.encode(key, value)))
   }
 
-  encode(key: string, value: T | undefined): Note {
+  encode(key: string, value: T | undefined): MetadataRecord {
     const name = this.#prefix + key
     return value === undefined ? { name } : { name, value: pack(this.#field.write(value)) }
   }
 }
 
 /** Reads and decodes one note (metadata record) of a store; undefined if there is none. */
-export async function readDecodedNote<T>(
+export async function readDecodedMetadata<T>(
   store: Store,
   name: string,
   field: Field<T>,
 ): Promise<T | undefined> {
-  const note = await readNote(store, name)
+  const note = await readMetadata(store, name)
   return note && field.read(unpack(note), name)
 }
 

@@ -10,8 +10,8 @@ export interface Offer {
   readonly follows: readonly string[]
 }
 
-/** The rights of a peer on the entries of this node, as paths and globs. */
-export interface PeerRights {
+/** The permissions of a peer on the entries of this node, as paths and globs. */
+export interface PeerPermissions {
   readonly read: readonly string[]
   /** The paths that the peer may write or delete. */
   readonly write: readonly string[]
@@ -47,8 +47,8 @@ export function offerToOthers(keys: readonly string[], directions = NONE): Offer
   return { sends: keys, takes, follows: [] }
 }
 
-/** Narrows the paths offered for replication to those that the peer also offers and has the rights for. */
-export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerRights): Offer {
+/** Narrows the paths offered for replication to those that the peer also offers and has the permissions for. */
+export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerPermissions): Offer {
   return {
     sends: sharedKeys(sharedKeys(own.sends, theirs.takes), read),
     takes: sharedKeys(sharedKeys(own.takes, theirs.sends), write),

@@ -72,7 +72,7 @@ export async function answerItems(
   for (const hashed of page.entries) {
     const isNewer = newer(itemOf(hashed, env.hash, isSettled), theirs.get(hashed.hash))
     const isListed = theirs.delete(hashed.hash)
-    // The older version may have members that the newer one lacks.
+    // The older version may have fields that the newer one lacks.
     if (hashed.entry.members && isListed && (isNewer.mine || isNewer.theirs))
       isNewer.mine = isNewer.theirs = true
     const isDue = isSent && (isNewer.mine || (leads && isNewer.theirs))
@@ -112,7 +112,7 @@ export async function answerRecover(
     // The older version may have fields that the newer one lacks.
     return (isNewer.mine || (isNewer.theirs && hashed.entry.members)) && carrier.fits(hashed.entry)
   })
-  const fresh = found.flatMap((held, index) => (isOwnWrite(held, store.nodeId) ? [index] : []))
+  const fresh = found.flatMap((stored, index) => (isOwnWrite(stored, store.nodeId) ? [index] : []))
   const entries = found.map(({ entry }) => entry)
   return { kind: 'entries', id, entries, fresh, wanted: [], upTo: page.upTo }
 }

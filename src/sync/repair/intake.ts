@@ -1,7 +1,7 @@
 import { entryFault } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { membersFault, wholeOrigin } from '../../core/merge/merge.ts'
+import { mergeMetadataFault, wholeOrigin } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, StoredConflict } from '../../store/store.ts'
 import {
@@ -14,7 +14,7 @@ import type { Changes, RepairEntries } from '../protocol/messages.ts'
 import { evictedByPeer, type Peering } from '../protocol/peering.ts'
 import type { Incoming } from '../stream/incoming.ts'
 import type { HasSeen } from '../stream/outgoing.ts'
-import type { Handover } from '../retention/tombstones/horizon-exchange.ts'
+import type { HorizonExchange } from '../retention/tombstones/horizon-exchange.ts'
 import type { Mirror } from '../retention/mirror/mirror.ts'
 
 /** Limit on the peer's invalid entries that the status lists by path. Further ones are only counted. */
@@ -36,7 +36,7 @@ export interface IntakeHost {
 export interface IntakeLink extends Peering {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
-  readonly handover: Handover
+  readonly handover: HorizonExchange
   readonly mirror: Mirror
   /** Tests a local change against a snapshot of the peer's acknowledgements. An unacknowledged one may conflict. */
   readonly peerHasSeen: HasSeen
@@ -81,7 +81,7 @@ export class Intake {
       if (!keys.some((key) => matches(key, path))) {
         throw skerryError('LINK_PROTOCOL', `'${path}' is not shared`)
       }
-      const why = entryFault(entry) ?? membersFault(entry)
+      const why = entryFault(entry) ?? mergeMetadataFault(entry)
       if (why === undefined) return true
       this.refused.count++
       if (this.refused.named.length < MAX_NAMED) this.refused.named.push({ path, why })

@@ -1,8 +1,8 @@
-import { fingerprint, type Hash, stampOf } from '../../core/entry.ts'
+import { fingerprint, type Hash, timestampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { HashedEntry, SequencedEntry } from '../../store/store.ts'
 
-// An item summarises a version: 8 bytes of path hash, 8 of stamp, 4 of fingerprint. The last bit marks a tombstone
+// An item summarises a version: 8 bytes of path hash, 8 of timestamp, 4 of fingerprint. The last bit marks a tombstone
 // acknowledged by the peer; a peer without the path has collected it and does not need it again.
 
 const ITEM_BYTES = 20
@@ -55,7 +55,7 @@ export function itemOf(hashed: HashedEntry, hash: Hash, isSettled: IsSettled): I
   const { entry } = hashed
   const print = parseInt(fingerprint(entry, hash).slice(0, 8), 16)
   return {
-    stamp: stampOf(entry),
+    stamp: timestampOf(entry),
     print: print - (print % 2),
     settled: entry.data === null && isSettled(hashed),
   }

@@ -124,7 +124,7 @@ function collecting(test: Test): void {
     assert.equal(await store.collect({ ...rule, isOwed: () => asked++ > 0 }), 0)
   })
 
-  test('a tombstone deferred for its stamp stays until its time has come', async (scene) => {
+  test('a tombstone deferred for its timestamp stays until its time has come', async (scene) => {
     const store = await scene.store()
     await set(store, 'a', '1')
     await merge(store, version('a', 600_000, null))
@@ -147,7 +147,7 @@ function collecting(test: Test): void {
 }
 
 function remembering(test: Test): void {
-  test('a write is stamped above what was collected, though the clock was put back since', async (scene) => {
+  test('a write is timestamped above what was collected, though the clock was put back since', async (scene) => {
     const store = await scene.store()
     await merge(store, version('a', 20, null))
     await store.collect(waitingFor())
@@ -180,7 +180,7 @@ function remembering(test: Test): void {
     })
   }
 
-  test('a write on what was released is stamped above the delete that it was withheld for', async (scene) => {
+  test('a write on what was released is timestamped above the delete that it was withheld for', async (scene) => {
     const store = await scene.store()
     scene.env.stepClock(3_600_000)
     const gone = version('users/1', 3_600_000, null)
@@ -237,7 +237,7 @@ function remembering(test: Test): void {
     assert.equal(store.withheldCount, 1)
   })
 
-  test('where no other node can hold what was deleted, no stamp is noted', async (scene) => {
+  test('where no other node can hold what was deleted, no timestamp is noted', async (scene) => {
     const store = await scene.store()
     await merge(store, version('a', 20, null))
     await store.collect({ ...waitingFor(), linked: false })
@@ -282,7 +282,7 @@ function withholding(test: Test): void {
     assert.deepEqual([kept?.entry, kept?.peer], [version('users/1', 10, '"old"'), 'stale'])
   })
 
-  test('what is known to have been deleted here is deleted again, as of its own stamp', async (scene) => {
+  test('what is known to have been deleted here is deleted again, as of its own timestamp', async (scene) => {
     const store = await forgetful(await scene.store())
     const offered = [version('users/1', 10, '"old"'), version('users/2', 21, '"new"')]
     await store.merge(offered, { peer: 'stale', deleted: doubted, repair: true })
@@ -400,7 +400,7 @@ function resolving(test: Test): void {
     assert.equal(store.withheldCount, 0)
   })
 
-  test('what is dropped is deleted as of its own stamp, so that a newer write stays', async (scene) => {
+  test('what is dropped is deleted as of its own timestamp, so that a newer write stays', async (scene) => {
     const store = await forgetful(await scene.store())
     await offer(store, 'users/1', 10, '"old"')
     assert.equal(await store.resolveWithheld(['users/1'], 'drop'), 1)

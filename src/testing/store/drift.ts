@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import type { Commit } from '../../store/store.ts'
 import {
@@ -31,7 +31,7 @@ type Test = ReturnType<typeof scenes>
 const data = (entries: readonly Entry[]) => entries.map((entry) => entry.data)
 
 function keptAside(test: Test): void {
-  test('a version stamped too far ahead counts in feed and digest, but readers do not see it', async (scene) => {
+  test('a version timestamped too far ahead counts in feed and digest, but readers do not see it', async (scene) => {
     const store = await scene.store()
     const other = await scene.store()
     for (const each of [store, other]) await merge(each, version('a', 0, '"old"'))
@@ -55,14 +55,14 @@ function keptAside(test: Test): void {
     assert.equal((await store.digest('**')).root(), (await other.digest('**')).root())
   })
 
-  test('a delete stamped too far ahead hides nothing yet', async (scene) => {
+  test('a delete timestamped too far ahead hides nothing yet', async (scene) => {
     const store = await scene.store()
     await set(store, 'a', '1')
     await merge(store, version('a', HOUR_MS, null))
     assert.equal(await dataAt(store, 'a'), '1')
   })
 
-  test('the clock does not follow a stamp too far ahead', async (scene) => {
+  test('the clock does not follow a timestamp too far ahead', async (scene) => {
     const store = await scene.store()
     await merge(store, version('a', HOUR_MS, '1'))
     const { entry } = await set(store, 'b', '1')
@@ -116,7 +116,7 @@ function release(test: Test): void {
     assert.equal(await dataAt(store, 'a'), '1')
     assert.deepEqual(data(await store.aside(10)), ['2'])
     const { entry } = await set(store, 'a', '3')
-    assert.ok(stampOf(entry!) > stampOf(future), 'the clock follows it from now on')
+    assert.ok(timestampOf(entry!) > timestampOf(future), 'the clock follows it from now on')
   })
 
   test('versions whose time came while the store was closed are released when it opens', async (scene) => {
@@ -189,7 +189,7 @@ function overruling(test: Test): void {
     for (const each of [store, other]) await merge(each, version('a', 0, '"old"'), future)
     const { entry } = await set(store, 'a', '"mine"')
     assert.equal(entry?.overrules, true)
-    assert.equal(stampOf(entry), stampOf(future) + 1n)
+    assert.equal(timestampOf(entry), timestampOf(future) + 1n)
     assert.equal(entry.created, version('a', 0, '1').created)
     assert.equal(await merge(other, entry), 1)
     for (const each of [store, other]) {

@@ -66,7 +66,7 @@ export function feedSuite(options: StoreSuiteOptions): void {
     store.watch(({ changes, seq }) => {
       assert.equal(store.seq, seq)
       for (const { entry } of newestOf(changes)) {
-        reads.push(store.read(entry.path).then((held) => assert.deepEqual(held, entry)))
+        reads.push(store.read(entry.path).then((stored) => assert.deepEqual(stored, entry)))
       }
     })
     await Promise.all(Array.from({ length: 20 }, (_, i) => set(store, `x/${i % 5}`, `${i}`)))

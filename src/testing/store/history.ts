@@ -289,9 +289,9 @@ function notes(test: Test): void {
     await store.saveNotes([{ name: 'b/1' }, { name: 'a/1', value: bytes('uno') }])
     await store.close()
     const again = await scene.store({ place })
-    const notes = await again.notes('a/')
+    const records = await again.notes('a/')
     assert.deepEqual(
-      notes.map(({ name, value }) => [name, new TextDecoder().decode(value)]),
+      records.map(({ name, value }) => [name, new TextDecoder().decode(value)]),
       [
         ['a/1', 'uno'],
         ['a/2 users/*', 'two'],

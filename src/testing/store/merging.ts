@@ -19,7 +19,7 @@ import {
 export function mergingSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   lastWriteWins(test)
-  members(test)
+  fields(test)
   digests(test)
 }
 
@@ -80,7 +80,7 @@ function lastWriteWins(test: Test): void {
   })
 }
 
-function members(test: Test): void {
+function fields(test: Test): void {
   const sale: Write = {
     path: 'a',
     edit: () => amountsIn('{"left":-1}'),
@@ -175,7 +175,7 @@ function digests(test: Test): void {
   })
 }
 
-/** Generates many versions of few paths, with many equal stamps. */
+/** Generates many versions of few paths, with many equal timestamps. */
 function someVersions(count: number): Entry[] {
   const env = new VirtualEnv(7)
   const pick = (below: number) => Math.floor(env.random() * below)
@@ -187,8 +187,8 @@ function someVersions(count: number): Entry[] {
 function winners(versions: readonly Entry[], scene: Scene): Entry[] {
   const best = new Map<string, Entry>()
   for (const entry of versions) {
-    const held = best.get(entry.path)
-    if (held === undefined || compareVersions(entry, held, scene.env.hash) > 0) {
+    const stored = best.get(entry.path)
+    if (stored === undefined || compareVersions(entry, stored, scene.env.hash) > 0) {
       best.set(entry.path, entry)
     }
   }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { type Entry, stampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import type { Store } from '../../store/store.ts'
 import {
@@ -28,7 +28,7 @@ export function restampingSuite(options: StoreSuiteOptions): void {
 type Test = ReturnType<typeof scenes>
 
 function restamping(test: Test): void {
-  test('a node that wrote with a clock far ahead stamps anew, in order, what no peer acknowledged', async (scene) => {
+  test('a node that wrote with a clock far ahead timestamps anew, in order, what no peer acknowledged', async (scene) => {
     const place = await scene.place()
     const before = await scene.store({ place })
     const sane = await set(before, 'before', '0')
@@ -44,19 +44,22 @@ function restamping(test: Test): void {
     const { epoch } = store
     assert.equal(await store.restamp(), 2)
     const [one, two] = [await store.newest('x/1'), await store.newest('x/2')]
-    for (const entry of [one, two]) assert.ok(stampOf(entry!) <= scene.env.now() + 1000n)
-    assert.ok(stampOf(two!) > stampOf(sane.entry!))
-    assert.ok(stampOf(one!) > stampOf(two!), 'the delete of x/1 came after the write of x/2')
+    for (const entry of [one, two]) assert.ok(timestampOf(entry!) <= scene.env.now() + 1000n)
+    assert.ok(timestampOf(two!) > timestampOf(sane.entry!))
+    assert.ok(
+      timestampOf(one!) > timestampOf(two!),
+      'the delete of x/1 came after the write of x/2',
+    )
     assert.equal(one?.data, null)
     assert.equal(two?.updated, 0n)
     assert.deepEqual(await store.newest('known/1'), acknowledged.entry)
     assert.notEqual(store.epoch, epoch, 'a peer may have merged what it did not acknowledge')
     const next = await set(store, 'y', '1')
-    assert.ok(stampOf(next.entry!) <= scene.env.now() + 1000n)
+    assert.ok(timestampOf(next.entry!) <= scene.env.now() + 1000n)
     assert.equal(await store.restamp(), 0)
   })
 
-  test('after stamping anew a store still knows how far the epoch went that it ended', async (scene) => {
+  test('after timestamping anew a store still knows how far the epoch went that it ended', async (scene) => {
     const place = await scene.place()
     const first = await scene.store({ place })
     await set(first, 'a', '1')
@@ -80,7 +83,7 @@ function restamping(test: Test): void {
     check(await scene.store({ place }))
   })
 
-  test('what is written while a node stamps anew is not left far ahead', async (scene) => {
+  test('what is written while a node timestamps anew is not left far ahead', async (scene) => {
     const store = await scene.store()
     scene.env.stepClock(HOUR_MS)
     await store.write(Array.from({ length: 1200 }, (_, i) => put(`x/${i}`, '1')))
@@ -91,12 +94,12 @@ function restamping(test: Test): void {
     await Promise.all([restamping, ...during, ...late])
     const limit = scene.env.now() + 60_000n * NS_PER_MS
     for (const entry of (await store.list('**')).entries)
-      assert.ok(stampOf(entry) <= limit, entry.path)
+      assert.ok(timestampOf(entry) <= limit, entry.path)
     assert.equal((await store.list('**')).entries.length, 1230)
     assert.equal(await dataAt(store, 'x/3'), '2')
   })
 
-  test('a path that is written at every step of stamping anew is not left far ahead', async (scene) => {
+  test('a path that is written at every step of timestamping anew is not left far ahead', async (scene) => {
     const store = await scene.store()
     scene.env.stepClock(HOUR_MS)
     await set(store, 'x', '0')
@@ -106,10 +109,10 @@ function restamping(test: Test): void {
     for (let count = 1; !isDone; count++) await set(store, 'x', `${count}`)
     await restamping
     const entry = await store.newest('x')
-    assert.ok(stampOf(entry!) <= scene.env.now() + 60_000n * NS_PER_MS)
+    assert.ok(timestampOf(entry!) <= scene.env.now() + 60_000n * NS_PER_MS)
   })
 
-  test('a node whose clock was right stamps nothing anew', async (scene) => {
+  test('a node whose clock was right timestamps nothing anew', async (scene) => {
     const store = await scene.store()
     await set(store, 'a', '1')
     await merge(store, version('b', HOUR_MS, '1'))
@@ -122,9 +125,9 @@ function restamping(test: Test): void {
 /** A rule that garbage-collects the tombstones of all paths without waiting for any peer. */
 const everywhere = { waitFor: [], expired: 0n, keys: ['**'], linked: true }
 
-/** Tests that a version with a corrected stamp still wins over the versions that it replaced. */
+/** Tests that a version with a corrected timestamp still wins over the versions that it replaced. */
 function restampingAbove(test: Test): void {
-  test('a delete that is stamped anew stays above what it deleted, though that is far ahead', async (scene) => {
+  test('a delete that is timestamped anew stays above what it deleted, though that is far ahead', async (scene) => {
     const [store, other] = [await scene.store(), await scene.store({ nodeId: 'other' })]
     const written = version('a', HOUR_MS, '1')
     await merge(other, written)
@@ -136,9 +139,9 @@ function restampingAbove(test: Test): void {
     assert.equal(await store.restamp(), 2)
     const [gone, rest] = [await store.newest('a'), await store.newest('b')]
     assert.equal(gone?.data, null)
-    assert.equal(stampOf(gone), stampOf(written) + 1n)
+    assert.equal(timestampOf(gone), timestampOf(written) + 1n)
     assert.equal(gone.overrules, true, 'others see it at once')
-    assert.ok(stampOf(rest!) <= scene.env.now() + 1000n, 'and nothing else is left far ahead')
+    assert.ok(timestampOf(rest!) <= scene.env.now() + 1000n, 'and nothing else is left far ahead')
     assert.equal(await merge(store, written), 0)
     await merge(other, gone)
     for (const each of [store, other]) assert.equal(await dataAt(each, 'a'), undefined)
@@ -146,7 +149,7 @@ function restampingAbove(test: Test): void {
     for (const each of [store, other]) assert.equal(await dataAt(each, 'a'), undefined)
   })
 
-  test('what is stamped anew stays above what it replaced from a clock ahead within the drift', async (scene) => {
+  test('what is timestamped anew stays above what it replaced from a clock ahead within the drift', async (scene) => {
     const store = await scene.store()
     const written = version('a', 50_000, '1')
     await merge(store, written)
@@ -155,8 +158,8 @@ function restampingAbove(test: Test): void {
     scene.env.stepClock(-HOUR_MS)
     assert.equal(await store.restamp(), 1)
     const newest = await store.newest('a')
-    assert.ok(stampOf(newest!) > stampOf(written))
-    assert.ok(stampOf(newest!) <= stampOf(written) + 1000n)
+    assert.ok(timestampOf(newest!) > timestampOf(written))
+    assert.ok(timestampOf(newest!) <= timestampOf(written) + 1000n)
     assert.equal(newest?.overrules, undefined)
     assert.equal(newest?.data, '2')
   })
@@ -178,13 +181,13 @@ function restampingAbove(test: Test): void {
       scene.env.stepClock(-HOUR_MS)
       const store = await scene.store({ place })
       assert.equal(await store.restamp(), 1)
-      assert.ok(stampOf((await store.newest('a'))!) > stampOf(first!))
+      assert.ok(timestampOf((await store.newest('a'))!) > timestampOf(first!))
       await merge(store, first!)
       assert.equal(await dataAt(store, 'a'), undefined)
     })
   }
 
-  test('what is stamped anew stays above a tombstone that was collected', async (scene) => {
+  test('what is timestamped anew stays above a tombstone that was collected', async (scene) => {
     const store = await scene.store()
     scene.env.stepClock(HOUR_MS)
     const gone = version('a', HOUR_MS, null)
@@ -193,12 +196,12 @@ function restampingAbove(test: Test): void {
     await set(store, 'a', '1')
     scene.env.stepClock(-HOUR_MS)
     assert.equal(await store.restamp(), 1)
-    assert.ok(stampOf((await store.newest('a'))!) > stampOf(gone))
+    assert.ok(timestampOf((await store.newest('a'))!) > timestampOf(gone))
     assert.equal(await merge(store, gone), 0)
     assert.equal(await dataAt(store, 'a'), '1')
   })
 
-  test('what is stamped anew stays above what lost to it before, which a peer counts on', async (scene) => {
+  test('what is timestamped anew stays above what lost to it before, which a peer counts on', async (scene) => {
     const place = await scene.place()
     const before = await scene.store({ place })
     const late = version('a', 50_000, '"late"')
@@ -213,7 +216,7 @@ function restampingAbove(test: Test): void {
     assert.equal(await dataAt(store, 'a'), '1')
   })
 
-  test('what is stamped anew twice stays above what it took the place of', async (scene) => {
+  test('what is timestamped anew twice stays above what it took the place of', async (scene) => {
     const place = await scene.place()
     const before = await scene.store({ place })
     const written = version('a', 50_000, '1')
@@ -231,7 +234,7 @@ function restampingAbove(test: Test): void {
   })
 }
 
-/** Tests the correction of stamps when a peer has merged the original version without acknowledging it. */
+/** Tests the correction of timestamps when a peer has merged the original version without acknowledging it. */
 function outliving(test: Test): void {
   /** Writes `a` twice with a fast clock and restamps; returns the store and the first version. */
   async function restamped(scene: Scene, data: string | null): Promise<[store: Store, old: Entry]> {
@@ -241,7 +244,7 @@ function outliving(test: Test): void {
     await set(store, 'a', data)
     scene.env.stepClock(-HOUR_MS)
     assert.equal(await store.restamp(), 1)
-    assert.ok(stampOf((await store.newest('a'))!) <= scene.env.now() + 1000n)
+    assert.ok(timestampOf((await store.newest('a'))!) <= scene.env.now() + 1000n)
     return [store, entry!]
   }
 
@@ -257,7 +260,7 @@ function outliving(test: Test): void {
       await merge(store, old)
       assert.equal((await told).changes[0]?.from, '', 'all peers are told')
       const newest = await store.newest('a')
-      assert.ok(stampOf(newest!) > stampOf(old))
+      assert.ok(timestampOf(newest!) > timestampOf(old))
       assert.equal(await merge(other, newest!), 1)
       for (const each of [store, other]) assert.equal((await each.newest('a'))?.data, data)
       scene.env.advance(2 * HOUR_MS)

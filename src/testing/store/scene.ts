@@ -97,9 +97,9 @@ export async function set(store: Store, path: string, data: string | null): Prom
 
 /** Builds an entry version as a peer would send it, dated `ms` milliseconds after the start of virtual time. */
 export function version(path: string, ms: number, data: string | null, origin = 'there'): Entry {
-  const stamp = new VirtualEnv().now() + BigInt(ms) * NS_PER_MS
-  if (data === null) return { path, created: 0n, updated: stamp, origin, data }
-  return { path, created: stamp, updated: 0n, origin, data }
+  const timestamp = new VirtualEnv().now() + BigInt(ms) * NS_PER_MS
+  if (data === null) return { path, created: 0n, updated: timestamp, origin, data }
+  return { path, created: timestamp, updated: 0n, origin, data }
 }
 
 /** Merges versions from a peer; resolves to how many changed anything. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { stampOf } from '../../core/entry.ts'
+import { timestampOf } from '../../core/entry.ts'
 import { coded, dataAt, put, scenes, seen, set, type StoreSuiteOptions } from './scene.ts'
 
 /** Tests local writes, and their visibility to readers. */
@@ -65,7 +65,7 @@ export function writesSuite(options: StoreSuiteOptions): void {
     assert.equal(await store.read('a'), undefined)
     assert.deepEqual(await store.newest('a'), deleted.entry)
     assert.equal(deleted.entry?.data, null)
-    assert.ok(stampOf(deleted.entry) > stampOf(first.entry!))
+    assert.ok(timestampOf(deleted.entry) > timestampOf(first.entry!))
     const again = await set(store, 'a', '2')
     assert.equal(again.entry?.updated, 0n)
     assert.ok(again.entry.created > deleted.entry.updated)
@@ -76,8 +76,8 @@ export function writesSuite(options: StoreSuiteOptions): void {
     const { entry } = await set(store, 'a', '1')
     const { seq } = store
     const left = await store.write([
-      { path: 'a', decide: (held) => (assert.deepEqual(held, entry), undefined) },
-      { path: 'b', decide: (held) => (assert.equal(held, undefined), undefined) },
+      { path: 'a', decide: (stored) => (assert.deepEqual(stored, entry), undefined) },
+      { path: 'b', decide: (stored) => (assert.equal(stored, undefined), undefined) },
       put('c', null),
     ])
     assert.deepEqual(left, [
@@ -86,7 +86,9 @@ export function writesSuite(options: StoreSuiteOptions): void {
       { entry: undefined, changed: false, seq: 0 },
     ])
     await set(store, 'a', null)
-    await store.write([{ path: 'a', decide: (held) => (assert.equal(held, undefined), undefined) }])
+    await store.write([
+      { path: 'a', decide: (stored) => (assert.equal(stored, undefined), undefined) },
+    ])
     assert.equal(store.seq, seq + 1)
   })
 
@@ -97,7 +99,7 @@ export function writesSuite(options: StoreSuiteOptions): void {
     const calls = [
       store.write([put('a', '1'), put('b', '1'), put('a', '2')]),
       store.write([put('a', null), infer]),
-      store.write([{ path: (stamp) => `log/${stamp}`, decide: () => '1' }]),
+      store.write([{ path: (timestamp) => `log/${timestamp}`, decide: () => '1' }]),
     ]
     const written = (await Promise.all(calls)).flat()
     const last = new Map(written.map((each) => [each.entry!.path, each]))
@@ -108,7 +110,7 @@ export function writesSuite(options: StoreSuiteOptions): void {
     assert.equal(new Set(written.map(({ seq }) => seq)).size, written.length)
   })
 
-  test('an inferred delete takes stamp and origin of what it removes, and any newer write beats it', async (scene) => {
+  test('an inferred delete takes timestamp and origin of what it removes, and any newer write beats it', async (scene) => {
     const [one, two] = [await scene.store(), await scene.store({ nodeId: 'there' })]
     const { entry } = await set(one, 'a', '1')
     await two.merge([entry!], { peer: 'here' })
@@ -117,7 +119,7 @@ export function writesSuite(options: StoreSuiteOptions): void {
     const [there] = await two.write([infer])
     assert.equal(here!.changed, true)
     assert.deepEqual(here!.entry, there!.entry)
-    assert.equal(stampOf(here!.entry!), stampOf(entry!))
+    assert.equal(timestampOf(here!.entry!), timestampOf(entry!))
     assert.equal(here!.entry!.origin, 'here')
     assert.equal(await one.read('a'), undefined)
     const again = await one.merge([there!.entry!], { peer: 'there' })
@@ -190,7 +192,7 @@ export function writesSuite(options: StoreSuiteOptions): void {
     const results = await Promise.allSettled([
       store.write([put('a', '1')]),
       store.write([put('a', '9'), { path: 'b', decide: refuse }]),
-      store.write([{ path: 'a', decide: (held) => `[${held?.data}]` }]),
+      store.write([{ path: 'a', decide: (stored) => `[${stored?.data}]` }]),
     ])
     assert.deepEqual(
       results.map(({ status }) => status),
@@ -211,29 +213,30 @@ export function writesSuite(options: StoreSuiteOptions): void {
     assert.equal(store.seq, 200)
   })
 
-  test('stamps grow from write to write', async (scene) => {
+  test('timestamps grow from write to write', async (scene) => {
     const store = await scene.store()
     const written = await Promise.all(
       Array.from({ length: 50 }, (_, i) => set(store, `p/${i % 7}`, `${i}`)),
     )
-    const stamps = written.map(({ entry }) => stampOf(entry!))
-    for (const [i, stamp] of stamps.entries()) assert.ok(i === 0 || stamp > stamps[i - 1]!)
+    const timestamps = written.map(({ entry }) => timestampOf(entry!))
+    for (const [i, timestamp] of timestamps.entries())
+      assert.ok(i === 0 || timestamp > timestamps[i - 1]!)
   })
 
-  test('a path minted from the stamp is minted again if it is taken', async (scene) => {
+  test('a path minted from the timestamp is minted again if it is taken', async (scene) => {
     const store = await scene.store()
     await set(store, 'box/0', '"old"')
     await set(store, 'box/1', '"deleted"')
     await set(store, 'box/1', null)
     let minted = 0
-    const stamps: bigint[] = []
-    const path = (stamp: bigint) => (stamps.push(stamp), `box/${minted++}`)
+    const timestamps: bigint[] = []
+    const path = (timestamp: bigint) => (timestamps.push(timestamp), `box/${minted++}`)
     const [first, second] = await store.write([
       { path, decide: () => '1' },
       { path: () => `box/${minted++}`, decide: () => '2' },
     ])
     assert.equal(first?.entry?.path, 'box/2')
-    assert.equal(first.entry.created, stamps.at(-1))
+    assert.equal(first.entry.created, timestamps.at(-1))
     assert.equal(second?.entry?.path, 'box/3')
   })
 

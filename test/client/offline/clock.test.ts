@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
-import { membersIn } from '../../../src/core/json.ts'
+import { fieldsIn } from '../../../src/core/json.ts'
 import { readDelivery, resultsJson } from '../../../src/state/writes/client-write.ts'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
@@ -29,8 +29,8 @@ async function shop() {
     outbox = await openOutbox(storage, {
       platform: system,
       ...{ name: 'clock', status, reconnect: () => undefined, changed: () => undefined },
-      async ask(members) {
-        const asked = membersIn(`{${members}}`)
+      async ask(fields) {
+        const asked = fieldsIn(`{${fields}}`)
         const client = JSON.parse(asked.get('client')!) as string
         const results = await at.state.text.deliver(client, readDelivery(asked.get('data')!))
         if (line === 'works') return resultsJson(results)

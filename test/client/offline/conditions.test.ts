@@ -14,12 +14,15 @@ const keep: KeptList[] = [{ glob: 'visits/*', ...TODAY }]
 const idsOf = async (client: Client, options = {}) =>
   Object.keys(dataOf(await client.list('visits/*', options))).sort()
 
-/** A node at which Ada's right has a condition. `limit` replaces that. */
+/** A node at which Ada's permission has a condition. `limit` replaces that. */
 async function office(first: object = { carer: '{sub}' }) {
   const tokenFile = `${scratchDir()}/tokens.json`
   const limit = (where: object | undefined) => {
-    const rights = [{ verbs: ['read', 'write', 'delete'], paths: ['visits/*'], where }]
-    return writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
+    const permissions = [{ verbs: ['read', 'write', 'delete'], paths: ['visits/*'], where }]
+    return writeFile(
+      tokenFile,
+      JSON.stringify({ tokens: [{ name: 'ada', token, rights: permissions }] }),
+    )
   }
   await limit(first)
   const node = await runningNode({ tokenFile, index: { 'visits/*': ['carer'] } })
@@ -130,7 +133,7 @@ test('an entry leaves the device when its user joins an array that the permissio
   expect(await idsOf(await device.start())).toEqual(['a'])
 })
 
-test('entries that a changed right hides return unchanged when it is changed back', async () => {
+test('entries that a changed permission hides return unchanged when it is changed back', async () => {
   const { node, state, limit } = await office()
   await state.batch(
     Array.from({ length: 150 }, (_, n) => ({

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Filter } from '../../../src/index.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
-import { membersIn } from '../../../src/core/json.ts'
+import { fieldsIn } from '../../../src/core/json.ts'
 import { readDelivery, resultsJson } from '../../../src/state/writes/client-write.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -163,7 +163,7 @@ test.each([
 )
 
 test.each([1, 2])(
-  '%i additions that a fast node took unanswered count once under their corrected stamps',
+  '%i additions that a fast node took unanswered count once under their corrected timestamps',
   async (length) => {
     const envs = [new VirtualEnv(), new VirtualEnv()] as const
     const [fast, right] = [await shop('fast', envs[0]), await shop('right', envs[1])]
@@ -178,8 +178,8 @@ test.each([1, 2])(
         status: new SyncStatus(() => Promise.resolve(), false),
         reconnect: () => undefined,
         changed: () => undefined,
-        async ask(members) {
-          const asked = membersIn(`{${members}}`)
+        async ask(fields) {
+          const asked = fieldsIn(`{${fields}}`)
           const client = JSON.parse(asked.get('client')!) as string
           const results = await node.state.deliver(client, readDelivery(asked.get('data')!))
           if (node === right) return resultsJson(results)

@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { SyncStatus } from '../../../src/client/status.ts'
 import type { PendingWrite } from '../../../src/client/writes.ts'
 import { deliveriesOf } from '../../../src/client/offline/outbox/delivery.ts'
-import { Stamps, withLiveClock } from '../../../src/client/offline/outbox/timestamps.ts'
+import { Timestamps, withLiveClock } from '../../../src/client/offline/outbox/timestamps.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { passTime } from '../../rules/time.ts'
 import { system } from '../../../src/client/system.ts'
@@ -223,9 +223,9 @@ describe('stamps', () => {
   })
 
   test('are made anew by the limit of the node, one for each part of a batch', () => {
-    const stamps = new Stamps({ ...system, nowMs: () => 50_000, monotonicMs: () => 0 })
+    const timestamps = new Timestamps({ ...system, nowMs: () => 50_000, monotonicMs: () => 0 })
     const hello = { node: 'n', epoch: 'e', maxClockDriftMs: 1000, time: 100n * SECOND }
-    const offset = stamps.syncWith(hello)
+    const offset = timestamps.syncWith(hello)
     const record = { client: 'c', mark: 102n * SECOND, delivered: 0n, offset }
     const part = { kind: 'set', path: 'a', data: 1 }
     const batch = {
@@ -236,10 +236,10 @@ describe('stamps', () => {
     } as const
     const stamp = 100n * SECOND + 2n
     expect(offset).toBe(50n * SECOND)
-    expect(stamps.corrected(record, [batch], offset)).toEqual([
+    expect(timestamps.corrected(record, [batch], offset)).toEqual([
       { ...record, mark: stamp },
       [{ ...batch, stamp, setBack: batch.stamp - stamp }],
     ])
-    expect(stamps.corrected(record, [], offset)[0].mark).toBeLessThan(101n * SECOND)
+    expect(timestamps.corrected(record, [], offset)[0].mark).toBeLessThan(101n * SECOND)
   })
 })

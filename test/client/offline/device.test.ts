@@ -9,7 +9,7 @@ import { tablet } from './tablet.ts'
 
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
 
-/** A token that the client takes for a person's. */
+/** A token that the client takes for a user's. */
 const jwtOf = (sub: string) =>
   `head.${Buffer.from(JSON.stringify({ sub })).toString('base64url')}.signature`
 
@@ -21,7 +21,7 @@ async function nodeWith(tokens: object[]) {
   return runningNode({ tokenFile })
 }
 
-test('a till that signs in as a device delivers what was left by the people before, with its own rights', async () => {
+test('a till that signs in as a device delivers what was left by the users before, with its own permissions', async () => {
   const directory = scratchDir()
   const tokenFile = `${directory}/tokens.json`
   const tokens = [
@@ -99,14 +99,14 @@ test('a write made offline under a new token stays listed if the node refuses it
 describe.each(['write', 'file'])('erase({ unsent: true }) with the %s of another user', (kind) => {
   /** Has the holder of `token` take over what Ada has left, without being able to deliver it. */
   async function takenOverBy(token: string) {
-    const rights = kind === 'file' ? SELLING : [{ verbs: ['read'] }]
+    const permissions = kind === 'file' ? SELLING : [{ verbs: ['read'] }]
     // Writes go over the socket, so this holds back only the file.
     const http = vi.spyOn(globalThis, 'fetch').mockRejectedValue(new Error('no network'))
     onTestFinished(() => http.mockRestore())
     const ada = { token: jwtOf('ada') }
     const node = await nodeWith([
-      { name: 'ada', ...ada, rights },
-      { name: 'next', token, rights },
+      { name: 'ada', ...ada, rights: permissions },
+      { name: 'next', token, rights: permissions },
     ])
     const till = tablet({ device: true })
     await till.visit(node, ada)
@@ -121,7 +121,7 @@ describe.each(['write', 'file'])('erase({ unsent: true }) with the %s of another
     return { next, unsent }
   }
 
-  test('keeps it and fails, for a person', async () => {
+  test('keeps it and fails, for a user', async () => {
     const { next, unsent } = await takenOverBy(jwtOf('next'))
     await expect(next.erase({ unsent: true })).rejects.toMatchObject({
       code: 'SKERRY_ERASE_INCOMPLETE',
@@ -188,13 +188,13 @@ test("erase({ unsent: true }) erases the caller's data, and another user's write
 })
 
 test('deletes wait for their author if the next user may not see the entries', async () => {
-  const rights = [
+  const permissions = [
     { verbs: ['read', 'write', 'delete'], paths: ['visits/*'], where: { carer: '{sub}' } },
   ]
   const [ada, bob] = [{ token: jwtOf('ada') }, { token: jwtOf('bob') }]
   const node = await nodeWith([
-    { name: 'ada', ...ada, rights },
-    { name: 'bob', ...bob, rights },
+    { name: 'ada', ...ada, rights: permissions },
+    { name: 'bob', ...bob, rights: permissions },
   ])
   for (const id of [1, 2]) await node.state.set(`visits/${id}`, { carer: 'ada' })
   const shared = tablet({ device: true })

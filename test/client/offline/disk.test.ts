@@ -33,8 +33,8 @@ test('in Node what waits is on the disk, and goes out when the program is there 
   expect(await after.get('sales/1')).toMatchObject({ data, pending: true })
   cutter.mend()
   await expect.poll(() => after.sync.state).toMatchObject({ online: true, pending: 0 })
-  const held = await server.state.list('sales/*')
-  expect(held.map((entry) => entry.data)).toEqual(['\0', data])
+  const stored = await server.state.list('sales/*')
+  expect(stored.map((entry) => entry.data)).toEqual(['\0', data])
 })
 
 test('a watch waits until the storage is chosen, so that its first value is kept', async () => {

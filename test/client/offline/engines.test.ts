@@ -144,7 +144,7 @@ describe('a database that the browser has closed and emptied', () => {
     return { storage, connect }
   }
 
-  test('gets its pending writes back, and later stamps than theirs', async () => {
+  test('gets its pending writes back, and later timestamps than theirs', async () => {
     const { storage, connect } = await closed()
     connect.mockRejectedValueOnce(new Error('busy')).mockResolvedValue(new MemoryEngine() as never)
     const appended = storage.append((record) => [record, set('b', record.mark + 1n)])

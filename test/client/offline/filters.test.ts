@@ -9,7 +9,7 @@ function no(): never {
   throw new Error('not this one')
 }
 
-/** A node and a client whose every write is a stamped delivery. */
+/** A node and a client whose every write is a timestamped delivery. */
 async function delivering(filters: Filters, options: ServerOptions = {}) {
   const server = await runningNode({ filters, ...options })
   const client = connected(server.url, { offline: true })
@@ -17,7 +17,7 @@ async function delivering(filters: Filters, options: ServerOptions = {}) {
   return { server, client }
 }
 
-test('what a client delivers goes through write filters and schemas, under its own stamp', async () => {
+test('what a client delivers goes through write filters and schemas, under its own timestamp', async () => {
   const told: string[] = []
   const { server, client } = await delivering({
     'log/*': { write: (_path, line: unknown) => ({ line }), afterWrite: (path) => told.push(path) },

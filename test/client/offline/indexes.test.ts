@@ -31,7 +31,7 @@ const data = fc.record(
   },
   { requiredKeys: [] },
 )
-const member = fc.constantFrom('x', 'x', 'y', 'in.z', '$created', '$path')
+const field = fc.constantFrom('x', 'x', 'y', 'in.z', '$created', '$path')
 const condition = fc
   .array(
     fc.oneof(
@@ -45,7 +45,7 @@ const condition = fc
     { minLength: 1, maxLength: 2 },
   )
   .map((operators) => Object.fromEntries<unknown>(operators))
-const conditions = (minKeys: number) => fc.dictionary(member, condition, { minKeys, maxKeys: 2 })
+const conditions = (minKeys: number) => fc.dictionary(field, condition, { minKeys, maxKeys: 2 })
 const query = fc.record({
   where: fc.oneof(
     conditions(0),
@@ -53,7 +53,7 @@ const query = fc.record({
       .tuple(conditions(0), fc.array(conditions(1), { maxLength: 3 }))
       .map(([all, $or]) => ({ ...all, $or })),
   ),
-  orderBy: fc.option(member, { nil: undefined }),
+  orderBy: fc.option(field, { nil: undefined }),
   order: fc.constantFrom(undefined, 'asc', 'desc'),
   collate: fc.constantFrom(undefined, undefined, undefined, 'de', 'time'),
   limit: fc.constantFrom(undefined, 1, 3, 3, 20),
@@ -76,7 +76,7 @@ function device(pool: readonly object[]) {
   const table = new EntryTable(() => 0)
   const [overlay, replayed] = [new Overlay(table), new Overlay(table)]
   let writes: ShownWrite[] = []
-  let [stamp, turn] = [100n, 0]
+  let [timestamp, turn] = [100n, 0]
   const next = () => pool[turn++ % pool.length]!
   const arrive = (path: string, updated: bigint) => {
     const data = turn % 17 === 16 && next() ? null : JSON.stringify(next())
@@ -85,13 +85,13 @@ function device(pool: readonly object[]) {
   for (const path of PATHS.slice(0, 350)) arrive(path, 0n)
   table.cover(new Selector('a/*', table))
   const append = (kind: ShownWrite['kind'], path: string) => {
-    const write = { kind, path, stamp: ++stamp, data: kind === 'add' ? { x: 1 } : next() }
+    const write = { kind, path, stamp: ++timestamp, data: kind === 'add' ? { x: 1 } : next() }
     writes.push(write)
     overlay.change({ appended: [write] })
   }
   const play = ({ does, from, count }: Step) => {
     const paths = Array.from({ length: count }, (_, at) => PATHS[(from + at) % PATHS.length]!)
-    if (does === 'arrive') for (const path of paths) arrive(path, stamp - BigInt(from % 3))
+    if (does === 'arrive') for (const path of paths) arrive(path, timestamp - BigInt(from % 3))
     else if (does === 'forget') for (const path of paths.slice(0, 5)) table.set(path, undefined)
     else if (does === 'delete by glob') append('delete', `a/${from % 10}*`)
     else if (does === 'settle') {

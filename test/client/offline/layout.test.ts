@@ -95,7 +95,7 @@ test('an open tab of 0.3.0 sells and erases beside a new one that has regrouped 
   expect(await blocksWith('')).toEqual([])
 })
 
-test('what a tab of 0.3.0 has forgotten for lack of a right does not come back', async () => {
+test('what a tab of 0.3.0 has forgotten for lack of a permission does not come back', async () => {
   const before = await shop({ tokenFile: await reading('**') })
   const after = await shop({ tokenFile: await reading('articles/*') })
   const { open, visit, offline, blocksWith } = browser({ token: tokenOf('ada') })

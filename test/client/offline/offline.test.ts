@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { stampOrigin } from '../../../src/core/merge/entries.ts'
+import { timestampOrigin } from '../../../src/core/merge/entries.ts'
 import type { Client, Entry } from '../../../src/client.ts'
 import type { Server } from '../../../src/index.ts'
 import { Cutter } from '../../browser/cutter.ts'
@@ -44,7 +44,7 @@ function dataOf(entries: readonly Entry[] | undefined): Record<string, unknown> 
   return entries && Object.fromEntries(entries.map(({ path, data }) => [path, data]))
 }
 
-test('what is written while cut off shows at once, and is delivered in order with its own stamps', async () => {
+test('what is written while cut off shows at once, and is delivered in order with its own timestamps', async () => {
   const here = await scene()
   const { server, client } = here
   await client.set('box/a', { n: 1 })
@@ -61,11 +61,11 @@ test('what is written while cut off shows at once, and is delivered in order wit
   expect(client.sync.state.pending).toBe(4)
   const shown = watch.value!.map(({ created, updated }) => [created, updated])
   await delivered(here)
-  const held = await server.state.text.list('box/*')
-  expect(held.map(({ created, updated }) => [created, updated])).toEqual(shown)
+  const stored = await server.state.text.list('box/*')
+  expect(stored.map(({ created, updated }) => [created, updated])).toEqual(shown)
   await expect.poll(() => watch.value?.some(({ pending }) => pending)).toBe(false)
   expect(dataOf(watch.value)).toEqual({ 'box/a': { n: 1, m: 2 }, [path]: 'pushed' })
-  expect(held.every((entry) => /^client\.[0-9a-f]{32}$/.test(stampOrigin(entry)))).toBe(true)
+  expect(stored.every((entry) => /^client\.[0-9a-f]{32}$/.test(timestampOrigin(entry)))).toBe(true)
 })
 
 test('a write of before loses against one that was made after it, though it comes later', async () => {
@@ -227,7 +227,7 @@ test('two clients write to the same paths while cut off, and end equal to the no
   }
 })
 
-test('a device whose clock is far ahead stamps its outbox anew, in order, and nothing is refused', async () => {
+test('a device whose clock is far ahead timestamps its outbox anew, in order, and nothing is refused', async () => {
   // The node's clock stands in January; that of the device shows today.
   const server = await runningNode({}, new ManualEnv())
   const cutter = await Cutter.open(Number(new URL(server.url).port))
@@ -277,12 +277,12 @@ test('what is kept can be read and written while the token of a device does not 
   expect((await client.get('a'))?.data).toBe(1)
 })
 
-test('when the token becomes that of another person, watches and reads show nothing of the one before', async () => {
+test('when the token becomes that of another user, watches and reads show nothing of the one before', async () => {
   const tokenFile = `${await directory()}/tokens.json`
-  const rights = [{ verbs: ['read', 'write'], paths: ['notes/*'] }]
+  const permissions = [{ verbs: ['read', 'write'], paths: ['notes/*'] }]
   const [ada, bob] = ['ada-0123456789abcdef', 'bob-0123456789abcdef']
   const tokens = [
-    { name: 'ada', token: ada, rights },
+    { name: 'ada', token: ada, rights: permissions },
     { name: 'bob', token: bob, rights: [] },
   ]
   await writeFile(tokenFile, JSON.stringify({ tokens }))

@@ -20,7 +20,7 @@ interface Delivered {
 
 /**
  * An outbox that holds writes of earlier, and a node whose answers a test makes.
- * @param writes path and stamp of each, and its data if it matters
+ * @param writes path and timestamp of each, and its data if it matters
  */
 async function outboxWith(
   record: Partial<ClientRecord>,
@@ -37,9 +37,12 @@ async function outboxWith(
   const node = {
     answer: (paths: readonly string[]): string[] | Promise<string[]> => paths.map(() => WRITTEN),
   }
-  const ask = async (members: string): Promise<string> => {
-    const found = members.matchAll(/"stamp":(\d+),"path":"([^"]+)"/g)
-    const batch = [...found].map(([, stamp, path]) => ({ path: path!, stamp: BigInt(stamp!) }))
+  const ask = async (fields: string): Promise<string> => {
+    const found = fields.matchAll(/"stamp":(\d+),"path":"([^"]+)"/g)
+    const batch = [...found].map(([, timestamp, path]) => ({
+      path: path!,
+      stamp: BigInt(timestamp!),
+    }))
     deliveries.push(batch)
     return `[${(await node.answer(batch.map(({ path }) => path))).join(',')}]`
   }
@@ -57,7 +60,7 @@ async function outboxWith(
   return { outbox, storage, deliveries, node, status }
 }
 
-test('a write that is stamped anew is above all that was delivered, or the node would take it for known', async () => {
+test('a write that is timestamped anew is above all that was delivered, or the node would take it for known', async () => {
   // Half a minute ahead of the node is let through; the hour that the clock then went ahead is not.
   const delivered = NOW + 30n * SECOND
   const early: [string, bigint] = ['a', NOW + 3600n * SECOND]
@@ -92,7 +95,7 @@ test('what the node can not take now stays, with all behind it, and goes out aga
   ])
 })
 
-test('of writes from before and after the clock went ahead the early keep their stamps, and all go out in order', async () => {
+test('of writes from before and after the clock went ahead the early keep their timestamps, and all go out in order', async () => {
   const ahead = NOW + 3600n * SECOND
   const { outbox, deliveries } = await outboxWith({}, [
     ['a', NOW - 2n * SECOND],
@@ -142,7 +145,7 @@ test.each([
   ['for a moment', 0],
   ['from then on', 3_600_000],
 ])(
-  'what was written once the clock was set ahead, %s, is stamped anew after the node has refused it',
+  'what was written once the clock was set ahead, %s, is timestamped anew after the node has refused it',
   async (_, laterMs) => {
     const { outbox, deliveries, node } = await outboxWith({}, [])
     await outbox.opened(hello)

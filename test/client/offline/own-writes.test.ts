@@ -100,7 +100,7 @@ test('a later patch at the other node overrules the own one', async () => {
   await expect.poll(shown).toMatchObject({ engine: 'broken' })
 })
 
-test('own writes reveal no member that a read filter hides', async () => {
+test('own writes reveal no field that a read filter hides', async () => {
   const read = (_path: string, { data }: { data: unknown }) => ({
     data: { ...(data as object), left: undefined },
   })

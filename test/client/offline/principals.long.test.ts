@@ -14,7 +14,7 @@ const ADA = 'ada-0123456789abcdef'
 const RENEWED = 'ada-again-0123456789'
 const BOB = 'bob-0123456789abcdef'
 
-/** A device on which several people sign in, one after the other. */
+/** A device on which several users sign in, one after the other. */
 class Device {
   readonly server: Server
   readonly #cutter: Cutter
@@ -33,9 +33,13 @@ class Device {
     const why = whyNoChromium()
     if (why !== undefined) context.skip(why)
     const tokenFile = `${await directory()}/tokens.json`
-    const rights = [{ verbs: ['read', 'write'], paths: ['notes/{sub}/*'] }]
+    const permissions = [{ verbs: ['read', 'write'], paths: ['notes/{sub}/*'] }]
     const holders = { [ADA]: 'ada', [RENEWED]: 'ada', [BOB]: 'bob' }
-    const tokens = Object.entries(holders).map(([token, name]) => ({ name, token, rights }))
+    const tokens = Object.entries(holders).map(([token, name]) => ({
+      name,
+      token,
+      rights: permissions,
+    }))
     await writeFile(tokenFile, JSON.stringify({ tokens }))
     const { origin } = await PageServer.open('test/browser/pages/client.ts')
     const server = await runningNode({ allowedOrigins: [origin], tokenFile })
@@ -64,7 +68,7 @@ class Device {
   }
 }
 
-test('in Chromium: of two people who sign in on one device each reads and delivers only their own', async (context) => {
+test('in Chromium: of two users who sign in on one device each reads and delivers only their own', async (context) => {
   const device = await Device.start(context)
   const ada = await device.signIn(ADA, true)
   await ada.call('set', 'notes/ada/1', 'read by Ada only')

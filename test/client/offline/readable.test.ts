@@ -27,8 +27,11 @@ const QUERIES = [
 
 test.each(Object.keys(SETTINGS))("with %s, another's entry changes no answer", async (name) => {
   const tokenFile = `${scratchDir()}/tokens.json`
-  const rights = [{ verbs: ['read'], paths: ['jobs/ada', 'jobs/crew'] }]
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
+  const permissions = [{ verbs: ['read'], paths: ['jobs/ada', 'jobs/crew'] }]
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'ada', token, rights: permissions }] }),
+  )
   const { url, state } = await runningNode({ tokenFile, ...SETTINGS[name] })
   const answerTo = async (query: string) => {
     const headers = { authorization: `Bearer ${token}` }

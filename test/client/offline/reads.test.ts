@@ -198,7 +198,7 @@ describe('the storage of a user', () => {
     expect(await read(client, 'a')).toBe(found)
   })
 
-  test('stays closed while the token of a person is slow, and the client can still close', async () => {
+  test('stays closed while the token of a user is slow, and the client can still close', async () => {
     const { client } = await scriptedClient({ offline: true, token: () => new Promise(vi.fn()) })
     const reading = client.get('a').catch((error: unknown) => error)
     await pass(60_000)

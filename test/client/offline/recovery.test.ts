@@ -34,8 +34,12 @@ test.each(['online', 'cut off'])(
 test('a failed switch to the storage of the next user is repeated', async () => {
   const directory = scratchDir()
   const tokenFile = `${directory}/tokens.json`
-  const rights = [{ verbs: ['read', 'write'], paths: ['sales/*'] }]
-  const tokens = ['ada', 'bob'].map((name) => ({ name, token: name.repeat(8), rights }))
+  const permissions = [{ verbs: ['read', 'write'], paths: ['sales/*'] }]
+  const tokens = ['ada', 'bob'].map((name) => ({
+    name,
+    token: name.repeat(8),
+    rights: permissions,
+  }))
   await writeFile(tokenFile, JSON.stringify({ tokens }))
   const server = await runningNode({ tokenFile })
   const cutter = await Cutter.open(Number(new URL(server.url).port))
@@ -69,11 +73,11 @@ test('a long outbox on a full disk is delivered again only after growing pauses'
   const append = vi.spyOn(Object.getPrototypeOf(file) as typeof file, 'appendFile')
   await file.close()
   let deliveries = 0
-  const ask = async (members: string): Promise<string> => {
+  const ask = async (fields: string): Promise<string> => {
     if (++deliveries === 1) append.mockRejectedValue(new Error('no space left on device'))
     // Answer in a later turn, as a node does.
     await new Promise(setImmediate)
-    return JSON.stringify(members.match(/"stamp"/g)!.map(() => ({ outcome: 'written' })))
+    return JSON.stringify(fields.match(/"stamp"/g)!.map(() => ({ outcome: 'written' })))
   }
   const user = { name: 'till', status, ask, reconnect: vi.fn(), changed: vi.fn() }
   const outbox = await openOutbox(storage, { ...user, platform: { ...system, after } })

@@ -9,15 +9,18 @@ const token = 'till-0123456789abcdef'
 
 /** A file of tokens in which the till may read everything, and write what the glob names. */
 async function tokensFor(path: string, glob: string): Promise<void> {
-  const rights = [
+  const permissions = [
     { verbs: ['read'], paths: ['**'] },
     { verbs: ['write'], paths: [glob] },
   ]
-  await writeFile(`${path}.new`, JSON.stringify({ tokens: [{ name: 'till', token, rights }] }))
+  await writeFile(
+    `${path}.new`,
+    JSON.stringify({ tokens: [{ name: 'till', token, rights: permissions }] }),
+  )
   await rename(`${path}.new`, path)
 }
 
-test('of 151 sales that a typo in a right refuses all stay, and go to the node by themselves once it is mended', async () => {
+test('of 151 sales that a typo in a permission refuses all stay, and go to the node by themselves once it is mended', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   await tokensFor(tokenFile, 'sale/*')
   const server = await runningNode({ tokenFile })
@@ -48,8 +51,8 @@ test('of 151 sales that a typo in a right refuses all stay, and go to the node b
   await tokensFor(tokenFile, 'sales/*')
   await expect.poll(() => client.sync.state.refused.length).toBe(0)
   await expect.poll(() => client.sync.state).toMatchObject({ online: true, pending: 0 })
-  const held = await server.state.list<number>('sales/*')
-  expect(held.map(({ data }) => data).reverse()).toEqual(Array.from({ length: 151 }, (_, n) => n))
+  const stored = await server.state.list<number>('sales/*')
+  expect(stored.map(({ data }) => data).reverse()).toEqual(Array.from({ length: 151 }, (_, n) => n))
   await expect.poll(() => watch.value?.some((entry) => entry.pending)).toBe(false)
   await expect.poll(() => server.status().refusedWrites.count).toBe(0)
 })

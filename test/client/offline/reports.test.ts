@@ -14,10 +14,10 @@ const admin = { token: 'admin-0123456789abcdef' }
 
 async function office(options: ServerOptions = {}) {
   const tokenFile = `${scratchDir()}/tokens.json`
-  const rights = [{ verbs: ['read', 'write'], paths: ['visits/*'], where: { carer: '{sub}' } }]
+  const permissions = [{ verbs: ['read', 'write'], paths: ['visits/*'], where: { carer: '{sub}' } }]
   const tokens = [
-    { name: 'ada', ...ada, rights },
-    { name: 'bob', ...bob, rights },
+    { name: 'ada', ...ada, rights: permissions },
+    { name: 'bob', ...bob, rights: permissions },
     { name: 'admin', ...admin, rights: [{ verbs: ['admin', 'read', 'write'] }] },
   ]
   await writeFile(tokenFile, JSON.stringify({ tokens }), { mode: 0o600 })

@@ -173,8 +173,8 @@ test('a file that is too large keeps no smaller one from being fetched', async (
 })
 
 test("another user's entries and files give way, but not their unsent writes", async () => {
-  const rights = [{ verbs: ['read', 'write'] }]
-  const node = await shop({ tokenFile: await tokenFileOf({ ada: rights, bob: rights }) })
+  const permissions = [{ verbs: ['read', 'write'] }]
+  const node = await shop({ tokenFile: await tokenFileOf({ ada: permissions, bob: permissions }) })
   const quota = new Quota(50_000)
   const device = tablet({ storage: quota.storage })
   const ada = { token: tokenOf('ada'), keep: KEEP }

@@ -58,7 +58,7 @@ const refused = (write: PendingWrite) => {
 }
 
 describe('the storage', () => {
-  test('never lowers its delivered stamp, nor raises it for a refused write', async () => {
+  test('never lowers its delivered timestamp, nor raises it for a refused write', async () => {
     const [first, second, third] = [set('a', 1n), set('b', 2n), set('c', 3n)]
     const storage = await storageWith(first, second, third)
     for (const settlement of [landed(second), landed(first), refused(third)])
@@ -144,7 +144,7 @@ describe('the storage', () => {
   test('keeps the outbox id of a write that is refused during a takeover', async () => {
     const storage = await storageWith(set('a', 1n))
     const { client } = await recordOf(storage)
-    // A collision of stamps ends the takeover halfway.
+    // A collision of timestamps ends the takeover halfway.
     await move(storage, await storageWith(set('b', 1n)))
     await storage.settle(refused(set('a', 1n)))
     expect((await storage.outgoing()).refused).toMatchObject([{ write: { outbox: client } }])
@@ -171,7 +171,7 @@ describe('the storage', () => {
     await ada.settle(refused(set('a', 1n)))
     await ada.requeue(() => true, 'retry')
     await ada.settle(refused(set('b', 2n)))
-    // The writes pass through the storage of a third person.
+    // The writes pass through the storage of a third user.
     const [bob, last] = [await storageWith(), await storageWith()]
     await move(ada, bob, { taker: 'bob', isDevice: false })
     await move(bob, last, { author: 'bob', isDevice: false, ...by })
@@ -181,7 +181,7 @@ describe('the storage', () => {
     expect(held).toMatchObject(isHeld ? [expected, expected] : [])
   })
 
-  test('takes over nothing while a stamp collides with one of its own', async () => {
+  test('takes over nothing while a timestamp collides with one of its own', async () => {
     const [from, into] = [await storageWith(set('a', 1n)), await storageWith(set('b', 1n))]
     expect(await move(from, into)).toBe(0)
     await into.settle(refused(set('b', 1n)))

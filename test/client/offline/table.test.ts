@@ -62,9 +62,9 @@ test.each<[string, boolean, Partial<ShownWrite>, object | null]>([
 test('waiting additions show once, whether or not a newer version has them', () => {
   const table = new EntryTable(system.nowMs)
   const overlay = new Overlay(table)
-  const wait = (...stamps: bigint[]) =>
+  const wait = (...timestamps: bigint[]) =>
     overlay.change({
-      all: stamps.map((stamp) => ({ kind: 'add', path: 'a/1', stamp, data: { n: -1 } })),
+      all: timestamps.map((stamp) => ({ kind: 'add', path: 'a/1', stamp, data: { n: -1 } })),
     })
   put(table, 'a/1', 5, '{"n":10}')
   wait(6n, 7n, 8n)

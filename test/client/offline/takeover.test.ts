@@ -15,11 +15,16 @@ async function outboxes() {
   const outbox = () => new OutboxStore(new Storage(system, (begin) => begin(new MemoryEngine())))
   const [from, into] = [outbox(), outbox()]
   await from.append((record) => [record, { kind: 'add', path: 'stock', data: 1, stamp: 900n }])
-  const stamps = () =>
+  const timestamps = () =>
     Promise.all(
       [from, into].map(async (each) => (await each.outgoing()).writes.map(({ stamp }) => stamp)),
     )
-  return { from, into, stamps, move: () => takeOver(from.storage, into.storage, TAKEOVER) }
+  return {
+    from,
+    into,
+    stamps: timestamps,
+    move: () => takeOver(from.storage, into.storage, TAKEOVER),
+  }
 }
 
 const restamp = (outbox: OutboxStore) =>

@@ -98,12 +98,12 @@ test('a repeat is not called written before the first is durable', async () => {
 
 test('an offline set loses in part only to a later patch that changes one of its values', async () => {
   const { state, store } = await stocked()
-  let stamp = store.time()
-  await expect.poll(() => store.time()).toBeGreaterThan(stamp + 3n)
+  let timestamp = store.time()
+  await expect.poll(() => store.time()).toBeGreaterThan(timestamp + 3n)
   await state.patch(PATH, { cents: 2 })
   await state.add(PATH, { left: -1, cents: 1 })
   const sets = ['{"left":5}', '{"cents":2}', '{"cents":1}'].map(
-    (data) => ({ kind: 'set', path: PATH, data, stamp: ++stamp }) as const,
+    (data) => ({ kind: 'set', path: PATH, data, stamp: ++timestamp }) as const,
   )
   expect(await state.text.deliver('c'.repeat(32), sets)).toEqual(['written', 'written', 'partly'])
 })
@@ -142,7 +142,7 @@ test('an import of unchanged records writes nothing', async () => {
   expect(changes).toEqual([0, 1])
 })
 
-test('history lists additions, but none to a member that a filter hides', async () => {
+test('history lists additions, but none to a field that a filter hides', async () => {
   const read = (_path: string, entry: { data: unknown }) => ({
     data: { ...(entry.data as object), cash: 0 },
   })
@@ -165,15 +165,15 @@ test.each(['patch', 'set'] as const)(
   async (kind) => {
     const { state } = await runningNode({ unique: { 'stock/*': ['code'] } })
     await state.set(PATH, { code: 'A' })
-    let stamp = (await state.set('stock/vase', { code: 'B' })).created
+    let timestamp = (await state.set('stock/vase', { code: 'B' })).created
     await expect
-      .poll(async () => (await state.patch(PATH, { code: 'A' })).updated > stamp + 10n)
+      .poll(async () => (await state.patch(PATH, { code: 'A' })).updated > timestamp + 10n)
       .toBe(true)
     const write = (path: string, code: string) => ({
       kind,
       path,
       data: `{"code":"${code}","n":1}`,
-      stamp: ++stamp,
+      stamp: ++timestamp,
     })
     const move = [
       write(PATH, 'C'),

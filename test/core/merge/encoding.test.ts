@@ -6,7 +6,7 @@ import { mergedEntry, versionIn } from '../../../src/core/merge/entries.ts'
 import { ONE } from '../../../src/core/merge/rule/amount.ts'
 import type { Changes } from '../../../src/core/merge/rule/changes.ts'
 import { NO_LEDGER } from '../../../src/core/merge/rule/ledger.ts'
-import { MemberTree } from '../../../src/core/merge/rule/tree.ts'
+import { FieldTree } from '../../../src/core/merge/rule/tree.ts'
 import { apply, fold, join, type PlainVersion } from '../../../src/core/merge/rule/version.ts'
 
 // Each of three nodes has its version twice: on plain values, and as the bytes of an entry. Both take the same steps.
@@ -23,11 +23,11 @@ type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
 function whole(stamp: bigint): PlainVersion {
   const write = { created: 1n, stamp, author: { origin: 'office' } }
-  return { whole: write, members: new Map(), ledger: NO_LEDGER, object: '{"left":100}' }
+  return { whole: write, fields: new Map(), ledger: NO_LEDGER, object: '{"left":100}' }
 }
 
 function changesOf({ object }: PlainVersion, { kind, key, n }: Step): Changes {
-  const tree = new MemberTree(object)
+  const tree = new FieldTree(object)
   if (kind !== 'set') {
     tree.add(key, -ONE)
     return { set: [], added: [[key, -ONE]], object: tree.text }
@@ -37,11 +37,11 @@ function changesOf({ object }: PlainVersion, { kind, key, n }: Step): Changes {
   return { set: [outer], added: [], object: tree.text }
 }
 
-function contents({ whole, members, ledger, object }: PlainVersion) {
+function contents({ whole, fields, ledger, object }: PlainVersion) {
   return {
     data: JSON.parse(object) as unknown,
     whole: whole.stamp,
-    members: Array.from(members, ([key, m]) => [
+    members: Array.from(fields, ([key, m]) => [
       key,
       m.assignment?.stamp,
       m.added?.stamp,
@@ -49,7 +49,7 @@ function contents({ whole, members, ledger, object }: PlainVersion) {
     ]),
     rows: ledger.rows,
     tallies: ledger.tallies.map((t) => [
-      t.member,
+      t.field,
       t.author.origin,
       t.serial,
       t.steps,

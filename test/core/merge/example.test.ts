@@ -3,11 +3,11 @@ import { ONE } from '../../../src/core/merge/rule/amount.ts'
 import { NO_LEDGER, sumsOf } from '../../../src/core/merge/rule/ledger.ts'
 import { apply, fold, join, type PlainVersion } from '../../../src/core/merge/rule/version.ts'
 
-// The example of src/core/merge/README.md. A stamp is the time of day, as 1130 for 11:30.
+// The example of src/core/merge/README.md. A timestamp is the time of day, as 1130 for 11:30.
 
 const FIRST: PlainVersion = {
   whole: { created: 900n, stamp: 900n, author: { origin: 'office' } },
-  members: new Map(),
+  fields: new Map(),
   ledger: NO_LEDGER,
   object: '{"left":10}',
 }
@@ -23,16 +23,20 @@ class Shop {
     this.#name = name
   }
 
-  sell(stamp: bigint, pieces: number, { id = 0n, acceptedAt = stamp } = {}): number {
+  sell(timestamp: bigint, pieces: number, { id = 0n, acceptedAt = timestamp } = {}): number {
     const object = `{"left":${left(this.version) - pieces}}`
     const changes = { set: [], added: [['left', -BigInt(pieces) * ONE] as const], object }
-    this.version = apply(this.version, changes, { ...this.#editor(stamp), id, serial: acceptedAt })
+    this.version = apply(this.version, changes, {
+      ...this.#editor(timestamp),
+      id,
+      serial: acceptedAt,
+    })
     return left(this.version)
   }
 
-  takeStock(stamp: bigint, pieces: number): number {
+  takeStock(timestamp: bigint, pieces: number): number {
     const changes = { set: ['left'], added: [], object: `{"left":${pieces}}` }
-    this.version = apply(this.version, changes, this.#editor(stamp))
+    this.version = apply(this.version, changes, this.#editor(timestamp))
     return left(this.version)
   }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { stampOf } from '../../../src/core/entry.ts'
+import { timestampOf } from '../../../src/core/entry.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { meet, PATH, shop, type Shop, twoShops } from './shop.ts'
 
@@ -24,12 +24,12 @@ const LATER: [string, (at: Shop) => Promise<unknown>, string | undefined][] = [
   ['delete', (at) => at.state.delete(PATH), undefined],
 ]
 
-test('a patch from the future moves no clock, and spares the other members', async () => {
+test('a patch from the future moves no clock, and spares the other fields', async () => {
   const { a, b, env, fast } = await patchedAhead()
   await meet(a, fast)
   await a.patch('{"left":9}')
   env.advance(1000)
-  expect(stampOf(await a.state.set('other', '1'))).toBe(env.now())
+  expect(timestampOf(await a.state.set('other', '1'))).toBe(env.now())
   await b.patch('{"left":8}')
   expect(await meet(a, b)).toBe('{"price":2,"left":8}')
 })

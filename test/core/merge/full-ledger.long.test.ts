@@ -16,7 +16,7 @@ async function sell(at: Shop, times: number): Promise<void> {
   for (let n = 0; n < times; n++) await at.add(SALE)
 }
 
-/** Resolves to the count, or to `doubt` if a person is told not to trust it. */
+/** Resolves to the count, or to `doubt` if a user is told not to trust it. */
 async function shown(at: Shop) {
   return doubtfulCounts(await at.entry()).includes('left') ? 'doubt' : at.left()
 }

@@ -31,11 +31,11 @@ test.each(['patch', 'set'] as const)(
   'a late stocktake by %s stands under its writer, and not under the last seller',
   async (kind) => {
     const { node, sell, history } = await office()
-    const { updated: stamp } = await node.state.patch(PATH, { price: 2 })
-    await expect.poll(() => node.store.time() > stamp + 1n).toBe(true)
+    const { updated: timestamp } = await node.state.patch(PATH, { price: 2 })
+    await expect.poll(() => node.store.time() > timestamp + 1n).toBe(true)
     await sell(1)
     await node.state.text.deliver(TILL, [
-      { kind, path: PATH, data: '{"left":40}', stamp: stamp + 1n },
+      { kind, path: PATH, data: '{"left":40}', stamp: timestamp + 1n },
     ])
     await sell(2)
     for (const limit of [1, 100]) {

@@ -53,7 +53,7 @@ test.each([
   expect([code, await dataAt(shop)]).toEqual([1, { cents: 100, left: 90 }])
 })
 
-test('a line whose record of members is damaged is refused', async () => {
+test('a line whose record of fields is damaged is refused', async () => {
   const { shop, file, importAt } = await apart()
   writeFileSync(file, readFileSync(file, 'utf8').replace(/.{8}(?=","data")/, ''))
   expect((await importAt(shop)).stderr).toMatch(/IMPORT_INVALID.*'members' is damaged/)

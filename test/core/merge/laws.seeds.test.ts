@@ -1,18 +1,18 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { compare, compareVersions, type Entry, stampOf } from '../../../src/core/entry.ts'
+import { compare, compareVersions, type Entry, timestampOf } from '../../../src/core/entry.ts'
 import { joinPaged } from '../../../src/core/merge/encoding/paged.ts'
 import { ledgerIn } from '../../../src/core/merge/encoding/pages.ts'
 import {
   joinEntries,
-  membersFault,
+  mergeMetadataFault,
   mergedEntry,
   versionIn,
 } from '../../../src/core/merge/entries.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { PATH, type Shop, shop, Till } from './shop.ts'
 
-// Random histories of four stores and a client that wanders between them. Time stands still, so that stamps collide.
+// Random histories of four stores and a client that wanders between them. Time stands still, so that timestamps collide.
 
 const RUNS = Number(process.env['MERGE_RUNS'] ?? 20)
 const NODES = ['n0', 'n1', 'n2', 'n3']
@@ -35,7 +35,7 @@ const step = fc.record({
 })
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
-/** An accepted write. With equal stamps the wider one counts as the later. */
+/** An accepted write. With equal timestamps the wider one counts as the later. */
 type Done = Step & { readonly stamp: bigint; readonly origin: string }
 const WIDTH: Record<string, number> = {
   add: 0,
@@ -51,7 +51,7 @@ function isRecord(data: unknown): data is Record<string, unknown> {
   return typeof data === 'object' && data !== null
 }
 
-/** The data if all writes had been made in one place, in the order of their stamps. */
+/** The data if all writes had been made in one place, in the order of their timestamps. */
 function replayed(done: readonly Done[]): unknown {
   const sorted = done.toSorted(
     (a, b) =>
@@ -69,7 +69,7 @@ function replayed(done: readonly Done[]): unknown {
   }, JSON.parse(FIRST))
 }
 
-/** Replaces a nested member by the result of `change`. Null removes it, and undefined leaves it. */
+/** Replaces a nested field by the result of `change`. Null removes it, and undefined leaves it. */
 function changed(
   data: unknown,
   [name, ...inner]: string[],
@@ -96,7 +96,7 @@ async function played(steps: readonly Step[]) {
   for (const each of shops) await each.take(ever[0]!)
   const done: Done[] = []
   const till = new Till()
-  let stamp = stampOf(ever[0]!)
+  let stamp = timestampOf(ever[0]!)
   for (const one of steps) {
     const [at, other] = [shops[one.at]!, shops[one.other]!]
     const kind = WIDTH[one.kind] === 0 ? 'add' : 'patch'
@@ -114,7 +114,7 @@ async function played(steps: readonly Step[]) {
     } else {
       if (one.kind === 'set') await at.set(JSON.stringify(one.data, null, 1))
       else await (one.kind === 'delete' ? at.state.delete(PATH) : at[kind](data))
-      done.push({ ...one, stamp: stampOf(await at.entry()), origin: NODES[one.at]! })
+      done.push({ ...one, stamp: timestampOf(await at.entry()), origin: NODES[one.at]! })
     }
     ever.push(await at.entry(), await other.entry())
   }
@@ -132,10 +132,10 @@ function law(title: string, check: (history: Awaited<ReturnType<typeof played>>)
 
 const joined = (a: Entry, b: Entry): Entry => joinEntries(a, b, hash)
 
-/** Data and members, without the entry's own stamp and the node that took a client's write: both depend on the way. */
+/** Data and fields, without the entry's own timestamp and the node that took a client's write: both depend on the way. */
 function contents(entry: Entry): unknown {
-  const { whole, members, pages } = versionIn(entry)
-  const stamps = Array.from(members, ([key, { assignment, added }]) => [
+  const { whole, fields, pages } = versionIn(entry)
+  const timestamps = Array.from(fields, ([key, { assignment, added }]) => [
     key,
     assignment?.stamp,
     added?.stamp,
@@ -144,7 +144,7 @@ function contents(entry: Entry): unknown {
     JSON.parse(entry.data ?? 'null'),
     whole.stamp,
     whole.author.origin,
-    stamps,
+    timestamps,
     ledgerIn(pages),
   ]
 }
@@ -174,8 +174,8 @@ law(
     for (const [a, b, c] of triples(ever)) {
       const stored = joined(joined(a, b), c)
       const unpacked = [a, b, c].map(versionIn).reduce((x, y) => joinPaged(x, y))
-      expect(contents(mergedEntry(PATH, unpacked, stampOf(stored)))).toEqual(contents(stored))
-      expect(membersFault(stored)).toBeUndefined()
+      expect(contents(mergedEntry(PATH, unpacked, timestampOf(stored)))).toEqual(contents(stored))
+      expect(mergeMetadataFault(stored)).toBeUndefined()
       for (const part of [a, b, c]) expect(compareVersions(stored, part, hash)).not.toBe(-1)
     }
   },
@@ -199,13 +199,13 @@ law(
   'a ring comes to rest in one version, though one of its nodes drops members',
   async ({ shops }) => {
     const flat = ({ members: _, via: _via, ...entry }: Entry): Entry => entry
-    let held = await Promise.all(shops.map((each) => each.entry()))
+    let stored = await Promise.all(shops.map((each) => each.entry()))
     for (let round = 0; round < 8; round++) {
-      held = held.map((own, i, all) => {
+      stored = stored.map((own, i, all) => {
         const met = [own, all.at(i - 1)!, all[(i + 1) % all.length]!]
         return (i === 0 ? met.map(flat) : met).reduce(joined)
       })
     }
-    for (const entry of held) expect(flat(entry)).toEqual(held[0])
+    for (const entry of stored) expect(flat(entry)).toEqual(stored[0])
   },
 )

@@ -22,7 +22,7 @@ test('a full ledger keeps its sum and its newest rows, and finds those by id', (
       stamp: serial,
       id: serial * 0x1234567891n,
       writer: '',
-      members: 'left',
+      fields: 'left',
       amounts: '-1',
     }
   })
@@ -181,7 +181,7 @@ describe('over a link', () => {
   })
 })
 
-test('the copy on a node that was upgraded replaces neither rows nor nested members', async () => {
+test('the copy on a node that was upgraded replaces neither rows nor nested fields', async () => {
   const { a: office, b: away, env } = await twoShops('{"left":10,"sizes":{"m":10}}')
   const data = '{"left":-1,"sizes":{"m":-1}}'
   await away.add(data)

@@ -6,7 +6,7 @@ const SALE = '{"left":-1}'
 const TOO_COMPLEX = { code: 'SKERRY_DATA_TOO_COMPLEX' }
 const TOO_HEAVY = { code: 'SKERRY_BATCH_TOO_HEAVY' }
 
-/** The JSON of so many members with one value. */
+/** The JSON of so many fields with one value. */
 function wide(length: number, value = '1'): string {
   return `{${Array.from({ length }, (_, i) => `"m${i}":${value}`).join()}}`
 }
@@ -15,19 +15,16 @@ function additions(length: number, data: string): WriteRequest[] {
   return Array<WriteRequest>(length).fill({ op: 'patch', path: PATH, data, form: 'add' })
 }
 
-test.each(['add', 'patch'] as const)(
-  '%s takes an entry of at most 10,000 members',
-  async (kind) => {
-    const { a, env } = await twoShops(wide(10_000))
-    const { data } = await a[kind]('{"m1":2}')
-    await expect(a[kind](SALE)).rejects.toMatchObject(TOO_COMPLEX)
-    const results = await new Till().deliver(a, [{ kind, data: SALE, stamp: env.now() }])
-    expect(results).toMatchObject([TOO_COMPLEX])
-    expect(a.data()).toBe(data)
-  },
-)
+test.each(['add', 'patch'] as const)('%s takes an entry of at most 10,000 fields', async (kind) => {
+  const { a, env } = await twoShops(wide(10_000))
+  const { data } = await a[kind]('{"m1":2}')
+  await expect(a[kind](SALE)).rejects.toMatchObject(TOO_COMPLEX)
+  const results = await new Till().deliver(a, [{ kind, data: SALE, stamp: env.now() }])
+  expect(results).toMatchObject([TOO_COMPLEX])
+  expect(a.data()).toBe(data)
+})
 
-test('a counted entry refuses its 1,025th changed member, and loses no addition', async () => {
+test('a counted entry refuses its 1,025th changed field, and loses no addition', async () => {
   const { a, b, env } = await twoShops('{}')
   await b.add('{"m0":5}')
   env.advance(1000)
@@ -38,14 +35,14 @@ test('a counted entry refuses its 1,025th changed member, and loses no addition'
   expect(JSON.parse((await meet(a, b))!)).toMatchObject({ m0: 7 })
 })
 
-test('a counted entry refuses a patch of more than 1,024 members, which would be a whole write', async () => {
+test('a counted entry refuses a patch of more than 1,024 fields, which would be a whole write', async () => {
   const { a } = await twoShops('{}')
   await a.patch(wide(1025))
   await a.add(SALE)
   await expect(a.patch(wide(1025, '2')).then(() => 'written')).rejects.toMatchObject(TOO_COMPLEX)
 })
 
-test('a merge keeps the additions to more than 1,024 members, and those that are still on their way', async () => {
+test('a merge keeps the additions to more than 1,024 fields, and those that are still on their way', async () => {
   const { a, b, env } = await twoShops('{}')
   const late = await shop('late', env)
   await late.take(await a.entry())
@@ -88,7 +85,7 @@ test.each(['add', 'patch'] as const)(
   },
 )
 
-test('a patch with too many leaves sets its outermost members, and erases no sale', async () => {
+test('a patch with too many leaves sets its outermost fields, and erases no sale', async () => {
   const { a, b, env } = await twoShops('{}')
   await b.add(SALE)
   env.advance(1000)
@@ -96,7 +93,7 @@ test('a patch with too many leaves sets its outermost members, and erases no sal
   expect(JSON.parse((await meet(a, b))!)).toMatchObject({ left: -1, in: { m1024: 1 } })
 })
 
-test('a shop that is cut off and adds to many members erases no addition of another', async () => {
+test('a shop that is cut off and adds to many fields erases no addition of another', async () => {
   const { a, b, env } = await twoShops('{}')
   await b.add(SALE)
   // Long amounts fill the record in few additions.
@@ -110,10 +107,10 @@ test('a shop that is cut off and adds to many members erases no addition of anot
 test.each([
   [200, 1],
   [5, 500],
-])('a batch takes %i additions to %i members of an entry, and no more', async (most, members) => {
+])('a batch takes %i additions to %i fields of an entry, and no more', async (most, fields) => {
   const { a } = await twoShops('{}')
-  await expect(a.state.batch(additions(most + 1, wide(members)))).rejects.toMatchObject(TOO_HEAVY)
-  await a.state.batch(additions(most, wide(members)))
+  await expect(a.state.batch(additions(most + 1, wide(fields)))).rejects.toMatchObject(TOO_HEAVY)
+  await a.state.batch(additions(most, wide(fields)))
   expect(JSON.parse(a.data()!)).toMatchObject({ m0: most })
 })
 

@@ -4,12 +4,12 @@ import { type Entry, sizeOf } from '../../../src/core/entry.ts'
 import { applyPaged, plain } from '../../../src/core/merge/encoding/paged.ts'
 import {
   joinEntries,
-  membersFault,
+  mergeMetadataFault,
   mergedEntry,
-  stampOrigin,
+  timestampOrigin,
   versionIn,
   wholeOrigin,
-  wholeStamp,
+  wholeTimestamp,
 } from '../../../src/core/merge/entries.ts'
 import { lossOf, ownLossOf } from '../../../src/core/merge/loss.ts'
 import {
@@ -29,7 +29,7 @@ import {
   sumOf,
   type Tally,
 } from '../../../src/core/merge/rule/tally.ts'
-import { MemberTree } from '../../../src/core/merge/rule/tree.ts'
+import { FieldTree } from '../../../src/core/merge/rule/tree.ts'
 import { lastWrite } from '../../../src/core/merge/rule/writes.ts'
 import { hasWrite } from '../../../src/core/merge/writing.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
@@ -37,11 +37,11 @@ import { VirtualEnv } from '../../../src/testing/env.ts'
 const { hash } = new VirtualEnv()
 const BASE: Entry = { path: 'a', created: 10n, updated: 0n, origin: 'w', data: '{"n":1,"m":1}' }
 
-/** Changes members of an entry: a text is assigned, a bigint added. `by` is an origin or a whole signature. */
+/** Changes fields of an entry: a text is assigned, a bigint added. `by` is an origin or a whole signature. */
 function changed(entry: Entry, by: string | Signature, stamp: bigint, changes: object): Entry {
   const author: Signature = typeof by === 'string' ? { origin: by } : by
   const source = `${author.via ?? author.origin} ${2 ** 32}`
-  const tree = new MemberTree(entry.data)
+  const tree = new FieldTree(entry.data)
   const [set, added] = [[] as string[], [] as [string, bigint][]]
   for (const [key, change] of Object.entries(changes) as [string, string | bigint][]) {
     if (typeof change === 'string') {
@@ -66,11 +66,15 @@ test('amounts have 30 digits on both sides of the point, and leave other values 
   expect([plus(undefined, ONE), plus('"1"', ONE), plus('-0.25', 0n)]).toEqual(['1', '"1"', '-0.25'])
 })
 
-test('a merged entry names the writer of the whole, and the writer that gave it its stamp', () => {
+test('a merged entry names the writer of the whole, and the writer that gave it its timestamp', () => {
   const one = changed(BASE, 'x', 20n, { n: ONE })
   const both = joined(one, changed(BASE, 'y', 30n, { m: '2' }))
   expect(
-    [BASE, one, both].map((entry) => [wholeStamp(entry), wholeOrigin(entry), stampOrigin(entry)]),
+    [BASE, one, both].map((entry) => [
+      wholeTimestamp(entry),
+      wholeOrigin(entry),
+      timestampOrigin(entry),
+    ]),
   ).toEqual([
     [10n, 'w', 'w'],
     [10n, 'w', 'x'],
@@ -127,10 +131,10 @@ test.each<[Packable[], string | undefined]>([
     data: '{"n":2,"m":1}',
     members: new Uint8Array(pack(tuple)),
   }
-  expect(membersFault(entry)).toEqual(fault && expect.stringContaining(fault))
+  expect(mergeMetadataFault(entry)).toEqual(fault && expect.stringContaining(fault))
 })
 
-test('an assignment must be later than all changes of its member, an addition only than its assignment', () => {
+test('an assignment must be later than all changes of its field, an addition only than its assignment', () => {
   const entry = changed(
     changed(changed(BASE, 'x', 20n, { n: '5' }), 'x', 30n, { n: ONE }),
     'y',
@@ -181,16 +185,16 @@ test('an addition that a stale whole write has erased is reported only by its ow
   expect(['x', 'z'].map((node) => ownLossOf(node, mine, result))).toEqual([['fresh'], undefined])
 })
 
-function tallyOf(stamps: readonly bigint[], most: number): Tally {
-  const steps = stamps.map((stamp): Step => [stamp, 1n])
-  const serial = BigInt(stamps.length)
+function tallyOf(timestamps: readonly bigint[], most: number): Tally {
+  const steps = timestamps.map((timestamp): Step => [timestamp, 1n])
+  const serial = BigInt(timestamps.length)
   return mergeOldSteps(
-    { member: 'n', author: { origin: 'x' }, slot: 0, serial, steps, isSummed: false },
+    { field: 'n', author: { origin: 'x' }, slot: 0, serial, steps, isSummed: false },
     most,
   )
 }
 
-test('a tally keeps its sum, its first stamp and its latest additions', () => {
+test('a tally keeps its sum, its first timestamp and its latest additions', () => {
   const { steps, isSummed } = tallyOf(
     Array.from({ length: 100 }, (_, n) => BigInt(100 - n)),
     8,
@@ -222,21 +226,21 @@ test.each([
   ['all of it', 0n, 1300n, [1010n, 1010n, 1020n, 1200n, 1300n]],
   ['backwards, sparing what was right', 5n, 150n, [10n, 10n, 20n, 50n, 150n]],
   ['to just above the floor', 20n, 15n, [10n, 10n, 20n, 21n, 22n]],
-])('a clock correction moves stamps %s, and keeps their order', (_, floor, right, expected) => {
+])('a clock correction moves timestamps %s, and keeps their order', (_, floor, right, expected) => {
   const entry = changed(
     changed(changed(BASE, 'x', 20n, { m: '2' }), 'x', 200n, { n: ONE }),
     'x',
     300n,
     { n: ONE },
   )
-  const { whole, members, ledger } = restampedVersion(plain(versionIn(entry)), floor, right)
+  const { whole, fields, ledger } = restampedVersion(plain(versionIn(entry)), floor, right)
   const added = ledger.rows.map(({ stamp }) => stamp)
-  expect([whole.created, whole.stamp, members.get('m')!.assignment!.stamp, ...added]).toEqual(
+  expect([whole.created, whole.stamp, fields.get('m')!.assignment!.stamp, ...added]).toEqual(
     expected,
   )
 })
 
-test('a version with more than 4 MiB of members keeps its data as a flat copy', () => {
+test('a version with more than 4 MiB of fields keeps its data as a flat copy', () => {
   const { members, data } = changed(BASE, 'x', 20n, { ['n'.repeat(4 * 1024 * 1024)]: '7' })
   expect([members, data!.slice(-3)]).toEqual([undefined, ':7}'])
 })

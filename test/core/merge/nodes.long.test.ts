@@ -46,7 +46,7 @@ test('edits and sales of two shops all stand, and history and status tell of the
   expect(office.status().belowZero).toEqual([])
 })
 
-test('onConflict names the member whose value lost, though the office had acknowledged it', async () => {
+test('onConflict names the field whose value lost, though the office had acknowledged it', async () => {
   const conflicts: Conflict[] = []
   const office = await runningNode({ id: 'office' })
   const onConflict = (one: Conflict) => conflicts.push(one)
@@ -70,7 +70,7 @@ test('onConflict names the member whose value lost, though the office had acknow
     ])
 })
 
-test('a schema keeps a whole write from erasing a member, and history hides what a filter hides', async () => {
+test('a schema keeps a whole write from erasing a field, and history hides what a filter hides', async () => {
   const schema = { type: 'object', required: ['left'] }
   const read: Filter['read'] = (_, entry) => ({
     ...entry,

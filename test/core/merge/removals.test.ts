@@ -11,7 +11,7 @@ const hours = (round: number, value: number | null) =>
     hours: Object.fromEntries(Array.from({ length: BATCH }, (_, n) => [`h${round}.${n}`, value])),
   })
 
-/** Writes new members in each round, and removes those of the round before. */
+/** Writes new fields in each round, and removes those of the round before. */
 async function roll(at: Shop, kind: 'add' | 'patch', from: number, to: number): Promise<void> {
   for (let round = from; round < to; round++) {
     await at[kind](hours(round, 1))
@@ -22,7 +22,7 @@ async function roll(at: Shop, kind: 'add' | 'patch', from: number, to: number): 
 const dataAt = (at: Shop) => JSON.parse(at.data()!) as object
 
 test.each(['add', 'patch'] as const)(
-  'members that come by %s and go again neither fill an entry, nor come back from a shop that was away',
+  'fields that come by %s and go again neither fill an entry, nor come back from a shop that was away',
   async (kind) => {
     const { a, b, env } = await twoShops('{"old":1,"hours":{}}')
     await roll(a, kind, 0, 1)
@@ -31,7 +31,7 @@ test.each(['add', 'patch'] as const)(
     await b.patch('{"hours":{"away":1}}')
     env.advance(1000)
     await roll(a, kind, 1, ROUNDS)
-    expect(versionIn(await a.entry()).members.size).toBeLessThanOrEqual(KEPT_REMOVALS + 2 * BATCH)
+    expect(versionIn(await a.entry()).fields.size).toBeLessThanOrEqual(KEPT_REMOVALS + 2 * BATCH)
     const { hours: last } = JSON.parse(hours(ROUNDS - 1, 1)) as { hours: object }
     // The shop that was away has the newer version, which the join starts from.
     env.advance(1000)

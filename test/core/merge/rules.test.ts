@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { entryTuple, pack } from '../../../src/core/codec.ts'
-import { type Entry, stampOf } from '../../../src/core/entry.ts'
-import { membersFault } from '../../../src/core/merge/entries.ts'
+import { type Entry, timestampOf } from '../../../src/core/entry.ts'
+import { mergeMetadataFault } from '../../../src/core/merge/entries.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { meet, PATH, type Shop, shop, Till, twoShops } from './shop.ts'
 
@@ -238,7 +238,7 @@ describe('a count at the office', () => {
       b.store.correctClock(right.now() - wrong.now())
       expect(await b.store.restamp()).toBe(1)
       expect(await meet(a, b)).toBe(lamp({ left: 7 }))
-      expect(stampOf(await a.entry())).toBeLessThan(right.now())
+      expect(timestampOf(await a.entry())).toBeLessThan(right.now())
     },
   )
 })
@@ -295,7 +295,7 @@ test('a flat copy that is added to is no reset, even for an earlier sale that wa
   expect(await meet(b, upgraded)).toBe(lamp({ left: 114 }))
 })
 
-test('the members of an entry count towards what a batch may write anew', async () => {
+test('the fields of an entry count towards what a batch may write anew', async () => {
   const { a } = await twoShops(LAMP, { maxDataCharacters: 2000 })
   const sale = { op: 'patch', path: PATH, data: SALE, form: 'add' } as const
   await expect(a.state.batch(Array<typeof sale>(90).fill(sale))).rejects.toMatchObject({
@@ -304,7 +304,7 @@ test('the members of an entry count towards what a batch may write anew', async 
   expect(a.data()).toBe(LAMP)
 })
 
-test('a change of a member does not bring back an entry whose delete is forgotten', async () => {
+test('a change of a field does not bring back an entry whose delete is forgotten', async () => {
   const { a, env } = await twoShops(LAMP)
   const office = await shop('office', env)
   await office.store.raiseHorizons([{ key: '**', stamp: env.now() }])
@@ -313,7 +313,7 @@ test('a change of a member does not bring back an entry whose delete is forgotte
   expect([office.data(), office.store.withheldCount]).toEqual([undefined, 1])
 })
 
-test('damaged members are refused, or merge without an error', async () => {
+test('damaged fields are refused, or merge without an error', async () => {
   const { a, b } = await twoShops(LAMP)
   await a.patch('{"price":25}')
   await sell(b)
@@ -324,10 +324,10 @@ test('damaged members are refused, or merge without an error', async () => {
       members: entry.members!.with(at, byte),
     })),
   )
-  const taken = damaged.filter((each) => membersFault(each) === undefined)
+  const taken = damaged.filter((each) => mergeMetadataFault(each) === undefined)
   expect(taken.length).toBeLessThan(damaged.length / 2)
   for (const each of taken) await b.take(each)
-  expect(membersFault(await b.entry())).toBeUndefined()
+  expect(mergeMetadataFault(await b.entry())).toBeUndefined()
 })
 
 describe('additions of an offline client', () => {
@@ -372,8 +372,8 @@ describe('additions of an offline client', () => {
     expect(await new Till().deliver(fresh, sales(env.now(), 2))).toEqual(['written', 'written'])
     const rule = { waitFor: [], keys: ['**'], linked: false, expired: env.now() - 1n }
     expect([await fresh.store.collect(rule), fresh.data()]).toEqual([0, undefined])
-    // A peer without members takes it for a delete, which must lose.
-    expect(stampOf(await fresh.entry())).toBeLessThan(stampOf(await a.entry()))
+    // A peer without fields takes it for a delete, which must lose.
+    expect(timestampOf(await fresh.entry())).toBeLessThan(timestampOf(await a.entry()))
     expect(await meet(a, fresh)).toBe(lamp({ left: 8 }))
   })
 

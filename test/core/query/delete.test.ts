@@ -167,7 +167,7 @@ test('a delete by where sees what a list sees, and obeys the delete filter', asy
   expect(await state.delete(GLOB, { where })).toBe(1)
 })
 
-test('a delete by where needs the rights to read and to delete', async () => {
+test('a delete by where needs the permissions to read and to delete', async () => {
   const node = await shop({
     tokenFile: await tokenFileOf({ blind: [{ verbs: ['delete'] }], reader: [{ verbs: ['read'] }] }),
   })

@@ -42,9 +42,9 @@ const VALUES: readonly (readonly [unknown, ...string[]])[] = [
   [OBJECT, '{"a":1}', '[1]', '[]', '[ "a",1.0,null, [10]]', `[${'0,'.repeat(2100)}10]`],
 ]
 const ORDER = VALUES.map(([value]) => value)
-const MEMBERS = ['a', 'b', 'c.d']
+const FIELDS = ['a', 'b', 'c.d']
 
-/** The members of each text that was made. */
+/** The fields of each text that was made. */
 const made = new Map<string, Record<string, unknown>>()
 
 const spelled = fc.tuple(fc.constantFrom(...VALUES), fc.nat()).map(([[value, ...texts], n]) => {
@@ -97,7 +97,7 @@ const operators = fc.oneof(
 )
 
 const conditions = (minKeys: number) =>
-  fc.dictionary(fc.constantFrom(...MEMBERS, '$path'), operators, { minKeys, maxKeys: 2 })
+  fc.dictionary(fc.constantFrom(...FIELDS, '$path'), operators, { minKeys, maxKeys: 2 })
 
 const withBranches = fc
   .tuple(fc.oneof(fc.constant({}), conditions(0)), fc.array(conditions(1), { maxLength: 3 }))
@@ -106,26 +106,26 @@ const withBranches = fc
 export const anyRange = fc
   .record({
     where: fc.oneof(conditions(0), conditions(0), withBranches),
-    orderBy: fc.constantFrom(undefined, ...MEMBERS, '$path', '$created', '$updated'),
+    orderBy: fc.constantFrom(undefined, ...FIELDS, '$path', '$created', '$updated'),
     collate: fc.constantFrom(undefined, undefined, 'de'),
     order: fc.constantFrom(undefined, 'asc', 'desc'),
     limit: fc.constantFrom(undefined, 1, 3, 20),
   })
   .map((range) => ({ ...range, collate: range.orderBy && range.collate })) as fc.Arbitrary<Range>
 
-export function memberIn({ path, data, created, updated }: Entry, member: string): unknown {
-  if (member === '$created') return created
-  if (member === '$updated') return updated || created
-  return member === '$path' ? path : made.get(data!)?.[member]
+export function fieldIn({ path, data, created, updated }: Entry, field: string): unknown {
+  if (field === '$created') return created
+  if (field === '$updated') return updated || created
+  return field === '$path' ? path : made.get(data!)?.[field]
 }
 
-function wholeIn({ path, data }: Entry, member: string): unknown {
+function wholeIn({ path, data }: Entry, field: string): unknown {
   const { a, b, c } = (JSON.parse(data!) ?? {}) as { a?: unknown; b?: unknown; c?: { d: unknown } }
-  return { a, b, 'c.d': c?.d, $path: path }[member]
+  return { a, b, 'c.d': c?.d, $path: path }[field]
 }
 
-function holds(entry: Entry, member: string, operator: string, given: unknown): boolean {
-  const [value, whole] = [memberIn(entry, member), wholeIn(entry, member)]
+function holds(entry: Entry, field: string, operator: string, given: unknown): boolean {
+  const [value, whole] = [fieldIn(entry, field), wholeIn(entry, field)]
   const plain = (text: unknown) => String(text).toLowerCase().replace('ä', 'a')
   if (operator === 'contains')
     return typeof whole === 'string' && plain(whole).includes(plain(given))
@@ -147,17 +147,17 @@ function holds(entry: Entry, member: string, operator: string, given: unknown): 
 type Conditions = NonNullable<Range['where']>
 
 function meets(entry: Entry, where: Conditions): boolean {
-  return Object.entries(where).every(([member, each]) =>
-    member === '$or'
+  return Object.entries(where).every(([field, each]) =>
+    field === '$or'
       ? (each as Conditions[]).some((branch) => meets(entry, branch))
-      : Object.entries(each as Operators).every(([op, given]) => holds(entry, member, op, given)),
+      : Object.entries(each as Operators).every(([op, given]) => holds(entry, field, op, given)),
   )
 }
 
 /** The groups that an entry counts in. */
-export function groupsOf(entry: Entry, member: string): unknown[] {
-  const whole = wholeIn(entry, member)
-  if (!Array.isArray(whole)) return [memberIn(entry, member)]
+export function groupsOf(entry: Entry, field: string): unknown[] {
+  const whole = wholeIn(entry, field)
+  if (!Array.isArray(whole)) return [fieldIn(entry, field)]
   return whole.length === 0
     ? [undefined]
     : whole.map((each: unknown) => (Array.isArray(each) ? OBJECT : each))
@@ -168,12 +168,9 @@ export function isMisfit(entry: Entry, { $or = [], ...where }: Conditions): bool
   const met = ($or as Conditions[]).filter((branch) => meets(entry, branch))
   if (met.length > 0 && met.every((branch) => isMisfit(entry, branch))) return true
   const typeOf = (value: unknown) => (typeof value).replace('bigint', 'number')
-  return Object.entries(where).some(([member, each]) => {
+  return Object.entries(where).some(([field, each]) => {
     const { ne = null, notIn = [ne] } = each as Operators
-    const [types, value] = [
-      notIn.filter((one) => one !== null).map(typeOf),
-      memberIn(entry, member),
-    ]
+    const [types, value] = [notIn.filter((one) => one !== null).map(typeOf), fieldIn(entry, field)]
     return (
       types.length > 0 && value !== undefined && value !== null && !types.includes(typeOf(value))
     )
@@ -193,7 +190,7 @@ export function answer(
       .slice(0, limit)
   }
   found.sort((first, second) => {
-    const [a, b] = [memberIn(first, orderBy), memberIn(second, orderBy)]
+    const [a, b] = [fieldIn(first, orderBy), fieldIn(second, orderBy)]
     if (typeof a === 'bigint' && typeof b === 'bigint') return Number(a - b)
     if (collate && typeof a === 'string' && typeof b === 'string')
       return a.localeCompare(b, collate)

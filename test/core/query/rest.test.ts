@@ -92,7 +92,7 @@ test('a bad query is refused, and never answered with the whole list', async () 
   }
 })
 
-test('pages have each entry once, by cursor and by the last entry, whatever the member holds', async () => {
+test('pages have each entry once, by cursor and by the last entry, whatever the field holds', async () => {
   const { url, state } = await runningNode()
   const values = [
     'null',
@@ -182,10 +182,13 @@ test.each<Filter<Article>>([
   await expect.poll(() => watches.map(({ value }) => names(value))).toEqual(['', 'oolong sencha'])
 })
 
-test('a query needs the right to read its glob, and an index of a wider one shows no more', async () => {
+test('a query needs the permission to read its glob, and an index of a wider one shows no more', async () => {
   const [token, tokenFile] = ['t'.repeat(40), join(scratchDir(), 'tokens.json')]
-  const rights = [{ verbs: ['read'], paths: ['sales/north/*'] }]
-  writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'north', token, rights }] }))
+  const permissions = [{ verbs: ['read'], paths: ['sales/north/*'] }]
+  writeFileSync(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'north', token, rights: permissions }] }),
+  )
   const { url, state } = await runningNode({ tokenFile, index: { 'sales/*/*': ['n'] } })
   for (const path of ['sales/north/1', 'sales/south/2']) await state.set(path, { n: 1 })
   const [client, options] = [connected(url, { token }), { where: { n: 1 } }]

@@ -6,13 +6,13 @@ import {
   pathsWith,
   referenceAt,
 } from '../../../src/features/files/server/access.ts'
-import { Holder, type Right } from '../../../src/server/tokens/permissions.ts'
+import { Holder, type Permission } from '../../../src/server/tokens/permissions.ts'
 import { outcomeOf, scene, type SceneOptions } from '../../state/scene.ts'
 
 const [file, path] = ['a'.repeat(64), 'visits/1']
 const photo = { $file: file, size: 1, type: 'image/png' }
-const OWN: Right = { verbs: ['read', 'write'], paths: ['visits/*'], where: { carer: '{sub}' } }
-const ada = (right: Right) => new Holder('ada', [right], { subject: 'ada' })
+const OWN: Permission = { verbs: ['read', 'write'], paths: ['visits/*'], where: { carer: '{sub}' } }
+const ada = (permission: Permission) => new Holder('ada', [permission], { subject: 'ada' })
 const scopes = bearerOf(ada(OWN)).scopes!
 const refuse = () => {
   throw new Error('not for readers')
@@ -20,8 +20,8 @@ const refuse = () => {
 
 test('an upload needs a permission to write, also to each of its paths', async () => {
   const { state } = await scene()
-  const upload = (right: Right, ...paths: string[]) =>
-    outcomeOf(() => assertMayUpload(state, ada(right), paths))
+  const upload = (permission: Permission, ...paths: string[]) =>
+    outcomeOf(() => assertMayUpload(state, ada(permission), paths))
   expect(await upload(OWN, path)).toBe('ok')
   expect(await upload({ verbs: ['read'] })).toBe('FORBIDDEN')
   expect(await upload(OWN, path, 'wages/1')).toBe('FORBIDDEN')

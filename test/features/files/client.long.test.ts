@@ -84,8 +84,10 @@ test(
   "the next user gets no file of the last, but a device's token delivers it",
   PATIENT,
   async () => {
-    const rights = [{ verbs: ['read', 'write'] }]
-    const node = await runningNode({ tokenFile: await tokenFileOf({ ada: rights, bob: rights }) })
+    const permissions = [{ verbs: ['read', 'write'] }]
+    const node = await runningNode({
+      tokenFile: await tokenFileOf({ ada: permissions, bob: permissions }),
+    })
     const line = await Line.to(node, onTestFinished)
     const directory = scratchDir()
     const as = (name: string, device = false) =>
@@ -112,21 +114,25 @@ test(
   },
 )
 
-test('a device drops the files of a kept glob with the right to read it', PATIENT, async () => {
-  const reading = async (glob: string) =>
-    runningNode({ tokenFile: await tokenFileOf({ ada: [{ verbs: ['read'], paths: [glob] }] }) })
-  const [before, after] = [await reading('articles/*'), await reading('other/*')]
-  const file = await stored(before, 'articles/a')
-  const client = connected([before.url, after.url], {
-    offline: true,
-    keep: ['articles/*'],
-    token: tokenOf('ada'),
-  })
-  await client.sync.caughtUp()
-  await progress(client).toEqual(DONE)
-  await client.files.get('articles/a', file)
-  await before.close()
-  await expect
-    .poll(() => client.files.get('articles/a', file).catch((error: unknown) => error), PATIENT)
-    .toMatchObject({ code: 'SKERRY_FORBIDDEN' })
-})
+test(
+  'a device drops the files of a kept glob with the permission to read it',
+  PATIENT,
+  async () => {
+    const reading = async (glob: string) =>
+      runningNode({ tokenFile: await tokenFileOf({ ada: [{ verbs: ['read'], paths: [glob] }] }) })
+    const [before, after] = [await reading('articles/*'), await reading('other/*')]
+    const file = await stored(before, 'articles/a')
+    const client = connected([before.url, after.url], {
+      offline: true,
+      keep: ['articles/*'],
+      token: tokenOf('ada'),
+    })
+    await client.sync.caughtUp()
+    await progress(client).toEqual(DONE)
+    await client.files.get('articles/a', file)
+    await before.close()
+    await expect
+      .poll(() => client.files.get('articles/a', file).catch((error: unknown) => error), PATIENT)
+      .toMatchObject({ code: 'SKERRY_FORBIDDEN' })
+  },
+)

@@ -11,7 +11,7 @@ import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { arrives, onDisk, outcome, PATIENT, photo, stored, tokenOf } from './scene.ts'
 
-const RIGHTS = {
+const PERMISSIONS = {
   boss: [{ verbs: ['read', 'write'] }],
   cal: [
     { verbs: ['read', 'write'], paths: ['visits/*'], where: { carer: '{sub}' } },
@@ -30,7 +30,7 @@ const attach = ({ url }: Server, name: string, path: string, hash: string) =>
 
 /** Cal has copied the photo of `visits/a` to `path` offline. Her node is the office, or a shop. */
 async function copied(place = 'office', path = 'visits/b', options: ServerOptions = {}) {
-  const tokenFile = await tokenFileOf(RIGHTS)
+  const tokenFile = await tokenFileOf(PERMISSIONS)
   const office = await onDisk({ ...options, ...(place === 'office' && { tokenFile }) })
   const node = place === 'office' ? office : await runningNode({ tokenFile, leader: office.url })
   const { file, blob } = photo()
@@ -135,7 +135,7 @@ test(
   'a shop keeps the only copy of a file whose claim has gone to the office',
   PATIENT,
   async () => {
-    const [data, tokenFile] = [scratchDir(), await tokenFileOf(RIGHTS)]
+    const [data, tokenFile] = [scratchDir(), await tokenFileOf(PERMISSIONS)]
     const shop = await onDisk({
       data,
       tokenFile,

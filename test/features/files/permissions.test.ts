@@ -16,7 +16,7 @@ const on = (...paths: string[]) => [
   { verbs: ['read', 'write', 'delete'], paths },
   { verbs: ['admin'], paths: ['link'] },
 ]
-const RIGHTS = {
+const PERMISSIONS = {
   ada: on('secret/*', 'open/*'),
   eve: on('open/*'),
   cal: [
@@ -26,7 +26,7 @@ const RIGHTS = {
 }
 
 const guarded = async (options: ServerOptions = {}) =>
-  runningNode({ tokenFile: await tokenFileOf(RIGHTS), history: { '**': 3 }, ...options })
+  runningNode({ tokenFile: await tokenFileOf(PERMISSIONS), history: { '**': 3 }, ...options })
 const as = ({ url }: Server, name: string, offline = false) =>
   connected(url, { token: tokenOf(name), offline })
 
@@ -48,7 +48,7 @@ test('a hash gives no access, by any kind of write', PATIENT, async () => {
     'open/delivered',
     (await eve.push('open/*', { file })).path,
   ]) {
-    // Neither an edit nor a read by somebody who has the right lends it.
+    // Neither an edit nor a read by somebody who has the permission lends it.
     await ada.patch(path, { seen: true })
     await node.state.set(path, { file, seen: 2 })
     for (const name of ['ada', 'eve'])
@@ -114,7 +114,7 @@ test.each(['office', 'shop'])(
       },
 
       tokenFile: await tokenFileOf({
-        ...RIGHTS,
+        ...PERMISSIONS,
         shop: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
       }),
     })
@@ -135,7 +135,7 @@ test.each(['office', 'shop'])(
 )
 
 test.each(['office', 'shop'])(
-  'a conditional right moves and copies at the %s the files of its own entries, and no others',
+  'a conditional permission moves and copies at the %s the files of its own entries, and no others',
   PATIENT,
   async (place) => {
     const office = place === 'office' ? await guarded() : await runningNode()
@@ -167,18 +167,18 @@ test.each(['office', 'shop'])(
   },
 )
 
-/** Cal keeps two entries, and may read the one with the photo until `revoke` restarts the node without that right. */
+/** Cal keeps two entries, and may read the one with the photo until `revoke` restarts the node without that permission. */
 async function beforeRevoking(right: string) {
   const data = scratchDir()
   const start = async (cal: object[]) => onDisk({ data, tokenFile: await tokenFileOf({ cal }) })
-  const node = await start(right === 'plain' ? on('visits/*') : RIGHTS.cal)
+  const node = await start(right === 'plain' ? on('visits/*') : PERMISSIONS.cal)
   const file = await stored(node, 'visits/a')
   await node.state.patch('visits/a', { carer: 'cal' })
   await node.state.set('visits/b', { carer: 'cal' })
   const revoke = async () => {
     await node.state.patch('visits/a', { carer: 'bob' })
     await node.close()
-    return start(right === 'plain' ? on('visits/b') : RIGHTS.cal)
+    return start(right === 'plain' ? on('visits/b') : PERMISSIONS.cal)
   }
   return { node, file, revoke, device: tablet({ token: tokenOf('cal'), keep: ['visits/*'] }) }
 }
@@ -186,7 +186,7 @@ async function beforeRevoking(right: string) {
 const filesOf = ({ sync }: Client) => expect.poll(() => sync.state.files, PATIENT)
 
 test.each(['conditional', 'plain'])(
-  'a device sends a fetched file whose reference it copied before it lost a %s right',
+  'a device sends a fetched file whose reference it copied before it lost a %s permission',
   PATIENT,
   async (right) => {
     const { node, file, revoke, device } = await beforeRevoking(right)
@@ -232,7 +232,7 @@ test('an edit that keeps a reference leaves its fetched file sent', PATIENT, asy
   expect(away.sync.state.files).toMatchObject({ unsent: 1, unsentBytes: 10 })
 })
 
-test('a shop without the right gets the file by no route', PATIENT, async () => {
+test('a shop without the permission gets the file by no route', PATIENT, async () => {
   const office = await guarded()
   const [secret, open] = [await stored(office, 'secret/a'), await stored(office, 'open/a')]
   const [data, peerTokenFile] = [scratchDir(), `${scratchDir()}/token`]
@@ -247,7 +247,7 @@ test('a shop without the right gets the file by no route', PATIENT, async () => 
   expect(await outcome(office, 'open/forged', secret, 'eve')).toBe('FILE_NOT_HERE')
 })
 
-test('a peer is held to its rights, whatever it sends', PATIENT, async () => {
+test('a peer is held to its permissions, whatever it sends', PATIENT, async () => {
   const office = await guarded()
   const secret = await stored(office, 'secret/a')
   const peerTokenFile = `${scratchDir()}/token`

@@ -67,14 +67,14 @@ test.for([
   [['read', 'write', 'delete'], 'whole'],
   [['write', 'delete'], 'SKERRY_FORBIDDEN'],
 ] as const)(
-  'a shop with the rights %j asks for a file under a pushed key: %s',
+  'a shop with the permissions %j asks for a file under a pushed key: %s',
   PATIENT,
   async ([verbs, result]) => {
-    const rights = [
+    const permissions = [
       { verbs: [...verbs], paths: ['sales/*'] },
       { verbs: ['admin'], paths: ['link'] },
     ]
-    const office = await runningNode({ tokenFile: await tokenFileOf({ shop: rights }) })
+    const office = await runningNode({ tokenFile: await tokenFileOf({ shop: permissions }) })
     const [data, peerTokenFile] = [scratchDir(), `${scratchDir()}/token`]
     writeFileSync(peerTokenFile, tokenOf('shop'))
     const shop = await onDisk({ data, peerTokenFile, leader: office.url, pushKey: ['sales/*'] })
@@ -104,8 +104,8 @@ test('a move two equal peers away keeps its file, though nobody asks for it', PA
 test('a claim goes round a ring of equal peers once, and gives no access', PATIENT, async () => {
   const first = await runningNode()
   const second = await runningNode({ peers: [first.url] })
-  const rights = [{ verbs: ['read', 'write'], paths: ['open/*'] }]
-  const tokenFile = await tokenFileOf({ eve: rights })
+  const permissions = [{ verbs: ['read', 'write'], paths: ['open/*'] }]
+  const tokenFile = await tokenFileOf({ eve: permissions })
   const third = await runningNode({ peers: [first.url, second.url], tokenFile })
   const file = await stored(first, 'secret/a')
   await connected(third.url, { token: tokenOf('eve') }).set('open/copy', { file })

@@ -144,15 +144,15 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
   }
 }
 
-/** A store with only the members that the released port requires. */
+/** A store with only the fields that the released port requires. */
 function minimal(store: Store): Store {
   const optional = ['readNow', 'creations', 'deleteAll', 'disk', 'pages', 'keepsOrder']
   const visit: Store['visit'] = (pattern, visitor) => store.visit(pattern, visitor)
   return new Proxy(store, {
     get(_, name: string) {
       if (name === 'visit') return visit
-      const member: unknown = optional.includes(name) ? undefined : Reflect.get(store, name)
-      return typeof member === 'function' ? (member.bind(store) as unknown) : member
+      const field: unknown = optional.includes(name) ? undefined : Reflect.get(store, name)
+      return typeof field === 'function' ? (field.bind(store) as unknown) : field
     },
   })
 }

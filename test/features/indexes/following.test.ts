@@ -17,7 +17,7 @@ test('an index is built again after the store has lost writes, or has a new epoc
   expect([await count(), visit.mock.calls.length]).toEqual([{ count: 1, source: 'index' }, 2])
 })
 
-test('an index with most of the members is chosen, unless it is too large', async () => {
+test('an index with most of the fields is chosen, unless it is too large', async () => {
   const index = { '*/*': ['m'], 'a/*': ['n'], '**': [] }
   for (const [maxBytes, source] of [
     [Infinity, 'index'],
@@ -153,7 +153,7 @@ test('the status of an index counts all duplicate values, and names ten paths of
   expect(indexes.status()).toMatchObject([{ entries: 0, duplicateCount: 0, duplicates: [] }])
 })
 
-test('of two indexes with the same members, the smaller one is read', async () => {
+test('of two indexes with the same fields, the smaller one is read', async () => {
   const { values, fill } = await indexed({ index: { '*/*': ['n'], ...INDEX.index } })
   await fill(1)
   await values.set('b/1', { n: 0 })

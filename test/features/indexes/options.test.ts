@@ -7,7 +7,7 @@ test.each([
     ['x', 'y', 'z'],
   ],
   [{ 'a/*': 'x' }, ['x']],
-])('the members %j add up by glob', (given, members) => {
+])('the fields %j add up by glob', (given, fields) => {
   const options = resolveOptions({ memory: true, index: given, unique: given })
-  expect(options).toMatchObject({ index: { 'a/*': members }, unique: { 'a/*': members } })
+  expect(options).toMatchObject({ index: { 'a/*': fields }, unique: { 'a/*': fields } })
 })

@@ -1,7 +1,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { stampOf } from '../../../src/core/entry.ts'
+import { timestampOf } from '../../../src/core/entry.ts'
 import { createServer } from '../../../src/index.ts'
 import { IndexFiles } from '../../../src/features/indexes/server/files.ts'
 import { Indexes } from '../../../src/features/indexes/indexes.ts'
@@ -71,7 +71,7 @@ async function saved(
   return { ...node, dir, env }
 }
 
-test('after a crash, lists and unique members are right before the scan begins, and counts after it', async () => {
+test('after a crash, lists and unique fields are right before the scan begins, and counts after it', async () => {
   const { dir, env, store, state, crash } = await saved()
   await state.set('x/1', '{"code":-1}')
   await state.set('x/new', '{"code":-2}')
@@ -100,7 +100,7 @@ test('a restored index has deferred versions once they are due, and no sooner', 
   const DAY_MS = 86_400_000
   const defer = async (store: LocalStore, n: number, days: number) => {
     const entry = (await store.read(`x/${n}`))!
-    const updated = stampOf(entry) + BigInt(days * DAY_MS) * 1_000_000n
+    const updated = timestampOf(entry) + BigInt(days * DAY_MS) * 1_000_000n
     await store.merge([{ ...entry, updated, origin: 'b', data: `{"code":${-n}}` }], { peer: 'b' })
   }
   const { dir, store, crash, find } = await saved(undefined, env, (store) => defer(store, 1, 1))

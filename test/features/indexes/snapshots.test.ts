@@ -30,20 +30,20 @@ async function saving() {
     },
   }
   const failed = vi.fn()
-  const open = async (members = ['n']) => {
+  const open = async (fields = ['n']) => {
     const indexes = new Indexes({
       store,
       env,
-      index: { 'a/*': members },
+      index: { 'a/*': fields },
       snapshots: { store, files, failed },
     })
     await pass()
     return indexes
   }
   /** Opens another index whose scan never ends, so that only a snapshot gives it rows. */
-  const restored = async (members?: string[]) => {
+  const restored = async (fields?: string[]) => {
     vi.spyOn(store, 'visit').mockReturnValueOnce(new Promise(() => undefined))
-    return (await open(members)).status()[0]
+    return (await open(fields)).status()[0]
   }
   return { ...made, files, write, failed, restored, indexes: await open() }
 }
@@ -117,7 +117,7 @@ test.each([
   },
 )
 
-test('a restored index is not saved again at once, and other members have no snapshot', async () => {
+test('a restored index is not saved again at once, and other fields have no snapshot', async () => {
   const { fill, indexes, restored, write } = await saving()
   await fill(1000).then(() => indexes.save())
   expect(await restored()).toMatchObject({ state: 'checking' })

@@ -105,12 +105,12 @@ test.each<[string, PullRecord | undefined, Partial<PullFindings>, string]>([
 })
 
 test('absence is a delete only with proof', () => {
-  const stamp = fc.bigInt({ min: 0n, max: 5n })
+  const timestamp = fc.bigInt({ min: 0n, max: 5n })
   const incarnation = fc.constantFrom(undefined, 'process1', 'process2', 'epoch.run1', 'epoch.run2')
   const records = fc.option(
     fc.record({
       ...{
-        lastEntry: stamp,
+        lastEntry: timestamp,
         seq: fc.nat(3),
         cursor: fc.nat(3),
         rewound: fc.boolean(),
@@ -121,10 +121,10 @@ test('absence is a delete only with proof', () => {
   )
   const sightings = fc.record({
     ...{
-      lastEntry: stamp,
+      lastEntry: timestamp,
       listed: fc.nat(2),
       hasUnchangedEntry: fc.boolean(),
-      missing: stamp,
+      missing: timestamp,
       incarnation,
     },
   })

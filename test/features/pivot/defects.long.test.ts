@@ -148,7 +148,7 @@ function orders(choice: TransportChoice): void {
     await allShow(fleet, { 'users/u1': '"new"', 'users/u2': '"new"' })
   })
 
-  test('stopped by a future stamp: a node whose clock was an hour ahead holds up nothing, and what it wrote arrives', async () => {
+  test('stopped by a future timestamp: a node whose clock was an hour ahead holds up nothing, and what it wrote arrives', async () => {
     const clock = new SkewedClock()
     const fleet = await Fleet.start(choice, [{}, { clock }, {}])
     const [ahead] = fleet.nodes as [Member]

@@ -33,7 +33,7 @@ const posted = (data: string) => `{"created":${later()},"updated":0,"data":${dat
 const text = async ({ store }: Server, path: string) => (await store.read(path))?.data
 
 describe('the pivot protocol goes around no filter, schema or static', () => {
-  test('members that a filter hides are not read', async () => {
+  test('fields that a filter hides are not read', async () => {
     const { url } = await guarded()
     for (const target of ['users/*', 'users/ada']) {
       const answer = await fetch(`${url}/_pivot/pivot/${target}`)

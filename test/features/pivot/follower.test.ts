@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { pack } from '../../../src/core/codec.ts'
-import { stampOf } from '../../../src/core/entry.ts'
+import { timestampOf } from '../../../src/core/entry.ts'
 import { Resends } from '../../../src/features/pivot/following/resends.ts'
 import { parsePosted } from '../../../src/features/pivot/protocol/wire.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
@@ -12,14 +12,14 @@ const BROKEN = { status: 500, body: 'broken' }
 const users = (count: number) => Array.from({ length: count }, (_, n) => `users/${n}`)
 const down = () => Promise.reject(new Error('no route'))
 
-/** Starts a follower whose leader lists the entries `users/INDEX`, each with its stamp. */
-async function listing(stamps: Record<string, bigint>) {
+/** Starts a follower whose leader lists the entries `users/INDEX`, each with its timestamp. */
+async function listing(timestamps: Record<string, bigint>) {
   const all = await scene(LEADER)
   const list = async (listed: Record<string, bigint>) => {
-    all.peer.list = Object.entries(listed).map(([index, stamp]) => goEntry(index, stamp))
+    all.peer.list = Object.entries(listed).map(([index, timestamp]) => goEntry(index, timestamp))
     await all.pivot.pull(undefined).then(() => all.pass())
   }
-  await list(stamps)
+  await list(timestamps)
   return { ...all, list }
 }
 
@@ -74,7 +74,7 @@ describe('a push', () => {
     }
     await write('users/a', '1')
     const posted = peer.asked.flatMap(({ body }) => (body ? parsePosted(body, 'users/a') : []))
-    expect(posted.map((one) => stampOf(one) - now >= HOUR_NS)).toEqual([true, false])
+    expect(posted.map((one) => timestampOf(one) - now >= HOUR_NS)).toEqual([true, false])
   })
 
   test('that is refused when 10,000 others were stops the cursor', async () => {

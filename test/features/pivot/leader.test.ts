@@ -210,7 +210,8 @@ describe('lastEntry', () => {
       await opened
       return activity
     }
-    const merge = (path: string, stamp: bigint) => store.merge([entry(path, stamp)], { peer: 'p' })
+    const merge = (path: string, timestamp: bigint) =>
+      store.merge([entry(path, timestamp)], { peer: 'p' })
     return { env, store, open, merge }
   }
 
@@ -242,7 +243,7 @@ describe('lastEntry', () => {
     expect((await activity.lastEntry()).all).toBe(11n)
   })
 
-  test('follows stamps up to five minutes ahead', async () => {
+  test('follows timestamps up to five minutes ahead', async () => {
     const { env, open, merge } = await tracked()
     const limit = env.now() + 300_000_000_000n
     await merge('users/a', limit).then(() => merge('users/b', limit + 9n))

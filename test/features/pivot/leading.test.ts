@@ -78,7 +78,7 @@ test('a node that wrote before it was registered gets what is older, though nobo
   await shows(leader, { 'users/newer': '2' })
 })
 
-test('old writes win: an hour-old POST and DELETE are answered 200 and change nothing but the stamp', async () => {
+test('old writes win: an hour-old POST and DELETE are answered 200 and change nothing but the timestamp', async () => {
   const { leader, node } = await leaderAndNode()
   await leader.state.text.set('users/u1', '"new"')
   await holds(node, { 'users/u1': '"new"' })
@@ -122,7 +122,7 @@ test('hidden by a slow clock: what a node with a slow clock writes reaches the o
   await holds(node, { 'users/u1': '1', 'users/u2': '2' })
 })
 
-test('stopped by a future stamp: one write stamped an hour ahead is answered 200, deferred, and holds up nothing', async () => {
+test('stopped by a future timestamp: one write timestamped an hour ahead is answered 200, deferred, and holds up nothing', async () => {
   const { leader, node } = await leaderAndNode()
   const fast = await GoPeer.start({
     keys: KEYS,

@@ -165,9 +165,9 @@ function availability(choice: TransportChoice): void {
       for (let i = 0; i < 50; i++) await put(member, 'users/u1', `"${member.id}${i}"`)
     })
     await Promise.all(writing)
-    const held = async ({ server }: Member) => server.store.newest('users/u1')
-    await becomes(async () => (await held(node))?.data === (await held(fleet.leader))?.data)
-    expect((await held(node))?.data).toMatch(/49"$/)
+    const stored = async ({ server }: Member) => server.store.newest('users/u1')
+    await becomes(async () => (await stored(node))?.data === (await stored(fleet.leader))?.data)
+    expect((await stored(node))?.data).toMatch(/49"$/)
   })
 }
 

@@ -60,7 +60,7 @@ const send = (server: Server, token: string, path: string, body: string) =>
 const text = async ({ store }: Server, path: string) => (await store.read(path))?.data
 const asked = ({ requests }: GoPeer, key: string) => requests.some((line) => line.includes(key))
 
-test('a right to write where nodes register is no right to write all shared keys', async () => {
+test('a permission to write where nodes register is no permission to write all shared keys', async () => {
   const server = await leading()
   const { node, data } = await offering()
   expect((await send(server, SHOP, 'things/till', data)).status).toBe(200)
@@ -86,8 +86,10 @@ test('an address whose registrar may write no shared key is listed, and never ca
   const listed = ({ pivot }: Server) => pivot.status.nodes.map(({ reason }) => reason)
   const why = expect.stringContaining('who registered it may write none') as string
   expect(listed(first)).toEqual([why])
-  // A new stamp on the entry is no new registration.
-  await first.store.write([{ path: 'things/till', restated: true, decide: (held) => held!.data }])
+  // A new timestamp on the entry is no new registration.
+  await first.store.write([
+    { path: 'things/till', restated: true, decide: (stored) => stored!.data },
+  ])
   await first.close()
   const second = await leading(options)
   expect(listed(second)).toEqual([why])
@@ -95,7 +97,7 @@ test('an address whose registrar may write no shared key is listed, and never ca
   expect(node.requests).toEqual([])
 })
 
-test('what a shop registers on a node of its own stands on the rights of its link', async () => {
+test('what a shop registers on a node of its own stands on the permissions of its link', async () => {
   const leader = await leading()
   const peerTokenFile = `${await directory()}/token`
   await writeFile(peerTokenFile, SHOP)

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { stampOf } from '../../../src/core/entry.ts'
+import { timestampOf } from '../../../src/core/entry.ts'
 import { RemovedEntries } from '../../../src/features/pivot/following/removed.ts'
 import { Holds } from '../../../src/features/pivot/leading/holds.ts'
 import { Registrars } from '../../../src/features/pivot/leading/registrars.ts'
@@ -74,7 +74,7 @@ describe('a follower', () => {
     await pivot.stop()
     for (const path of ['users/same', 'users/gone', 'users/new']) await write(path, '"same"')
     await write('users/gone', null)
-    peer.list = [goEntry('same', stampOf((await store.read('users/same'))!))]
+    peer.list = [goEntry('same', timestampOf((await store.read('users/same'))!))]
     await start()
     expect([peer.sent('DELETE'), peer.sent('POST /pivot/users/same')]).toEqual([[], []])
     expect(peer.sent('POST')).toContain('POST /pivot/users/new')
@@ -103,8 +103,8 @@ describe('a follower', () => {
 
   test('sends its version again to a leader that lists an older one', async () => {
     const { pivot, peer, store, pass } = await scene(LEADER)
-    for (const stamp of [20n, 10n]) {
-      peer.list = [goEntry('a', stamp, { data: Number(stamp) })]
+    for (const timestamp of [20n, 10n]) {
+      peer.list = [goEntry('a', timestamp, { data: Number(timestamp) })]
       await pivot.synchronize().then(() => pass())
     }
     expect([(await store.read('users/a'))?.data, peer.sent('POST').length]).toEqual(['20', 1])
@@ -258,35 +258,42 @@ describe('a leader', () => {
     ['a write before the shown version', 5n, '"new"', '"shown"'],
     ['a delete after the shown version', 20n, null, undefined],
     ['a delete before the shown version', 5n, null, '"shown"'],
-  ])('with a deferred version at the path gets %s', async (_, stamp, data, shown) => {
+  ])('with a deferred version at the path gets %s', async (_, timestamp, data, shown) => {
     const { pivot, store, env } = await scene()
     const post = (created: bigint, text: string) =>
       pivot.post('users/a', pivotJson(entry('users/a', created, text)), { originator: undefined })
     await post(10n, '"shown"')
     expect(await post(env.now() + HOUR_NS, '"ahead"')).toEqual({ hidden: true })
-    await (data === null ? pivot.delete('users/a', stamp, undefined) : post(stamp, data))
+    await (data === null ? pivot.delete('users/a', timestamp, undefined) : post(timestamp, data))
     expect((await store.read('users/a'))?.data).toBe(shown)
   })
 
   test.each([
     [true, 20n, { created: 20n }],
-    [false, 20n, { created: expect.toSatisfy((stamp: bigint) => stamp > HOUR_NS) as unknown }],
+    [
+      false,
+      20n,
+      { created: expect.toSatisfy((timestamp: bigint) => timestamp > HOUR_NS) as unknown },
+    ],
     [true, 10n, undefined],
-  ])('creates a deleted entry anew (Skerry: %s, stamp %d)', async (isSkerry, updated, shown) => {
-    const { pivot, store } = await scene()
-    await pivot.delete('users/a', 10n, undefined)
-    const body = pivotJson({ ...entry('users/a', 1n), updated })
-    const result = await pivot.post('users/a', body, {
-      originator: undefined,
-      caller: { address: '', isSkerry },
-    })
-    expect([result, await store.read('users/a')]).toMatchObject([
-      shown ? {} : { deleted: 10n },
-      shown,
-    ])
-  })
+  ])(
+    'creates a deleted entry anew (Skerry: %s, timestamp %d)',
+    async (isSkerry, updated, shown) => {
+      const { pivot, store } = await scene()
+      await pivot.delete('users/a', 10n, undefined)
+      const body = pivotJson({ ...entry('users/a', 1n), updated })
+      const result = await pivot.post('users/a', body, {
+        originator: undefined,
+        caller: { address: '', isSkerry },
+      })
+      expect([result, await store.read('users/a')]).toMatchObject([
+        shown ? {} : { deleted: 10n },
+        shown,
+      ])
+    },
+  )
 
-  test('stores what a filter makes of a posted entry under a later stamp', async () => {
+  test('stores what a filter makes of a posted entry under a later timestamp', async () => {
     const { pivot, store } = await scene()
     await pivot.post('users/a', pivotJson(entry('users/a', 10n)), {
       originator: '',

@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { type Entry, stampOf } from '../../../src/core/entry.ts'
+import { type Entry, timestampOf } from '../../../src/core/entry.ts'
 import { skerryErrorFrom } from '../../../src/core/errors.ts'
 import { HybridClock } from '../../../src/core/hlc.ts'
-import { GroupClock, StampsExhausted } from '../../../src/features/redis/store/clock.ts'
+import { GroupClock, TimestampsExhausted } from '../../../src/features/redis/store/clock.ts'
 import { dataAt, merge, put, set, version } from '../../../src/testing/store/scene.ts'
 import {
   aroundCommits,
@@ -92,35 +92,39 @@ test('a write that always loses its race ends after 64 attempts, and does not ho
   expect([await contended, decide.mock.calls.length]).toMatchObject([code('WRITE_CONTENDED'), 64])
 })
 
-test('writes that another server has overtaken get stamps above its stamps, also when they need more', async () => {
+test('writes that another server has overtaken get timestamps above its timestamps, also when they need more', async () => {
   const [one, other] = [await open(), await open()]
   holdNotices(one.server)
   other.env.advance(30_000)
-  const theirs = stampOf((await set(other.store, 'theirs', '1')).entry!)
+  const theirs = timestampOf((await set(other.store, 'theirs', '1')).entry!)
   let isRetry = false
   const spy = aroundCommits(one.keyspace, (send) => send().finally(() => (isRetry = true)))
-  // Only the retry writes these, which is more than it has stamps for.
+  // Only the retry writes these, which is more than it has timestamps for.
   const more = Array.from({ length: 20 }, (_, n) => {
     return { path: `a/${n}`, decide: () => (isRetry ? '1' : undefined) }
   })
   const written = await Promise.all([one.store.write([put('a', '1')]), one.store.write(more)])
   spy.mockRestore()
-  const stamps = written.flat().map(({ entry }) => stampOf(entry!))
-  expect(stamps.filter((stamp, at) => stamp > (stamps[at - 1] ?? theirs))).toHaveLength(21)
-  expect(stampOf((await set(other.store, 'next', '1')).entry!)).toBeGreaterThan(stamps.at(-1)!)
+  const timestamps = written.flat().map(({ entry }) => timestampOf(entry!))
+  expect(
+    timestamps.filter((timestamp, at) => timestamp > (timestamps[at - 1] ?? theirs)),
+  ).toHaveLength(21)
+  expect(timestampOf((await set(other.store, 'next', '1')).entry!)).toBeGreaterThan(
+    timestamps.at(-1)!,
+  )
 })
 
-test('reserved stamps run out at their count, or below a stamp that the commit has merged', () => {
+test('reserved timestamps run out at their count, or below a timestamp that the commit has merged', () => {
   const reserved = () => new GroupClock(new HybridClock(() => 1n, 0n, 1), { first: 10n, count: 2 })
   const clock = reserved()
   expect([clock.next(), clock.next(), clock.first, clock.issued]).toEqual([10n, 11n, undefined, 2])
-  expect(() => clock.next()).toThrow(StampsExhausted)
+  expect(() => clock.next()).toThrow(TimestampsExhausted)
   const merging = reserved()
-  // A stamp beyond the allowed drift does not count.
-  for (const stamp of [9n, 10n ** 9n]) merging.observe(stamp)
+  // A timestamp beyond the allowed drift does not count.
+  for (const timestamp of [9n, 10n ** 9n]) merging.observe(timestamp)
   expect([merging.next(), merging.mark]).toEqual([10n, 9n])
-  for (const stamp of [11n, 3n]) merging.observe(stamp)
-  expect(() => merging.next()).toThrow(StampsExhausted)
+  for (const timestamp of [11n, 3n]) merging.observe(timestamp)
+  expect(() => merging.next()).toThrow(TimestampsExhausted)
 })
 
 test('a write that changes nothing sends no commit, and writes of one turn share one', async () => {
@@ -133,7 +137,7 @@ test('a write that changes nothing sends no commit, and writes of one turn share
 
 test('requests that do not fit into a commit go into the next, in order', async () => {
   const { store, commits } = await open()
-  const append = (held?: Entry) => `${held?.data ?? ''}2`
+  const append = (stored?: Entry) => `${stored?.data ?? ''}2`
   await Promise.all([
     set(store, 'a', '1'.repeat(2 ** 21)),
     store.write([{ path: 'a', decide: append }]),
@@ -163,7 +167,7 @@ test('a write sees that a version became visible, though its server missed the n
     await soon(() => dataAt(one.store, 'a')).toBe('1')
     return send()
   })
-  await other.store.write([{ path: 'a', decide: (held) => `[${held?.data}]` }])
+  await other.store.write([{ path: 'a', decide: (stored) => `[${stored?.data}]` }])
   expect(await dataAt(one.store, 'a')).toBe('[1]')
 })
 
@@ -200,13 +204,13 @@ describe('the cached metadata of tombstone collection', () => {
   ])('that changes during %d reads is %s', async (changes, outcome) => {
     const [one, other] = [await open(), await open()]
     const head = other.keyspace.head.bind(other.keyspace)
-    let stamp = 0n
+    let timestamp = 0n
     vi.spyOn(other.keyspace, 'head').mockImplementation(async () => {
-      if (stamp <= changes) await one.store.raiseHorizons([{ key: '**', stamp: ++stamp }])
+      if (timestamp <= changes) await one.store.raiseHorizons([{ key: '**', stamp: ++timestamp }])
       return head()
     })
     const loaded = other.server.gcMetadata.load().then(
-      () => (other.store.horizons()[0]?.stamp === stamp ? 'loaded' : 'outdated'),
+      () => (other.store.horizons()[0]?.stamp === timestamp ? 'loaded' : 'outdated'),
       (error: { code: string }) => error.code,
     )
     expect(await loaded).toBe(outcome)
@@ -229,7 +233,7 @@ test('a write decides by the newest record, whether that was fetched or is cache
   await set(one.store, 'a', '2')
   other.env.advance(1)
   const decided: unknown[] = []
-  const decide = (held?: Entry) => (decided.push(held?.data), `${Number(held?.data) + 1}`)
+  const decide = (stored?: Entry) => (decided.push(stored?.data), `${Number(stored?.data) + 1}`)
   let second: Promise<unknown> | undefined
   const spy = aroundCommits(other.keyspace, (send) => {
     spy.mockRestore()

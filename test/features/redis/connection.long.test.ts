@@ -168,19 +168,19 @@ test('a corrupt TLS record and then a reset end nothing, whoever opened the sock
   }
 })
 
-test('a user with the documented rights can keep a store; without publish it is refused at the start', async () => {
+test('a user with the documented permissions can keep a store; without publish it is refused at the start', async () => {
   const redis = await RedisServer.start()
   cleanUp.push(() => redis.stop())
   const admin = closing(new Redis(redis.url))
   const manual = readFileSync(new URL('../../../docs/features/redis.md', import.meta.url), 'utf8')
-  const rights = /ACL SETUSER skerry on >password (.*)/.exec(manual)![1]!.split(' ')
+  const permissions = /ACL SETUSER skerry on >password (.*)/.exec(manual)![1]!.split(' ')
   const open = async () => {
     const options = { username: 'skerry', password: 'password', timeoutMs: 2000 }
     const store = await RedisStore.open(resolveRedisOptions(redis.url, options), machineEnv)
     cleanUp.push(() => store.close())
     return store
   }
-  await admin.call('ACL', 'SETUSER', 'skerry', 'on', '>password', ...rights)
+  await admin.call('ACL', 'SETUSER', 'skerry', 'on', '>password', ...permissions)
   const store = await open()
   await set(store, 'a', '1')
   expect(seen(await store.list('*'))).toEqual({ a: '1' })

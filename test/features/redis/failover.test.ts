@@ -124,9 +124,11 @@ test('a checkpoint waits until its worker has registered its slot again', async 
 
   let saving: Promise<unknown> | undefined
   const reassert = registry.reassert.bind(registry)
-  vi.spyOn(registry, 'reassert').mockImplementation(async (session, rights) => {
-    const kept = await reassert(session, rights)
-    const pending = keys.find((key) => rights.every(({ slot }) => slot !== slotOf(key, slots)))!
+  vi.spyOn(registry, 'reassert').mockImplementation(async (session, permissions) => {
+    const kept = await reassert(session, permissions)
+    const pending = keys.find((key) =>
+      permissions.every(({ slot }) => slot !== slotOf(key, slots)),
+    )!
     const { checkpoint } = jobs.get(pending)!
     saving ??= checkpoint.set(7).then(() => checkpoint.get(), String)
     return kept

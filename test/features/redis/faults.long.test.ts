@@ -233,8 +233,8 @@ describe('a commit that other servers overtook', () => {
     link.release()
 
     const [[written], [left], merged] = await Promise.all([own, same, merge])
-    const held = await other.placed('mine')
-    expect(held).toMatchObject({ seq: 5, from: '' })
+    const stored = await other.placed('mine')
+    expect(stored).toMatchObject({ seq: 5, from: '' })
     expect([written, left]).toMatchObject([
       { changed: true, seq: 5 },
       { changed: false, seq: 5 },

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Watcher } from '../../../src/sim/watcher.ts'
-import { stampOf } from '../../../src/core/entry.ts'
+import { timestampOf } from '../../../src/core/entry.ts'
 import type { Keyspace } from '../../../src/features/redis/store/keyspace.ts'
 import { State } from '../../../src/state/state.ts'
 import { ValueState } from '../../../src/state/values.ts'
@@ -105,7 +105,7 @@ test('every kind of change reaches another server as it was made, and keeps its 
     await soon(() => [one, other].map(({ server }) => server.follower.at)).toEqual(
       Array(2).fill({ seq, released }),
     )
-    const stored = await one.keyspace.heldMany(paths)
+    const stored = await one.keyspace.storedMany(paths)
     for (const { server } of [one, other]) {
       expect(paths.map((path) => server.committer.known(path))).toEqual(stored)
     }
@@ -114,10 +114,10 @@ test('every kind of change reaches another server as it was made, and keeps its 
   expect(digest.root()).toBe((await one.store.digest('**')).root())
 })
 
-test('the clock of a server follows the stamps that others commit', async () => {
+test('the clock of a server follows the timestamps that others commit', async () => {
   const [one, other] = [await open(), await open()]
   await merge(one.store, version('a', 30_000, '1'))
-  await soon(() => other.server.clock.mark).toBe(stampOf(version('a', 30_000, '1')))
+  await soon(() => other.server.clock.mark).toBe(timestampOf(version('a', 30_000, '1')))
 })
 
 describe('a list of several pages', () => {

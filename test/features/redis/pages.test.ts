@@ -98,5 +98,5 @@ test('a page counts the release of a long deferred version if it shows that vers
     return page
   })
   const { released, changes } = await keyspace.changes(0, Infinity)
-  expect([released, changes.map((held) => 'visibleEntry' in held)]).toEqual([1, [false]])
+  expect([released, changes.map((stored) => 'visibleEntry' in stored)]).toEqual([1, [false]])
 })

@@ -45,7 +45,7 @@ test('a checkpoint and a write stay behind a merge that must be tried again', as
   const checkpoint = { peer: 'p', key: '**', ownEpoch: one.store.epoch, position }
   beforeNextCommit(one.keyspace, () => set(other.store, 'a', '0'))
   const ended: string[] = []
-  const decide = (held?: Entry) => `[${held?.data}]`
+  const decide = (stored?: Entry) => `[${stored?.data}]`
   await Promise.all([
     one.store.merge([version('a', 1000, '1')], { peer: 'p' }).then(() => ended.push('merge')),
     one.store.saveCheckpoints([checkpoint]).then(() => ended.push('checkpoint')),
@@ -60,7 +60,7 @@ test('records that did not fit into the prefetch are read before their commit', 
   server.committer.forget()
   const decide = vi.fn((_held?: Entry) => '1')
   await Promise.all(many(30, (path) => store.write([{ path, decide }])))
-  expect(decide.mock.calls.map(([held]) => held?.data?.length)).toEqual(Array(30).fill(100_002))
+  expect(decide.mock.calls.map(([stored]) => stored?.data?.length)).toEqual(Array(30).fill(100_002))
 })
 
 test('the delete of too large a glob is refused before its records are read', async () => {
@@ -132,7 +132,7 @@ test('a write that another server forces to run again is overtaken by no later o
   const [one, other] = [await open(), await open()]
   beforeNextCommit(one.keyspace, () => set(other.store, 'a', '1'))
   const [[first], second] = await Promise.all([
-    one.store.write([{ path: 'a', decide: (held) => `[${held?.data}]` }]),
+    one.store.write([{ path: 'a', decide: (stored) => `[${stored?.data}]` }]),
     set(one.store, 'b', '2'),
   ])
   expect([first!.seq, second.seq, await dataAt(other.store, 'a')]).toEqual([2, 3, '[1]'])

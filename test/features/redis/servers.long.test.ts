@@ -3,14 +3,14 @@ import { Redis } from 'ioredis'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { compareVersions, type Entry, stampOf } from '../../../src/core/entry.ts'
+import { compareVersions, type Entry, timestampOf } from '../../../src/core/entry.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { RedisStore } from '../../../src/features/redis/store/store.ts'
 import {
   type RedisStoreOptions,
   resolveRedisOptions,
 } from '../../../src/features/redis/store/options.ts'
-import { STAMPS } from '../../../src/features/redis/store/scripts.ts'
+import { TIMESTAMPS } from '../../../src/features/redis/store/scripts.ts'
 import type { Commit, Store } from '../../../src/store/store.ts'
 import { put, seen, set, version } from '../../../src/testing/store/scene.ts'
 import { LONG_LEASE_MS } from '../../cluster/leases.ts'
@@ -63,7 +63,7 @@ function follow(store: Store) {
 
 const increment = (path: string) => ({
   path,
-  decide: (held?: Entry) => `${Number(held?.data ?? 0) + 1}`,
+  decide: (stored?: Entry) => `${Number(stored?.data ?? 0) + 1}`,
 })
 
 describe('several servers on one Redis', () => {
@@ -94,19 +94,19 @@ describe('several servers on one Redis', () => {
     expect([(await openServer(name)).epoch, store.epoch]).toEqual([epoch, epoch])
   })
 
-  test('concurrent increments on all of them: none is lost, stamps never repeat', async () => {
+  test('concurrent increments on all of them: none is lost, timestamps never repeat', async () => {
     const stores = await openServers(3)
     const views = stores.map(follow)
-    const stamps = new Set<bigint>()
+    const timestamps = new Set<bigint>()
     const work = stores.flatMap((store, s) =>
       Array.from({ length: 60 }, async (_, i) => {
         const [shared, own] = await store.write([increment('n'), put(`own/${s}-${i % 7}`, `${i}`)])
-        for (const written of [shared, own]) stamps.add(stampOf(written!.entry!))
+        for (const written of [shared, own]) timestamps.add(timestampOf(written!.entry!))
       }),
     )
     await Promise.all(work)
     expect((await stores[0]!.read('n'))?.data).toBe('180')
-    expect(stamps.size).toBe(360)
+    expect(timestamps.size).toBe(360)
     for (const [i, { shown, commits }] of views.entries()) {
       await expect.poll(() => shown.get('n'), { message: `server ${i}` }).toBe('180')
       const expected = seen(await stores[0]!.list('**'))
@@ -122,7 +122,7 @@ describe('several servers on one Redis', () => {
     const pushes = stores.flatMap((store) =>
       Array.from({ length: 50 }, async () => {
         const [written] = await store.write([
-          { path: (stamp) => `box/${stamp}`, decide: () => '1' },
+          { path: (timestamp) => `box/${timestamp}`, decide: () => '1' },
         ])
         return written!.entry!
       }),
@@ -213,13 +213,13 @@ describe('several servers on one Redis', () => {
 
   test('decisions of an overtaken leader that would change nothing are refused as well', async () => {
     const [a] = (await openServers(2)) as [RedisStore, RedisStore]
-    const held = version('x', 1, '1')
-    await a.merge([held], { peer: 'p' })
-    expect((await a.merge([held], { peer: 'q' })).changed).toBe(0)
+    const stored = version('x', 1, '1')
+    await a.merge([stored], { peer: 'p' })
+    expect((await a.merge([stored], { peer: 'q' })).changed).toBe(0)
     const [key] = await client.keys(`skerry:{servers-*-${names - 1}}:head`)
     await client.hset(key!, 'holder', 'somebody else', 'term', '99')
     const refused = { code: 'SKERRY_LEASE_LOST' }
-    await expect(a.merge([held], { peer: 'q' })).rejects.toMatchObject(refused)
+    await expect(a.merge([stored], { peer: 'q' })).rejects.toMatchObject(refused)
     await expect(a.resolveWithheld(['x'], 'drop')).rejects.toMatchObject(refused)
     expect((await set(a, 'y', null)).changed).toBe(false)
   })
@@ -277,9 +277,9 @@ describe('several servers on one Redis', () => {
 
   test('the greatest version wins when servers merge and write at once', async () => {
     const [leader, ...others] = await openServers(3)
-    const stamp = fc.integer({ min: 0, max: 3 })
+    const timestamp = fc.integer({ min: 0, max: 3 })
     const data = fc.constantFrom('1', '2', null)
-    const arbitrary = fc.record({ path: fc.constantFrom('p', 'q'), ms: stamp, data })
+    const arbitrary = fc.record({ path: fc.constantFrom('p', 'q'), ms: timestamp, data })
     let run = 0
     await fc.assert(
       fc.asyncProperty(fc.array(arbitrary, { maxLength: 30 }), async (picks) => {
@@ -302,19 +302,24 @@ describe('several servers on one Redis', () => {
   })
 })
 
-test('stamps in scripts are compared and counted exactly', async () => {
-  const lua = `${STAMPS} return { later(ARGV[1], ARGV[2]) and 1 or 0, plus(ARGV[1], ARGV[3]) }`
-  const stamp = fc.oneof(
+test('timestamps in scripts are compared and counted exactly', async () => {
+  const lua = `${TIMESTAMPS} return { later(ARGV[1], ARGV[2]) and 1 or 0, plus(ARGV[1], ARGV[3]) }`
+  const timestamp = fc.oneof(
     fc.bigInt({ min: 0n, max: 2n ** 63n - 2_000_000n }),
     fc.bigInt({ min: 999_999_990n, max: 1_000_000_010n }),
     fc.bigInt({ min: 1_767_225_599_999_999_990n, max: 1_767_225_600_000_000_010n }),
   )
   const digits = (value: bigint) => value.toString().padStart(19, '0')
   await fc.assert(
-    fc.asyncProperty(stamp, stamp, fc.integer({ min: 0, max: 1_000_000 }), async (a, b, count) => {
-      const answer = await client.eval(lua, 0, digits(a), digits(b), count)
-      expect(answer).toEqual([a > b ? 1 : 0, digits(a + BigInt(count))])
-    }),
+    fc.asyncProperty(
+      timestamp,
+      timestamp,
+      fc.integer({ min: 0, max: 1_000_000 }),
+      async (a, b, count) => {
+        const answer = await client.eval(lua, 0, digits(a), digits(b), count)
+        expect(answer).toEqual([a > b ? 1 : 0, digits(a + BigInt(count))])
+      },
+    ),
     { numRuns: 500 },
   )
 })

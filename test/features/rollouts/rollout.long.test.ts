@@ -157,9 +157,9 @@ test('the leader shows which nodes serve its version of the app', async () => {
 
 test('a monitor sees the rollouts of the settings that it may read, and no others', async () => {
   const tokenFile = join(scratchDir(), 'tokens.json')
-  const rights = [{ verbs: ['monitor'] }, { verbs: ['read'], paths: ['settings/*'] }]
+  const permissions = [{ verbs: ['monitor'] }, { verbs: ['read'], paths: ['settings/*'] }]
   const token = 'monitor-0123456789abcdef'
-  writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'm', token, rights }] }))
+  writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'm', token, rights: permissions }] }))
   const office = await officeWith({ tokenFile })
   await office.state.set('wages', { version: 1 })
   for (const path of [PATH, 'wages']) await office.applied(path)

@@ -42,9 +42,9 @@ test('a new trial replaces a running one, and passes once each of its nodes has 
   for (const [id, shop] of Object.entries({ a, b })) {
     expect(await rollout()).toMatchObject({ version: '1', trial: { state: 'running' } })
     const path = `s/till@${id}`
-    const stamp = ({ created = 0n, updated = 0n } = {}) => `${created} ${updated}`
-    const sent = stamp(await office.store.read(path))
-    await becomes(async () => stamp(await shop.store.read(path)), sent)
+    const timestamp = ({ created = 0n, updated = 0n } = {}) => `${created} ${updated}`
+    const sent = timestamp(await office.store.read(path))
+    await becomes(async () => timestamp(await shop.store.read(path)), sent)
     await shop.applied(path)
     if (id === 'a')
       await becomes(async () => (await office.rollout(path)).nodes[0]?.state, 'applied')
@@ -160,7 +160,7 @@ test('a trial lets others have their turn between the entries of its nodes', asy
       // End each slice at once.
       monotonicMs: () => machineEnv.monotonicMs() + 10 * (hashedInTurn > 0 ? ++readings : readings),
       hash(data) {
-        // The id of a version is the hash of its stamp and its data.
+        // The id of a version is the hash of its timestamp and its data.
         if (/^\d+ "x/.test(data)) {
           if (hashedInTurn++ === 0) setImmediate(() => (hashedInTurn = 0))
           mostInTurn = Math.max(mostInTurn, hashedInTurn)

@@ -6,9 +6,12 @@ import { runningNode } from '../../server/running.ts'
 
 test('the status shows a count below 0 only to callers that can read it', async () => {
   const token = 'watcher-0123456789abcdef'
-  const rights = [{ verbs: ['monitor'] }, { verbs: ['read'], paths: ['stock/*', 'hidden/*'] }]
+  const permissions = [{ verbs: ['monitor'] }, { verbs: ['read'], paths: ['stock/*', 'hidden/*'] }]
   const tokenFile = join(scratchDir(), 'tokens.json')
-  writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'watcher', token, rights }] }))
+  writeFileSync(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'watcher', token, rights: permissions }] }),
+  )
   const node = await runningNode({
     tokenFile,
     filters: { 'hidden/*': { read: (_path, entry) => ({ ...entry, data: {} }) } },

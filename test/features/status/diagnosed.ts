@@ -9,7 +9,7 @@ import { diagnoseData } from '../../../src/features/status/server/findings.ts'
 import { diagnoseAll, diagnoseServer } from '../../../src/server/health/findings.ts'
 import { diagnoseSync } from '../../../src/sync/findings.ts'
 
-/** A status in which a test names only the members that matter to it. */
+/** A status in which a test names only the fields that matter to it. */
 export interface Sketch {
   readonly id: string
   readonly version: string
@@ -17,9 +17,9 @@ export interface Sketch {
   readonly sync: {
     readonly links?: readonly object[]
     readonly peers?: readonly object[]
-    readonly [member: string]: unknown
+    readonly [field: string]: unknown
   }
-  readonly [member: string]: unknown
+  readonly [field: string]: unknown
 }
 
 const NONE = { count: 0, named: [] }

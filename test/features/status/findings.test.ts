@@ -21,8 +21,12 @@ function fileOf(text: string): string {
 }
 
 /** An office, and a shop whose token has these verbs on `sales/*`. */
-async function withRights(verbs: string[], options: ServerOptions) {
-  const token = (name: string, rights: object[]) => ({ name, token: tokenOf(name), rights })
+async function withPermissions(verbs: string[], options: ServerOptions) {
+  const token = (name: string, permissions: object[]) => ({
+    name,
+    token: tokenOf(name),
+    rights: permissions,
+  })
   const tokens = [
     token('operator', [{ verbs: ['read', 'write', 'delete', 'admin'] }]),
     token('monitor', [{ verbs: ['monitor'] }]),
@@ -45,7 +49,7 @@ test(
   'the office hears of a sale that a token does not cover, and names it only to those who may read it',
   PATIENT,
   async () => {
-    const { office, shop } = await withRights(['read', 'write'], { keys: ['sales/*'] })
+    const { office, shop } = await withPermissions(['read', 'write'], { keys: ['sales/*'] })
     await says(office, WELL)
     await shop.state.set('sales/secret', 1)
     expect(await check(office)).toContain(
@@ -74,7 +78,7 @@ test.for([
   'a token without the right read is a finding unless the key is pushed: %j',
   PATIENT,
   async ([options, text]) => {
-    const { office } = await withRights(['write', 'delete'], options)
+    const { office } = await withPermissions(['write', 'delete'], options)
     await says(office, text)
   },
 )
@@ -83,7 +87,7 @@ test(
   'a shop with a limited token learns only the kinds of the findings of its office',
   PATIENT,
   async () => {
-    const { office, shop } = await withRights(['read'], { keys: ['sales/*'] })
+    const { office, shop } = await withPermissions(['read'], { keys: ['sales/*'] })
     await says(office, WELL)
     Object.defineProperty(office.store.disk!.damage, 'lost', { value: 'wages/ada is gone' })
     expect(await check(shop)).toContain('office has lost acknowledged writes.\n')

@@ -15,7 +15,7 @@ const noPaper = (node: string): Finding => {
   return { kind: 'other', urgency: 'now', node, says: 'has no paper.', advice: 'Add some.' }
 }
 
-/** A head office, the region `north`, and its shops. `isLimited` gives the region a token with limited rights. */
+/** A head office, the region `north`, and its shops. `isLimited` gives the region a token with limited permissions. */
 async function office(count: number, isLimited: boolean) {
   const loop = new Loop()
   const said = new Map<string, Diagnosis>()
@@ -80,12 +80,12 @@ test('a region with a limited token is one row, which is well only while its sho
   ])
 })
 
-test('a small region with all rights shows its shops', async () => {
+test('a small region with all permissions shows its shops', async () => {
   const { look } = await office(2, false)
   expect((await look()).rows).toEqual([...WELL.rows, 'shop0 step', 'shop1 step'])
 })
 
-test('a region of 100 shops is one row whatever its rights, and counts the findings that have no room', async () => {
+test('a region of 100 shops is one row whatever its permissions, and counts the findings that have no room', async () => {
   const { said, look } = await office(MAX_RELAYED_REPORTS, false)
   for (let n = 0; n < 30; n++) said.set(`shop${n}`, { findings: [noPaper(`shop${n}`)] })
   const { rows, items } = await look()
@@ -99,13 +99,13 @@ test('a region of 100 shops is one row whatever its rights, and counts the findi
 test('a region’s row is not well while an address of the region was never reached', async () => {
   const [token, directory] = ['n'.repeat(32), scratchDir()]
   const [tokenFile, peerTokenFile] = [join(directory, 'tokens.json'), join(directory, 'token')]
-  const rights = [
+  const permissions = [
     { verbs: ['read'], paths: ['prices/*'] },
     { verbs: ['admin'], paths: ['link'] },
   ]
   writeFileSync(
     tokenFile,
-    JSON.stringify({ tokens: [{ name: 'north', token, nodes: ['north'], rights }] }),
+    JSON.stringify({ tokens: [{ name: 'north', token, nodes: ['north'], rights: permissions }] }),
   )
   writeFileSync(peerTokenFile, token)
   const keys = [{ path: 'prices/*', direction: 'pull' }] as const

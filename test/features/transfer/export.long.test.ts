@@ -23,8 +23,8 @@ import { releasedBuild } from '../../released/builds.ts'
 
 async function countries(url: string, count: number): Promise<void> {
   const lines = Array.from({ length: count }, (_, n) => {
-    const stamp = 1_700_000_000_000_000_000n + BigInt(n)
-    return `{"path":"countries/c${n}","created":${stamp},"updated":0,"origin":"atlas","data":{"n":${n}}}`
+    const timestamp = 1_700_000_000_000_000_000n + BigInt(n)
+    return `{"path":"countries/c${n}","created":${timestamp},"updated":0,"origin":"atlas","data":{"n":${n}}}`
   })
   const body = lines.join('\n')
   const response = await fetch(`${url}/_skerry/import`, { method: 'POST', body })

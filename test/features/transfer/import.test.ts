@@ -6,7 +6,7 @@ import { addImport } from '../../../src/cli/transfer/import.ts'
 import { createServer, type Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 
-// People's own files, as spreadsheets, json-server and scripts write them.
+// Users' own files, as spreadsheets, json-server and scripts write them.
 
 let node: Server
 
@@ -122,7 +122,7 @@ test('a file is refused by the line that is at fault, and nothing of it is writt
   expect(await refused('a.json', '{"id":1,"name":"Ada"}')).toMatch(/^line 1 .*'id' is no record/)
 })
 
-test('a table that people typed or a program wrote loosely is read as they see it', async () => {
+test('a table that users typed or a program wrote loosely is read as they see it', async () => {
   const spaced = 'ID, name, note\n7, "Smith, John", a 19" screen\n'
   expect(await imported('a.csv', spaced, '--into', 'loose/*')).toContain('\n1 record imported\n')
   const smith = { ID: '7', name: 'Smith, John', note: 'a 19" screen' }

@@ -13,7 +13,7 @@ function read(file: string, text: string, options: Partial<RecordOptions> = {}):
   )
 }
 
-const entry = (members: string) => `[{${members},"created":1,"updated":0,"data":7}]`
+const entry = (fields: string) => `[{${fields},"created":1,"updated":0,"data":7}]`
 
 test.each<[file: string, text: string, options: Partial<RecordOptions>, found: string | RegExp]>([
   // Tables.

@@ -35,11 +35,11 @@ const text = fc.string({ unit: fc.constantFrom(...PIECES), maxLength: 4 })
 const number = fc.oneof(fc.double({ noNaN: true, noDefaultInfinity: true }), fc.constant(1.234))
 const value = fc.oneof(text, fc.jsonValue({ maxDepth: 1 }), fc.constantFrom('\0', '\ud800'))
 
-/** The data of some entries. Their members are often of one type, and often in all of them. */
+/** The data of some entries. Their fields are often of one type, and often in all of them. */
 const collection = fc
   .dictionary(text, fc.constantFrom<fc.Arbitrary<unknown>>(text, number, value), { maxKeys: 4 })
-  .chain((members) => {
-    const [whole, partial] = [fc.record(members), fc.record(members, { requiredKeys: [] })]
+  .chain((fields) => {
+    const [whole, partial] = [fc.record(fields), fc.record(fields, { requiredKeys: [] })]
     return fc.oneof(fc.array(whole), fc.array(partial), fc.array(fc.oneof(partial, value)))
   })
 

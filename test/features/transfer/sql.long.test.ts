@@ -3,10 +3,10 @@ import { expect, test } from 'vitest'
 import { readSql } from '../../../src/index.ts'
 import { run, scratchDir } from '../../cli/command.ts'
 import { shop } from '../../core/query/shop.ts'
-import { linkToken, officeWith, person, shopOf, signedIn } from '../users/fleet.ts'
+import { linkToken, officeWith, account, shopOf, signedIn } from '../users/fleet.ts'
 
 test('a copy by VACUUM INTO has the entries but no secrets, and follows the umask', async () => {
-  const [data, out, ada] = [scratchDir(), scratchDir(), await person('ada', '**')]
+  const [data, out, ada] = [scratchDir(), scratchDir(), await account('ada', '**')]
   const { office } = await officeWith({ people: [ada], tokens: [linkToken('depot', 'north/a')] })
   const { shop: depot } = await shopOf(office, 'depot', { memory: false, data })
   await signedIn(depot, 'ada')

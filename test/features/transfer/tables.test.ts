@@ -6,7 +6,7 @@ import { addImport } from '../../../src/cli/transfer/import.ts'
 import { createServer, type Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 
-// Tables as spreadsheets and people save them. A dry run shows what would be imported.
+// Tables as spreadsheets and users save them. A dry run shows what would be imported.
 
 let node: Server
 

@@ -345,7 +345,7 @@ test('a column that is out of date can be left out', async () => {
   ])
 })
 
-test('an export from after a whole write changes numbers, also with rounded stamps', async () => {
+test('an export from after a whole write changes numbers, also with rounded timestamps', async () => {
   const { url, state, command, held } = await shop()
   await state.set('articles/2', { ...MUG, left: 20 })
   const table = await editedExport(url, 'a.csv')

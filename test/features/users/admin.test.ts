@@ -6,12 +6,12 @@ import { RECORD } from '../../../src/store/records.ts'
 import { run } from '../../cli/in-process.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
-import { noteOf } from '../../../src/features/users/records.ts'
+import { recordOf } from '../../../src/features/users/records.ts'
 import {
   admitted,
   bearer,
   followerOf,
-  person,
+  account,
   shopOf,
   signedIn,
   statusWith,
@@ -20,9 +20,9 @@ import {
 } from './fleet.ts'
 import { AdminApi, managedOffice } from './managed.ts'
 
-const ada = await person('ada', 'north/*')
-const eve = await person('eve')
-const boss = await person('boss', undefined, 'operator')
+const ada = await account('ada', 'north/*')
+const eve = await account('eve')
+const boss = await account('boss', undefined, 'operator')
 
 test('a change is in effect at the office when it is answered', async () => {
   const { office, api } = await managedOffice([eve])
@@ -130,7 +130,7 @@ test.each(['API', 'command'])(
     const options = { memory: false, data: await directory() }
     const earlier = await runningNode({ id: 'depot', ...options })
     const failures = { count: 100, lastMs: 0, of: machineEnv.hash(ada.password) }
-    await earlier.store.saveNotes([noteOf(`${RECORD.signInFailures}ada`, failures)])
+    await earlier.store.saveNotes([recordOf(`${RECORD.signInFailures}ada`, failures)])
     await earlier.close()
     const { shop } = await shopOf(office, 'depot', options)
     expect((await trySignIn(shop, 'ada')).status).toBe(423)

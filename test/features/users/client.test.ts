@@ -10,10 +10,10 @@ import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
-import { officeWith, passwordOf, person, statusWith, tokenFileWith } from './fleet.ts'
+import { officeWith, passwordOf, account, statusWith, tokenFileWith } from './fleet.ts'
 import { system } from '../../../src/client/system.ts'
 
-const people = [await person('ada'), await person('bob')]
+const users = [await account('ada'), await account('bob')]
 const as = (name: string) => ({ name, password: passwordOf(name) })
 
 function opened(url: string | string[], options: ClientOptions = {}): Client {
@@ -28,8 +28,8 @@ async function lineTo(url: string): Promise<LinkProxy> {
   return line
 }
 
-test('the program of the manual signs in, and the client is then online as that person', async () => {
-  const { office } = await officeWith({ people })
+test('the program of the manual signs in, and the client is then online as that user', async () => {
+  const { office } = await officeWith({ people: users })
   const { code } = blocks.find(
     (block) => block.page === 'docs/users.md' && block.language === 'ts',
   )!
@@ -46,7 +46,7 @@ test('the program of the manual signs in, and the client is then online as that 
 })
 
 test('a watch that was refused comes alive with the sign-in, and a wrong password changes nothing', async () => {
-  const { office } = await officeWith({ people })
+  const { office } = await officeWith({ people: users })
   await office.state.set('sales/1', 1)
   const client = opened(office.url)
   const watch = client.watch('sales/*')
@@ -69,7 +69,11 @@ test.each([
     let aheadNs = 0n
     const env = { ...machineEnv, now: () => machineEnv.now() + aheadNs }
     const options = { history: { '**': 1 }, maxClockDriftMs: 86_400_000 }
-    const { office } = await officeWith({ people, ...(anonymous && { anonymous }) }, options, env)
+    const { office } = await officeWith(
+      { people: users, ...(anonymous && { anonymous }) },
+      options,
+      env,
+    )
     const line = await lineTo(office.url)
     const client = opened(line.url, { offline: true, directory: await directory() })
     await client.signIn(as('ada'))
@@ -93,7 +97,7 @@ test.each([
 )
 
 test('a client of several nodes shows each its own token, from signIn or from its function', async () => {
-  const { path: tokenFile } = await tokenFileWith({ people })
+  const { path: tokenFile } = await tokenFileWith({ people: users })
   const nodes = await Promise.all(['one', 'two'].map((id) => runningNode({ id, tokenFile })))
   const line = await lineTo(nodes[0]!.url)
   const urls = [line.url, nodes[1]!.url]
@@ -112,8 +116,8 @@ test('a client of several nodes shows each its own token, from signIn or from it
   })
 })
 
-test('a token function that answers after a sign-in does not bring the person before back', async () => {
-  const { office } = await officeWith({ people })
+test('a token function that answers after a sign-in does not bring the user before back', async () => {
+  const { office } = await officeWith({ people: users })
   const { token } = await signIn(office.url, as('ada'))
   let answer!: (token: string) => void
   const late = new Promise<string>((resolve) => (answer = resolve))
@@ -134,7 +138,7 @@ test.each([
   ['has a token function that fails', { token: () => Promise.reject(new Error('no')) }, undefined],
   ['is a visitor', {}, [{ verbs: ['read' as const], paths: ['news/*'] }]],
 ])('what a client writes while it %s arrives after the sign-in', async (_, options, anonymous) => {
-  const { office } = await officeWith({ people, ...(anonymous && { anonymous }) })
+  const { office } = await officeWith({ people: users, ...(anonymous && { anonymous }) })
   const line = await lineTo(office.url)
   const client = opened(line.url, { offline: true, directory: await directory(), ...options })
   await expect.poll(() => client.sync.state.online || client.sync.state.lastError).toBeTruthy()
@@ -151,7 +155,7 @@ test.each([
 })
 
 test('a tab that is signed in delivers the writes and files of a tab whose token has ended', async () => {
-  const { office } = await officeWith({ people })
+  const { office } = await officeWith({ people: users })
   const { token } = await signIn(office.url, as('ada'))
   const engines = new Map<string, MemoryEngine>()
   const storage = async (name: string) =>
@@ -182,7 +186,7 @@ test.each([
   const env = new ManualEnv()
   const now = env.now.bind(env)
   env.now = () => now() + aheadNs
-  const { office } = await officeWith({ people }, {}, env)
+  const { office } = await officeWith({ people: users }, {}, env)
   const client = opened(office.url)
   const { token } = await client.signIn(as('ada'))
   aheadNs = BigInt(hours) * 3_600_000_000_000n
@@ -191,10 +195,10 @@ test.each([
   await expect.poll(() => client.sync.state.lastError?.status).toBe(401)
 })
 
-test('a person stays signed in while the only node that gave a token is out of reach', async () => {
+test('a user stays signed in while the only node that gave a token is out of reach', async () => {
   const [{ office: depot }, { office }] = [
-    await officeWith({ people }),
-    await officeWith({ people: [people[1]!] }),
+    await officeWith({ people: users }),
+    await officeWith({ people: [users[1]!] }),
   ]
   const line = await lineTo(depot.url)
   const client = opened([line.url, office.url], { offline: true, directory: await directory() })
@@ -213,7 +217,7 @@ test('a person stays signed in while the only node that gave a token is out of r
 })
 
 test('without a connection, a shared device names its user and the unsent work of the others', async () => {
-  const { office } = await officeWith({ people })
+  const { office } = await officeWith({ people: users })
   const line = await lineTo(office.url)
   const options = { offline: 'van', directory: await directory() }
   const first = opened(line.url, options)
@@ -237,7 +241,7 @@ test('without a connection, a shared device names its user and the unsent work o
 /** A device on which Bob and then Ada have made a sale, and whose client has noticed that her token is gone. */
 async function afterSignOut({ isDelivered }: { isDelivered: boolean }) {
   const anonymous = [{ verbs: ['read'], paths: ['news/*'] }] as const
-  const { office } = await officeWith({ people, anonymous })
+  const { office } = await officeWith({ people: users, anonymous })
   const line = await lineTo(office.url)
   const options = { offline: 'van', directory: await directory(), keep: ['sales/*'] }
   let saved = ''
@@ -306,7 +310,7 @@ describe.each(['nothing else', 'a reload', 'an anonymous connection', "a guest's
 )
 
 test('the data of a user who has a token for the second node only is hidden after the sign-out', async () => {
-  const { office } = await officeWith({ people })
+  const { office } = await officeWith({ people: users })
   const [first, second] = [await lineTo(office.url), await lineTo(office.url)]
   first.cut()
   const saved = new Map([[second.url, (await signIn(second.url, as('ada'))).token]])
@@ -327,7 +331,7 @@ test('a jump of the clock during a renewal does not extend the session', async (
   const env = new ManualEnv()
   const now = env.now.bind(env)
   env.now = () => now() + aheadNs
-  const { office } = await officeWith({ people }, {}, env)
+  const { office } = await officeWith({ people: users }, {}, env)
   const { token } = await signIn(office.url, as('ada'))
   // The node looks for its key between the check and the signature.
   const notes = office.store.notes.bind(office.store)

@@ -2,16 +2,19 @@ import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import type { TokenFile } from '../../../src/server/tokens/schema.ts'
 import { run } from '../../cli/in-process.ts'
-import { linkToken, person, tokenFileWith } from './fleet.ts'
+import { linkToken, account, tokenFileWith } from './fleet.ts'
 
-const people = [
-  await person('ada', 'north/*'),
-  await person('sam', 'south/*'),
-  await person('boss'),
+const users = [
+  await account('ada', 'north/*'),
+  await account('sam', 'south/*'),
+  await account('boss'),
 ]
 
 async function opened() {
-  const { path } = await tokenFileWith({ people, tokens: [linkToken('depot', 'north/depot')] })
+  const { path } = await tokenFileWith({
+    people: users,
+    tokens: [linkToken('depot', 'north/depot')],
+  })
   const skerry = (words: string) => run([...words.split(' '), '--token-file', path])
   return { skerry, content: async () => JSON.parse(await readFile(path, 'utf8')) as TokenFile }
 }
@@ -33,7 +36,7 @@ test('person change and remove touch only that person', async () => {
   const { skerry, content } = await opened()
   await skerry('person change Ada --role reader')
   await skerry('person remove sam')
-  expect((await content()).people).toEqual([{ ...people[0], roles: ['reader'] }, people[2]])
+  expect((await content()).people).toEqual([{ ...users[0], roles: ['reader'] }, users[2]])
 })
 
 test('token add takes roles and places, and token list shows them without the token', async () => {
@@ -44,7 +47,7 @@ test('token add takes roles and places, and token list shows them without the to
   expect(stdout).not.toContain('0123456789')
 })
 
-test('token remove names the people whose hashes that place has', async () => {
+test('token remove names the users whose hashes that place has', async () => {
   const { skerry, content } = await opened()
   expect((await skerry('token remove depot')).stderr).toContain('give new passwords to: ada\n')
   expect((await content()).tokens).toEqual([])

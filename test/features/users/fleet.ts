@@ -1,7 +1,7 @@
 import { rename, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished } from 'vitest'
 import { type Env, hashPassword, type Server, type ServerOptions } from '../../../src/index.ts'
-import type { PersonRecord, TokenFile, TokenRecord } from '../../../src/server/tokens/schema.ts'
+import type { UserRecord, TokenFile, TokenRecord } from '../../../src/server/tokens/schema.ts'
 import { LinkProxy } from '../../../src/testing.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
@@ -18,26 +18,26 @@ export const passwordOf = (name: string): string => `the password of ${name}`
 export const tokenOf = (name: string): string => `${name}-0123456789abcdef`
 export const bearer = (token: string) => ({ authorization: `Bearer ${token}` })
 
-export async function person(name: string, at?: string, role = 'cashier'): Promise<PersonRecord> {
+export async function account(name: string, at?: string, role = 'cashier'): Promise<UserRecord> {
   const password = await hashPassword(passwordOf(name), CHEAP)
   return { name, roles: [role], password, ...(at && { at: [at] }) }
 }
 
 /** The token with which the node `name` links. */
 export function linkToken(name: string, place?: string): TokenRecord {
-  const rights: TokenRecord['rights'] = [
+  const permissions: TokenRecord['rights'] = [
     { verbs: ['read', 'write', 'delete'], paths: ['sales/*'] },
     { verbs: ['admin'], paths: ['link'] },
   ]
-  return { name, token: tokenOf(name), nodes: [name], place, rights }
+  return { name, token: tokenOf(name), nodes: [name], place, rights: permissions }
 }
 
 /** Writes a token file with the usual roles. */
 export async function tokenFileWith(first: TokenFile) {
   const path = `${await directory()}/tokens.json`
   let content = { roles: ROLES, ...first }
-  const change = async (members: TokenFile): Promise<void> => {
-    content = { ...content, ...members }
+  const change = async (fields: TokenFile): Promise<void> => {
+    content = { ...content, ...fields }
     await writeFile(`${path}.new`, JSON.stringify(content))
     await rename(`${path}.new`, path)
   }
@@ -54,7 +54,7 @@ export async function officeWith(content: TokenFile, options: ServerOptions = {}
   }
 }
 
-/** The options of a follower that takes people, and the line to its leader. */
+/** The options of a follower that takes users, and the line to its leader. */
 export async function followerOf(leader: Pick<Server, 'url'>, id: string) {
   const line = await LinkProxy.open(leader.url)
   onTestFinished(() => line.close())
@@ -84,7 +84,7 @@ export async function signedIn(node: Pick<Server, 'url'>, name: string): Promise
   return ((await answer.json()) as { token: string }).token
 }
 
-/** Of these people, those who can sign in at the node. */
+/** Of these users, those who can sign in at the node. */
 export async function admitted(node: Server, names: readonly string[]): Promise<string[]> {
   const found: string[] = []
   for (const name of names) if ((await trySignIn(node, name)).ok) found.push(name)

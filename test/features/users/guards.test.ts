@@ -2,7 +2,7 @@ import { SignJWT } from 'jose'
 import { describe, expect, test, vi } from 'vitest'
 import { Guesses, guessTarget, MAX_FAILURES } from '../../../src/features/users/guesses.ts'
 import { Passwords } from '../../../src/features/users/server/passwords.ts'
-import type { People } from '../../../src/features/users/server/user-directory.ts'
+import type { UserDirectory } from '../../../src/features/users/server/user-directory.ts'
 import { Removals } from '../../../src/features/users/server/removals.ts'
 import { Signer } from '../../../src/features/users/server/signer.ts'
 import type { NodeContext } from '../../../src/server/feature.ts'
@@ -11,14 +11,14 @@ import { Tokens } from '../../../src/server/tokens/tokens.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
-import { passwordOf, person, ROLES } from './fleet.ts'
+import { passwordOf, account, ROLES } from './fleet.ts'
 
 // Calls the checks themselves, since no request can be timed to meet a change of the users or of the clock.
 
 const HOUR_MS = 3_600_000
 
 const newAda = async () =>
-  new Tokens({ roles: ROLES, people: [await person('ada')] }).peopleById.get('ada')
+  new Tokens({ roles: ROLES, people: [await account('ada')] }).usersById.get('ada')
 
 /** A store, and a list whose only user is `users.somebody`. */
 async function scene() {
@@ -33,7 +33,7 @@ describe('the right password', () => {
   async function checking() {
     const { env, store, users } = await scene()
     const guesses = new Guesses(store, env)
-    const passwords = new Passwords(users as People, guesses, silent)
+    const passwords = new Passwords(users as UserDirectory, guesses, silent)
     const usual = { name: 'ada', password: passwordOf('ada'), address: 'a' }
     const check = (request = {}) =>
       passwords.check({ ...usual, isAbandoned: () => false, retryAfter() {}, ...request }).then(
@@ -92,8 +92,10 @@ describe("a user's token", () => {
     const { env, store, users } = await scene()
     const options = { sessionMs: 12 * HOUR_MS, sessionMaxMs: 24 * HOUR_MS }
     const newSigner = () =>
-      new Signer({ store, env, options } as unknown as NodeContext, users as People, (error) =>
-        expect.unreachable(String(error)),
+      new Signer(
+        { store, env, options } as unknown as NodeContext,
+        users as UserDirectory,
+        (error) => expect.unreachable(String(error)),
       )
     const signer = newSigner()
     return {

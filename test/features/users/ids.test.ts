@@ -10,7 +10,7 @@ import {
   linkToken,
   officeWith,
   passwordOf,
-  person,
+  account,
   shopOf,
   signedIn,
   statusWith,
@@ -18,12 +18,12 @@ import {
   trySignIn,
 } from './fleet.ts'
 
-const sam = await person('sam')
+const sam = await account('sam')
 const hire = (path: string, fields = {}) =>
   editAccounts(path, (accounts) => idOf(accounts.add({ ...sam, ...fields })))
 const skerry = (path: string, words: string) => run([...words.split(' '), '--token-file', path])
 
-test("a new user with a former one's name has another id in tokens, rights and history", async () => {
+test("a new user with a former one's name has another id in tokens, permissions and history", async () => {
   const { office, path } = await officeWith({ people: [sam] }, { history: { '**': 2 } })
   const former = await signedIn(office, 'sam')
   await skerry(path, 'person remove sam')
@@ -67,7 +67,7 @@ test('an id stays retired after a removal by hand, and is given back only on req
 })
 
 test('the first edit of a file with users but no state says how to retire former names', async () => {
-  const { path } = await tokenFileWith({ people: [sam, await person('ada')] })
+  const { path } = await tokenFileWith({ people: [sam, await account('ada')] })
   expect((await skerry(path, 'person remove sam')).stderr).toContain(`"usedIds" in ${path}.state`)
   await writeFile(`${path}.state`, JSON.stringify({ usedIds: ['sam', 'ada', 'zoe'] }))
   expect((await skerry(path, 'person remove ada')).stderr).not.toContain('usedIds')
@@ -87,8 +87,8 @@ test('the state file has the mode of the token file, and is not overwritten when
 test("a shop's own user hides the leader's user with the same id", async () => {
   const { office } = await officeWith({
     people: [
-      { ...(await person('samuel', '**')), id: 'sam' },
-      { ...(await person('ada', '**')), id: 'ada-2' },
+      { ...(await account('samuel', '**')), id: 'sam' },
+      { ...(await account('ada', '**')), id: 'ada-2' },
     ],
     tokens: [linkToken('depot', 'north/depot')],
   })

@@ -2,11 +2,11 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { run } from '../../cli/in-process.ts'
-import { admitted, passwordOf, person, shopOf, signedIn, statusWith, trySignIn } from './fleet.ts'
+import { admitted, passwordOf, account, shopOf, signedIn, statusWith, trySignIn } from './fleet.ts'
 import { AdminApi, managedOffice } from './managed.ts'
 
 const HOUR_NS = 3_600_000_000_000n
-const [ada, eve] = [await person('ada', 'north/*'), await person('eve')]
+const [ada, eve] = [await account('ada', 'north/*'), await account('eve')]
 
 test('an invitation works once and at the office only, and no shop learns of it', async () => {
   const { office, api, path } = await managedOffice([])
@@ -43,7 +43,7 @@ test('an invitation ends with its time, a newer one, or its user', async () => {
 })
 
 test('an old password and its sessions last until the invitation is used, unless revoked', async () => {
-  const { office, api } = await managedOffice([eve, await person('bob')])
+  const { office, api } = await managedOffice([eve, await account('bob')])
   const tokens = [await signedIn(office, 'eve'), await signedIn(office, 'bob')]
   const statuses = () => Promise.all(tokens.map((token) => statusWith(office, token)))
   const code = await api.invite('eve')
@@ -74,7 +74,7 @@ test('a refused password or a broken token file leaves the invitation open', asy
 test('only users of the office may present their old password, and guessing it is slowed', async () => {
   const now = machineEnv.now()
   const { office, api } = await managedOffice(
-    [ada, eve, await person('bob')],
+    [ada, eve, await account('bob')],
     {},
     { ...machineEnv, now: () => now },
   )
@@ -100,7 +100,7 @@ test('a used invitation stays invalid after both files are restored and accepted
 })
 
 test("an invitation sets only its own user's password, and ends when that user is removed by hand", async () => {
-  const { office, api, change } = await managedOffice([eve, await person('bob')])
+  const { office, api, change } = await managedOffice([eve, await account('bob')])
   expect(await api.redeem(await api.invite('bob'), 'other')).toBe(200)
   expect(await admitted(office, ['eve', 'bob'])).toEqual(['eve'])
   const code = await api.invite('bob')

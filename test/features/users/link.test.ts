@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Handout } from '../../../src/features/users/handout.ts'
-import { HeldList } from '../../../src/features/users/stored-list.ts'
+import { StoredUserList } from '../../../src/features/users/stored-list.ts'
 import { Parts, reaches } from '../../../src/features/users/places.ts'
 import { Receiver } from '../../../src/features/users/receiver.ts'
 import { isTlsOrLoopback } from '../../../src/features/users/server/lists.ts'
@@ -21,11 +21,11 @@ async function linked({ isPrivate = true, isValid = true } = {}) {
   const handout = office.sync.use(new Handout(office.sync.context, source))
   const shop = await loopNode(loop, 'shop', { leader: 'office' })
   const lists: string[] = []
-  const held = new HeldList(shop.store, shop.env.hash, (text) => {
+  const stored = new StoredUserList(shop.store, shop.env.hash, (text) => {
     lists.push(text)
     if (!isValid) throw new Error('it has an unknown member')
   })
-  const host = { held, isPrivate: () => isPrivate, changed: () => undefined, failed }
+  const host = { stored, isPrivate: () => isPrivate, changed: () => undefined, failed }
   const receiver = shop.sync.use(new Receiver(shop.sync, host))
   const pass = async (seconds: number) => {
     for (let left = seconds; left > 0; left--) {
@@ -34,18 +34,18 @@ async function linked({ isPrivate = true, isValid = true } = {}) {
     }
   }
   await pass(2)
-  return { loop, handout, receiver, held, lists, pass }
+  return { loop, handout, receiver, stored, lists, pass }
 }
 
 test('an unchanged list is not sent again on the next link, and ages only while there is none', async () => {
-  const { loop, handout, receiver, held, lists, pass } = await linked()
+  const { loop, handout, receiver, stored, lists, pass } = await linked()
   loop.cut()
   // The silence of a dead line is noticed within this time, and does not count as being in step.
   await pass(45)
-  const [cutMs, shownMs] = [held.asOfMs!, handout.followers[0]!.asOfMs!]
+  const [cutMs, shownMs] = [stored.asOfMs!, handout.followers[0]!.asOfMs!]
   expect(Math.abs(shownMs - cutMs)).toBeLessThan(2000)
   await pass(10)
-  expect([receiver.isCurrent, held.asOfMs, handout.followers[0]!.asOfMs]).toEqual([
+  expect([receiver.isCurrent, stored.asOfMs, handout.followers[0]!.asOfMs]).toEqual([
     false,
     cutMs,
     shownMs,
@@ -74,10 +74,10 @@ test('a list that the shop can not take is sent once, and the office learns why'
 test('a list from a peer that is not the leader ends its link, and is not taken', async () => {
   const { node, linked } = await alone()
   const lists: string[] = []
-  const held = new HeldList(node.store, node.env.hash, (text) => void lists.push(text))
+  const stored = new StoredUserList(node.store, node.env.hash, (text) => void lists.push(text))
   const nothing = () => undefined
   node.sync.use(
-    new Receiver(node.sync, { held, isPrivate: () => true, changed: nothing, failed: nothing }),
+    new Receiver(node.sync, { stored, isPrivate: () => true, changed: nothing, failed: nothing }),
   )
   const peer = await linked({ features: ['people'] })
   await peer.say({ kind: 'people', digest: 'd', list: '{}', ageMs: undefined, fault: undefined })

@@ -3,9 +3,9 @@ import { readdir, readFile, utimes, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { expect, test } from 'vitest'
 import { editAccounts } from '../../../src/features/users/server/accounts/files.ts'
-import { person, tokenFileWith } from './fleet.ts'
+import { account, tokenFileWith } from './fleet.ts'
 
-const ada = await person('ada')
+const ada = await account('ada')
 
 test('concurrent edits all take effect', async () => {
   const { path } = await tokenFileWith({})

@@ -2,7 +2,7 @@ import { expect } from 'vitest'
 import type { InvitedUser, UserList } from '../../../src/features/users/admin-api.ts'
 import type { Env, Server, ServerOptions } from '../../../src/index.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
-import type { PersonRecord } from '../../../src/server/tokens/schema.ts'
+import type { UserRecord } from '../../../src/server/tokens/schema.ts'
 import { bearer, CHEAP, linkToken, officeWith, passwordOf, tokenOf } from './fleet.ts'
 
 export const TOKENS = [
@@ -57,12 +57,12 @@ export class AdminApi {
 }
 
 export async function managedOffice(
-  people: PersonRecord[],
+  users: UserRecord[],
   options: ServerOptions = {},
   env: Env = machineEnv,
 ) {
   const started = await officeWith(
-    { people, tokens: TOKENS },
+    { people: users, tokens: TOKENS },
     { managePeople: true, ...options },
     { passwordCost: CHEAP, ...env },
   )

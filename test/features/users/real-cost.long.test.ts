@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { SkerryCommand } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
-import { bearer, person, tokenFileWith, tokenOf, trySignIn } from './fleet.ts'
+import { bearer, account, tokenFileWith, tokenOf, trySignIn } from './fleet.ts'
 
 test(
   'a password from stdin is hashed at the real cost, and sales overtake a flood of sign-ins',
@@ -44,7 +44,7 @@ test(
 )
 
 test('a script can add a removed name again, which gets a new id and a warning', async () => {
-  const { path } = await tokenFileWith({ people: [await person('sam')] })
+  const { path } = await tokenFileWith({ people: [await account('sam')] })
   const skerry = (words: string, stdin?: string) =>
     new SkerryCommand([...words.split(' '), '--token-file', path], {}, stdin).ending()
   await skerry('person remove sam')

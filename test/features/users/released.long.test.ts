@@ -9,7 +9,7 @@ import {
   followerOf,
   linkToken,
   officeWith,
-  person,
+  account,
   ROLES,
   shopOf,
   signedIn,
@@ -25,9 +25,12 @@ async function oldNode(options: object, commit: 'd35538e8' | '26987e77' = 'd3553
   return node
 }
 
-test('a shop of the last release stays in step with an office that has people, and gets none', async () => {
-  const people = [await person('ada', '**')]
-  const { office } = await officeWith({ people, tokens: [linkToken('depot', 'north/depot')] })
+test('a shop of the last release stays in step with an office that has users, and gets none', async () => {
+  const users = [await account('ada', '**')]
+  const { office } = await officeWith({
+    people: users,
+    tokens: [linkToken('depot', 'north/depot')],
+  })
   const { id, leader, peerTokenFile } = (await followerOf(office, 'depot')).options
   const shop = await oldNode({ id, leader, peerTokenFile, memory: false, data: await directory() })
   await shop.state.set('sales/1', 1)
@@ -35,7 +38,7 @@ test('a shop of the last release stays in step with an office that has people, a
   expect(office.status().people?.followers ?? []).toEqual([])
 })
 
-test('a shop that takes people stays in step with an office of the last release, and says why it has none', async () => {
+test('a shop that takes users stays in step with an office of the last release, and says why it has none', async () => {
   const { path: tokenFile } = await tokenFileWith({
     roles: undefined,
     tokens: [linkToken('depot')],
@@ -47,8 +50,8 @@ test('a shop that takes people stays in step with an office of the last release,
   expect(shop.status().people!.list!.fault).toContain('upgrade it')
 })
 
-test('a shop of 0.3.0 gets no conditional right, and still hears of removed people', async () => {
-  const [ada, eve] = [await person('ada', '**'), await person('eve', '**')]
+test('a shop of 0.3.0 gets no conditional permission, and still hears of removed users', async () => {
+  const [ada, eve] = [await account('ada', '**'), await account('eve', '**')]
   const own = [{ verbs: ['read'], paths: ['sales/*'], where: { by: '{sub}' } }] as const
   const links = [linkToken('old', 'north/old'), linkToken('new', 'north/new')]
   const { office, change } = await officeWith({ people: [ada, eve], tokens: links })
@@ -87,7 +90,7 @@ test('a shop of 0.3.0 gets no conditional right, and still hears of removed peop
 })
 
 test('a running office of 0.3.0 applies a removal by the new command, also after an invitation', async () => {
-  const { path } = await tokenFileWith({ people: [await person('ada'), await person('eve')] })
+  const { path } = await tokenFileWith({ people: [await account('ada'), await account('eve')] })
   const office = await oldNode({ tokenFile: path }, '26987e77')
   const invite = ['person', 'invite', 'fay', '--role', 'cashier', '--token-file', path]
   expect(await run(invite)).toMatchObject({ code: 0 })
@@ -97,16 +100,19 @@ test('a running office of 0.3.0 applies a removal by the new command, also after
 
 test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies removals', async () => {
   const names = ['ada', 'eve', 'sam']
-  const people = await Promise.all(names.map((name) => person(name, '**')))
-  const { office, change } = await officeWith({ people, tokens: [linkToken('old', 'north/old')] })
+  const users = await Promise.all(names.map((name) => account(name, '**')))
+  const { office, change } = await officeWith({
+    people: users,
+    tokens: [linkToken('old', 'north/old')],
+  })
   const old = await oldNode((await followerOf(office, 'old')).options, '26987e77')
   const follower = () => office.status().people?.followers[0]
   await expect.poll(follower).toMatchObject({ outdated: false })
   expect(await admitted(old as never, names)).toEqual(names)
   await change({
     people: [
-      { ...people[0]!, id: 'ada', unlocks: 1 },
-      { ...people[2]!, id: 'sam-2' },
+      { ...users[0]!, id: 'ada', unlocks: 1 },
+      { ...users[2]!, id: 'sam-2' },
     ],
   })
   await expect.poll(follower).toMatchObject({ outdated: false, lacksPeople: true })
@@ -117,8 +123,8 @@ test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies 
 })
 
 test('no new command makes an office of 0.3.0 reject its file without --upgrade-file', async () => {
-  const people = await Promise.all(['ada', 'bob', 'eve', 'sam'].map((name) => person(name)))
-  const { path } = await tokenFileWith({ people })
+  const users = await Promise.all(['ada', 'bob', 'eve', 'sam'].map((name) => account(name)))
+  const { path } = await tokenFileWith({ people: users })
   const office = await oldNode({ tokenFile: path }, '26987e77')
   const skerry = (words: string) => run(['person', ...words.split(' '), '--token-file', path])
   await skerry('remove sam')

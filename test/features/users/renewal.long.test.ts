@@ -6,14 +6,14 @@ import { releasedBuild } from '../../released/builds.ts'
 import { builtNode } from '../../server/built-node.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
-import { passwordOf, person, signedIn, statusWith, tokenFileWith } from './fleet.ts'
+import { passwordOf, account, signedIn, statusWith, tokenFileWith } from './fleet.ts'
 import { Device, HOUR_MS } from './renewal-scene.ts'
 
 shareChromium()
 
 async function scene(id?: string) {
   const { path } = await tokenFileWith({
-    people: [{ ...(await person('ada', undefined, 'operator')), id }],
+    people: [{ ...(await account('ada', undefined, 'operator')), id }],
   })
   const ahead = { hours: 0 }
   const now = () => machineEnv.now() + BigInt(ahead.hours * HOUR_MS) * 1_000_000n

@@ -10,7 +10,7 @@ import {
   linkToken,
   officeWith,
   passwordOf,
-  person,
+  account,
   signedIn,
   statusWith,
   tokenFileWith,
@@ -18,7 +18,7 @@ import {
 } from './fleet.ts'
 import { Device, HOUR_MS } from './renewal-scene.ts'
 
-const people = [await person('ada'), await person('bob')]
+const users = [await account('ada'), await account('bob')]
 const as = (name: string) => ({ name, password: passwordOf(name) })
 
 async function refresh({ url }: Server, token?: string, body = '') {
@@ -33,7 +33,7 @@ async function scene(options: ServerOptions = {}, file = {}) {
   const now = env.now.bind(env)
   let aheadMs = 0
   env.now = () => now() + BigInt(aheadMs) * 1_000_000n
-  const { office, change } = await officeWith({ people, ...file }, options, env)
+  const { office, change } = await officeWith({ people: users, ...file }, options, env)
   /** Moves the clock, and has the node check the tokens of its sockets. */
   const pass = (hours: number): void => {
     aheadMs += hours * HOUR_MS - 5000
@@ -80,16 +80,16 @@ describe('the node', () => {
   )
 
   test.each(['removal', 'new password'])('ends a renewed session at a %s', async (what) => {
-    const { office, change } = await officeWith({ people })
+    const { office, change } = await officeWith({ people: users })
     const { token } = await refresh(office, await signedIn(office, 'ada'))
     expect(await statusWith(office, token)).toBe(200)
-    await change({ people: what === 'removal' ? [] : [await person('ada')] })
+    await change({ people: what === 'removal' ? [] : [await account('ada')] })
     await expect.poll(() => statusWith(office, token)).toBe(401)
     expect((await refresh(office, token)).status).toBe(401)
   })
 
   test('keeps its tokens when sessionMs is lowered, and applies a lowered sessionMaxMs to them', async () => {
-    const { path: tokenFile } = await tokenFileWith({ people })
+    const { path: tokenFile } = await tokenFileWith({ people: users })
     const options = { memory: false, data: await directory(), tokenFile }
     const { env, office, pass, token } = await scene(options)
     await office.close()

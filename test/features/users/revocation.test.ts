@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { People } from '../../../src/features/users/server/user-directory.ts'
+import type { UserDirectory } from '../../../src/features/users/server/user-directory.ts'
 import { Signer } from '../../../src/features/users/server/signer.ts'
 import type { NodeContext } from '../../../src/server/feature.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
@@ -7,20 +7,20 @@ import { Tokens } from '../../../src/server/tokens/tokens.ts'
 import { Client } from '../../server/client.ts'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
-import { bearer, followerOf, linkToken, officeWith, person, ROLES, signedIn } from './fleet.ts'
+import { bearer, followerOf, linkToken, officeWith, account, ROLES, signedIn } from './fleet.ts'
 
 // No request can be timed to meet the check of a signature, so this test calls the signer itself.
 test.each(['principalOf', 'refresh'] as const)(
   '%s refuses a token whose password is changed while its signature is checked',
   async (method) => {
-    const withNewPassword = async () => new Tokens({ roles: ROLES, people: [await person('ada')] })
+    const withNewPassword = async () => new Tokens({ roles: ROLES, people: [await account('ada')] })
     const changed = await withNewPassword()
     let list = await withNewPassword()
-    const people = { withId: (id) => list.peopleById.get(id) } as People
+    const users = { withId: (id) => list.usersById.get(id) } as UserDirectory
     const { store } = await runningNode()
     const context = { store, env: machineEnv, options: { sessionMs: 3_600_000 } } as NodeContext
-    const signer = new Signer(context, people, (error) => expect.unreachable(String(error)))
-    const { token } = await signer.sign(people.withId('ada')!)
+    const signer = new Signer(context, users, (error) => expect.unreachable(String(error)))
+    const { token } = await signer.sign(users.withId('ada')!)
     const checking = signer[method](token)
     list = changed
     await expect(checking).rejects.toThrow('withdrawn')
@@ -29,7 +29,7 @@ test.each(['principalOf', 'refresh'] as const)(
 
 test("a shop closes a removed user's socket as the list arrives, without waiting for a timer", async () => {
   const { office, change } = await officeWith({
-    people: [await person('ada', 'north/*')],
+    people: [await account('ada', 'north/*')],
     tokens: [linkToken('depot', 'north/depot')],
   })
   const { options } = await followerOf(office, 'depot')

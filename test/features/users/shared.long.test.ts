@@ -13,7 +13,7 @@ import {
   followerOf,
   linkToken,
   officeWith,
-  person,
+  account,
   shopOf,
   signedIn,
   statusWith,
@@ -21,11 +21,11 @@ import {
 } from './fleet.ts'
 import { AdminApi, TOKENS } from './managed.ts'
 
-/** Two servers of one shop: both let people in and out, whichever has the link. */
+/** Two servers of one shop: both let users in and out, whichever has the link. */
 async function expectServersToAgree(
   store: () => NonNullable<ServerOptions['store']>,
 ): Promise<void> {
-  const [ada, bob] = [await person('ada', 'north/*'), await person('bob', 'north/*')]
+  const [ada, bob] = [await account('ada', 'north/*'), await account('bob', 'north/*')]
   const { office, change } = await officeWith({
     people: [ada, bob],
     tokens: [linkToken('depot', 'north/depot')],
@@ -35,7 +35,7 @@ async function expectServersToAgree(
     runningNode({ ...options, memory: false, store: store(), ...more })
   const first = await start()
   await expect.poll(() => first.status().leads).toBe(true)
-  const own = await tokenFileWith({ people: [await person('local')] })
+  const own = await tokenFileWith({ people: [await account('local')] })
   const second = await start({ tokenFile: own.path })
   await expect.poll(() => second.status().people).toMatchObject({ count: 3, fileDiffers: true })
   await expect.poll(() => first.status().people?.count).toBe(2)
@@ -57,7 +57,7 @@ async function expectServersToAgree(
 
 describe('on PostgreSQL', () => {
   const database = withPostgres()
-  test('the servers of a store share people and sign-ins, also after a takeover', async () => {
+  test('the servers of a store share users and sign-ins, also after a takeover', async () => {
     const name = newName()
     await expectServersToAgree(() => postgresStore(database.url, { name, leaseMs, timeoutMs }))
   })
@@ -65,7 +65,7 @@ describe('on PostgreSQL', () => {
   test('servers that share the token file manage users together, and one with a copy admits nobody', async () => {
     const name = newName()
     const { path } = await tokenFileWith({
-      people: [await person('eve'), await person('sam', '**')],
+      people: [await account('eve'), await account('sam', '**')],
       tokens: TOKENS,
     })
     await copyFile(path, `${path}.copy`)
@@ -103,11 +103,11 @@ describe('on PostgreSQL', () => {
   test('a server that starts after a restore lets in whom the running one does', async () => {
     const [name, backup] = [newName(), newName()]
     const store = () => postgresStore(database.url, { name, leaseMs, timeoutMs })
-    // Like a backup, this store has neither a list of people nor a key for their tokens.
+    // Like a backup, this store has neither a list of users nor a key for their tokens.
     await (await runningNode({ id: 'depot', memory: false, store: store() })).close()
     await copyStore(database.url, name, backup)
     const { office } = await officeWith({
-      people: [await person('ada', 'north/*')],
+      people: [await account('ada', 'north/*')],
       tokens: [linkToken('depot', 'north/depot')],
     })
     const { options } = await followerOf(office, 'depot')
@@ -126,7 +126,7 @@ describe('on PostgreSQL', () => {
   })
 })
 
-test('on Redis, the servers of a store share people and sign-ins, also after a takeover', async (context) => {
+test('on Redis, the servers of a store share users and sign-ins, also after a takeover', async (context) => {
   const why = whyNoRedis()
   if (why !== undefined) context.skip(why)
   const redis = await RedisServer.start()

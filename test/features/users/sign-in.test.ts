@@ -14,7 +14,7 @@ import {
   CHEAP,
   officeWith,
   passwordOf,
-  person,
+  account,
   signedIn,
   statusWith,
   tokenFileWith,
@@ -22,10 +22,10 @@ import {
 } from './fleet.ts'
 
 const HOUR_MS = 3_600_000
-const ada = await person('ada')
+const ada = await account('ada')
 
 describe('a sign-in', () => {
-  test('gives a token with the rights of the roles, and history names the person', async () => {
+  test('gives a token with the permissions of the roles, and history names the user', async () => {
     const { office } = await officeWith({ people: [ada] }, { history: { '**': 1 } })
     const answer = await trySignIn(office, ' Ada ', passwordOf('ada'))
     expect(answer.headers.get('cache-control')).toBe('no-store')
@@ -118,7 +118,7 @@ describe('a sign-in', () => {
   })
 })
 
-describe('the token of a person', () => {
+describe('the token of a user', () => {
   test('is worthless at another node with the same id and file, and can not be made from the hash', async () => {
     const { path: tokenFile } = await tokenFileWith({ people: [ada] })
     const start = () => runningNode({ id: 'twin', tokenFile })
@@ -132,12 +132,12 @@ describe('the token of a person', () => {
   })
 
   test('ends with a new password, and its sockets with it; those of others stay', async () => {
-    const bob = await person('bob')
+    const bob = await account('bob')
     const { office, change } = await officeWith({ people: [ada, bob] })
     const token = await signedIn(office, 'ada')
     const own = await Client.open(office.url, 'sales/*', bearer(token))
     const others = await Client.open(office.url, 'sales/*', bearer(await signedIn(office, 'bob')))
-    await change({ people: [await person('ada'), bob] })
+    await change({ people: [await account('ada'), bob] })
     expect(await own.closed).toBe(1008)
     expect(await statusWith(office, token)).toBe(401)
     await office.state.set('sales/1', 1)

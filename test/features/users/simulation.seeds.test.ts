@@ -2,16 +2,16 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Parts } from '../../../src/features/users/places.ts'
 import { Receiver } from '../../../src/features/users/receiver.ts'
 import { Handout } from '../../../src/features/users/handout.ts'
-import { peopleScenario } from '../../../src/sim/users.ts'
+import { userScenario } from '../../../src/sim/users.ts'
 import { failures, RUNS } from '../../sim/seeds.ts'
 
 const LONG = { timeout: 900_000 }
 
 test(
-  'lists of people stay in their places, arrive, and never seem newer than they are',
+  'lists of users stay in their places, arrive, and never seem newer than they are',
   LONG,
   async () => {
-    expect(await failures(peopleScenario, RUNS)).toEqual([])
+    expect(await failures(userScenario, RUNS)).toEqual([])
   },
 )
 
@@ -22,5 +22,5 @@ test.each([
 ])('a planted fault breaks the rule %s', LONG, async (rule, plant) => {
   const spy = plant()
   onTestFinished(() => spy.mockRestore())
-  expect(JSON.stringify(await failures(peopleScenario, 2))).toContain(rule)
+  expect(JSON.stringify(await failures(userScenario, 2))).toContain(rule)
 })

@@ -13,7 +13,7 @@ import {
   followerOf,
   linkToken,
   officeWith,
-  person,
+  account,
   ROLES,
   shopOf,
   signedIn,
@@ -23,25 +23,25 @@ import {
   trySignIn,
 } from './fleet.ts'
 
-const ada = await person('ada', 'north/*')
-const people = [
+const ada = await account('ada', 'north/*')
+const users = [
   ada,
-  await person('boss'),
-  await person('roamer', '**'),
-  await person('rita', 'north'),
-  await person('sam', 'south/*'),
+  await account('boss'),
+  await account('roamer', '**'),
+  await account('rita', 'north'),
+  await account('sam', 'south/*'),
 ]
-const NAMES = people.map(({ name }) => name)
+const NAMES = users.map(({ name }) => name)
 const depot = linkToken('depot', 'north/depot')
 
 async function secretsOf({ store }: Awaited<ReturnType<typeof runningNode>>): Promise<string> {
   return (await store.notes('')).map(({ value }) => Buffer.from(value).toString()).join()
 }
 
-test('each node gets just the people and tokens of its place, and a region passes them on', async () => {
+test('each node gets just the users and tokens of its place, and a region passes them on', async () => {
   const till = { name: 'till', token: tokenOf('till'), at: ['north/depot'], roles: ['reader'] }
   const tokens = [linkToken('north', 'north'), { ...depot, at: ['north'] }, till]
-  const { office } = await officeWith({ people, tokens })
+  const { office } = await officeWith({ people: users, tokens })
   const { shop: region } = await shopOf(office, 'north')
   const { shop } = await shopOf(region, 'depot')
   const nodes = [office, region, shop]
@@ -55,7 +55,7 @@ test('each node gets just the people and tokens of its place, and a region passe
   ])
   expect((await fetch(`${shop.url}/sales/*`)).status).toBe(401)
   const kept = await secretsOf(shop)
-  expect(people.filter(({ password }) => kept.includes(password)).map(({ name }) => name)).toEqual([
+  expect(users.filter(({ password }) => kept.includes(password)).map(({ name }) => name)).toEqual([
     'ada',
     'roamer',
   ])
@@ -64,9 +64,9 @@ test('each node gets just the people and tokens of its place, and a region passe
   expect(await Promise.all(nodes.map((node) => statusWith(node, token)))).toEqual([401, 401, 200])
 })
 
-test('a cut-off shop lets people in, also after a restart, until their removal arrives', async () => {
+test('a cut-off shop lets users in, also after a restart, until their removal arrives', async () => {
   const watcher = { name: 'watcher', token: tokenOf('watcher'), roles: ['operator'] }
-  const { office, change } = await officeWith({ people, tokens: [depot, watcher] })
+  const { office, change } = await officeWith({ people: users, tokens: [depot, watcher] })
   const first = await shopOf(office, 'depot', { memory: false, data: await directory() })
   const { line, options } = first
   const atOffice = () => office.status().people!.followers
@@ -95,8 +95,8 @@ test('a cut-off shop lets people in, also after a restart, until their removal a
   await expect.poll(atOffice).toMatchObject([{ outdated: false }])
 })
 
-test('a changed role ends open sockets, and the same token then has the new rights', async () => {
-  const { office, change } = await officeWith({ people, tokens: [depot] })
+test('a changed role ends open sockets, and the same token then has the new permissions', async () => {
+  const { office, change } = await officeWith({ people: users, tokens: [depot] })
   const { shop } = await shopOf(office, 'depot')
   const token = await signedIn(shop, 'ada')
   const watching = await Client.open(shop.url, 'sales/*', bearer(token))
@@ -110,7 +110,10 @@ test('a changed role ends open sockets, and the same token then has the new righ
 test('a link by the secret gets only those meant for every place, and a token without a place nobody', async () => {
   const secretFile = `${await directory()}/secret`
   await writeFile(secretFile, '0123456789abcdef'.repeat(2))
-  const { office } = await officeWith({ people, tokens: [linkToken('website')] }, { secretFile })
+  const { office } = await officeWith(
+    { people: users, tokens: [linkToken('website')] },
+    { secretFile },
+  )
   const { shop: sealed } = await shopOf(office, 'sealed', { secretFile, peerTokenFile: undefined })
   const { shop: website } = await shopOf(office, 'website')
   expect([await admitted(sealed, NAMES), await admitted(website, NAMES)]).toEqual([['roamer'], []])
@@ -124,10 +127,10 @@ test('a link by the secret gets only those meant for every place, and a token wi
   await expect.poll(reported).toContainEqual(expect.objectContaining({ kind: 'people' }))
 })
 
-test('a follower without the option gets no hash, and the people of a shop never count at its office', async () => {
-  const { office } = await officeWith({ people, tokens: [depot] })
+test('a follower without the option gets no hash, and the users of a shop never count at its office', async () => {
+  const { office } = await officeWith({ people: users, tokens: [depot] })
   const { path: tokenFile } = await tokenFileWith({
-    people: [await person('thief', '**', 'operator')],
+    people: [await account('thief', '**', 'operator')],
   })
   const { options } = await followerOf(office, 'depot')
   const shop = await runningNode({ ...options, peopleFromLeader: false, tokenFile })
@@ -138,8 +141,8 @@ test('a follower without the option gets no hash, and the people of a shop never
 })
 
 test("a shop's own file stays valid beside the list, and comes first", async () => {
-  const { office } = await officeWith({ people, tokens: [depot] })
-  const own = [await person('ada', undefined, 'operator'), await person('local')]
+  const { office } = await officeWith({ people: users, tokens: [depot] })
+  const own = [await account('ada', undefined, 'operator'), await account('local')]
   const { shop } = await shopOf(office, 'depot', {
     tokenFile: (await tokenFileWith({ people: own })).path,
   })
@@ -148,7 +151,7 @@ test("a shop's own file stays valid beside the list, and comes first", async () 
 })
 
 test('a shop keeps its list if its leader starts without a token file, and says why', async () => {
-  const { office } = await officeWith({ people, tokens: [depot] })
+  const { office } = await officeWith({ people: users, tokens: [depot] })
   const { shop } = await shopOf(office, 'depot')
   const port = Number(new URL(office.url).port)
   await office.close()
@@ -158,7 +161,7 @@ test('a shop keeps its list if its leader starts without a token file, and says 
 })
 
 test('a backup holds neither hashes nor keys, so a restore brings nobody back', async () => {
-  const { office } = await officeWith({ people, tokens: [depot] })
+  const { office } = await officeWith({ people: users, tokens: [depot] })
   const { shop, line, options } = await shopOf(office, 'depot', {
     memory: false,
     data: await directory(),

@@ -57,10 +57,10 @@ test('a signed request counts once, whenever it comes again', () => {
 test.each([
   ['release', 'write', 'delete'],
   ['drop', 'delete', 'write'],
-])('to %s a withheld version takes the right to %s', async (decision, needed, other) => {
-  const rightsOf = (verb: string) => [{ verbs: ['admin', 'read', verb] }]
+])('to %s a withheld version takes the permission to %s', async (decision, needed, other) => {
+  const permissionsOf = (verb: string) => [{ verbs: ['admin', 'read', verb] }]
   const node = await runningNode({
-    tokenFile: await tokenFileOf({ ada: rightsOf(needed), eve: rightsOf(other) }),
+    tokenFile: await tokenFileOf({ ada: permissionsOf(needed), eve: permissionsOf(other) }),
   })
   await withhold(node, ['a'])
   const decide = (name: string) =>

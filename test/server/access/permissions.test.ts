@@ -16,14 +16,18 @@ import {
   redactedError,
   redactedStatus,
 } from '../../../src/server/access/redaction.ts'
-import { isSameRight } from '../../../src/server/tokens/conditional.ts'
-import { Holder, type Right } from '../../../src/server/tokens/permissions.ts'
+import { isSamePermission } from '../../../src/server/tokens/conditional.ts'
+import { Holder, type Permission } from '../../../src/server/tokens/permissions.ts'
 import { outcomeOf } from '../../state/scene.ts'
 
-const ada = (...rights: Right[]) => new Holder('ada', rights, { subject: 'ada' })
-const anonymous = (...rights: Right[]) => new Holder('', rights, { anonymous: true })
-const NOTES: Right = { verbs: ['read'], paths: ['notes/*'] }
-const OWN: Right = { verbs: ['read', 'delete'], paths: ['visits/*'], where: { carer: '{sub}' } }
+const ada = (...permissions: Permission[]) => new Holder('ada', permissions, { subject: 'ada' })
+const anonymous = (...permissions: Permission[]) => new Holder('', permissions, { anonymous: true })
+const NOTES: Permission = { verbs: ['read'], paths: ['notes/*'] }
+const OWN: Permission = {
+  verbs: ['read', 'delete'],
+  paths: ['visits/*'],
+  where: { carer: '{sub}' },
+}
 
 test('a visitor of a static node can neither administer nor monitor it', async () => {
   const visitor = await staticAccess.principalOf({ headers: {} })
@@ -46,10 +50,10 @@ test.each([
 })
 
 test('row-level permissions differ by their paths, conditions and fields', () => {
-  const built = (change: Partial<Right>) =>
+  const built = (change: Partial<Permission>) =>
     ada({ ...OWN, verbs: ['write'], ...change }).conditions('write', '**')[0]!
   const changes = [{}, { paths: ['visits/1'] }, { where: { carer: 'bob' } }, { fields: ['a'] }]
-  expect(changes.map((change) => isSameRight(built({}), built(change)))).toEqual([
+  expect(changes.map((change) => isSamePermission(built({}), built(change)))).toEqual([
     true,
     false,
     false,

@@ -127,12 +127,12 @@ test('the name of a secret file is shown only if such a file exists', async () =
   ])
 })
 
-const holder = (...rights: string[]): Principal => ({
+const holder = (...permissions: string[]): Principal => ({
   ...{ name: 'ada', authenticated: true, anonymous: false },
-  may: (verb, path) => rights.includes(`${verb} ${path}`),
+  may: (verb, path) => permissions.includes(`${verb} ${path}`),
 })
 
-test('a caller is a peer only with credentials and the right to link, and is counted by name only with credentials', () => {
+test('a caller is a peer only with credentials and the permission to link, and is counted by name only with credentials', () => {
   expect([EVERYONE, holder(), holder('admin link')].map(isNode)).toEqual([false, false, true])
   const clients = [holder(), EVERYONE].flatMap((caller) =>
     ['192.0.2.1', '192.0.2.2'].map((ip) => clientOf(caller, ip)),
@@ -141,7 +141,7 @@ test('a caller is a peer only with credentials and the right to link, and is cou
   expect(addressOf('1::3:4:5:6:7:8')).toBe('1:0:3:4::/64')
 })
 
-test('a JSON Patch needs the right to read if an escape could hide a test, and no other form does', () => {
+test('a JSON Patch needs the permission to read if an escape could hide a test, and no other form does', () => {
   const patch = { path: 'a', data: '[{"op":"\\u0074est"}]', form: 'json-patch' } as const
   expect(() => assertMayTest(holder(), patch)).toThrow('read')
   assertMayTest(holder('read a'), patch)

@@ -27,9 +27,12 @@ test('whoever asks whether the node serves is not counted', async () => {
 
 test('who may write and not read learns nothing by the tests of a JSON Patch', async () => {
   const token = 'writer-0123456789abcdef'
-  const rights = [{ verbs: ['write'], paths: ['users/*'] }]
+  const permissions = [{ verbs: ['write'], paths: ['users/*'] }]
   const tokenFile = `${await directory()}/tokens.json`
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'writer', token, rights }] }))
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'writer', token, rights: permissions }] }),
+  )
   const { url, state } = await runningNode({ tokenFile })
   await state.set('users/ada', { pin: 1234 })
   const send = async (path: string, type: string, method: string, body: unknown) => {

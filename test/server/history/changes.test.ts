@@ -19,7 +19,7 @@ const entry = (path: string, updated: bigint, more: object = {}) => ({
   ...{ path, created: 1n, updated, origin: 'shop', data: `${updated}`, ...more },
 })
 
-test('changes are chosen by path, node, person and time, from that very nanosecond on', async () => {
+test('changes are chosen by path, node, user and time, from that very nanosecond on', async () => {
   const node = await runningNode({ history: { '**': 5 } })
   for (const one of [
     entry('a/1', 10n, { by: 'ada' }),
@@ -72,9 +72,9 @@ test('a page of changes ends after the path whose history fills it, and the next
 })
 
 test('changes leave out what the caller may not read, and what a static node does not serve', async () => {
-  const rights = [{ verbs: ['admin'] }, { verbs: ['read'], paths: ['a', 'b'] }]
+  const permissions = [{ verbs: ['admin'] }, { verbs: ['read'], paths: ['a', 'b'] }]
   const node = await runningNode({
-    tokenFile: await tokenFileOf({ ada: rights }),
+    tokenFile: await tokenFileOf({ ada: permissions }),
     static: true,
     open: ['a', 'c'],
   })
@@ -98,8 +98,8 @@ test.each([
 const version = { path: 'a', version: 'v', kind: 'current', created: 1e9, updated: 2e9, data: 1 }
 const at = (seconds: number) => `1970-01-01T00:00:0${seconds}.000Z`
 
-test('history shows under a version the members that changed in it, and names without control characters', async () => {
-  const member = (name: string) => ({
+test('history shows under a version the fields that changed in it, and names without control characters', async () => {
+  const field = (name: string) => ({
     name,
     change: 'set',
     updated: 3e9,
@@ -107,10 +107,10 @@ test('history shows under a version the members that changed in it, and names wi
     by: 'a\u001bb',
   })
   const versions = [
-    { ...version, members: [member('x'), member('y')], data: 'x'.repeat(58) },
+    { ...version, members: [field('x'), field('y')], data: 'x'.repeat(58) },
     {
       ...version,
-      members: [member('x')],
+      members: [field('x')],
       data: 'x'.repeat(59),
       by: 'ada',
       origin: 'tab',
@@ -156,7 +156,7 @@ test('changes fail if the history of a path cannot be read, and leave nothing ou
   expect(await changes(node)).toMatchObject({ code: 'SKERRY_STORE_BUSY' })
 })
 
-test('an entry that merges by members is a change of each who wrote one of them', async () => {
+test('an entry that merges by fields is a change of each who wrote one of them', async () => {
   const node = await runningNode({ id: 'shop', merge: ['a'] })
   await node.state.set('a', { n: 0, m: 0 })
   for (const [name, data] of [

@@ -45,9 +45,9 @@ test('history shows what a path held, a row each, and restores a version', async
 
 test('history lists what a node wrote since a time, deletes and what was replaced included', async () => {
   const office = await runningNode({ id: 'office', history: { 'prices/*': 5 } })
-  const stamp = office.store.time()
+  const timestamp = office.store.time()
   const entryOf = (path: string, data: string | null, age = 0n) => {
-    return { path, created: stamp - age, updated: stamp - age, origin: 'shop12', data }
+    return { path, created: timestamp - age, updated: timestamp - age, origin: 'shop12', data }
   }
   const week = 604_800_000_000_000n
   const entries = [

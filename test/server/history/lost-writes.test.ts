@@ -5,7 +5,7 @@ import { runningNode } from '../running.ts'
 const PATH = 'stops/1'
 const OPEN = { status: 'open', parcels: 2 }
 
-/** A stop, and a driver whose writes are stamped when they are made and delivered later. */
+/** A stop, and a driver whose writes are timestamped when they are made and delivered later. */
 async function depot() {
   const { state, store } = await runningNode({ history: { 'stops/*': 10 } })
   await state.set(PATH, OPEN)

@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { stampOf } from '../../../src/core/entry.ts'
+import { timestampOf } from '../../../src/core/entry.ts'
 import { hashPassword, type Server, type ServerOptions } from '../../../src/index.ts'
 import { Inquiries } from '../../../src/sync/fleet/inquiries.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
@@ -252,7 +252,7 @@ test('the route reports reverts at several nodes with a caveat at which the comm
   })
 })
 
-test('it needs the rights to write and delete, and the history says who reverted and when', async () => {
+test('it needs the permissions to write and delete, and the history says who reverted and when', async () => {
   const tokenFile = await tokenFileOf({
     boss: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
     auditor: [{ verbs: ['read', 'admin'] }],
@@ -267,7 +267,10 @@ test('it needs the rights to write and delete, and the history says who reverted
   const before = node.store.time()
   await as('boss')
   const { entry } = (await state.text.history(PATH)).versions[0]!
-  expect([entry, stampOf(entry) >= before]).toEqual([expect.objectContaining({ by: 'boss' }), true])
+  expect([entry, timestampOf(entry) >= before]).toEqual([
+    expect.objectContaining({ by: 'boss' }),
+    true,
+  ])
 })
 
 test('history --by ignores case, and revert --by only reports an author in another case', async () => {
@@ -294,18 +297,21 @@ test('history --by ignores case, and revert --by only reports an author in anoth
 })
 
 test('--by with the name of a user who has another id names that id, and fails if it finds nothing', async () => {
-  const rights = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
-  const tokenFile = await tokenFileOf({ boss: rights })
+  const permissions = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
+  const tokenFile = await tokenFileOf({ boss: permissions })
   const user = {
     password: await hashPassword('a long password', { ln: 2, p: 1 }),
     roles: ['clerk'],
   }
-  const people = [
+  const users = [
     { ...user, name: 'ada.king', id: 'ada' },
     { ...user, name: 'ada', id: 'ada-2' },
   ]
   const tokens = JSON.parse(await readFile(tokenFile, 'utf8')) as object
-  await writeFile(tokenFile, JSON.stringify({ ...tokens, roles: { clerk: rights }, people }))
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ ...tokens, roles: { clerk: permissions }, people: users }),
+  )
   const { node, command } = await office({ tokenFile })
   const entry = { ...(await node.store.read(PATH))!, updated: node.store.time(), data: '0' }
   await node.store.merge([{ ...entry, origin: 'shop', by: 'ada' }], { peer: 'shop' })
@@ -359,13 +365,13 @@ async function pair(officeId = 'office') {
 }
 
 test.each(['office', 'o'.repeat(64)])(
-  'at %s, a sale that is stamped 1 ns after the mistake stays',
+  'at %s, a sale that is timestamped 1 ns after the mistake stays',
   async (id) => {
     const { a, b, next, revert, both } = await pair(id)
     const since = next()
     const wrong = await a.set('{"price":1,"left":0}')
     await b.take(wrong)
-    expect(stampOf(await b.add('{"left":-1}'))).toBe(stampOf(wrong) + 1n)
+    expect(timestampOf(await b.add('{"left":-1}'))).toBe(timestampOf(wrong) + 1n)
     await revert(since)
     expect(await both()).toEqual({ price: 10, left: 99 })
   },

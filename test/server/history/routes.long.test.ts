@@ -194,8 +194,8 @@ test('a restore that races with writes is one of them: the last one stands, and 
   const all = await versions(node, 'a')
   expect(all).toHaveLength(42)
   expect(all.filter(({ data }) => data === 'first')).toHaveLength(21)
-  const stamps = all.map(({ version }) => version)
-  expect(stamps).toEqual([...stamps].sort().reverse())
+  const timestamps = all.map(({ version }) => version)
+  expect(timestamps).toEqual([...timestamps].sort().reverse())
   expect((await node.state.get('a'))!.version).toBe(all[0]!.version)
 })
 
@@ -273,7 +273,7 @@ describe('what readers may not see', () => {
     expect((await restore(node, 'open', other!.version)).status).toBe(200)
   })
 
-  test('reading needs the right to read, restoring also that to write, clearing that of an operator', async () => {
+  test('reading needs the permission to read, restoring also that to write, clearing that of an operator', async () => {
     const tokens = {
       reader: ['read'],
       writer: ['write'],

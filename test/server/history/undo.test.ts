@@ -62,7 +62,7 @@ test.each([600, 3000])(
   },
 )
 
-test('a stocktake that two people undo is taken back once', async () => {
+test('a stocktake that two users undo is taken back once', async () => {
   const { state, data } = await shop()
   const { version } = await state.patch(PATH, { left: 10 })
   for (const name of ['ada', 'bob']) {

@@ -64,11 +64,14 @@ test('forget takes a node that was linked and is gone, and no other', async () =
   expect(known()).toMatchObject([{ peer: 'node', linked: false, forgotten: true }])
 })
 
-test('forget and withheld need the right admin', async () => {
+test('forget and withheld need the permission admin', async () => {
   const token = 'reader-0123456789abcdef'
-  const rights = [{ verbs: ['read', 'write', 'delete'] }]
+  const permissions = [{ verbs: ['read', 'write', 'delete'] }]
   const tokenFile = `${await directory()}/tokens.json`
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'reader', token, rights }] }))
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'reader', token, rights: permissions }] }),
+  )
   const { url } = await runningNode({ tokenFile })
   const asked: [string, string][] = [
     ['POST', 'forget'],
@@ -83,8 +86,8 @@ test('forget and withheld need the right admin', async () => {
 })
 
 test('a caller that may read a part of the withheld versions gets all pages of it', async () => {
-  const rights = [{ verbs: ['admin'] }, { verbs: ['read'], paths: ['b/*'] }]
-  const node = await runningNode({ tokenFile: await tokenFileOf({ shop: rights }) })
+  const permissions = [{ verbs: ['admin'] }, { verbs: ['read'], paths: ['b/*'] }]
+  const node = await runningNode({ tokenFile: await tokenFileOf({ shop: permissions }) })
   await withhold(node, [...numbered('a', 1100), ...numbered('b', 1100)])
   const countFrom = async (query: string): Promise<number> => {
     const page = await new Caller(node, 'shop').ask('GET', `/_skerry/withheld${query}`)

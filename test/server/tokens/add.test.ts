@@ -6,7 +6,7 @@ import { directory } from '../directory.ts'
 const add = (file: string, words: string) =>
   run(['token', 'add', ...words.split(' ')], { SKERRY_TOKEN_FILE: file })
 
-test('token add writes each right and the end into the file of the variable, behind a symbolic link too', async () => {
+test('token add writes each permission and the end into the file of the variable, behind a symbolic link too', async () => {
   const dir = await directory()
   await writeFile(`${dir}/real`, '{"tokens":[],"anonymous":[]}')
   await symlink(`${dir}/real`, `${dir}/link`)
@@ -18,13 +18,13 @@ test('token add writes each right and the end into the file of the variable, beh
     expect.stringMatching(/^[0-9a-f]{64}\n$/),
     expect.stringContaining(`${dir}/link`),
   ])
-  const rights = [
+  const permissions = [
     { verbs: ['delete'], paths: ['a/*'] },
     { verbs: ['monitor'], paths: ['**'] },
     { verbs: ['admin'], paths: ['**'] },
   ]
   expect(JSON.parse(await readFile(`${dir}/real`, 'utf8'))).toMatchObject({
-    tokens: [{ name: 'ada', expires: '2030-01-31', rights }],
+    tokens: [{ name: 'ada', expires: '2030-01-31', rights: permissions }],
     anonymous: [],
   })
   expect((await lstat(`${dir}/link`)).isSymbolicLink()).toBe(true)

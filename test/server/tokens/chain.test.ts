@@ -6,8 +6,8 @@ import { failure, runningNode } from '../running.ts'
 
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
 
-/** The same rights for every shop: it reads all prices, and writes its own sales. */
-const rights = [
+/** The same permissions for every shop: it reads all prices, and writes its own sales. */
+const permissions = [
   { verbs: ['read'], paths: ['prices/*'] },
   { verbs: ['read', 'write', 'delete'], paths: ['sales/{node}/*'] },
   { verbs: ['admin'], paths: ['link'] },
@@ -17,7 +17,7 @@ const rights = [
 async function chain(onDisk: boolean) {
   const dir = await directory()
   const tokens = ['shop1', 'shop2'].map((name) => {
-    return { name, token: tokenOf(name), nodes: [name], rights }
+    return { name, token: tokenOf(name), nodes: [name], rights: permissions }
   })
   await writeFile(`${dir}/tokens.json`, JSON.stringify({ tokens }))
   const dataOf = (id: string) => (onDisk ? { memory: false, data: `${dir}/data-${id}` } : {})

@@ -10,11 +10,14 @@ const FORBIDDEN = { code: 'SKERRY_FORBIDDEN', status: 403 }
 
 test('a client may do on its socket what its token may, deliveries included', async () => {
   const tokenFile = `${await directory()}/tokens.json`
-  const rights = [
+  const permissions = [
     { verbs: ['read'], paths: ['users/*'] },
     { verbs: ['write'], paths: ['users/ada'] },
   ]
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'ada', token, rights: permissions }] }),
+  )
   const server = await runningNode({ tokenFile })
   const client = connected(server.url, { token: async () => token })
   expect((await client.set('users/ada', 1)).outcome).toBe('written')
@@ -31,8 +34,8 @@ test('a client may do on its socket what its token may, deliveries included', as
   await expect(offline.delete('users/ada')).rejects.toMatchObject(FORBIDDEN)
   await expect(offline.delete('users/*')).rejects.toMatchObject(FORBIDDEN)
   expect((await offline.set('users/ada', 2)).outcome).toBe('written')
-  const held = await server.state.text.list('users/*')
-  expect(held.map(({ path, data }) => [path, data])).toEqual([['users/ada', '2']])
+  const stored = await server.state.text.list('users/*')
+  expect(stored.map(({ path, data }) => [path, data])).toEqual([['users/ada', '2']])
 
   for (const options of [{ token: 'wrong-0123456789abcdef' }, {}]) {
     const stranger = connected(server.url, options)
@@ -44,9 +47,9 @@ test('a client may do on its socket what its token may, deliveries included', as
 
 test('a token that has expired is an error that asks to sign in again, on reads and watches too', async () => {
   const tokenFile = `${await directory()}/tokens.json`
-  const rights = [{ verbs: ['read', 'write'], paths: ['*'] }]
-  const expired = { name: 'ada', token, rights, expires: '2020-01-01T00:00:00Z' }
-  const fresh = { name: 'bob', token: 'bob-0123456789abcdef', rights }
+  const permissions = [{ verbs: ['read', 'write'], paths: ['*'] }]
+  const expired = { name: 'ada', token, rights: permissions, expires: '2020-01-01T00:00:00Z' }
+  const fresh = { name: 'bob', token: 'bob-0123456789abcdef', rights: permissions }
   await writeFile(tokenFile, JSON.stringify({ tokens: [expired, fresh] }))
   const server = await runningNode({ tokenFile })
   let held = token
@@ -62,8 +65,11 @@ test('a token that has expired is an error that asks to sign in again, on reads 
 
 test('whoever was told that a watch is refused is told its value once it no longer is', async () => {
   const tokenFile = `${await directory()}/tokens.json`
-  const rights = [{ verbs: ['read', 'write'], paths: ['*'] }]
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights }] }))
+  const permissions = [{ verbs: ['read', 'write'], paths: ['*'] }]
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'ada', token, rights: permissions }] }),
+  )
   const server = await runningNode({ tokenFile })
   const cutter = await Cutter.open(Number(new URL(server.url).port))
   let held = token
@@ -101,8 +107,11 @@ test('a page of an allowed origin can read that its token does not hold, which i
 test('a token with signs that a sub-protocol can not hold connects by socket', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const padded = 'c2hvcC/1IGlzIG9wZW4+=='
-  const rights = [{ verbs: ['read', 'write'], paths: ['*'] }]
-  await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token: padded, rights }] }))
+  const permissions = [{ verbs: ['read', 'write'], paths: ['*'] }]
+  await writeFile(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'ada', token: padded, rights: permissions }] }),
+  )
   const client = connected((await runningNode({ tokenFile })).url, { token: padded })
   expect((await client.set('a', 1)).outcome).toBe('written')
 })

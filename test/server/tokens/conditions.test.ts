@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../../src/index.ts'
-import { Holder, type Right } from '../../../src/server/tokens/permissions.ts'
+import { Holder, type Permission } from '../../../src/server/tokens/permissions.ts'
 import { parseTokenFile } from '../../../src/server/tokens/token-file.ts'
 import { connected } from '../../client/connected.ts'
 import { names } from '../../core/query/shop.ts'
@@ -11,11 +11,11 @@ import { directory } from '../directory.ts'
 import { runningNode } from '../running.ts'
 
 const paths = ['visits/*']
-const OWN: Right = {
+const OWN: Permission = {
   ...{ verbs: ['read', 'write'], paths },
   ...{ where: { carer: '{sub}' }, fields: ['status', 'reports.{sub}'] },
 }
-const LATE: Right = {
+const LATE: Permission = {
   ...{ verbs: ['write'], paths },
   ...{ where: { formerCarers: { has: '{sub}' } }, fields: ['reports.{sub}'] },
 }
@@ -23,9 +23,9 @@ const TOKEN = 'ada-0123456789abcdef'
 const JSON_PATCH = { 'content-type': 'application/json-patch+json' }
 const MERGE_PATCH = { 'content-type': 'application/merge-patch+json' }
 
-async function office(rights: readonly Right[], options: ServerOptions = {}, more = {}) {
+async function office(permissions: readonly Permission[], options: ServerOptions = {}, more = {}) {
   const tokenFile = `${await directory()}/tokens.json`
-  const tokens = [{ name: 'ada', token: TOKEN, rights }]
+  const tokens = [{ name: 'ada', token: TOKEN, rights: permissions }]
   await writeFile(tokenFile, JSON.stringify({ tokens, ...more }), { mode: 0o600 })
   const node = await runningNode({ tokenFile, ...options })
   await node.state.set('visits/own', { carer: 'ada', keySafe: 1, reports: { bob: 'early' } })
@@ -64,19 +64,19 @@ test.each<[object, RegExp]>([
   expect(() => parseTokenFile(text)).toThrow(/role 'carer'|roles\/carer/)
 })
 
-test('without a subject a right with {sub} grants nothing, and a subject stays one name', () => {
+test('without a subject a permission with {sub} grants nothing, and a subject stays one name', () => {
   for (const subject of [undefined, '', { ne: '' }] as string[])
     expect(new Holder('x', [OWN], { subject }).conditions('read', 'visits/*')).toEqual([])
-  const right = { ...OWN, where: { 'team.{sub}': true } }
-  const holder = new Holder('x', [right], { subject: 'a.b@example.org' })
+  const permission = { ...OWN, where: { 'team.{sub}': true } }
+  const holder = new Holder('x', [permission], { subject: 'a.b@example.org' })
   const { scope, fields } = holder.conditions('write', 'visits/1')[0]!
   expect(scope.members).toEqual(['"team"."a.b@example.org"'])
   expect(fields).toEqual([['status'], ['reports', 'a.b@example.org']])
   expect([holder.may('read', 'visits/1'), holder.paths('read')]).toEqual([false, []])
 })
 
-test('rights combine by or, also with a plain right on a part of the glob', async () => {
-  const pool: Right = { verbs: ['read'], paths: ['*/*'], where: { pool: true } }
+test('permissions combine by or, also with a plain permission on a part of the glob', async () => {
+  const pool: Permission = { verbs: ['read'], paths: ['*/*'], where: { pool: true } }
   const { state, client } = await office([OWN, pool, { verbs: ['read'], paths: ['visits/sample'] }])
   await state.set('visits/pool', { pool: true })
   await state.set('visits/sample', {})
@@ -196,7 +196,7 @@ test('a writer who may not read the entry learns nothing of it', async () => {
   expect((await patch('other', { reports: { ada: 'late' } })).status).toBe(200)
 })
 
-test('a write-only right without a condition lets no patch read past a conditional one', async () => {
+test('a write-only permission without a condition lets no patch read past a conditional one', async () => {
   const { ask } = await office([
     { verbs: ['read'], paths, where: { carer: '{sub}' } },
     { verbs: ['write'], paths },
@@ -213,24 +213,24 @@ test('a creation is judged as the write filter leaves it, and a delete runs no a
   const afterWrite = vi.fn()
   const write = (_path: string, data: unknown, { principal }: { principal?: string | undefined }) =>
     principal && { carer: principal, ...(data as object) }
-  const right: Right = { verbs: ['write', 'delete'], paths, where: { carer: '{sub}' } }
+  const permission: Permission = { verbs: ['write', 'delete'], paths, where: { carer: '{sub}' } }
   const filters = {
     'visits/*': {
       write: (...given: Parameters<typeof write>) => write(...given) || undefined,
       afterWrite,
     },
   }
-  const { node, ask } = await office([right], { filters })
+  const { node, ask } = await office([permission], { filters })
   expect((await ask('POST', 'visits/*', {})).status).toBe(200)
   expect((await ask('POST', 'visits/*', { carer: 'bob' })).status).toBe(403)
   expect((await ask('POST', 'visits/new', {}, { 'if-match': '*' })).status).toBe(403)
   afterWrite.mockClear()
-  expect(await deliver(node, right, 'a', { kind: 'delete', data: '' })).toEqual(['written'])
+  expect(await deliver(node, permission, 'a', { kind: 'delete', data: '' })).toEqual(['written'])
   expect(afterWrite).not.toHaveBeenCalled()
 })
 
-function deliver(node: Server, right: Right, client: string, write: object) {
-  const by = new Holder('ada', [right], { subject: 'ada' })
+function deliver(node: Server, permission: Permission, client: string, write: object) {
+  const by = new Holder('ada', [permission], { subject: 'ada' })
   const stamp = node.store.time() + 1_000_000n
   return node.state.text
     .deliver(client.repeat(32), [{ path: 'visits/own', stamp, by, ...write } as never])
@@ -249,14 +249,14 @@ test('a delivery is authorized although it loses, but not again once it is writt
 })
 
 test('a delivery is refused if its merged result leaves the right', async () => {
-  const right: Right = { verbs: ['write'], paths, where: { $or: [{ a: 1 }, { b: 1 }] } }
-  const { node, state } = await office([right])
+  const permission: Permission = { verbs: ['write'], paths, where: { $or: [{ a: 1 }, { b: 1 }] } }
+  const { node, state } = await office([permission])
   await state.set('visits/own', { a: 1, b: 1 })
   const stamp = node.store.time() + 1_000_000n
   await expect.poll(() => node.store.time() > stamp + 1_000_000n).toBe(true)
   await state.patch('visits/own', { b: 0 })
   const late = { kind: 'patch', data: '{"a":0,"b":1}', stamp }
-  expect(await deliver(node, right, 'a', late)).toEqual(['SKERRY_FORBIDDEN'])
+  expect(await deliver(node, permission, 'a', late)).toEqual(['SKERRY_FORBIDDEN'])
 })
 
 test('a patch does not overrule a future-dated reassignment that it cannot see', async () => {
@@ -296,7 +296,7 @@ test('files follow the current version of a readable entry', async () => {
   expect((await download('next', secret!)).text).not.toBe('secret')
 })
 
-test('anonymous rights take conditions, and a refusal asks for a token', async () => {
+test('anonymous permissions take conditions, and a refusal asks for a token', async () => {
   const anonymous = [{ verbs: ['read', 'write'], paths, where: { keySafe: 2 } }]
   const { node, client } = await office([OWN], {}, { anonymous })
   expect(names(await connected(node.url).list('visits/*'))).toBe('other')
@@ -307,16 +307,19 @@ test('anonymous rights take conditions, and a refusal asks for a token', async (
 test.each([
   [{ 'visits/*': ['carer'] }, 'index', 0],
   [{}, 'scan', 1],
-])('the log names the fields of a right that lack an index: %j', async (index, source, times) => {
-  const warn = vi.fn()
-  const logger = { warn, info: vi.fn(), error: vi.fn(), debug: vi.fn() }
-  const ada = (await office([OWN], { index, logger })).client()
-  for (const limit of [1, 2]) expect((await ada.list('visits/*', { limit })).source).toBe(source)
-  const named = warn.mock.calls.filter(
-    ([about]) => (about as { fields?: string[] }).fields?.[0] === 'carer',
-  )
-  expect(named).toHaveLength(times)
-})
+])(
+  'the log names the fields of a permission that lack an index: %j',
+  async (index, source, times) => {
+    const warn = vi.fn()
+    const logger = { warn, info: vi.fn(), error: vi.fn(), debug: vi.fn() }
+    const ada = (await office([OWN], { index, logger })).client()
+    for (const limit of [1, 2]) expect((await ada.list('visits/*', { limit })).source).toBe(source)
+    const named = warn.mock.calls.filter(
+      ([about]) => (about as { fields?: string[] }).fields?.[0] === 'carer',
+    )
+    expect(named).toHaveLength(times)
+  },
+)
 
 test('a refusal by fields names the field, but not for a hidden or missing entry', async () => {
   const { ask } = await office([OWN, { ...OWN, fields: ['note'] }])
@@ -329,11 +332,11 @@ test('a refusal by fields names the field, but not for a hidden or missing entry
 })
 
 test('a queued delete is overruled for a missing or hidden entry, and refused for a visible one', async () => {
-  const rights: Right[] = [
+  const permissions: Permission[] = [
     { verbs: ['delete'], paths, where: { carer: '{sub}' } },
     { verbs: ['read'], paths, where: { pool: true } },
   ]
-  const { node, state, ask, client } = await office(rights, {
+  const { node, state, ask, client } = await office(permissions, {
     history: { 'visits/*': 5 },
     filters: { 'visits/filtered': { read: () => undefined } },
   })

@@ -65,7 +65,7 @@ test('a withdrawn token ends each long answer, whatever route it came from', asy
   )
 })
 
-test('rights taken from anonymous end what was open by them', async () => {
+test('permissions taken from anonymous end what was open by them', async () => {
   const anonymous = [{ verbs: ['read'], paths: ['open/*'] }]
   const file = await tokenFile({ tokens: [], anonymous })
   const { url, state } = await runningNode({ tokenFile: file.path })
@@ -125,8 +125,10 @@ test('no message repeats the password of an address, however long that is', () =
 })
 
 test('who may write and not read learns nothing of what is there from errors', async () => {
-  const rights = [{ verbs: ['write'], paths: ['box/*'] }]
-  const file = await tokenFile({ tokens: [{ name: 'eve', token: tokenOf('eve'), rights }] })
+  const permissions = [{ verbs: ['write'], paths: ['box/*'] }]
+  const file = await tokenFile({
+    tokens: [{ name: 'eve', token: tokenOf('eve'), rights: permissions }],
+  })
   const node = await runningNode({ tokenFile: file.path })
   await node.state.text.set('box/a', '{"secret":"text","list":[1,2,3]}')
   const ask = async (path: string, type: string, body: unknown, more = {}) => {
@@ -151,11 +153,11 @@ test('who may write and not read learns nothing of what is there from errors', a
   expect(there.replace('box/a', '')).toBe(absent.replace('box/none', ''))
 })
 
-test('the right monitor shows no paths, not even those that others watch', async () => {
-  const rights = [{ verbs: ['monitor'] }]
+test('the permission monitor shows no paths, not even those that others watch', async () => {
+  const permissions = [{ verbs: ['monitor'] }]
   const file = await tokenFile({
     tokens: [
-      { name: 'scraper', token: tokenOf('scraper'), rights },
+      { name: 'scraper', token: tokenOf('scraper'), rights: permissions },
       { name: 'ada', token: tokenOf('ada'), rights: ALL },
     ],
   })
@@ -182,7 +184,7 @@ test('a data directory that others can read is told of', async (context) => {
   expect(told).toEqual([expect.objectContaining({ directory: data, mode: '755' })])
 })
 
-test('a right that is taken from anonymous ends for holders of tokens too', async () => {
+test('a permission that is taken from anonymous ends for holders of tokens too', async () => {
   const tokens = [{ name: 'shop', token: tokenOf('shop'), rights: [] }]
   const file = await tokenFile({ tokens, anonymous: [{ verbs: ['read'], paths: ['open/*'] }] })
   const { url } = await runningNode({ tokenFile: file.path })

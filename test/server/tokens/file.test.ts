@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { hashPassword } from '../../../src/index.ts'
 import { parseTokenFile } from '../../../src/server/tokens/token-file.ts'
-import { CHEAP, person, ROLES as roles } from '../../features/users/fleet.ts'
+import { CHEAP, account, ROLES as roles } from '../../features/users/fleet.ts'
 
-const ada = await person('ada')
+const ada = await account('ada')
 const pin = { ...ada, password: await hashPassword('4711', CHEAP) }
 const till = { name: 'till', token: 'secret-0123456789', rights: [] }
 const withToken = (change: object) => ({ roles, tokens: [{ ...till, ...change }] })
-const withPerson = (change: object) => ({ roles, people: [{ ...ada, ...change }] })
+const withUser = (change: object) => ({ roles, people: [{ ...ada, ...change }] })
 
 test.each<[unknown, string]>([
   ['{\n"tokens": [\n{"token": "secret-0123456789",}]}', 'it is not JSON: see line 3'],
@@ -38,20 +38,20 @@ test.each<[unknown, string]>([
     { roles: { driver: [{ verbs: [], paths: ['a//b'] }] } },
     "the role 'driver': 'a//b' is not a valid path",
   ],
-  [withPerson({ password: 'secret' }), 'must be a hash, not the password'],
-  [withPerson({ password: ada.password.replace('ln=2', 'ln=30') }), 'must be a hash'],
-  [withPerson({ at: 'north/*' }), "/people/0/at (of 'ada') must be a list in [ ]"],
-  [withPerson({ at: [] }), 'is empty'],
+  [withUser({ password: 'secret' }), 'must be a hash, not the password'],
+  [withUser({ password: ada.password.replace('ln=2', 'ln=30') }), 'must be a hash'],
+  [withUser({ at: 'north/*' }), "/people/0/at (of 'ada') must be a list in [ ]"],
+  [withUser({ at: [] }), 'is empty'],
   [
-    withPerson({ roles: ['constructor'] }),
+    withUser({ roles: ['constructor'] }),
     "there is no role 'constructor'; use one of cashier, reader, operator",
   ],
-  [withPerson({ name: 'a/b' }), 'a name has none of'],
+  [withUser({ name: 'a/b' }), 'a name has none of'],
   [{ people: [ada] }, 'add "roles": { "cashier": [{'],
   [{ roles, people: [ada, { ...ada, name: 'ADA' }] }, 'a person of that name is there already'],
-  [withPerson({ ...pin, at: ['north/*'] }), 'a PIN is for one place only'],
-  [withPerson({ ...pin, at: ['north/a', 'north/b'] }), 'a PIN is for one place only'],
-  [withPerson({ ...pin, roles: ['operator'] }), "a PIN is too weak for the right 'admin'"],
+  [withUser({ ...pin, at: ['north/*'] }), 'a PIN is for one place only'],
+  [withUser({ ...pin, at: ['north/a', 'north/b'] }), 'a PIN is for one place only'],
+  [withUser({ ...pin, roles: ['operator'] }), "a PIN is too weak for the right 'admin'"],
 ])('mistake %# in a token file is told in plain words, without a secret', (file, said) => {
   const parse = () => parseTokenFile(typeof file === 'string' ? file : JSON.stringify(file))
   expect(parse).toThrow(said)
@@ -59,7 +59,7 @@ test.each<[unknown, string]>([
 })
 
 test('a PIN is allowed at one place', () => {
-  const file = withPerson({ ...pin, at: ['north/depot'] })
+  const file = withUser({ ...pin, at: ['north/depot'] })
   expect(parseTokenFile(JSON.stringify(file))).toEqual(file)
 })
 

@@ -16,13 +16,13 @@ import { directory } from '../directory.ts'
 import { failure, runningNode } from '../running.ts'
 
 const NOW_SECONDS = 1_767_602_580
-const rights = [{ verbs: ['read', 'write'], paths: ['users/*'] }]
+const permissions = [{ verbs: ['read', 'write'], paths: ['users/*'] }]
 const claims = {
   sub: 'ada',
   iss: 'https://issuer.example',
   aud: 'skerry',
   exp: NOW_SECONDS + 3600,
-  skerry: rights,
+  skerry: permissions,
 }
 
 let mine: { publicKey: CryptoKey; privateKey: CryptoKey }
@@ -72,7 +72,7 @@ test.each(['utf8', 'utf16le'] as const)(
   },
 )
 
-test('a token signed by the issuer has the rights that its claim holds, and no others', async () => {
+test('a token signed by the issuer has the permissions that its claim holds, and no others', async () => {
   const { url } = await runningNode({ jwt: jwt(await keyFile()) }, new ManualEnv())
   const headers = { authorization: `Bearer ${await signed(claims)}` }
   expect((await fetch(`${url}/users/*`, { headers })).status).toBe(200)

@@ -66,7 +66,7 @@ test('the clock of the issuer may be 5 s off', async () => {
   await expect(jwt.principalOf(await signed({ nbf: NOW_SECONDS + 6 }))).rejects.toThrow('nbf')
 })
 
-test('the options choose the algorithms and the claims of rights and nodes', async () => {
+test('the options choose the algorithms and the claims of permissions and nodes', async () => {
   const mine = [{ verbs: ['read'], paths: ['{sub}/{node}'] }]
   const token = await signed({ mine, mine_nodes: ['shop'], skerry: [{ verbs: ['read'] }] })
   const holder = await (await withKeyFile({ rightsClaim: 'mine' })).jwt.principalOf(token)
@@ -177,13 +177,13 @@ test('a socket that closes leaves no timer for the end of its token', async () =
 })
 
 test('a peer may send only where its token may both write and delete', async () => {
-  const rights = [
+  const permissions = [
     { verbs: ['admin'], paths: ['link'] },
     { verbs: ['read', 'write'], paths: ['a', 'b'] },
     { verbs: ['read', 'delete'], paths: ['b', 'c'] },
   ]
   const [keys, peerTokenFile] = [['a', 'b', 'c'], `${await directory()}/token`]
-  const office = await runningNode({ keys, tokenFile: await tokenFileOf({ shop: rights }) })
+  const office = await runningNode({ keys, tokenFile: await tokenFileOf({ shop: permissions }) })
   await writeFile(peerTokenFile, 'shop-0123456789abcdef')
   const shop = await runningNode({ keys, peerTokenFile, leader: office.url })
   await expect

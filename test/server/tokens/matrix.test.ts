@@ -163,8 +163,8 @@ const MESSAGES: Record<(typeof OPERATIONS)[number], string> = {
 }
 
 async function start(): Promise<Server> {
-  const tokens = Object.entries(CALLERS).map(([name, rights]) => {
-    return { name, token: tokenOf(name), rights }
+  const tokens = Object.entries(CALLERS).map(([name, permissions]) => {
+    return { name, token: tokenOf(name), rights: permissions }
   })
   const tokenFile = `${await directory()}/tokens.json`
   await writeFile(tokenFile, JSON.stringify({ tokens }))
@@ -245,8 +245,8 @@ describe('callers x ways in', () => {
       })
       await once(socket, 'open')
       for (const [at, op] of OPERATIONS.entries()) {
-        const stamp = `${BigInt(Date.now()) * 1_000_000n}`
-        const write = `[{"kind":"set","path":"users/a","data":1,"stamp":${stamp}}]`
+        const timestamp = `${BigInt(Date.now()) * 1_000_000n}`
+        const write = `[{"kind":"set","path":"users/a","data":1,"stamp":${timestamp}}]`
         const batch = '[{"op":"set","path":"users/a","data":1}]'
         const data = op === 'deliver' ? write : op === 'batch' ? batch : '{}'
         const path = op === 'push' || op === 'list' ? 'users/*' : 'users/a'

@@ -29,7 +29,7 @@ async function office(options: ServerOptions = {}) {
   return { dir, server, follow, secretFile }
 }
 
-test('a leader takes both nodes that know its secret and shops with a token, each by its rights', async () => {
+test('a leader takes both nodes that know its secret and shops with a token, each by its permissions', async () => {
   const { dir, server, follow, secretFile } = await office()
   await server.state.set('prices/1', 199)
   const depot = await follow('depot', { secretFile })
@@ -49,7 +49,7 @@ test('a leader takes both nodes that know its secret and shops with a token, eac
   ])
 })
 
-test('neither a token without the right to link nor a node without either gets one', async () => {
+test('neither a token without the permission to link nor a node without either gets one', async () => {
   const { dir, server, follow } = await office()
   const clerk = await follow('clerk', { peerTokenFile: `${dir}/clerk` })
   const stranger = await follow('stranger', {})
@@ -61,7 +61,7 @@ test('neither a token without the right to link nor a node without either gets o
   expect(server.status().sync.peers).toEqual([])
 })
 
-test('the pivot protocol takes tokens beside signatures, and holds them to their rights', async () => {
+test('the pivot protocol takes tokens beside signatures, and holds them to their permissions', async () => {
   const { server } = await office()
   await server.state.set('prices/1', 199)
   await server.state.set('sales/shop1/1', 2)

@@ -79,7 +79,7 @@ async function routesOf({ url }: Server): Promise<string[]> {
   ]
 }
 
-test('the right monitor shows no path or value on any route', async () => {
+test('the permission monitor shows no path or value on any route', async () => {
   const node = await troubledNode()
   const read = (route: string, name: string) =>
     fetch(node.url + route, { headers: headersOf(name) })

@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import type { Right } from '../../../src/server/tokens/permissions.ts'
+import type { Permission } from '../../../src/server/tokens/permissions.ts'
 import { directory } from '../directory.ts'
 import { failure, runningNode } from '../running.ts'
 
@@ -11,15 +11,15 @@ const TOKENS = {
   caretaker: [{ verbs: ['admin'] }],
   operator: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
   shop: [{ verbs: ['read', 'write', 'admin'], paths: ['shop1/*'] }],
-} as const satisfies Record<string, readonly Right[]>
+} as const satisfies Record<string, readonly Permission[]>
 
 type Name = keyof typeof TOKENS
 
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
 
 async function start() {
-  const tokens = Object.entries(TOKENS).map(([name, rights]) => {
-    return { name, token: tokenOf(name), rights }
+  const tokens = Object.entries(TOKENS).map(([name, permissions]) => {
+    return { name, token: tokenOf(name), rights: permissions }
   })
   const tokenFile = `${await directory()}/tokens.json`
   await writeFile(tokenFile, JSON.stringify({ tokens }))

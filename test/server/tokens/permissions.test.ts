@@ -14,7 +14,7 @@ test('a template holds for the subject and the nodes of a token, and for nobody 
 })
 
 test.each(['*', '**', 'a/b', '', '.', '..', 'shop1/*', '{node}', 'a\n'])(
-  'a right is not held where %j would be filled in',
+  'a permission is not held where %j would be filled in',
   (subject) => {
     const holder = new Holder('x', TEMPLATES, { subject, nodes: [subject] })
     expect(holder.paths('write')).toEqual([])
@@ -26,15 +26,18 @@ test('a subject may have any characters that a path has', () => {
   expect(holder.paths('write')).toEqual(['sales/mia@example.org/*', 'stock/Zoë 1/**'])
 })
 
-test('a right is not held where there is nothing to fill in, nor on a reserved name', () => {
+test('a permission is not held where there is nothing to fill in, nor on a reserved name', () => {
   expect(new Holder('x', TEMPLATES).paths('write')).toEqual([])
   const own = [{ verbs: ['write'], paths: ['{sub}/*'] }] as const
   expect(new Holder('x', own, { subject: '_skerry' }).paths('write')).toEqual([])
 })
 
-test('a right holds for its verbs, everywhere if it names no paths, and who administers monitors too', () => {
-  const rights = [{ verbs: ['admin'] }, { verbs: ['read', 'delete'], paths: ['notes/*'] }] as const
-  const holder = new Holder('ada', rights)
+test('a permission holds for its verbs, everywhere if it names no paths, and who administers monitors too', () => {
+  const permissions = [
+    { verbs: ['admin'] },
+    { verbs: ['read', 'delete'], paths: ['notes/*'] },
+  ] as const
+  const holder = new Holder('ada', permissions)
   expect(VERBS.map((verb) => [verb, holder.paths(verb)])).toEqual([
     ['read', ['notes/*']],
     ['write', []],
@@ -52,8 +55,8 @@ test('who has no token is anonymous and not authenticated', () => {
 })
 
 test('a template with both places holds for each node of its subject', () => {
-  const rights = [{ verbs: ['read'], paths: ['{sub}/{node}/{sub}'] }] as const
-  const holder = new Holder('x', rights, { subject: 's', nodes: ['a', 'b'] })
+  const permissions = [{ verbs: ['read'], paths: ['{sub}/{node}/{sub}'] }] as const
+  const holder = new Holder('x', permissions, { subject: 's', nodes: ['a', 'b'] })
   expect(holder.paths('read')).toEqual(['s/a/s', 's/b/s'])
 })
 
@@ -81,8 +84,8 @@ describe('a token file', () => {
     { verbs: ['read'], path: ['a'] },
     { verbs: ['read'], paths: [7] },
     { verbs: ['read'], paths: Array(257).fill('a') },
-  ])('refuses a right that is none: %j', (right) => {
-    const tokens = [{ name: 'x', token: 'x-0123456789abcdef', rights: [right] }]
+  ])('refuses a permission that is none: %j', (permission) => {
+    const tokens = [{ name: 'x', token: 'x-0123456789abcdef', rights: [permission] }]
     expect(() => new Tokens(JSON.stringify({ tokens }))).toThrow()
     expect(
       () => new Tokens(JSON.stringify({ tokens: [{ ...tokens[0], rights: [] }] })),

@@ -15,12 +15,15 @@ test.each(
   const [leading, following] =
     role === 'leads' ? [released, { createServer }] : [{ createServer }, released]
   const dir = scratchDir()
-  const rights = [
+  const permissions = [
     { verbs: ['read', 'write', 'delete'], paths: ['sales/*'] },
     { verbs: ['admin'], paths: ['link'] },
   ]
   const [tokenFile, peerTokenFile] = [join(dir, 'tokens.json'), join(dir, 'token')]
-  writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'shop1', token, rights }] }))
+  writeFileSync(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'shop1', token, rights: permissions }] }),
+  )
   writeFileSync(peerTokenFile, token)
   const start = async (
     node: Pick<typeof released, 'createServer'>,

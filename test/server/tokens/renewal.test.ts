@@ -12,11 +12,11 @@ const tokenOf = (name: string) => `${name}-0123456789abcdef`
 async function office(env: ManualEnv) {
   const dir = await directory()
   const expires = new Date(Number(env.now() / 1_000_000n) + 5000).toISOString()
-  const rights = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
+  const permissions = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
   const tokens = [
-    { name: 'ada', token: tokenOf('old'), rights, expires },
-    { name: 'ada', token: tokenOf('new'), rights },
-    { name: 'eve', token: tokenOf('eve'), rights },
+    { name: 'ada', token: tokenOf('old'), rights: permissions, expires },
+    { name: 'ada', token: tokenOf('new'), rights: permissions },
+    { name: 'eve', token: tokenOf('eve'), rights: permissions },
     { name: 'ada', token: tokenOf('less'), rights: [{ verbs: ['read'] }] },
     ...Object.entries({
       own: { where: { owner: '{sub}' }, fields: ['done'] },
@@ -70,7 +70,7 @@ test.each([
   ['own', 'where', 'close'],
   ['own', 'fields', 'close'],
   ['less', 'own', 'close'],
-])('a renewal keeps each conditional right: %s to %s', async (first, next, event) => {
+])('a renewal keeps each conditional permission: %s to %s', async (first, next, event) => {
   const { server } = await office(new ManualEnv())
   const headers = { authorization: `Bearer ${tokenOf(first)}` }
   const socket = new WebSocket(`${server.url.replace('http', 'ws')}/_skerry/live`, { headers })

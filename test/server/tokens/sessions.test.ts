@@ -84,7 +84,7 @@ describe('tokens', () => {
     expect(() => all.principalOf({ headers: { authorization: 'Basic YTpi' } })).toThrow("'Bearer'")
   })
 
-  test('of an issuer add the anonymous rights to their own, and keep their end and nodes', async () => {
+  test('of an issuer add the anonymous permissions to their own, and keep their end and nodes', async () => {
     const { all } = await opened({ tokens: [], anonymous: reading('public') })
     const token = await signed({ skerry: reading('own'), skerry_nodes: ['shop'] })
     for (const bob of [
@@ -116,7 +116,7 @@ describe('tokens', () => {
   test.each([
     ['stay', { tokens: [], anonymous: reading('public') }, []],
     ['change', { tokens: [], anonymous: reading('other') }, ['visitor', 'unknown', 'bob']],
-  ])('keep their sessions only while the anonymous rights %s', async (_, next, ended) => {
+  ])('keep their sessions only while the anonymous permissions %s', async (_, next, ended) => {
     const { all, rewrite } = await opened({ tokens: [ada], anonymous: reading('public') })
     const callers = {
       visitor: { headers: {} },
@@ -139,7 +139,7 @@ describe('tokens', () => {
     expect(end).not.toHaveBeenCalled()
   })
 
-  test('are not renewed by one for other nodes, nor by the anonymous rights', async () => {
+  test('are not renewed by one for other nodes, nor by the anonymous permissions', async () => {
     const other = { ...ada, token: `${ada.token}2`, nodes: ['shop'] }
     const { all } = await opened({ tokens: [ada, other], anonymous: [] })
     const [holder, visitor] = [

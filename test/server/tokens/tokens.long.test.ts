@@ -50,7 +50,7 @@ function bearer(token: string | undefined): Record<string, string> {
 
 type Who = keyof typeof tokens | 'nobody'
 
-describe('rights are the same over REST and sockets', async () => {
+describe('permissions are the same over REST and sockets', async () => {
   const cases: [who: Who, method: string, path: string, status: number][] = [
     ['nobody', 'GET', 'users/ada', 401],
     ['nobody', 'GET', 'users/*', 401],
@@ -163,7 +163,7 @@ test.each([
   expect(await failure(response)).toEqual({ status: 401, code: 'SKERRY_UNAUTHENTICATED' })
 })
 
-test('who brings no token has the rights of anonymous, and is told to bring one beyond', async () => {
+test('who brings no token has the permissions of anonymous, and is told to bring one beyond', async () => {
   const anonymous = [{ verbs: ['read'], paths: ['public/*'] }]
   const {
     url,

@@ -9,8 +9,13 @@ import { runningNode } from '../running.ts'
 
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
 const headersOf = (name: string) => ({ authorization: `Bearer ${tokenOf(name)}` })
-const rights = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
-const entry = (name: string, more = {}) => ({ name, token: tokenOf(name), rights, ...more })
+const permissions = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
+const entry = (name: string, more = {}) => ({
+  name,
+  token: tokenOf(name),
+  rights: permissions,
+  ...more,
+})
 
 async function tokenFile(tokens: readonly object[]) {
   const path = `${await directory()}/tokens.json`

@@ -66,10 +66,10 @@ test('a cursor does not grow old while no delete is purged, and an idle node wri
   const { cursor } = await ask(node, 'a/*')
   await node.state.set('a/1', 0)
   await clock.collect()
-  const notes = await node.store.notes('feed')
+  const records = await node.store.notes('feed')
   await clock.collect(2000 * HOUR_MS)
   expect(brief((await ask(node, `a/*?after=${cursor}`)).changes)).toEqual(['a/1=0'])
-  expect(await node.store.notes('feed')).toEqual(notes)
+  expect(await node.store.notes('feed')).toEqual(records)
 })
 
 test('a node that nobody has followed keeps no delete, and a first read in pages outlasts that purge', async () => {
@@ -147,10 +147,10 @@ test('after a running disk has lost writes, a follower that starts over gets wha
     store: { open: (env, given) => LocalStore.open(engine, env, given) },
   })
   await node.state.set('a/1', 0)
-  const held = engine.held('a/1')!
+  const stored = engine.held('a/1')!
   await node.state.set('a/1', 1)
   const { cursor } = await ask(node, 'a/*')
-  await engine.write([{ path: 'a/1', held, old: engine.held('a/1') }])
+  await engine.write([{ path: 'a/1', held: stored, old: engine.held('a/1') }])
   lose({ why: 'the log is gone', isOfAnyAge: false, settle: () => Promise.resolve() })
   expect((await ask(node, `a/*?after=${cursor}&waitMs=300000`)).status).toBe(410)
   expect(brief((await ask(node, 'a/*')).changes)).toEqual(['a/1=0'])

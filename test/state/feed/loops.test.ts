@@ -114,11 +114,11 @@ test('client.follow sends its token, and throws if the token is unknown or lacks
 test('client.follow asks for a new token when its own has expired', async () => {
   const tokenFile = `${scratchDir()}/tokens.json`
   let aheadNs = 0n
-  const rights = [{ verbs: ['read'] }]
+  const permissions = [{ verbs: ['read'] }]
   const expires = new Date(Date.now() + HOUR_MS).toISOString()
   const tokens = [
-    { name: 'old', token: 'old-0123456789abcdef', rights, expires },
-    { name: 'new', token: 'new-0123456789abcdef', rights },
+    { name: 'old', token: 'old-0123456789abcdef', rights: permissions, expires },
+    { name: 'new', token: 'new-0123456789abcdef', rights: permissions },
   ]
   await writeFile(tokenFile, JSON.stringify({ tokens }))
   const node = await runningNode(

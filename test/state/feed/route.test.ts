@@ -49,8 +49,8 @@ test('a late delivery comes after newer writes, and a future-dated version comes
   const { created } = await node.state.set('a/new', 1)
   const { cursor } = await ask(node, 'a/*')
   const dated = (path: string, hours: bigint) => {
-    const stamp = created + hours * 3_600_000n * NS_PER_MS
-    return { path, created: stamp, updated: 0n, origin: 'shop', data: '2' }
+    const timestamp = created + hours * 3_600_000n * NS_PER_MS
+    return { path, created: timestamp, updated: 0n, origin: 'shop', data: '2' }
   }
   await node.store.merge([dated('a/late', -48n), dated('a/early', 1n)], { peer: 'shop' })
   const { changes } = await ask(node, `a/*?after=${cursor}`)
@@ -159,7 +159,7 @@ test('a caller has a limit on waiting requests, and one that goes away frees its
   await expect.poll(async () => (await ask(node, 'a/*?waitMs=1')).status).toBe(200)
 })
 
-test('the feed needs the right to read the whole glob, and a withdrawn token ends its wait', async () => {
+test('the feed needs the permission to read the whole glob, and a withdrawn token ends its wait', async () => {
   const reader = [{ verbs: ['read'], paths: ['a/*'] }]
   const tokenFile = await tokenFileOf({ reader, other: reader })
   const clock = new SkippingClock()

@@ -4,7 +4,7 @@ import { chown, readdir, rename, rm, stat, symlink, truncate } from 'node:fs/pro
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Loss } from '../../../src/store/engine.ts'
-import { heldKey } from '../../../src/store/layout.ts'
+import { versionKey } from '../../../src/store/layout.ts'
 import { openEngine } from '../../../src/store/sqlite.ts'
 import { edit, flipAt } from '../../faults/files.ts'
 import { smallDisk } from '../../faults/small-disk.ts'
@@ -88,17 +88,17 @@ test('a table that is out of reach for now stops the conversion', async () => {
 test('a damaged record of the old directory is told by its key, and the others are there', async () => {
   const dir = await laterDirectory()
   const level = new ClassicLevel<string, Buffer>(dir, { valueEncoding: 'buffer' })
-  for (const key of [heldKey('stock/3'), 'mclock']) {
+  for (const key of [versionKey('stock/3'), 'mclock']) {
     const record = (await level.get(key))!
     await level.put(key, flipAt(record, record.length - 1))
   }
   await level.close()
   const { held, damaged, losses } = await contentOf(dir)
   expect(held).toHaveLength(207)
-  expect(damaged).toEqual([heldKey('stock/3'), 'mclock'])
+  expect(damaged).toEqual([versionKey('stock/3'), 'mclock'])
   expect(losses).toEqual([])
   // It is told at each start, until something takes its place.
-  expect((await contentOf(dir)).damaged).toEqual([heldKey('stock/3'), 'mclock'])
+  expect((await contentOf(dir)).damaged).toEqual([versionKey('stock/3'), 'mclock'])
 })
 
 test.each([

@@ -10,7 +10,7 @@ import { isOldData } from '../../../src/store/sqlite/building.ts'
 import { withChecksum } from '../../../src/store/disk/checksum.ts'
 import { allOf } from '../../../src/store/engine.ts'
 import { itemOf } from '../../../src/store/items.ts'
-import { heldKey } from '../../../src/store/layout.ts'
+import { versionKey } from '../../../src/store/layout.ts'
 import { salvage } from '../../../src/store/sqlite/salvage.ts'
 import { openEngine } from '../../../src/store/sqlite.ts'
 import { version } from '../../../src/testing/store/scene.ts'
@@ -37,8 +37,8 @@ test.each<[string, Item[], { paths?: string[]; keys?: string[]; damaged?: string
   ['a store that has lost its metadata', [summed(entry)], { paths: ['a'] }],
   [
     'a store without checksums',
-    [entry, [heldKey('b'), pack('junk')], ['mclock', pack(1)]],
-    { paths: ['a'], keys: ['mclock'], damaged: [heldKey('b')] },
+    [entry, [versionKey('b'), pack('junk')], ['mclock', pack(1)]],
+    { paths: ['a'], keys: ['mclock'], damaged: [versionKey('b')] },
   ],
   [
     'a store with indexes',

@@ -1,8 +1,8 @@
 import { operationOn } from '../../../core/differences.ts'
 import { naming } from '../../../core/errors/excerpt.ts'
 import { skerryError } from '../../../core/errors.ts'
-import { jsonKind, membersIn } from '../../../core/json.ts'
-import { isObject, keyOf, MemberTree } from '../../../core/merge/merge.ts'
+import { jsonKind, fieldsIn } from '../../../core/json.ts'
+import { isObject, keyOf, FieldTree } from '../../../core/merge/merge.ts'
 import { fieldChecksum } from '../../../core/csv/checksums.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import { count } from '../../output.ts'
@@ -36,7 +36,7 @@ export interface Effects {
   readonly sentences: readonly string[]
   /** The lines of a table of what happens to each field. */
   readonly fields: readonly string[]
-  /** True if it takes away a member, or may undo a write or damage a value. */
+  /** True if it takes away a field, or may undo a write or damage a value. */
   readonly takesAway: boolean
 }
 
@@ -45,15 +45,15 @@ export type Compared = ReadonlyMap<PathRecord, Comparison>
 
 type Change = Comparison['changed'][number]
 
-/** The flag that makes a cell fit a member of this type. */
+/** The flag that makes a cell fit a field of this type. */
 const TYPE_FLAGS: Readonly<Record<string, string>> = { number: '--number', boolean: '--boolean' }
 
 /** Finds what an import does that replaces each entry by its record. */
 export function replacing(records: readonly PathRecord[], compared: Compared): Effects {
-  const [removed, setBack, formats] = [new Members(), new Members(), new Members()]
+  const [removed, setBack, formats] = [new Fields(), new Fields(), new Fields()]
   // Only tables are checked: JSON replaces entries to restore their old values.
   const conflicts = new Conflicts()
-  const [damaged, fields] = [new Members(), new FieldChanges()]
+  const [damaged, fields] = [new Fields(), new FieldChanges()]
   const writes: RecordWrite[] = []
   let changes = 0
   for (const record of records) {
@@ -66,7 +66,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
       continue
     }
     const { removed: lacking, counts } = comparison
-    const tree = new MemberTree(data)
+    const tree = new FieldTree(data)
     const changed: Change[] = []
     for (const change of comparison.changed) {
       const { names, before, was } = change
@@ -111,7 +111,7 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
 }
 
 /**
- * Finds the patches of the members that differ. A column is a count if it is one in any entry, since others may
+ * Finds the patches of the fields that differ. A column is a count if it is one in any entry, since others may
  * not have had an addition yet.
  * @param stocktake the dotted names of the counts to set
  * @throws SKERRY_FILE_INVALID if a cell would turn a value into text, SKERRY_OPTION_INVALID for an unknown stocktake
@@ -133,11 +133,11 @@ export function updating(
   const isTaken = (names: Names) => taken.some((outer) => isWithin(names, outer))
   // These are no counts here yet, but a shop that is cut off may have sold.
   const unsold = taken.filter((names) => !counts.some((each) => keyAt(each) === keyAt(names)))
-  const [spared, removed, set] = [new Members(), new Members(), new Members()]
+  const [spared, removed, set] = [new Fields(), new Fields(), new Fields()]
   const conflicts = new Conflicts()
-  const [outdated, undated] = [new Members(), new Members()]
-  const [staleCounts, formats, hidden] = [new Members(), new Members(), new Members()]
-  const [damaged, fields] = [new Members(), new FieldChanges()]
+  const [outdated, undated] = [new Fields(), new Fields()]
+  const [staleCounts, formats, hidden] = [new Fields(), new Fields(), new Fields()]
+  const [damaged, fields] = [new Fields(), new FieldChanges()]
   const writes: RecordWrite[] = []
   for (const record of records) {
     const { line, path, data, silent = [], isTableRow, exported } = record
@@ -148,7 +148,7 @@ export function updating(
       writes.push({ line, path, data, record, onlyCreates: true })
       continue
     }
-    const tree = new MemberTree(data)
+    const tree = new FieldTree(data)
     const valueAt = (names: Names) => (names.length === 0 ? data : tree.get(keyAt(names)!))
     // A stocktake also holds where it confirms the number: sales from before it no longer count.
     const confirmed = [
@@ -265,7 +265,7 @@ export function hasChecksums({ exported }: PathRecord): boolean {
 
 function noteNew(fields: FieldChanges, { path, data }: PathRecord): void {
   if (!isObject(data)) return fields.add('added', path, [], { after: data })
-  for (const [name, after] of membersIn(data)) fields.add('added', path, [name], { after })
+  for (const [name, after] of fieldsIn(data)) fields.add('added', path, [name], { after })
 }
 
 function isDamagedCell(
@@ -281,22 +281,22 @@ function isDamagedCell(
   )
 }
 
-function damageIn(damaged: Members): string[] {
+function damageIn(damaged: Fields): string[] {
   const why =
     'since a spreadsheet has rounded or reformatted the cells; open such columns as text, or if you mean the change, import JSON or use skerry patch'
   return damaged.told('keeps the stored value').map((text) => `${text}, ${why}`)
 }
 
-function formatsIn(formats: Members): string[] {
+function formatsIn(formats: Fields): string[] {
   const why = 'with a value in another format; if a spreadsheet did that, open such columns as text'
   return formats.told('overwrites the text').map((text) => `${text} ${why}`)
 }
 
-/** Finds the member that `--stocktake` names. Case does not matter in the name of a column, as with other flags. */
+/** Finds the field that `--stocktake` names. Case does not matter in the name of a column, as with other flags. */
 function stocktakeIn(name: string, records: readonly PathRecord[]): Names {
   for (const { data } of records) {
     const [tree, columns] = [
-      new MemberTree(data),
+      new FieldTree(data),
       Object.keys((JSON.parse(data) as object | null) ?? {}),
     ]
     const column = columns.includes(name)
@@ -313,7 +313,7 @@ function assertNotNested([heading, ...inner]: Names, compared: Compared): void {
   if (inner.length > 0 || !heading!.includes('.')) return
   const nested = heading!.split('.')
   const entries = [...compared].flatMap(([{ data }, entry]) =>
-    new MemberTree(data).has(keyAt([heading!])!) ? entry : [],
+    new FieldTree(data).has(keyAt([heading!])!) ? entry : [],
   )
   const lacking = entries.filter(({ changed }) =>
     changed.some(({ names, was }) => names.length === 1 && names[0] === heading && !was),
@@ -332,8 +332,8 @@ function totals(records: readonly PathRecord[], compared: Compared, changes: num
   return `the import adds ${added}, changes ${changes} and leaves ${compared.size - changes}`
 }
 
-/** Counts for each member the entries in which something happens to it. */
-class Members {
+/** Counts for each field the entries in which something happens to it. */
+class Fields {
   readonly #entries = new Map<string, number>()
 
   add(names: Names): void {

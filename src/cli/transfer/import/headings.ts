@@ -1,4 +1,4 @@
-import { joinMembers, membersIn } from '../../../core/json.ts'
+import { joinFields, fieldsIn } from '../../../core/json.ts'
 import { isObject, valuesOf } from '../../../core/merge/merge.ts'
 import type { Comparison } from '../../../features/transfer/comparison.ts'
 import type { EntryPages } from './listing.ts'
@@ -24,7 +24,7 @@ export async function matchedHeadings(
     const comparison = compared.get(record)
     const added = comparison?.changed.filter(({ names, was }) => names.length === 1 && !was)
     const isNew = new Set(added?.map(({ names }) => names[0]))
-    for (const name of isObject(record.data) ? membersIn(record.data).keys() : []) {
+    for (const name of isObject(record.data) ? fieldsIn(record.data).keys() : []) {
       if (!headings.has(name)) headings.set(name, record.line)
       if (comparison && !isNew.has(name)) stored.add(name)
     }
@@ -57,9 +57,6 @@ export async function matchedHeadings(
 export function withFields(record: PathRecord, matched: ReadonlyMap<string, string>): PathRecord {
   if (!isObject(record.data)) return record
   const fieldOf = (name: string) => matched.get(name) ?? name
-  const members = Array.from(
-    membersIn(record.data),
-    ([name, text]) => [fieldOf(name), text] as const,
-  )
-  return { ...record, data: joinMembers(new Map(members)), silent: record.silent?.map(fieldOf) }
+  const fields = Array.from(fieldsIn(record.data), ([name, text]) => [fieldOf(name), text] as const)
+  return { ...record, data: joinFields(new Map(fields)), silent: record.silent?.map(fieldOf) }
 }

@@ -1,12 +1,12 @@
 import { messageOf } from '../../../core/errors.ts'
-import { elementsIn, jsonKind, membersIn } from '../../../core/json.ts'
+import { elementsIn, jsonKind, fieldsIn } from '../../../core/json.ts'
 import { assertNoDeletion, assertNoSqlEntries } from './printouts.ts'
 import { exportedFrom, lastWriteOf, lineFault, type Row } from './row.ts'
 
 /** The JSON fields present in every entry printed by `skerry list --json`, `get --json` or `export`. */
-const REQUIRED_ENTRY_MEMBERS = ['path', 'created', 'updated', 'data']
-const ALLOWED_ENTRY_MEMBERS = new Set([
-  ...REQUIRED_ENTRY_MEMBERS,
+const REQUIRED_ENTRY_FIELDS = ['path', 'created', 'updated', 'data']
+const ALLOWED_ENTRY_FIELDS = new Set([
+  ...REQUIRED_ENTRY_FIELDS,
   'index',
   'origin',
   'by',
@@ -14,7 +14,7 @@ const ALLOWED_ENTRY_MEMBERS = new Set([
   'members',
 ])
 
-/** The distance between doubles that are as large as a stamp. */
+/** The distance between doubles that are as large as a timestamp. */
 const ROUNDING_NS = 256n
 
 /**
@@ -30,9 +30,9 @@ export function jsonRows(text: string, file: string): Row[] {
     return elementRows(text, 1)
   }
   if (jsonKind(text) !== 'object') throw lineFault(file, 1, 'an array or object is expected')
-  const members = membersIn(text)
-  if (isEntry(members)) return [rowOf(text, 1)]
-  return memberRows(text).map((row) => {
+  const fields = fieldsIn(text)
+  if (isEntry(fields)) return [rowOf(text, 1)]
+  return fieldRows(text).map((row) => {
     if (jsonKind(row.data) === 'object') return row
     const advice = "put a single record into [ ]; with --into '*' members may be collections"
     throw lineFault(file, row.line, `'${row.key}' is no record; ${advice}`)
@@ -40,13 +40,13 @@ export function jsonRows(text: string, file: string): Row[] {
 }
 
 /**
- * Splits a json-server database, an object of named collections, into its members; undefined for any other JSON.
+ * Splits a json-server database, an object of named collections, into its fields; undefined for any other JSON.
  * @throws SKERRY_FILE_INVALID naming the line
  */
 export function collectionsIn(text: string, file: string): Row[] | undefined {
   if (jsonKind(text) !== 'object' || isNdjson(text)) return undefined
   assertWhole(text, file)
-  return isEntry(membersIn(text)) ? undefined : memberRows(text)
+  return isEntry(fieldsIn(text)) ? undefined : fieldRows(text)
 }
 
 /** Splits an array into rows with line numbers; the array begins at `line`. */
@@ -55,9 +55,9 @@ export function elementRows(text: string, line: number): Row[] {
   return elementsIn(text).map((element) => rowOf(element, lineAt(element)))
 }
 
-function memberRows(text: string): Row[] {
+function fieldRows(text: string): Row[] {
   const lineAt = lineCounter(text, 1)
-  return [...membersIn(text)].map(([key, data]) => ({ key, data, line: lineAt(data) }))
+  return [...fieldsIn(text)].map(([key, data]) => ({ key, data, line: lineAt(data) }))
 }
 
 function lineRows(text: string, file: string): Row[] {
@@ -75,29 +75,29 @@ function lineRows(text: string, file: string): Row[] {
 
 /** Makes a row of a JSON value. An exported entry is unwrapped to its data. */
 function rowOf(text: string, line: number): Row {
-  const members = jsonKind(text) === 'object' ? membersIn(text) : undefined
-  if (members === undefined || !isEntry(members)) return { line, data: text }
-  const path = JSON.parse(members.get('path')!) as string
+  const fields = jsonKind(text) === 'object' ? fieldsIn(text) : undefined
+  if (fields === undefined || !isEntry(fields)) return { line, data: text }
+  const path = JSON.parse(fields.get('path')!) as string
   return {
     line,
-    data: members.get('data')!,
+    data: fields.get('data')!,
     ...exportedFrom(path),
-    stamp: unrounded(lastWriteOf(members)),
+    stamp: unrounded(lastWriteOf(fields)),
   }
 }
 
-/** Gives the latest time that a stamp may stand for. A script that has edited the file may have rounded it to a double. */
-function unrounded(stamp: bigint | undefined): bigint | undefined {
-  return stamp !== undefined && String(Number(stamp)) === String(stamp)
-    ? stamp + ROUNDING_NS
-    : stamp
+/** Gives the latest time that a timestamp may stand for. A script that has edited the file may have rounded it to a double. */
+function unrounded(timestamp: bigint | undefined): bigint | undefined {
+  return timestamp !== undefined && String(Number(timestamp)) === String(timestamp)
+    ? timestamp + ROUNDING_NS
+    : timestamp
 }
 
-function isEntry(members: ReadonlyMap<string, string>): boolean {
+function isEntry(fields: ReadonlyMap<string, string>): boolean {
   return (
-    REQUIRED_ENTRY_MEMBERS.every((name) => members.has(name)) &&
-    [...members.keys()].every((name) => ALLOWED_ENTRY_MEMBERS.has(name)) &&
-    jsonKind(members.get('path')!) === 'string'
+    REQUIRED_ENTRY_FIELDS.every((name) => fields.has(name)) &&
+    [...fields.keys()].every((name) => ALLOWED_ENTRY_FIELDS.has(name)) &&
+    jsonKind(fields.get('path')!) === 'string'
   )
 }
 

@@ -1,4 +1,4 @@
-import { jsonKind, membersIn } from '../../../core/json.ts'
+import { jsonKind, fieldsIn } from '../../../core/json.ts'
 import { isReserved, pathFault } from '../../../core/path.ts'
 import type { ExportedVersion } from '../../../core/csv/headings.ts'
 import { contentsOf, type ReadOptions } from './contents.ts'
@@ -11,7 +11,7 @@ export interface PathRecord {
   /** The path to import the record to, or a glob such as `users/*` to store it under a generated id. */
   readonly path: string
   readonly data: string
-  /** The members that an update leaves alone: those of empty cells, and the id, which only finds the entry. */
+  /** The fields that an update leaves alone: those of empty cells, and the id, which only finds the entry. */
   readonly silent?: readonly string[] | undefined
   readonly isTableRow?: boolean
   /** Present if it was exported from this path. */
@@ -23,7 +23,7 @@ export interface RecordOptions extends ReadOptions {
   readonly into: string
   /** The name of the field that holds each record's id. Default: `id`, for records that have that field. */
   readonly id?: string | undefined
-  /** True patches the members that differ. Default: each record replaces its entry. */
+  /** True patches the fields that differ. Default: each record replaces its entry. */
   readonly update?: true | undefined
 }
 
@@ -87,7 +87,7 @@ class PathAssigner {
         )
       const { id: field = key === undefined ? 'id' : undefined } = this.#options
       const ids = isRecord(data)
-        ? [...membersIn(data).keys()].filter((name) => name.toLowerCase() === field?.toLowerCase())
+        ? [...fieldsIn(data).keys()].filter((name) => name.toLowerCase() === field?.toLowerCase())
         : []
       return {
         line,
@@ -132,7 +132,7 @@ class PathAssigner {
     const { id: field } = this.#options
     if (field === undefined && key !== undefined) return key
     const name = field ?? 'id'
-    const value = isRecord(data) ? memberOf(membersIn(data), name) : undefined
+    const value = isRecord(data) ? fieldOf(fieldsIn(data), name) : undefined
     const id = value?.startsWith('"') ? (JSON.parse(value) as string).replace(ENDS, '') : undefined
     if (value === undefined || value === 'null' || id === '') {
       if (field === undefined) return undefined
@@ -148,10 +148,10 @@ class PathAssigner {
   }
 }
 
-/** Finds a member by its exact name, or else by a unique case-insensitive match, such as `ID`. */
-function memberOf(members: ReadonlyMap<string, string>, name: string): string | undefined {
-  const exact = members.get(name)
+/** Finds a field by its exact name, or else by a unique case-insensitive match, such as `ID`. */
+function fieldOf(fields: ReadonlyMap<string, string>, name: string): string | undefined {
+  const exact = fields.get(name)
   if (exact !== undefined) return exact
-  const alike = [...members.keys()].filter((key) => key.toLowerCase() === name.toLowerCase())
-  return alike.length === 1 ? members.get(alike[0]!) : undefined
+  const alike = [...fields.keys()].filter((key) => key.toLowerCase() === name.toLowerCase())
+  return alike.length === 1 ? fields.get(alike[0]!) : undefined
 }

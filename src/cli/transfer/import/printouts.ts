@@ -1,4 +1,4 @@
-import { jsonKind, membersIn } from '../../../core/json.ts'
+import { jsonKind, fieldsIn } from '../../../core/json.ts'
 import { PATH_HEADING } from '../../../core/csv/headings.ts'
 import { lineFault, type Row } from './row.ts'
 
@@ -42,11 +42,11 @@ export function assertNoSqlEntries(records: readonly string[], file: string): vo
 
 function isSqlEntry(record: string): boolean {
   if (jsonKind(record) !== 'object') return false
-  const members = membersIn(record)
-  const data = members.get('data') ?? ''
+  const fields = fieldsIn(record)
+  const data = fields.get('data') ?? ''
   // The entries of `list --json` have an index.
   const isRow =
-    members.has('path') && NANOSECONDS.test(members.get('created') ?? '') && !members.has('index')
+    fields.has('path') && NANOSECONDS.test(fields.get('created') ?? '') && !fields.has('index')
   return isRow && data.startsWith('"') && isJson(JSON.parse(data) as string)
 }
 

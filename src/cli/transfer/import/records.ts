@@ -104,7 +104,7 @@ async function effectsOf(
       throw isOld
         ? skerryError('OPTION_INVALID', '--update', true, 'the node is too old for it')
         : error
-    // A token may write without the right to read, and a dry run needs no node.
+    // A token may write without the permission to read, and a dry run needs no node.
     const why = isOld ? 'the node is too old to tell' : error.message
     return {
       writes: records,
@@ -272,10 +272,10 @@ function post(remote: Remote, route: string, batch: readonly RecordWrite[]): Pro
 
 function writeJson(write: RecordWrite): string {
   const condition = write.ifMatch ? `,"ifMatch":${JSON.stringify(write.ifMatch)}` : ''
-  const members = `"path":${JSON.stringify(write.path)},"data":${write.data}${condition}`
-  if (write.patched) return `{"op":"patch",${members},"form":"json-patch"}`
-  if (isFresh(write)) return `{"op":"push",${members}}`
-  return `{"op":"set",${members}${write.onlyCreates ? ',"ifNoneMatch":"*"' : ''}}`
+  const fields = `"path":${JSON.stringify(write.path)},"data":${write.data}${condition}`
+  if (write.patched) return `{"op":"patch",${fields},"form":"json-patch"}`
+  if (isFresh(write)) return `{"op":"push",${fields}}`
+  return `{"op":"set",${fields}${write.onlyCreates ? ',"ifNoneMatch":"*"' : ''}}`
 }
 
 /** True for a record without an id, which gets a fresh index. */

@@ -34,12 +34,12 @@ export interface SheetCell {
   readonly isUncalculated?: boolean
 }
 
-/** Gives the members of a row that say where an exported entry was. */
+/** Gives the fields of a row that say where an exported entry was. */
 export function exportedFrom(path: string): { key: string; siblings: string } {
   return { key: lastSegment(path), siblings: `${path.slice(0, path.lastIndexOf('/') + 1)}*` }
 }
 
-/** Reads the time of an entry's last write from the members of its JSON; undefined if they are no stamps. */
+/** Reads the time of an entry's last write from the fields of its JSON; undefined if they are no timestamps. */
 export function lastWriteOf(entry: ReadonlyMap<string, string>): bigint | undefined {
   const [created, updated] = ['created', 'updated'].map(
     (name) => /^"?(\d{1,20})"?$/.exec(entry.get(name) ?? '')?.[1],

@@ -1,4 +1,4 @@
-import { joinMembers } from '../../../core/json.ts'
+import { joinFields } from '../../../core/json.ts'
 import {
   DATA_HEADING,
   headingIn,
@@ -31,11 +31,9 @@ export function tableRows(lines: readonly TableLine[], file: string, options: Ta
   const rows = records.map((record) => {
     assertNamed(record, header, file)
     const present = columns.filter(({ at, type }) => !isOurs || type === 'text' || record.cells[at])
-    const members = present.map(
-      (each) => [each.name, valueOf(record, each, numbers, file)] as const,
-    )
+    const fields = present.map((each) => [each.name, valueOf(record, each, numbers, file)] as const)
     const empty = columns.flatMap(({ at, name }) => (record.cells[at]?.trim() ? [] : name))
-    return { line: record.line, data: joinMembers(new Map(members)), empty }
+    return { line: record.line, data: joinFields(new Map(fields)), empty }
   })
   for (const text of summaryOf(records, columns)) options.note(text)
   if (isOurs) return exportedRows(rows, records, header, file)
@@ -103,10 +101,10 @@ function exportedRows(
   const headings = header.cells.map(plainName)
   const [pathAt, dataAt] = [headings.indexOf(PATH_HEADING), headings.indexOf(DATA_HEADING)]
   const updatedAt = headings.indexOf(UPDATED_HEADING)
-  return rows.map(({ line, data: members, empty }, at) => {
+  return rows.map(({ line, data: fields, empty }, at) => {
     const { [pathAt]: path, [dataAt]: whole, [updatedAt]: updated } = records[at]!.cells
-    if (whole && members !== '{}') throw lineFault(file, line, `it has ${DATA_HEADING} and members`)
-    const data = whole ? jsonIn(whole, DATA_HEADING, line, file) : members
+    if (whole && fields !== '{}') throw lineFault(file, line, `it has ${DATA_HEADING} and members`)
+    const data = whole ? jsonIn(whole, DATA_HEADING, line, file) : fields
     return { line, data, empty, ...versionInCell(updated), ...(path && exportedFrom(path)) }
   })
 }

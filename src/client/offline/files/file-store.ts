@@ -34,7 +34,7 @@ export function isDraft({ key }: FileRow): boolean {
 }
 
 /**
- * True for a fetched file whose reference this device has copied to `paths`. The writer may lose the right to read the
+ * True for a fetched file whose reference this device has copied to `paths`. The writer may lose the permission to read the
  * original before the write arrives, so the device proves that it has the bytes. A full device evicts such files last.
  */
 export function isCopied(row: FileRow): boolean {

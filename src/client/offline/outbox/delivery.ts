@@ -1,5 +1,5 @@
 import { bytesIn, type PendingWrite } from '../../writes.ts'
-import { byStamp, partsOf } from '../parts.ts'
+import { byTimestamp, partsOf } from '../parts.ts'
 import type { Platform } from '../../platform.ts'
 import type { Outgoing } from './outbox-store.ts'
 import { writeJson } from '../node-requests.ts'
@@ -31,7 +31,7 @@ export function* deliveriesOf(
   const setPaths = new Set<string>()
   let delivery: Delivery | undefined
   let [bytes, count] = [0, 0]
-  for (const write of [...held, ...writes].sort(byStamp)) {
+  for (const write of [...held, ...writes].sort(byTimestamp)) {
     const { client = own, outbox = own } = write
     const after = previous.get(outbox) ?? 0n
     previous.set(outbox, write.stamp)

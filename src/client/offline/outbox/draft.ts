@@ -22,7 +22,7 @@ export function assertDrafts(drafts: readonly Draft[]): void {
 }
 
 /** Turns requested writes into one pending write or batch, with consecutive timestamps starting at `first`. */
-export function stamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
+export function timestamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
   const parts = drafts.map(({ op, path, data }, at) => {
     if (op !== 'push') return { kind: op, path, data }
     // Like a node's indexes: sortable by time, and unique to this client.

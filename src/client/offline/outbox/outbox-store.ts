@@ -233,7 +233,7 @@ async function apply(tables: Tables, settlement: StoredSettlement): Promise<void
   const stored = await Promise.all(
     refused.map(({ write, batch = write }) => tables.outbox.get(keyOf(batch))),
   )
-  // A refused stamp may be far ahead, and must not raise `delivered`.
+  // A refused timestamp may be far ahead, and must not raise `delivered`.
   const taken = settled.filter((write) => !refused.some((each) => each.write === write))
   const [record, last] = [await recordIn(tables), taken.at(-1)?.stamp ?? 0n]
   putRecord(tables, last > record.delivered ? { ...record, delivered: last } : record)

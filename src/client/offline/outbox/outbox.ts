@@ -13,15 +13,15 @@ import type {
 } from '../../writes.ts'
 import { deviceError } from '../device-error.ts'
 import { storageError } from '../error.ts'
-import { byStamp, partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
+import { byTimestamp, partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
 import { openChannel } from '../tabs.ts'
 import { Timer } from '../timer.ts'
-import { assertDrafts, stamped } from './draft.ts'
+import { assertDrafts, timestamped } from './draft.ts'
 import type { Dismissal, OutboxStore } from './outbox-store.ts'
 import { Outcomes } from './outcomes.ts'
 import { Sender, type SenderHost } from './sender.ts'
 import type { Settlement } from './settlement.ts'
-import { Stamps } from './timestamps.ts'
+import { Timestamps } from './timestamps.ts'
 
 /** Limit on pending and refused writes together. */
 const MAX_PENDING = 10_000
@@ -63,7 +63,7 @@ interface Contents {
 export class Outbox {
   readonly #store: OutboxStore
   readonly #host: OutboxHost
-  readonly #stamps: Stamps
+  readonly #timestamps: Timestamps
   readonly #outcomes: Outcomes
   readonly #sender: Sender
   readonly #refreshTimer: Timer
@@ -81,7 +81,7 @@ export class Outbox {
   constructor(store: OutboxStore, host: OutboxHost) {
     this.#store = store
     this.#host = host
-    this.#stamps = new Stamps(host.platform)
+    this.#timestamps = new Timestamps(host.platform)
     this.#outcomes = new Outcomes(host.platform)
     this.#refreshTimer = new Timer(host.platform)
     this.#requeueTimer = new Timer(host.platform)
@@ -113,8 +113,8 @@ export class Outbox {
     return this.#deviceIds
   }
 
-  observe(stamp: bigint): void {
-    this.#stamps.observe(stamp)
+  observe(timestamp: bigint): void {
+    this.#timestamps.observe(timestamp)
   }
 
   /**
@@ -149,15 +149,15 @@ export class Outbox {
     this.#sender.opened(hello)
     this.#outcomes.dropUnclaimed()
     this.#hasIdFailed = false
-    const offset = this.#stamps.syncWith(hello)
+    const offset = this.#timestamps.syncWith(hello)
     try {
-      // Rights and rules may have changed, so retry refused writes now.
+      // Permissions and rules may have changed, so retry refused writes now.
       this.#requeueTimer.cancel()
       this.#requeues = 0
       // Start both transactions now, so that no delivery comes between them.
       await Promise.all([
         this.#store.requeue(isRetryable, this.#host.platform.randomHex(32)),
-        this.#store.rewrite((record, writes) => this.#stamps.corrected(record, writes, offset)),
+        this.#store.rewrite((record, writes) => this.#timestamps.corrected(record, writes, offset)),
       ])
       await this.refresh()
     } catch (error) {
@@ -200,12 +200,15 @@ export class Outbox {
     this.#scheduleRequeue()
     // An awaited write that has left the storage was delivered by another tab.
     const left = new Set(writes.map(({ stamp }) => stamp))
-    for (const stamp of awaited) {
-      if (left.has(stamp)) continue
-      const failed = refused.find(({ write }) => write.stamp === stamp)
-      const hasLost = overruled.some(({ write, partly }) => write.stamp === stamp && !partly)
+    for (const timestamp of awaited) {
+      if (left.has(timestamp)) continue
+      const failed = refused.find(({ write }) => write.stamp === timestamp)
+      const hasLost = overruled.some(({ write, partly }) => write.stamp === timestamp && !partly)
       const outcome = hasLost ? 'overruled' : 'written'
-      this.#outcomes.resolve(stamp, failed === undefined ? outcome : new ClientError(failed.error))
+      this.#outcomes.resolve(
+        timestamp,
+        failed === undefined ? outcome : new ClientError(failed.error),
+      )
     }
   }
 
@@ -244,11 +247,11 @@ export class Outbox {
     const wasSending = this.#sender.isReady
     const retried = await this.#discard(chosen)
     if (!wasSending || retried.length === 0) return
-    const stamps = new Set(retried.flatMap(partsOf).map(({ stamp }) => stamp))
+    const timestamps = new Set(retried.flatMap(partsOf).map(({ stamp }) => stamp))
     const isInFlight = () =>
-      this.#sender.isReady && this.writes.some(({ stamp }) => stamps.has(stamp))
+      this.#sender.isReady && this.writes.some(({ stamp }) => timestamps.has(stamp))
     if (isInFlight()) await delivered(platform, status, isInFlight)
-    const isRetried: Dismissal = (kept) => stamps.has(kept.write.stamp) && chosen(kept)
+    const isRetried: Dismissal = (kept) => timestamps.has(kept.write.stamp) && chosen(kept)
     if (this.#isClosed || (await this.#discard(isRetried)).length > 0)
       throw deviceError('RETRY_PENDING')
   }
@@ -278,7 +281,7 @@ export class Outbox {
   async #append(drafts: readonly Draft[]): Promise<PendingWrite> {
     try {
       return await this.#store.append((record) => {
-        const write = stamped(drafts, this.#stamps.mint(record), record.client)
+        const write = timestamped(drafts, this.#timestamps.mint(record), record.client)
         return [{ ...record, mark: write.stamp }, write]
       })
     } catch (error) {
@@ -318,7 +321,7 @@ export class Outbox {
     if (isLast) this.#publish({ writes: [...writes, write] }, { appended: partsOf(write) })
     else {
       const others = writes.filter(({ stamp }) => stamp !== write.stamp)
-      this.#publish({ writes: [...others, write].sort(byStamp) })
+      this.#publish({ writes: [...others, write].sort(byTimestamp) })
     }
   }
 
@@ -371,10 +374,10 @@ export function tellTabs(platform: Platform, name: string): void {
 
 function shownOf({ writes, refused }: Contents): ShownWrite[] {
   const marked = refused.map(({ write, error }) => ({ ...write, refused: error }))
-  return [...marked, ...writes].sort(byStamp).flatMap(partsOf)
+  return [...marked, ...writes].sort(byTimestamp).flatMap(partsOf)
 }
 
-/** True if a refused write may succeed later without being changed, for instance after its access rights are fixed. */
+/** True if a refused write may succeed later without being changed, for instance after its access permissions are fixed. */
 function isRetryable({ error: { status, code }, held }: RefusedWrite): boolean {
   if (held) return false
   return (

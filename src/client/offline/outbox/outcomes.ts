@@ -7,7 +7,7 @@ const ANSWER_TIMEOUT_MS = 5000
 
 export type Outcome = WriteOutcome | ClientError
 
-/** Passes the outcome of each write to the caller who waits for it. Writes are named by their stamps. */
+/** Passes the outcome of each write to the caller who waits for it. Writes are named by their timestamps. */
 export class Outcomes {
   readonly #platform: Platform
   readonly #waiting = new Map<bigint, (outcome: Outcome) => void>()
@@ -23,15 +23,15 @@ export class Outcomes {
     return [...this.#waiting.keys()]
   }
 
-  /** Buffers outcomes while a write is being stored, since its stamp is not known before. */
+  /** Buffers outcomes while a write is being stored, since its timestamp is not known before. */
   whileStoring<T>(storing: Promise<T>): Promise<T> {
     this.#storing++
     return storing.finally(() => this.#storing--)
   }
 
-  takeEarly(stamp: bigint): Outcome | undefined {
-    const outcome = this.#early.get(stamp)
-    this.#early.delete(stamp)
+  takeEarly(timestamp: bigint): Outcome | undefined {
+    const outcome = this.#early.get(timestamp)
+    this.#early.delete(timestamp)
     return outcome
   }
 
@@ -40,21 +40,23 @@ export class Outcomes {
   }
 
   /** Resolves with the outcome of a write, or with `pending` after a timeout. */
-  wait(stamp: bigint): Promise<Outcome> {
+  wait(timestamp: bigint): Promise<Outcome> {
     return new Promise((resolve) => {
-      const cancel = this.#platform.after(ANSWER_TIMEOUT_MS, () => this.resolve(stamp, 'pending'))
-      this.#waiting.set(stamp, (outcome) => {
+      const cancel = this.#platform.after(ANSWER_TIMEOUT_MS, () =>
+        this.resolve(timestamp, 'pending'),
+      )
+      this.#waiting.set(timestamp, (outcome) => {
         cancel()
         resolve(outcome)
       })
     })
   }
 
-  resolve(stamp: bigint, outcome: Outcome): void {
-    const resolve = this.#waiting.get(stamp)
-    this.#waiting.delete(stamp)
+  resolve(timestamp: bigint, outcome: Outcome): void {
+    const resolve = this.#waiting.get(timestamp)
+    this.#waiting.delete(timestamp)
     if (resolve !== undefined) resolve(outcome)
-    else if (this.#storing > 0 && !this.#early.has(stamp)) this.#early.set(stamp, outcome)
+    else if (this.#storing > 0 && !this.#early.has(timestamp)) this.#early.set(timestamp, outcome)
   }
 
   resolveAllAsPending(): void {

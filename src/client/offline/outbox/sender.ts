@@ -111,7 +111,7 @@ export class Sender {
     const sent = new Set<string>()
     let mustSync = false
     for (;;) {
-      // One read serves many deliveries: writes made meanwhile, by any page, have later stamps.
+      // One read serves many deliveries: writes made meanwhile, by any page, have later timestamps.
       const outgoing = await this.#store.outgoing()
       if (outgoing.writes.length === 0 || this.#hello === undefined) return
       // An older node would refuse a whole message with a batch or an addition, and so block all other writes.
@@ -155,7 +155,7 @@ export class Sender {
     mustSync: boolean,
   ): Promise<void> {
     const { outcomes, transient, ...settlement } = settlementOf(writes, results)
-    for (const [stamp, outcome] of outcomes) this.#outcomes.resolve(stamp, outcome)
+    for (const [timestamp, outcome] of outcomes) this.#outcomes.resolve(timestamp, outcome)
     await this.#store.settle({ ...settlement, receipts, mustSync })
     if (settlement.settled.length > 0) this.#failures = 0
     await this.#host.onSettled(settlement)

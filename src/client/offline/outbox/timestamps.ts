@@ -6,10 +6,10 @@ import type { Platform } from '../../platform.ts'
 import type { ClientRecord } from '../storage/schema.ts'
 
 /** Issues timestamps for a client's writes. Uses the device's clock plus its last known offset from the server. */
-export class Stamps {
+export class Timestamps {
   #maxDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS
   #takesNewNames = false
-  #highestStampRead = 0n
+  #highestTimestampRead = 0n
   /** The offset in nanoseconds to add to this device's monotonic clock to get the server's time. */
   #nodeTimeAtZero = 0n
   readonly #platform: Platform
@@ -18,15 +18,16 @@ export class Stamps {
     this.#platform = platform
   }
 
-  observe(stamp: bigint): void {
-    if (stamp > this.#highestStampRead) this.#highestStampRead = stamp
+  observe(timestamp: bigint): void {
+    if (timestamp > this.#highestTimestampRead) this.#highestTimestampRead = timestamp
   }
 
   /** Records the server's time from the handshake. Returns that time minus the device's time, in nanoseconds. */
   syncWith({ time, maxClockDriftMs, renames }: Hello): bigint {
     this.#takesNewNames = renames === true
-    // A stamp from a fast clock would hide all stamps that are read from now on.
-    if (Number(this.#highestStampRead - time) > maxClockDriftMs * 1e6) this.#highestStampRead = 0n
+    // A timestamp from a fast clock would hide all timestamps that are read from now on.
+    if (Number(this.#highestTimestampRead - time) > maxClockDriftMs * 1e6)
+      this.#highestTimestampRead = 0n
     this.#maxDriftMs = maxClockDriftMs
     this.#nodeTimeAtZero = time - ticks(this.#platform)
     return time - wallClock(this.#platform)
@@ -42,8 +43,8 @@ export class Stamps {
    * beat Tuesday's. If the node's clock was the fast one, they go back only to the present, since the versions that
    * they replace were dated by that clock too. That node may have taken one already, so each tells how far it went back.
    *
-   * Such a node also takes all lower stamps of this client id for repeats. So the client goes on under a new id, if the
-   * node supports that. Otherwise its stamps stay above the last delivered one, and wait until that time has come.
+   * Such a node also takes all lower timestamps of this client id for repeats. So the client goes on under a new id, if the
+   * node supports that. Otherwise its timestamps stay above the last delivered one, and wait until that time has come.
    */
   corrected(
     before: ClientRecord,
@@ -64,27 +65,27 @@ export class Stamps {
     clock.observe(record.mark)
     // At an older node, only a write of just now beats what its fast clock has dated.
     const gained = this.#takesNewNames ? leadOf(record) - leadOf(before) : 0n
-    const stamped = writes.slice(valid.length).map((write): PendingWrite => {
+    const timestamped = writes.slice(valid.length).map((write): PendingWrite => {
       const [made, now] = [write.stamp - gained, clock.time()]
-      // The first part of a batch gets that time, and the others the stamps after it.
+      // The first part of a batch gets that time, and the others the timestamps after it.
       clock.raise((made < now ? made : now) - 1n)
       clock.raise(clock.mark + BigInt(partsOf(write).length))
       const stamp = clock.mark
       return { ...write, stamp, setBack: (write.setBack ?? 0n) + write.stamp - stamp }
     })
-    if (next === record) return [{ ...record, mark: clock.mark }, [...valid, ...stamped]]
+    if (next === record) return [{ ...record, mark: clock.mark }, [...valid, ...timestamped]]
     // Each write keeps the name of its outbox, by which nodes know whether they have it.
     const { client } = record
     const named = [
       ...valid.map((write) => ({ client, outbox: client, ...write })),
-      ...stamped.map((write) => ({ outbox: client, ...write, client: next.client })),
+      ...timestamped.map((write) => ({ outbox: client, ...write, client: next.client })),
     ]
     return [{ ...next, mark: clock.mark }, named]
   }
 
   #clock({ mark, offset }: ClientRecord): HybridClock {
     const clock = new HybridClock(() => this.#time(offset), mark, this.#maxDriftMs)
-    clock.observe(this.#highestStampRead)
+    clock.observe(this.#highestTimestampRead)
     return clock
   }
 

@@ -84,9 +84,9 @@ export class Answers {
     // A count without a lookup has read most entries anyway, and its fields need no index.
     const maySample =
       (options.sum ?? options.groupBy) === undefined || query.clauses.some(isEquality)
-    if (maySample && query.members.some((member) => this.#table.indexOf(glob, member))) {
+    if (maySample && query.members.some((field) => this.#table.indexOf(glob, field))) {
       // An unknown barcode must cost no more than a known one.
-      hints.sample((member) => this.#overlay.search((set) => set.examples(glob, member)))
+      hints.sample((field) => this.#overlay.search((set) => set.examples(glob, field)))
       return hints.texts()
     }
     const all = this.#overlay.search((set, isShown) => set.matching(glob).filter(isShown))

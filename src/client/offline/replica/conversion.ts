@@ -1,6 +1,6 @@
 import { isGlob } from '../../../core/path.ts'
 import { patternOf } from '../../../core/query/target.ts'
-import { stampOf } from '../../entry.ts'
+import { timestampOf } from '../../entry.ts'
 import { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
 import { deletion, rankOf, versionsOf } from './version.ts'
@@ -15,9 +15,9 @@ export function convert(answers: readonly CachedAnswerRow[], table: EntryTable):
     const listed = new Set(versions.map(({ path }) => path))
     // An entry that a filtered list lacks may only have changed, so its last known version stays.
     if (selector.conditions.length === 0 && !last) {
-      for (const held of table.matching(patternOf(target)))
-        if (!listed.has(held.path))
-          table.set(held.path, deletion(held.path, stampOf(held), '', table.nowMs()))
+      for (const stored of table.matching(patternOf(target)))
+        if (!listed.has(stored.path))
+          table.set(stored.path, deletion(stored.path, timestampOf(stored), '', table.nowMs()))
     }
     for (const version of versions)
       if (rankOf(version) >= rankOf(table.get(version.path))) table.set(version.path, version)

@@ -12,7 +12,7 @@ import type { Clause } from '../../../core/query/query.ts'
 import { spansOf, TYPE_SPANS } from '../../../core/query/spans.ts'
 import { collation, folded } from '../../../core/query/texts.ts'
 import type { Version } from './version.ts'
-import { keyOfMember } from '../../../core/query/whole.ts'
+import { keyOfField } from '../../../core/query/whole.ts'
 
 /** The most values of each type that stand for all in the hints of a query. */
 const EXAMPLES = 20
@@ -48,7 +48,7 @@ export interface Start {
 /** The entries of a glob, sorted by one field and then by path. It serves lookups, ranges, prefixes and sorting. */
 export class FieldIndex {
   readonly #glob: string
-  readonly #member: string
+  readonly #field: string
   /** The field's name as JSON, if {@link plainJson} can find it. */
   readonly #label: string | undefined
   readonly #isCollated: boolean
@@ -59,10 +59,10 @@ export class FieldIndex {
   #itemsInArrays = 0
 
   /** @param collate the order of texts, as in a query. Such an index serves only {@link FieldIndex.walk}. */
-  constructor(glob: string, member: string, versions: readonly Version[], collate?: string) {
+  constructor(glob: string, field: string, versions: readonly Version[], collate?: string) {
     this.#glob = glob
-    this.#member = member
-    this.#label = /^\w+$/.test(member) ? `"${member}"` : undefined
+    this.#field = field
+    this.#label = /^\w+$/.test(field) ? `"${field}"` : undefined
     const texts = collate === undefined ? undefined : collation(collate)
     this.#isCollated = texts !== undefined
     this.#compareKeys = texts
@@ -135,7 +135,7 @@ export class FieldIndex {
   }
 
   #runsOf(clauses: readonly Clause[]): Run[] {
-    return spansOf(this.#member, clauses).map((span) => this.#runOf(span))
+    return spansOf(this.#field, clauses).map((span) => this.#runOf(span))
   }
 
   #runOf([low, high]: Span): Run {
@@ -198,12 +198,12 @@ export class FieldIndex {
     if (!version?.data) return items
     const json = this.#label && plainJson(version.data, this.#label)
     if (json) {
-      items.push({ key: keyOfMember(json), version, isInArray: false, folded: undefined })
+      items.push({ key: keyOfField(json), version, isInArray: false, folded: undefined })
       return items
     }
-    const [fields, member] = [fieldsOf(version), this.#member]
-    items.push({ key: fields(member), version, isInArray: false, folded: undefined })
-    const values = this.#isCollated ? undefined : keysInArrays(fields, member)
+    const [fields, field] = [fieldsOf(version), this.#field]
+    items.push({ key: fields(field), version, isInArray: false, folded: undefined })
+    const values = this.#isCollated ? undefined : keysInArrays(fields, field)
     if (values === undefined) return items
     for (const key of values)
       if (key !== COMPOSITE) items.push({ key, version, isInArray: true, folded: undefined })

@@ -1,7 +1,7 @@
 import { isGlob } from '../../../core/path.ts'
 import { serial } from '../../../core/serial.ts'
 import type { Hello } from '../../connection.ts'
-import { stampOf } from '../../entry.ts'
+import { timestampOf } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import { notedAt, unknownAt } from './own-writes.ts'
@@ -24,7 +24,7 @@ export interface IntakeHost extends Requester {
   readonly platform: Platform
   /** True if the client has the addresses of several nodes. */
   readonly roams: boolean
-  observe(stamp: bigint): void
+  observe(timestamp: bigint): void
   changed(): void
   /** Called when a node that was behind has received an entry. */
   arrived(path: string): void
@@ -83,7 +83,7 @@ export class Intake {
     this.#cancelRecheck?.()
   }
 
-  /** True if a right with a condition may hide the entry at this path, and show it again unchanged. */
+  /** True if a permission with a condition may hide the entry at this path, and show it again unchanged. */
   isConditional(path: string): boolean {
     const { conditional } = this.hello
     return conditional !== undefined && areCovered([path], conditional)
@@ -111,7 +111,7 @@ export class Intake {
     const last = versions.length === query.limit ? versions.at(-1) : undefined
     const listed = new Set(versions.map(({ path }) => path))
     const missing = candidates(this.#table, selector)
-      .filter((held) => !listed.has(held.path) && selector.accepts(held, last))
+      .filter((stored) => !listed.has(stored.path) && selector.accepts(stored, last))
       .map(({ path }) => path)
     const isWatch = askedAtMs === undefined
     if (!isWatch) for (const path of missing) this.#ahead.delete(path)
@@ -121,8 +121,8 @@ export class Intake {
         conditions.length === 0 && !last ? (askedAtMs ?? this.#table.nowMs()) : undefined,
       needsDigits: isWatch ? (each) => isGlob(target) && selector.mayMisplace(each) : undefined,
       taken: () => {
-        const held = last && this.#table.get(last.path)
-        this.#table.cover(selector, rankOf(held) === rankOf(last) ? held : last)
+        const stored = last && this.#table.get(last.path)
+        this.#table.cover(selector, rankOf(stored) === rankOf(last) ? stored : last)
         taken?.(missing)
       },
     })
@@ -135,15 +135,15 @@ export class Intake {
     const unverified = new Set<string>()
     const gone: Version[] = []
     for (const path of missing) {
-      const held = table.get(path)
+      const stored = table.get(path)
       // A large delete would take a request for each entry.
-      const isGone = held && held.atMs <= goneSinceMs && left?.accepts(held) !== false
-      if (missing.length > MAX_CHECKS && isGone && this.#believes(held)) gone.push(held)
+      const isGone = stored && stored.atMs <= goneSinceMs && left?.accepts(stored) !== false
+      if (missing.length > MAX_CHECKS && isGone && this.#believes(stored)) gone.push(stored)
       else if (!this.#ahead.has(path)) unverified.add(path)
     }
     for (const version of versions) {
-      const held = table.get(version.path)
-      const lead = held === version ? 0n : rankOf(version) - rankOf(held)
+      const stored = table.get(version.path)
+      const lead = stored === version ? 0n : rankOf(version) - rankOf(stored)
       const isUnclear = lead > 0n && (this.#mayLackOwn(version) || needsDigits?.(version))
       if (lead < 0n ? !this.#ahead.has(version.path) : isUnclear) unverified.add(version.path)
     }
@@ -153,19 +153,19 @@ export class Intake {
     for (const check of checks) this.#settle(check, absent.has(check[0]))
     for (const version of versions)
       if (!this.#mayLackOwn(version)) this.#offer(version, !!needsDigits)
-    for (const held of gone) {
-      const { path } = held
+    for (const stored of gone) {
+      const { path } = stored
       if (!left && !this.isConditional(path))
-        this.#offer(deletion(path, stampOf(held), this.hello.node, table.nowMs()), false)
-      else if (table.get(path) === held) this.#evictGone(held, left)
+        this.#offer(deletion(path, timestampOf(stored), this.hello.node, table.nowMs()), false)
+      else if (table.get(path) === stored) this.#evictGone(stored, left)
     }
     taken?.(missing)
     this.#host.changed()
   }
 
-  #evictGone(held: Version, left: Selector | undefined): void {
-    this.evict(held.path)
-    if (left) this.#host.mayLack(held)
+  #evictGone(stored: Version, left: Selector | undefined): void {
+    this.evict(stored.path)
+    if (left) this.#host.mayLack(stored)
   }
 
   /** Asks the node for its versions of these paths. Default: those at which it was behind. */
@@ -175,10 +175,10 @@ export class Intake {
 
   /** Takes a node's answer to {@link checkRequest}, which was asked at an unknown time. */
   async takeEntry(path: string, json: string): Promise<void> {
-    const held = this.#table.get(path)
+    const stored = this.#table.get(path)
     const answer = checkAnswerIn(json)
     const version = this.#versionIn(path, answer)
-    const isOlder = rankOf(version) < rankOf(held) && (version.data ?? held!.data) !== null
+    const isOlder = rankOf(version) < rankOf(stored) && (version.data ?? stored!.data) !== null
     if (isOlder || this.#mayLackOwn(version)) await this.check([path])
     else this.#takeChecks([[path, answer, undefined]])
   }
@@ -221,28 +221,29 @@ export class Intake {
 
   #settle([path, answer, before, own = []]: Check, isMissing: boolean): void {
     const { node } = this.hello
-    const held = this.#table.get(path)
+    const stored = this.#table.get(path)
     let version = this.#versionIn(path, answer)
-    if (answer.isListFiltered && (isMissing || !held?.data || held.isUnlisted))
+    if (answer.isListFiltered && (isMissing || !stored?.data || stored.isUnlisted))
       version = { isUnlisted: true, ...version }
-    if (held?.own && own.length > 0 && version.data !== null) {
-      held.own = notedAt(node, held, own, answer.lacks ?? [])
+    if (stored?.own && own.length > 0 && version.data !== null) {
+      stored.own = notedAt(node, stored, own, answer.lacks ?? [])
       if (answer.lacks) version = { ...version, data: answer.withOwn }
     }
     const isHidden = answer.entry === undefined && this.isConditional(path)
-    if (isHidden && (held === before || !held?.data)) return this.evict(path)
+    if (isHidden && (stored === before || !stored?.data)) return this.evict(path)
     // A check is no late answer.
     this.#evicted.delete(path)
-    if (held === undefined || rankOf(version) >= rankOf(held)) return this.#offer(version, false)
+    if (stored === undefined || rankOf(version) >= rankOf(stored))
+      return this.#offer(version, false)
     // News that came meanwhile are later than this answer.
-    if (held !== before) return
-    const stamp = stampOf(held)
-    const mayBeDeleted = held.data === null || (answer.purged ?? stamp) >= stamp
-    if (this.#believes(held) || (version.data === null && mayBeDeleted)) {
+    if (stored !== before) return
+    const timestamp = timestampOf(stored)
+    const mayBeDeleted = stored.data === null || (answer.purged ?? timestamp) >= timestamp
+    if (this.#believes(stored) || (version.data === null && mayBeDeleted)) {
       this.#ahead.delete(path)
       if (version.data !== null) this.#table.set(path, version)
-      else if (held.data !== null)
-        this.#table.set(path, deletion(path, stamp, node, this.#table.nowMs()))
+      else if (stored.data !== null)
+        this.#table.set(path, deletion(path, timestamp, node, this.#table.nowMs()))
       return
     }
     this.#ahead.add(path)
@@ -252,20 +253,20 @@ export class Intake {
     })
   }
 
-  /** True if this node can't be waiting for the version: it told of it, has no peers, or would not accept its stamp. */
-  #believes(held: Version): boolean {
+  /** True if this node can't be waiting for the version: it told of it, has no peers, or would not accept its timestamp. */
+  #believes(stored: Version): boolean {
     const { node, alone, time, maxClockDriftMs } = this.hello
-    if (held.node === node || held.node === '' || (alone && !this.#host.roams)) return true
-    return Number(stampOf(held) - time) > maxClockDriftMs * 1e6
+    if (stored.node === node || stored.node === '' || (alone && !this.#host.roams)) return true
+    return Number(timestampOf(stored) - time) > maxClockDriftMs * 1e6
   }
 
   #offer(version: Version, isRounded: boolean): void {
     const { path } = version
-    const held = this.#table.get(path)
-    if (held === version || rankOf(version) < rankOf(held)) return
-    this.#host.observe(stampOf(version))
-    if (held && isSame(held, version, isRounded)) held.atMs = version.atMs
-    else this.#table.set(path, held?.own ? Object.assign(version, { own: held.own }) : version)
+    const stored = this.#table.get(path)
+    if (stored === version || rankOf(version) < rankOf(stored)) return
+    this.#host.observe(timestampOf(version))
+    if (stored && isSame(stored, version, isRounded)) stored.atMs = version.atMs
+    else this.#table.set(path, stored?.own ? Object.assign(version, { own: stored.own }) : version)
     if (this.#ahead.delete(path)) this.#host.arrived(path)
     if (this.#evicted.delete(path))
       this.check([path]).catch((error: unknown) => this.#host.failed(error))
@@ -276,18 +277,18 @@ export class Intake {
   }
 }
 
-/** Takes an entry that rights or filters refuse for a missing one. */
+/** Takes an entry that permissions or filters refuse for a missing one. */
 function asHidden(error: ClientError): string {
   if (/^SKERRY_(FORBIDDEN|ROUTE_CLOSED|FILTER_REFUSED)$/.test(error.code)) return 'null'
   throw error
 }
 
 function isSame(
-  held: Version,
+  stored: Version,
   { created, updated, data, isUnlisted }: Version,
   isRounded: boolean,
 ) {
-  if (held.created !== created || held.updated !== updated || held.isUnlisted !== isUnlisted)
+  if (stored.created !== created || stored.updated !== updated || stored.isUnlisted !== isUnlisted)
     return false
-  return held.data === data || (isRounded && JSON.stringify(JSON.parse(held.data!)) === data)
+  return stored.data === data || (isRounded && JSON.stringify(JSON.parse(stored.data!)) === data)
 }

@@ -91,25 +91,25 @@ export class KeptGlob {
 
   #subscribe(): () => void {
     const request = subscriptionRequest(this.#whole ? 'watch' : 'keep', this.#selector.target)
-    return this.#host.follow(request, (members) => {
+    return this.#host.follow(request, (fields) => {
       try {
-        if (members.has('error')) throw errorIn(members.get('error')!)
-        if (members.has('ended')) this.#ended()
-        else if (members.has('snapshot')) this.#receive(members)
+        if (fields.has('error')) throw errorIn(fields.get('error')!)
+        if (fields.has('ended')) this.#ended()
+        else if (fields.has('snapshot')) this.#receive(fields)
       } catch (error) {
         this.#retry(error as ClientError)
       }
     })
   }
 
-  #receive(members: ReadonlyMap<string, string>): void {
-    if (this.#whole || members.get('snapshot') === 'true') {
-      if (this.#whole) this.#whole.take(members)
-      else this.total = Number(members.get('data'))
+  #receive(fields: ReadonlyMap<string, string>): void {
+    if (this.#whole || fields.get('snapshot') === 'true') {
+      if (this.#whole) this.#whole.take(fields)
+      else this.total = Number(fields.get('data'))
       this.#changes.clear()
       this.#hasSnapshot = this.#isDue = true
     } else {
-      for (const change of JSON.parse(members.get('data')!) as (Packed | string)[]) {
+      for (const change of JSON.parse(fields.get('data')!) as (Packed | string)[]) {
         if (typeof change === 'string') this.#changes.set(change, undefined)
         else
           this.#changes.set(

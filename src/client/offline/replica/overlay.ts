@@ -1,6 +1,6 @@
 import { isGlob, matches } from '../../../core/path.ts'
-import { stampOf } from '../../entry.ts'
-import { byStamp, type ShownChange, type ShownWrite } from '../parts.ts'
+import { timestampOf } from '../../entry.ts'
+import { byTimestamp, type ShownChange, type ShownWrite } from '../parts.ts'
 import type { EntryTable } from './table.ts'
 import { VersionSet } from './version-set.ts'
 import { deletion, type Version } from './version.ts'
@@ -112,15 +112,15 @@ export class Overlay {
   }
 
   /** Applies all writes of a path to the table's version. */
-  #replayed(path: string, held = this.#table.get(path)): Version | undefined {
+  #replayed(path: string, stored = this.#table.get(path)): Version | undefined {
     let writes = this.#writes.get(path) ?? []
     for (const [glob, deletes] of this.#globDeletes)
       if (matches(glob, path))
-        writes = writes.concat(deletes.map((write) => ({ ...write, path }))).sort(byStamp)
-    let version = held
+        writes = writes.concat(deletes.map((write) => ({ ...write, path }))).sort(byTimestamp)
+    let version = stored
     const first = writes.find(isAddition)
     // A newer version may have some of the additions already, so it shows once those are answered.
-    const isUnclear = first && version?.data && stampOf(version) >= first.stamp
+    const isUnclear = first && version?.data && timestampOf(version) >= first.stamp
     const counted = isUnclear && this.#counted.get(path)
     if (counted && counted.pending) version = counted
     for (const write of writes) version = this.#applied(version, write, first !== undefined)
@@ -153,10 +153,10 @@ function isAddition({ kind, refused }: ShownWrite): boolean {
   return kind === 'add' && refused === undefined
 }
 
-/** Shows a patch on a newer version: only the node can tell if that has set the same members. */
-function patched(held: Version | undefined, { kind, data, refused }: ShownWrite) {
-  if (kind !== 'patch' || refused || !held?.data) return undefined
-  return { ...held, data: JSON.stringify(mergePatched(JSON.parse(held.data), data, false)) }
+/** Shows a patch on a newer version: only the node can tell if that has set the same fields. */
+function patched(stored: Version | undefined, { kind, data, refused }: ShownWrite) {
+  if (kind !== 'patch' || refused || !stored?.data) return undefined
+  return { ...stored, data: JSON.stringify(mergePatched(JSON.parse(stored.data), data, false)) }
 }
 
 function areSame(a: readonly ShownWrite[], b: readonly ShownWrite[]): boolean {
@@ -166,15 +166,15 @@ function areSame(a: readonly ShownWrite[], b: readonly ShownWrite[]): boolean {
   )
 }
 
-/** Makes the version that a write leaves at its path; undefined if it changes nothing, as when `held` is newer. */
+/** Makes the version that a write leaves at its path; undefined if it changes nothing, as when `stored` is newer. */
 export function written(
-  held: Version | undefined,
+  stored: Version | undefined,
   { kind, path, stamp, data, refused }: ShownWrite,
   node: string,
   atMs: number,
 ): Version | undefined {
-  if (held && stampOf(held) >= stamp) return undefined
-  const before = held?.data ? held : undefined
+  if (stored && timestampOf(stored) >= stamp) return undefined
+  const before = stored?.data ? stored : undefined
   if (refused !== undefined && (before || kind !== 'set')) return undefined
   if (kind === 'delete') return deletion(path, stamp, node, atMs)
   if (kind !== 'set' && !before) return undefined

@@ -1,9 +1,9 @@
-import { elementsIn, membersIn } from '../../../core/json.ts'
+import { elementsIn, fieldsIn } from '../../../core/json.ts'
 import { EVERYTHING, isGlob, sharedKeys } from '../../../core/path.ts'
 import { type Count, type Found, type Source, withSource } from '../../../core/query/options.ts'
 import { patternOf } from '../../../core/query/target.ts'
 import type { Hello } from '../../connection.ts'
-import { type Entry, stampOf } from '../../entry.ts'
+import { type Entry, timestampOf } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { partsOfAnswer } from '../../find.ts'
 import type { OfflineHost } from '../host.ts'
@@ -53,7 +53,7 @@ export class Replica {
   readonly #views = new Map<SharedWatch, View>()
   #intake: Intake | undefined
   #kept: KeptGlob[] = []
-  /** Resolves once this connection has removed the cached entries that conditional rights now hide. */
+  /** Resolves once this connection has removed the cached entries that conditional permissions now hide. */
   #revalidated: Promise<void> | undefined
   #isClosed = false
 
@@ -115,7 +115,7 @@ export class Replica {
       .filter((each) => each.data !== null && (each.isUnlisted || !this.#lists.accept(each)))
     this.#revalidated =
       cached.length > 0 ? this.#check(cached.map(({ path }) => path)).catch(failed) : undefined
-    // Rights decide what `readable` selects.
+    // Permissions decide what `readable` selects.
     for (const shared of this.#views.keys())
       this.#views.set(shared, { selector: new Selector(shared.pattern, table) })
     this.#store.schedule()
@@ -175,9 +175,9 @@ export class Replica {
     return !hasFailed && this.#lists.cover(selector)
   }
 
-  stampAt(path: string): bigint {
+  timestampAt(path: string): bigint {
     const version = this.#table.get(path)
-    return version ? stampOf(version) : 0n
+    return version ? timestampOf(version) : 0n
   }
 
   find(target: string, source: Source = 'device', hints?: string[]): Found<Entry> {
@@ -201,7 +201,7 @@ export class Replica {
     }
     const [entries, ...about] = partsOfAnswer(target, json)
     const versions = elementsIn(entries).map((text) =>
-      versionIn(membersIn(text), intake.hello.node, this.#table.nowMs()),
+      versionIn(fieldsIn(text), intake.hello.node, this.#table.nowMs()),
     )
     await intake.takeAnswer(new Selector(target, this.#table), versions, { askedAtMs })
     return this.find(target, ...about)
@@ -222,14 +222,14 @@ export class Replica {
     const [guessed, listed] = [[] as string[], [] as string[]]
     for (const write of writes.flatMap(partsOf)) {
       for (const { path } of isGlob(write.path) ? table.matching(write.path) : [write]) {
-        const [held, node] = [table.get(path), this.#intake?.hello.node ?? '']
-        const version = written(held, { ...write, path }, node, table.nowMs())
-        const own = this.#host.roams ? ownAfter(held, write, node) : undefined
-        if (version === undefined && own === held?.own) continue
+        const [stored, node] = [table.get(path), this.#intake?.hello.node ?? '']
+        const version = written(stored, { ...write, path }, node, table.nowMs())
+        const own = this.#host.roams ? ownAfter(stored, write, node) : undefined
+        if (version === undefined && own === stored?.own) continue
         // Keep the object if the node's version has come first, so that no watch is called again.
-        table.set(path, own ? Object.assign(version ?? held!, { own }) : (version ?? held))
+        table.set(path, own ? Object.assign(version ?? stored!, { own }) : (version ?? stored))
         if (version?.data && this.#isLive(path)) guessed.push(path)
-        if (this.#lists.acceptConditionally(held)) listed.push(path)
+        if (this.#lists.acceptConditionally(stored)) listed.push(path)
       }
     }
     if (isBacklog) this.#store.defer(writes)
@@ -325,11 +325,11 @@ export class Replica {
     const views = [...this.#views.values()]
     const needless = paths
       .flatMap((path) => this.#table.get(path) ?? [])
-      .filter((held) => held.data !== null && !this.#lists.accept(held))
-      .filter((held) => !views.some(({ selector }) => selector.accepts(held)))
-    for (const held of needless) {
-      this.#intake?.evict(held.path)
-      this.#uncover(held)
+      .filter((stored) => stored.data !== null && !this.#lists.accept(stored))
+      .filter((stored) => !views.some(({ selector }) => selector.accepts(stored)))
+    for (const stored of needless) {
+      this.#intake?.evict(stored.path)
+      this.#uncover(stored)
     }
     return needless.length > 0
   }

@@ -32,7 +32,7 @@ export function firstAccepted(
   const glob = patternOf(selector.target)
   const { orderBy = CREATED, collate } = query.options
   const isLeftToWalk = (clause: Clause) =>
-    clause.member === orderBy &&
+    clause.field === orderBy &&
     !isNested(orderBy) &&
     query.clauses.includes(clause) &&
     (collate === undefined || clause.operator === 'contains')
@@ -50,7 +50,7 @@ function walk(index: FieldIndex, query: Query, accepts: (version: Version) => bo
   const isByAge = orderBy === undefined
   const start: Start | undefined =
     after && (isByAge ? { key: keyOf(after.created) } : { key: after.key, path: after.path })
-  const clauses = query.clauses.filter(({ member }) => member === (orderBy ?? CREATED))
+  const clauses = query.clauses.filter(({ field }) => field === (orderBy ?? CREATED))
   const found: Version[] = []
   index.walk(clauses, { isDescending, start }, (version) => {
     // Entries of the same age sort by ascending path in both directions, so all of them are needed.
@@ -71,8 +71,8 @@ function lookUp(
 ): Lookup | undefined {
   const lookUpAll = (clauses: readonly Clause[]) => {
     const usable = clauses.filter(isUsable).sort((a, b) => costOf(a) - costOf(b))
-    return smallest([...new Set(usable.map(({ member }) => member))], (member) =>
-      set.indexOf(glob, member)?.lookUp(usable.filter((each) => each.member === member)),
+    return smallest([...new Set(usable.map(({ field }) => field))], (field) =>
+      set.indexOf(glob, field)?.lookUp(usable.filter((each) => each.field === field)),
     )
   }
   return smallest(query.plans, (plan) => {

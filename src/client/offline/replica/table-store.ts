@@ -220,11 +220,11 @@ export class TableStore {
     this.#isAdopting = true
     for (const version of lines.map(versionOf)) {
       const { path } = version
-      const held = table.get(path)
+      const stored = table.get(path)
       // Only the tab that has delivered a write knows of it.
-      if (held && version.own && rankOf(version) <= rankOf(held)) held.own = version.own
-      const isNews = held
-        ? rankOf(version) > rankOf(held)
+      if (stored && version.own && rankOf(version) <= rankOf(stored)) stored.own = version.own
+      const isNews = stored
+        ? rankOf(version) > rankOf(stored)
         : table.rights.some((glob) => matches(glob, path))
       if (!isNews) continue
       table.set(path, version)

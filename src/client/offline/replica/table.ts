@@ -52,15 +52,15 @@ export class EntryTable extends VersionSet {
     return areCovered(globs, wider)
   }
 
-  /** Takes the token's rights, and forgets all that it may no longer read. */
-  restrict(rights: readonly string[]): void {
-    const isNarrower = !areCovered(this.rights, rights)
-    this.rights = rights
+  /** Takes the token's permissions, and forgets all that it may no longer read. */
+  restrict(permissions: readonly string[]): void {
+    const isNarrower = !areCovered(this.rights, permissions)
+    this.rights = permissions
     if (!isNarrower) return
     for (const { path } of this.matching(EVERYTHING))
-      if (!areCovered([path], rights)) this.set(path, undefined)
+      if (!areCovered([path], permissions)) this.set(path, undefined)
     for (const [target, coverage] of this.coverages) {
-      const globs = sharedKeys(coverage.globs, rights)
+      const globs = sharedKeys(coverage.globs, permissions)
       const stays = globs.length > 0 && (!coverage.last || this.get(coverage.last.path))
       this.setCoverage(target, stays ? { ...coverage, globs } : undefined)
     }

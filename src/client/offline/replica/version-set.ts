@@ -45,13 +45,13 @@ export class VersionSet {
   }
 
   /** Returns the index of a glob's entries by a field; undefined while they are so few that a scan is as fast. */
-  indexOf(glob: string, member: string, collate?: string): FieldIndex | undefined {
-    const [indexes, key] = [this.#indexes, `${glob}\n${collate ?? ''}\n${member}`]
+  indexOf(glob: string, field: string, collate?: string): FieldIndex | undefined {
+    const [indexes, key] = [this.#indexes, `${glob}\n${collate ?? ''}\n${field}`]
     let index = indexes.get(key)
     if (index === undefined) {
       const versions = this.matching(glob)
       if (versions.length < INDEXED_FROM) return undefined
-      index = new FieldIndex(glob, member, versions, collate)
+      index = new FieldIndex(glob, field, versions, collate)
     }
     indexes.delete(key)
     if (indexes.size === MAX_INDEXES) indexes.delete(indexes.keys().next().value!)
@@ -60,8 +60,8 @@ export class VersionSet {
   }
 
   /** Lists some values of each type that a field has in a glob's entries. */
-  examples(glob: string, member: string): Key[] {
-    const index = this.indexOf(glob, member) ?? new FieldIndex(glob, member, this.matching(glob))
+  examples(glob: string, field: string): Key[] {
+    const index = this.indexOf(glob, field) ?? new FieldIndex(glob, field, this.matching(glob))
     return index.examples()
   }
 }

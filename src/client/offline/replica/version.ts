@@ -1,7 +1,7 @@
 import type { Packed, Visible } from '../../../core/hash-tree.ts'
 import { lastSegment } from '../../../core/path.ts'
 import type { Value } from '../../../core/value.ts'
-import { type Entry, stampOf } from '../../entry.ts'
+import { type Entry, timestampOf } from '../../entry.ts'
 
 /** A confirmed write of this device, and the last node that was known to have it. */
 export type OwnWrite = readonly [kind: string, stamp: string, data: string, node: string]
@@ -18,17 +18,17 @@ export interface Version extends Visible, Pick<Entry, 'pending' | 'refused'> {
   own?: readonly OwnWrite[] | undefined
 }
 
-/** Orders the versions of a path: by their stamps, and a delete after a write with the same stamp. */
+/** Orders the versions of a path: by their timestamps, and a delete after a write with the same timestamp. */
 export function rankOf(version: Visible | undefined): bigint {
-  return version === undefined ? -1n : 2n * stampOf(version) + (version.data === null ? 1n : 0n)
+  return version === undefined ? -1n : 2n * timestampOf(version) + (version.data === null ? 1n : 0n)
 }
 
 export function isListed({ data, isUnlisted }: Version): boolean {
   return data !== null && !isUnlisted
 }
 
-export function deletion(path: string, stamp: bigint, node: string, atMs: number): Version {
-  return { path, created: 0n, updated: stamp, data: null, node, atMs }
+export function deletion(path: string, timestamp: bigint, node: string, atMs: number): Version {
+  return { path, created: 0n, updated: timestamp, data: null, node, atMs }
 }
 
 export function unpacked(parts: [...Packed, ...unknown[]], node: string, atMs: number): Version {
@@ -36,13 +36,13 @@ export function unpacked(parts: [...Packed, ...unknown[]], node: string, atMs: n
   return { path, created: BigInt(created), updated: BigInt(updated), data, node, atMs }
 }
 
-/** Reads a version from the members of an entry's JSON. */
+/** Reads a version from the fields of an entry's JSON. */
 export function versionIn(
-  members: ReadonlyMap<string, string>,
+  fields: ReadonlyMap<string, string>,
   node: string,
   atMs: number,
 ): Version {
-  const [path, ...rest] = ['path', 'created', 'updated', 'data'].map((name) => members.get(name))
+  const [path, ...rest] = ['path', 'created', 'updated', 'data'].map((name) => fields.get(name))
   return unpacked([JSON.parse(path!), ...rest] as Packed, node, atMs)
 }
 

@@ -64,7 +64,7 @@ export class Device implements Users {
   /** The same, but undefined while a switch is under way. */
   #current: UserSession | undefined
   #sync: SyncSession | undefined
-  #highestStampRead = 0n
+  #highestTimestampRead = 0n
   #isClosed = false
 
   /** @param tokens undefined while they are unavailable, to open the storage that was used last */
@@ -275,7 +275,7 @@ export class Device implements Users {
       const session = await opening
       if (opening !== this.#opening) return session
       this.#current = session
-      session.outbox.observe(this.#highestStampRead)
+      session.outbox.observe(this.#highestTimestampRead)
       if (!this.#isClosed) this.#sync?.attach(session)
       return session
     } catch (error) {
@@ -324,7 +324,7 @@ export class Device implements Users {
     const session = new UserSession(stored, {
       ...this.#host,
       quota: this.#quota,
-      observe: (stamp) => this.#observe(stamp),
+      observe: (timestamp) => this.#observe(timestamp),
       changed: () => this.#current && this.#sync?.changed(this.#current),
       failed: (error) => this.failed(error),
       erased: () => this.#isClosed || this.#host.erased(),
@@ -343,10 +343,10 @@ export class Device implements Users {
     this.#stranded.report().catch((error: unknown) => this.failed(error))
   }
 
-  /** Advances the client's logical clock past a stamp that was read, so that later writes win over it. */
-  #observe(stamp: bigint): void {
-    if (stamp > this.#highestStampRead) this.#highestStampRead = stamp
-    this.#current?.outbox.observe(stamp)
+  /** Advances the client's logical clock past a timestamp that was read, so that later writes win over it. */
+  #observe(timestamp: bigint): void {
+    if (timestamp > this.#highestTimestampRead) this.#highestTimestampRead = timestamp
+    this.#current?.outbox.observe(timestamp)
   }
 
   /** Takes the unsent work that was made while nobody was signed in, and with `device` that of all other users. */

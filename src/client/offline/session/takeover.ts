@@ -10,7 +10,7 @@ import {
 } from '../outbox/outbox-store.ts'
 import { readReceipts, receiptKeys, saveReceipts } from '../outbox/receipts.ts'
 import { queuedClaims } from '../outbox/references.ts'
-import { byStamp, partsOf } from '../parts.ts'
+import { byTimestamp, partsOf } from '../parts.ts'
 import {
   type ClaimRow,
   type FileRow,
@@ -25,7 +25,7 @@ import {
 import type { Storage } from '../storage/storage.ts'
 
 // No transaction spans two storages, so a takeover has three: release, adopt, remove. If the tab dies between them,
-// both storages have the writes. That is safe, since a node recognises a write by its outbox id and stamp.
+// both storages have the writes. That is safe, since a node recognises a write by its outbox id and timestamp.
 
 export interface Takeover {
   readonly platform: Platform
@@ -97,7 +97,7 @@ async function release(
   })
   const writes = [...pending, ...refused.map(({ write, error }) => ({ ...write, refusal: error }))]
     .map(named)
-    .sort(byStamp)
+    .sort(byTimestamp)
   const receipts = await readReceipts(tables, receiptKeys(writes))
   const deviceIds = await deviceIdsIn(tables)
   const id = platform.randomHex(32)
@@ -114,9 +114,9 @@ async function adopt(tables: Tables, work: UnsentWork, takeover: Takeover): Prom
     ...(await tables.outbox.all()),
     ...(await tables.refused.all()).map(({ write }) => write),
   ]
-  const [known, stamps] = [new Set(own.map(identityOf)), new Set(own.map(({ stamp }) => stamp))]
+  const [known, timestamps] = [new Set(own.map(identityOf)), new Set(own.map(({ stamp }) => stamp))]
   const fresh = work.writes.filter((write) => !known.has(identityOf(write)))
-  if (fresh.some(({ stamp }) => stamps.has(stamp))) return false
+  if (fresh.some(({ stamp }) => timestamps.has(stamp))) return false
   if (fresh.length > 0) await saveReceipts(tables, work.receipts)
   if (work.deviceIds.length > 0) {
     const deviceIds = [...new Set([...work.deviceIds, ...(await deviceIdsIn(tables))])]
@@ -148,12 +148,12 @@ async function adopt(tables: Tables, work: UnsentWork, takeover: Takeover): Prom
   return true
 }
 
-/** Names a write by its first stamp, since either copy may have been restamped after a correction of the clock. */
+/** Names a write by its first timestamp, since either copy may have been restamped after a correction of the clock. */
 function identityOf({ outbox, stamp, setBack = 0n }: QueuedWrite): string {
   return `${outbox} ${stamp + setBack}`
 }
 
-/** False if a retry would lend the taker's rights to another person. Status 401 means that nobody was signed in. */
+/** False if a retry would lend the taker's permissions to another user. Status 401 means that nobody was signed in. */
 function mayRetry({ author, refusal }: QueuedWrite, { taker, isDevice }: Takeover): boolean {
   return isDevice || author === undefined || author === taker || refusal?.status === 401
 }
@@ -163,10 +163,13 @@ async function remove(tables: Tables, work: UnsentWork): Promise<void> {
   const { id, writes, files, claims, deviceIds } = work
   if ((await recordIn(tables)).takeover !== id) return
   const parts = writes.flatMap(partsOf)
-  const [moved, stamps] = [new Set(parts.map(identityOf)), new Set(parts.map(({ stamp }) => stamp))]
+  const [moved, timestamps] = [
+    new Set(parts.map(identityOf)),
+    new Set(parts.map(({ stamp }) => stamp)),
+  ]
   // A tab that was sending a write may have stored it again as it was before the release, without its outbox id.
   const isMoved = (write: QueuedWrite): boolean =>
-    write.outbox === undefined ? stamps.has(write.stamp) : moved.has(identityOf(write))
+    write.outbox === undefined ? timestamps.has(write.stamp) : moved.has(identityOf(write))
   const [outbox, refused] = [await tables.outbox.all(), await tables.refused.all()]
   const rows = await tables.files.all()
   for (const row of outbox) if (isMoved(row)) tables.outbox.delete(row.key)

@@ -13,8 +13,8 @@ import type { UserStorage } from './user-storage.ts'
 
 export interface SessionHost extends OfflineHost {
   readonly quota: Quota
-  /** Called with each stamp that was read from a node. */
-  readonly observe: (stamp: bigint) => void
+  /** Called with each timestamp that was read from a node. */
+  readonly observe: (timestamp: bigint) => void
   /** Called when the unsent writes or files have changed. */
   readonly changed: () => void
   readonly failed: (error: unknown) => void

@@ -1,7 +1,7 @@
 import { clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import type { PendingWrite } from '../../writes.ts'
-import { byStamp } from '../parts.ts'
+import { byTimestamp } from '../parts.ts'
 import { Timer } from '../timer.ts'
 import type { Engine, Step, TableName } from './engine.ts'
 import {
@@ -201,7 +201,7 @@ export class Storage {
       const id = (this.#firstClient = this.#platform.randomHex(32))
       // Keep the clock above the restored writes, and those that an erase has spared.
       const spared = [...(await outbox.all()), ...(await refused.all()).map(({ write }) => write)]
-      const mark = [...writes, ...spared].sort(byStamp).at(-1)?.stamp ?? 0n
+      const mark = [...writes, ...spared].sort(byTimestamp).at(-1)?.stamp ?? 0n
       client.put({ client: id, mark, delivered: 0n, offset: 0n, firstClient: id, key: CLIENT_KEY })
       for (const write of writes) outbox.put(outboxRowOf(write))
     })

@@ -6,39 +6,39 @@ import {
   readAuthor,
   readBytes,
   readCount,
-  readStamp,
+  readTimestamp,
   readText,
   readTuple,
 } from '../../codec.ts'
 import { skerryError } from '../../errors.ts'
 import { assertJson } from '../../json.ts'
-import { MAX_MEMBER_DEPTH } from '../rule/addition.ts'
+import { MAX_FIELD_DEPTH } from '../rule/addition.ts'
 import { amountOf, amountText, ONE } from '../rule/amount.ts'
-import { lastStamp, type Signature, type Step, type Tally } from '../rule/tally.ts'
+import { lastTimestamp, type Signature, type Step, type Tally } from '../rule/tally.ts'
 import { namesOf } from '../rule/tree.ts'
-import type { Assignment, Stamped } from '../rule/writes.ts'
+import type { Assignment, Timestamped } from '../rule/writes.ts'
 
 // Encodes the parts that the formats of `Entry.members` share:
 //
 //   author       origin, or [start of the origin, its last 32 hex digits as bytes, [by, via]?]
-//   write        [age, author, stamp that it knew?, true for a stocktake?]
-//   tally        [author, slot, serial minus last stamp, age, amount, age, amount…]
+//   write        [age, author, timestamp that it knew?, true for a stocktake?]
+//   tally        [author, slot, serial minus last timestamp, age, amount, age, amount…]
 //
-// An age counts back from a stamp. An author is written once, and then named by its number.
+// An age counts back from a timestamp. An author is written once, and then named by its number.
 
 const HEX_END = /^(.*)([0-9a-f]{32})$/
 
 export class FieldWriter {
   readonly authors: Packable[] = []
   readonly #numbers = new Map<string, number>()
-  readonly #stamp: bigint
+  readonly #timestamp: bigint
 
-  constructor(stamp: bigint) {
-    this.#stamp = stamp
+  constructor(timestamp: bigint) {
+    this.#timestamp = timestamp
   }
 
-  age(stamp: bigint): Packable {
-    return short(this.#stamp - stamp)
+  age(timestamp: bigint): Packable {
+    return short(this.#timestamp - timestamp)
   }
 
   author(author: Signature): number {
@@ -48,7 +48,7 @@ export class FieldWriter {
     return this.#numbers.get(key)!
   }
 
-  write(write: (Stamped & Partial<Assignment>) | undefined): Packable {
+  write(write: (Timestamped & Partial<Assignment>) | undefined): Packable {
     if (write === undefined) return null
     const { knew = 0n, isStocktake } = write
     const more = isStocktake ? [knew || 0, true] : knew ? [knew] : []
@@ -59,7 +59,7 @@ export class FieldWriter {
     const tuple: Packable[] = [
       this.author(tally.author),
       tally.slot,
-      short(tally.serial - lastStamp(tally)),
+      short(tally.serial - lastTimestamp(tally)),
     ]
     for (const [at, amount] of tally.steps) {
       const units = amount / ONE
@@ -87,17 +87,17 @@ export function short(value: bigint): bigint | number {
 
 /** Reads what a {@link FieldWriter} wrote. Each method throws SKERRY_CODEC_INVALID for anything else. */
 export class FieldReader {
-  readonly #stamp: bigint
+  readonly #timestamp: bigint
   readonly #authors: readonly Signature[]
 
   /** @param entry has the `by` and `via` for which format 4 writes `true` */
-  constructor(stamp: bigint, authors: unknown, entry: AuthorFields = {}) {
-    this.#stamp = stamp
+  constructor(timestamp: bigint, authors: unknown, entry: AuthorFields = {}) {
+    this.#timestamp = timestamp
     this.#authors = readTuple(authors, 'authors').map((each) => readSignature(each, entry))
   }
 
   stamp(age: unknown): bigint {
-    return checkedStamp(this.#stamp - readStamp(age, 'age'))
+    return checkedTimestamp(this.#timestamp - readTimestamp(age, 'age'))
   }
 
   author(value: unknown): Signature {
@@ -110,23 +110,23 @@ export class FieldReader {
     const write = {
       stamp: this.stamp(age),
       author: this.author(author),
-      knew: readStamp(knew, 'stamp'),
+      knew: readTimestamp(knew, 'stamp'),
     }
     return isStocktake === true ? ({ isStocktake, ...write } as const) : write
   }
 
-  tally(member: string, value: unknown, isSummed = false): Tally {
+  tally(field: string, value: unknown, isSummed = false): Tally {
     const [author, slot, lead, ...flat] = readTuple(value, 'tally')
     const steps: Step[] = []
     let last = -1n
     do {
-      const stamp = this.stamp(flat[2 * steps.length])
-      last = stamp > last ? stamp : invalid('the order of steps')
-      steps.push([stamp, readAmount(flat[2 * steps.length + 1])])
+      const timestamp = this.stamp(flat[2 * steps.length])
+      last = timestamp > last ? timestamp : invalid('the order of steps')
+      steps.push([timestamp, readAmount(flat[2 * steps.length + 1])])
     } while (2 * steps.length < flat.length)
-    const serial = checkedStamp(last + readStamp(lead, 'serial'))
+    const serial = checkedTimestamp(last + readTimestamp(lead, 'serial'))
     return {
-      member,
+      field,
       author: this.author(author),
       slot: readCount(slot, 'slot'),
       serial,
@@ -147,18 +147,18 @@ function readSignature(value: unknown, entry: AuthorFields): Signature {
   return authorFault(signature) === undefined ? signature : invalid('an author')
 }
 
-export function checkedStamp(stamp: bigint): bigint {
-  return BigInt.asUintN(63, stamp) === stamp ? stamp : invalid('an age')
+export function checkedTimestamp(timestamp: bigint): bigint {
+  return BigInt.asUintN(63, timestamp) === timestamp ? timestamp : invalid('an age')
 }
 
 export function readAmount(value: unknown): bigint {
-  if (typeof value !== 'string') return readStamp(value, 'amount') * ONE
+  if (typeof value !== 'string') return readTimestamp(value, 'amount') * ONE
   return amountOf(value) ?? invalid('an amount')
 }
 
 export function readKey(value: unknown): string {
   const key = readText(value, 'name')
-  return namesOf(key).length <= MAX_MEMBER_DEPTH ? key : invalid('a name')
+  return namesOf(key).length <= MAX_FIELD_DEPTH ? key : invalid('a name')
 }
 
 export function readJson(value: unknown): string {

@@ -1,20 +1,20 @@
 import { pack, readTuple, unpack } from '../../codec.ts'
-import { type Entry, stampOf } from '../../entry.ts'
+import { type Entry, timestampOf } from '../../entry.ts'
 import { FieldReader, FieldWriter, invalid, readJson, readKey } from './fields.ts'
 import { concatenated, NO_PAGES, type Pages } from './pages.ts'
 import { isObject } from '../rule/tree.ts'
-import { isRevert, type Member } from '../rule/writes.ts'
+import { isRevert, type Field } from '../rule/writes.ts'
 import type { Version } from './paged.ts'
 
 // `Entry.members` holds what merging needs besides the data that readers see:
 //
-//   members   0xc1, length of the head (3 bytes), head, pages of the ledger
-//   head      [authors, age of the whole write, object or null, member…]; the first author made the whole write
-//   member    [key, assignment or null, last addition?, age of a doubt?]
+//   fields   0xc1, length of the head (3 bytes), head, pages of the ledger
+//   head      [authors, age of the whole write, object or null, field…]; the first author made the whole write
+//   field    [key, assignment or null, last addition?, age of a doubt?]
 //
 // The object is left out where it is the data.
 
-/** A byte that MessagePack never uses, and so the members of format 4 never begin with. */
+/** A byte that MessagePack never uses, and so the fields of format 4 never begin with. */
 const MARK = 0xc1
 
 export function isFormat4({ members }: Entry): boolean {
@@ -22,12 +22,12 @@ export function isFormat4({ members }: Entry): boolean {
 }
 
 /** Encodes all of a version but its data and its pages. Times are relative to `stamp`. */
-export function packHead({ whole, members, object }: Version, stamp: bigint): Uint8Array {
-  const writer = new FieldWriter(stamp)
+export function packHead({ whole, fields, object }: Version, timestamp: bigint): Uint8Array {
+  const writer = new FieldWriter(timestamp)
   // A delete or a revert keeps the name of its author, also after a join with later changes.
   const isSigned = whole.instead === null || isRevert(whole)
   writer.author(isSigned ? whole.author : { origin: whole.author.origin })
-  const tuples = Array.from(members, ([key, { assignment, added, doubted }]) => [
+  const tuples = Array.from(fields, ([key, { assignment, added, doubted }]) => [
     key,
     writer.write(assignment),
     ...(added ? [writer.write(added)] : []),
@@ -38,32 +38,32 @@ export function packHead({ whole, members, object }: Version, stamp: bigint): Ui
   return concatenated([Uint8Array.of(MARK, head.length >> 16, head.length >> 8, head.length), head])
 }
 
-/** Returns the pages at the end of an entry's members. */
+/** Returns the pages at the end of an entry's fields. */
 export function pagesIn({ members }: Entry): Pages {
   if (members?.[0] !== MARK) return NO_PAGES
   return members.subarray(4 + ((members[1]! << 16) | (members[2]! << 8) | members[3]!))
 }
 
-/** Cuts the ledger off an entry. The rest still names the last change of each member, but can't be merged. */
+/** Cuts the ledger off an entry. The rest still names the last change of each field, but can't be merged. */
 export function withoutPages(entry: Entry): Entry {
   const { length } = pagesIn(entry)
   return length === 0 ? entry : { ...entry, members: entry.members!.subarray(0, -length) }
 }
 
 /**
- * Decodes the members of an entry, but not its pages.
+ * Decodes the fields of an entry, but not its pages.
  * @throws SKERRY_CODEC_INVALID, SKERRY_JSON_INVALID, SyntaxError
  */
-export function unpackMembers(entry: Entry): Version {
+export function unpackMergeMetadata(entry: Entry): Version {
   const { created, data } = entry
   const head = withoutPages(entry).members!.subarray(4)
   const [authors, age, hidden, ...tuples] = readTuple(unpack(head), 'members')
-  const reader = new FieldReader(stampOf(entry), authors)
-  const members = new Map<string, Member>()
+  const reader = new FieldReader(timestampOf(entry), authors)
+  const fields = new Map<string, Field>()
   for (const tuple of tuples) {
     const [key, assignment, added, doubt] = readTuple(tuple, 'member')
     if (!assignment && !added) invalid('a member')
-    members.set(readKey(key), {
+    fields.set(readKey(key), {
       assignment: reader.write(assignment),
       added: reader.write(added),
       doubted: doubt === undefined ? undefined : reader.stamp(doubt),
@@ -71,5 +71,5 @@ export function unpackMembers(entry: Entry): Version {
   }
   const [object, instead] = isObject(data) ? [data] : [readJson(hidden), data]
   const whole = { created, stamp: reader.stamp(age), author: reader.author(0), instead }
-  return { whole, members, pages: pagesIn(entry), object }
+  return { whole, fields, pages: pagesIn(entry), object }
 }

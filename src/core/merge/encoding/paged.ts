@@ -1,7 +1,7 @@
 import type { Changes } from '../rule/changes.ts'
 import { awaitsKeyCheck } from '../rule/id-ranges.ts'
 import { sumsOf } from '../rule/ledger.ts'
-import { MemberTree, wayTo } from '../rule/tree.ts'
+import { FieldTree, wayTo } from '../rule/tree.ts'
 import { apply, type Editor, fold, join, type PlainVersion } from '../rule/version.ts'
 import { compareWholes, countedKeys, type Writes } from '../rule/writes.ts'
 import {
@@ -36,22 +36,19 @@ const LEAST_ROWS = 256
 const SLACK = 1.25
 
 /** Decodes a version, with its ledger from an offset on. */
-export function plain({ whole, members, pages, object }: Version, from = 0): PlainVersion {
-  return { whole, members, ledger: ledgerIn(pages, from), object }
+export function plain({ whole, fields, pages, object }: Version, from = 0): PlainVersion {
+  return { whole, fields, ledger: ledgerIn(pages, from), object }
 }
 
 /** Encodes a version, behind the pages that {@link plain} has left out. */
-export function paged(
-  { whole, members, ledger, object }: PlainVersion,
-  before = NO_PAGES,
-): Version {
-  return { whole, members, pages: pagesOf(ledger, before), object }
+export function paged({ whole, fields, ledger, object }: PlainVersion, before = NO_PAGES): Version {
+  return { whole, fields, pages: pagesOf(ledger, before), object }
 }
 
 /** Adds the sums to counts that show null. A node of format 5 leaves null so, though it keeps the rows. */
 export function withNullsCounted(version: Version): Version {
   if (version.pages.length === 0 || !version.object.includes('null')) return version
-  const tree = new MemberTree(version.object)
+  const tree = new FieldTree(version.object)
   const keys = countedKeys(version).filter((key) => wayTo(key).some((way) => tree.isNull(way)))
   if (keys.length === 0) return version
   const sums = sumsOf(ledgerIn(version.pages))
@@ -61,7 +58,7 @@ export function withNullsCounted(version: Version): Version {
 
 /** Joins two versions, and folds a full ledger. Returns `a` itself if `b` adds nothing. */
 export function joinPaged(a: Version, b: Version): Version {
-  if (b.members.size === 0 && compareWholes(a.whole, b.whole) >= 0) return a
+  if (b.fields.size === 0 && compareWholes(a.whole, b.whole) >= 0) return a
   // The pages that both have are in both objects, and later than the assignments of both.
   const common = commonLength(a.pages, b.pages)
   const [mine, theirs] = [plain(a, common), plain(b, common)]
@@ -77,26 +74,31 @@ export function joinPaged(a: Version, b: Version): Version {
  * Applies a write, and folds a full ledger. Unless the write sets a count, only the last page changes.
  * @param horizon the time before which rows may fold
  */
-export function applyPaged(held: Version, changes: Changes, editor: Editor, horizon = 0n): Version {
-  const start = setsCount(held, changes) ? 0 : (startsOf(held.pages).at(-1) ?? 0)
-  const counted = withNullsCounted(held)
+export function applyPaged(
+  stored: Version,
+  changes: Changes,
+  editor: Editor,
+  horizon = 0n,
+): Version {
+  const start = setsCount(stored, changes) ? 0 : (startsOf(stored.pages).at(-1) ?? 0)
+  const counted = withNullsCounted(stored)
   let open = plain(counted, start)
   const { rows } = open.ledger
   // A new row needs a serial number above the tallies of its source. Any row of that source has one.
   if (start > 0 && changes.added.length > 0 && !rows.some(({ source }) => source === editor.source))
-    open = { ...open, ledger: { tallies: talliesIn(held.pages), rows } }
+    open = { ...open, ledger: { tallies: talliesIn(stored.pages), rows } }
   const version = paged(
-    apply(open, changes, editor, counted === held),
-    held.pages.subarray(0, start),
+    apply(open, changes, editor, counted === stored),
+    stored.pages.subarray(0, start),
   )
   const mayBeFull = rows.length % PAGE_ROWS === 0 || version.pages.length > KEPT_BYTES
   if (changes.added.length === 0 || !mayBeFull) return version
   return { ...version, pages: foldIfFull(version.pages, horizon) }
 }
 
-function setsCount(held: Writes, { set }: Changes): boolean {
+function setsCount(stored: Writes, { set }: Changes): boolean {
   const keys = new Set(set)
-  return keys.size > 0 && countedKeys(held).some((key) => wayTo(key).some((way) => keys.has(way)))
+  return keys.size > 0 && countedKeys(stored).some((key) => wayTo(key).some((way) => keys.has(way)))
 }
 
 /** Folds the oldest rows if there are too many, or if enough of them are older than `horizon`. */

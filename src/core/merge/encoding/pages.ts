@@ -4,7 +4,7 @@ import {
   type Packable,
   readBytes,
   readCount,
-  readStamp,
+  readTimestamp,
   readText,
   readTuple,
   unpack,
@@ -13,7 +13,7 @@ import { crc32 } from '../../crc32.ts'
 import { type AdditionRow, authorOf, type IdRange, type Ledger } from '../rule/ledger.ts'
 import type { Tally } from '../rule/tally.ts'
 import {
-  checkedStamp,
+  checkedTimestamp,
   FieldReader,
   FieldWriter,
   invalid,
@@ -25,9 +25,9 @@ import {
 // A ledger is stored as pages. The first has the tallies, and each other one up to 16 rows:
 //
 //   page      length of the body (4 bytes), body, CRC-32 of all bodies so far (4 bytes)
-//   tallies   [authors, id ranges, [member, tally, is summed, is inexact, is copy]…]
+//   tallies   [authors, id ranges, [field, tally, is summed, is inexact, is copy]…]
 //   id ranges the bytes of [[source, sender, serial, voided, first, last]…], which few readers need
-//   rows      [texts, [serial minus the one before, serial minus stamp, id, source, writer, members, amounts]…]
+//   rows      [texts, [serial minus the one before, serial minus timestamp, id, source, writer, fields, amounts]…]
 //
 // An addition changes only the last page. Merges and links skip the pages that both sides have.
 
@@ -91,11 +91,11 @@ export function talliesIn(pages: Pages): Tally[] {
   const [authors, , ...tuples] = readTuple(unpack(bodyAt(pages, 0)), 'tallies')
   const reader = new FieldReader(0n, authors)
   return tuples.map((tuple) => {
-    const [member, tally, isSummed, isInexact, isCopy] = readTuple(tuple, 'tally')
+    const [field, tally, isSummed, isInexact, isCopy] = readTuple(tuple, 'tally')
     return {
       isInexact: isInexact === true,
       isCopy: isCopy === true,
-      ...reader.tally(readKey(member), tally, isSummed === true),
+      ...reader.tally(readKey(field), tally, isSummed === true),
     }
   })
 }
@@ -109,14 +109,14 @@ export function idRangesIn(pages: Pages): IdRange[] {
   const [, bytes] = readTuple(unpack(bodyAt(pages, 0)), 'tallies')
   return readTuple(unpack(readBytes(bytes, 'id ranges')), 'id ranges').map((tuple) => {
     const [source, sender, serial, voided, first, last] = readTuple(tuple, 'range')
-    const stamp = (value: unknown) => checkedStamp(readStamp(value, 'stamp'))
+    const timestamp = (value: unknown) => checkedTimestamp(readTimestamp(value, 'stamp'))
     return {
       source: readText(source, 'source'),
       sender: readText(sender, 'sender'),
-      serial: stamp(serial),
-      voided: stamp(voided),
-      first: stamp(first),
-      last: stamp(last),
+      serial: timestamp(serial),
+      voided: timestamp(voided),
+      first: timestamp(first),
+      last: timestamp(last),
     }
   })
 }
@@ -132,15 +132,15 @@ export function rowsAt(pages: Pages, at: number): AdditionRow[] {
   if (tuples.length === 0) invalid('a page')
   let serial = 0n
   return tuples.map((tuple) => {
-    const [gap, age, id, source, writer, members, amounts] = readTuple(tuple, 'row')
-    serial += readStamp(gap, 'serial')
+    const [gap, age, id, source, writer, fields, amounts] = readTuple(tuple, 'row')
+    serial += readTimestamp(gap, 'serial')
     return {
       source: text(source),
       serial,
-      stamp: serial - readStamp(age, 'age'),
-      id: readStamp(id, 'id'),
+      stamp: serial - readTimestamp(age, 'age'),
+      id: readTimestamp(id, 'id'),
       writer: text(writer),
-      members: text(members),
+      fields: text(fields),
       amounts: text(amounts),
     }
   })
@@ -176,7 +176,7 @@ export function pagesOf({ tallies, idRanges = [], rows }: Ledger, before = NO_PA
       writer.authors,
       pack(idRanges.map(idRangeTuple)),
       ...tallies.map((each) => [
-        each.member,
+        each.field,
         writer.tally(each),
         each.isSummed,
         !!each.isInexact,
@@ -198,7 +198,7 @@ function rowsTuple(rows: readonly AdditionRow[]): Packable {
     row.id || 0,
     number(row.source),
     number(row.writer),
-    number(row.members),
+    number(row.fields),
     number(row.amounts),
   ])
   return [texts, ...tuples]
@@ -238,12 +238,12 @@ export function assertPages(pages: Pages, from = 0): void {
       invalid('a page')
   }
   for (const row of ledgerIn(pages, from).rows) {
-    checkedStamp(row.serial)
-    checkedStamp(row.stamp)
+    checkedTimestamp(row.serial)
+    checkedTimestamp(row.stamp)
     if (!ROW_SOURCE.test(row.source) || authorFault(authorOf(row))) invalid('an author')
     const amounts = row.amounts.split('\t')
-    for (const [at, member] of row.members.split('\t').entries()) {
-      readKey(member)
+    for (const [at, field] of row.fields.split('\t').entries()) {
+      readKey(field)
       readAmount(amounts[at])
     }
   }

@@ -2,7 +2,7 @@ import { paged, plain, type Version } from '../encoding/paged.ts'
 import { haveSameTallies, ledgerIn, pagesOf, talliesIn } from '../encoding/pages.ts'
 import { type AdditionRow, authorOf, isVoid, sumsOf } from '../rule/ledger.ts'
 import { keyOfTally, sourceOf, type Tally, tallyKey } from '../rule/tally.ts'
-import { MemberTree } from '../rule/tree.ts'
+import { FieldTree } from '../rule/tree.ts'
 import { withoutAdditions, withVoided } from '../rule/version.ts'
 import { compareWholes, lastAssignment } from '../rule/writes.ts'
 import { lastAddition, NESTED, nestedIn } from './codec.ts'
@@ -28,7 +28,7 @@ function withoutRedelivered(version: Version, other: Version): Version {
   const tallies = new Map(ofClients.map((tally) => [keyOfTally(tally), tally]))
   const isInTally = (row: AdditionRow): boolean => {
     const source = sourceOf({ author: authorOf(row), slot: 0 })
-    return row.members
+    return row.fields
       .split('\t')
       .some((key) => tallies.get(tallyKey(source, key))?.steps.some(([at]) => at === row.stamp))
   }
@@ -39,25 +39,25 @@ function withoutRedelivered(version: Version, other: Version): Version {
 
 /** Takes the copies of what `original` has out of a version. Only its join with `original` is whole again. */
 function withoutCopies(version: Version, original: Version): Version {
-  const [copies, nested] = [copiedTallies(version, original), copiedMembers(version, original)]
+  const [copies, nested] = [copiedTallies(version, original), copiedFields(version, original)]
   if (copies.size + nested.length === 0) return version
   const all = ledgerIn(version.pages)
   const ledger = { ...all, tallies: all.tallies.filter((each) => !copies.has(keyOfTally(each))) }
-  const members = new Map(version.members)
+  const fields = new Map(version.fields)
   // Let the original name the last addition, since a copy has lost its writer.
-  for (const { member: key } of all.rows.length === 0 ? all.tallies : []) {
-    const added = lastAddition(ledger.tallies.filter(({ member }) => member === key))
-    members.set(key, { ...members.get(key), added })
+  for (const { field: key } of all.rows.length === 0 ? all.tallies : []) {
+    const added = lastAddition(ledger.tallies.filter(({ field }) => field === key))
+    fields.set(key, { ...fields.get(key), added })
   }
   const tree = withoutAdditions({ ...version, ledger: all })
   if (nested.length > 0) {
-    for (const key of nested) members.delete(key)
-    const [own, base] = [new MemberTree(tree.text), withoutAdditions(plain(original))]
+    for (const key of nested) fields.delete(key)
+    const [own, base] = [new FieldTree(tree.text), withoutAdditions(plain(original))]
     for (const key of nested) tree.set(key, base.get(key))
-    for (const [key, { assignment }] of members) if (assignment) tree.set(key, own.get(key))
+    for (const [key, { assignment }] of fields) if (assignment) tree.set(key, own.get(key))
   }
   for (const [key, sum] of sumsOf(ledger)) tree.add(key, sum)
-  return { whole: version.whole, members, pages: pagesOf(ledger), object: tree.text }
+  return { whole: version.whole, fields, pages: pagesOf(ledger), object: tree.text }
 }
 
 /** Lists the keys of the tallies for which `original` has the rows, or more of them. */
@@ -76,12 +76,12 @@ function copiedTallies({ pages }: Version, original: Version): Set<string> {
   return new Set(copies.filter(isCovered).map(keyOfTally))
 }
 
-/** Lists the members whose assignment stands for nested changes that `original` has. */
-function copiedMembers({ whole, members }: Version, original: Version): string[] {
-  const copies = [...members].flatMap(([key, { assignment, added }]) =>
+/** Lists the fields whose assignment stands for nested changes that `original` has. */
+function copiedFields({ whole, fields }: Version, original: Version): string[] {
+  const copies = [...fields].flatMap(([key, { assignment, added }]) =>
     !added && assignment?.author.origin === NESTED.origin ? { key, stamp: assignment.stamp } : [],
   )
-  // Under a later whole write, the copy is all that is known of the member.
+  // Under a later whole write, the copy is all that is known of the field.
   if (copies.length === 0 || compareWholes(whole, original.whole) > 0) return []
   const latest = nestedIn(original)
   return copies.flatMap(({ key, stamp }) =>

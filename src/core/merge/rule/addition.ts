@@ -1,12 +1,12 @@
 import { skerryError } from '../../errors.ts'
-import { joinMembers, jsonKind, membersIn } from '../../json.ts'
+import { joinFields, jsonKind, fieldsIn } from '../../json.ts'
 import { AMOUNT_DIGITS, boundedAmountOf, isEmpty, plus } from './amount.ts'
 
-/** The members that a write names. A leaf is the amount to add, or undefined if the member is set or removed. */
+/** The fields that a write names. A leaf is the amount to add, or undefined if the field is set or removed. */
 export type Edit = ReadonlyMap<string, Edit | bigint | undefined>
 
-/** The deepest member that merges by itself. */
-export const MAX_MEMBER_DEPTH = 16
+/** The deepest field that merges by itself. */
+export const MAX_FIELD_DEPTH = 16
 
 const MAX_AMOUNTS = 1024
 
@@ -21,9 +21,9 @@ export function amountsIn(amounts: string): Edit {
   if (jsonKind(amounts) !== 'object') invalid('add takes an object of numbers, such as {"left":-1}')
   let room = MAX_AMOUNTS
   const read = (object: string, depth: number): Edit => {
-    if (depth > MAX_MEMBER_DEPTH) invalid(`add reaches at most ${MAX_MEMBER_DEPTH} levels deep`)
+    if (depth > MAX_FIELD_DEPTH) invalid(`add reaches at most ${MAX_FIELD_DEPTH} levels deep`)
     const edit = new Map<string, Edit | bigint>()
-    for (const [name, text] of membersIn(object, room + 1)) {
+    for (const [name, text] of fieldsIn(object, room + 1)) {
       if (room-- === 0) invalid(`add takes at most ${MAX_AMOUNTS} members`)
       const inner = jsonKind(text) === 'object' ? read(text, depth + 1) : undefined
       const amount = inner?.size ? inner : boundedAmountOf(text)
@@ -35,7 +35,7 @@ export function amountsIn(amounts: string): Edit {
 }
 
 /**
- * Adds amounts to members of the data. A member that is missing or null counts as 0.
+ * Adds amounts to fields of the data. A field that is missing or null counts as 0.
  * @param amounts valid JSON, as is `data`
  * @throws SKERRY_PATCH_INVALID
  */
@@ -45,7 +45,7 @@ export function applyAddition(data: string, amounts: string): string {
 }
 
 function added(object: string, amounts: Edit): string {
-  const values = membersIn(object)
+  const values = fieldsIn(object)
   for (const [name, amount] of amounts) {
     if (!values.has(name)) assertNotDotted(name, values)
     const value = isEmpty(values.get(name)) ? undefined : values.get(name)
@@ -58,10 +58,10 @@ function added(object: string, amounts: Edit): string {
       values.set(name, added(value ?? '{}', amount!))
     }
   }
-  return joinMembers(values)
+  return joinFields(values)
 }
 
-/** Refuses a new member `sizes.m` beside `sizes`. Other names may have dots, as `example.org` has. */
+/** Refuses a new field `sizes.m` beside `sizes`. Other names may have dots, as `example.org` has. */
 function assertNotDotted(name: string, values: ReadonlyMap<string, string>): void {
   const outer = values.get(name.split('.', 1)[0]!)
   if (outer !== undefined && jsonKind(outer) !== 'number')

@@ -30,7 +30,7 @@ export function amountText(amount: bigint): string {
   return `${amount / ONE}.${fraction}`
 }
 
-/** True for a member that is missing or null, as an empty cell of an imported table is. */
+/** True for a field that is missing or null, as an empty cell of an imported table is. */
 export function isEmpty(text: string | undefined): boolean {
   return text === undefined || text === 'null'
 }

@@ -1,28 +1,32 @@
 import { isSameInOrder, isSameJson } from '../../json.ts'
-import { type Edit, MAX_MEMBER_DEPTH } from './addition.ts'
+import { type Edit, MAX_FIELD_DEPTH } from './addition.ts'
 import { amountOf, isEmpty, ONE } from './amount.ts'
 import { isObject, keyOf, valuesOf } from './tree.ts'
-import { isWrite, lastAssignment, latestWithin, type Stamped, type Writes } from './writes.ts'
+import { isWrite, lastAssignment, latestWithin, type Timestamped, type Writes } from './writes.ts'
 
-/** What a write does to the members of an object. */
+/** What a write does to the fields of an object. */
 export interface Changes {
-  /** The keys of the members that it sets or removes. */
+  /** The keys of the fields that it sets or removes. */
   readonly set: readonly string[]
   readonly added: readonly (readonly [key: string, amount: bigint])[]
   /** The object that results if the write is the latest one. */
   readonly object: string
 }
 
-/** The size limit for comparisons that ignore the order of members, in characters of the whole entry. */
+/** The size limit for comparisons that ignore the order of fields, in characters of the whole entry. */
 const MAX_PARSED_CHARACTERS = 256 * 1024
 
 const NOTHING: Edit = new Map()
 
 /**
- * Finds the members that a write changes: those that `edit` names, and any others that differ in `object`, as after a
+ * Finds the fields that a write changes: those that `edit` names, and any others that differ in `object`, as after a
  * write filter.
  */
-export function changesOf(held: Writes & { object: string }, object: string, edit: Edit): Changes {
+export function changesOf(
+  stored: Writes & { object: string },
+  object: string,
+  edit: Edit,
+): Changes {
   const set: string[] = []
   const added: [string, bigint][] = []
   /** The numbers that have changed without being named, and by how much. */
@@ -37,7 +41,7 @@ export function changesOf(held: Writes & { object: string }, object: string, edi
       const difference = differenceOf(old, value)
       if (named.has(name) && change === undefined) set.push(key)
       else if (typeof change === 'bigint' && difference !== undefined) added.push([key, difference])
-      else if (isObject(value) && (inner.size > 0 || isObject(old)) && depth < MAX_MEMBER_DEPTH)
+      else if (isObject(value) && (inner.size > 0 || isObject(old)) && depth < MAX_FIELD_DEPTH)
         visit([old, value], inner, depth + 1, key)
       // An object with amounts that a filter has taken out again was never there.
       else if (
@@ -49,9 +53,9 @@ export function changesOf(held: Writes & { object: string }, object: string, edi
       }
     }
   }
-  visit([held.object, object], edit, 1)
+  visit([stored.object, object], edit, 1)
   if (others.size === 0 || !isAddition(edit)) return { set, added, object }
-  const moved = movedAmounts(others, leavesOf(edit), { set, added, object }, held)
+  const moved = movedAmounts(others, leavesOf(edit), { set, added, object }, stored)
   return { set: set.filter((key) => !moved.has(key)), added: [...added, ...moved], object }
 }
 
@@ -63,19 +67,19 @@ function movedAmounts(
   others: ReadonlyMap<string, bigint>,
   asked: readonly (readonly [key: string, amount: bigint | undefined])[],
   { set, added }: Changes,
-  { members }: Writes,
+  { fields }: Writes,
 ): Map<string, bigint> {
   const got = new Map(added)
-  // Where the filter has removed a member, it has moved a whole stock and not an amount.
+  // Where the filter has removed a field, it has moved a whole stock and not an amount.
   if (asked.some(([key]) => set.includes(key))) return new Map()
   const missing = new Set(asked.map(([key, amount]) => amount! - (got.get(key) ?? 0n)))
   const isRenamed = others.size === 1 && asked.some(([key, amount]) => amount && !got.has(key))
   return new Map(
-    [...others].filter(([key, by]) => isRenamed || missing.has(by) || members.get(key)?.added),
+    [...others].filter(([key, by]) => isRenamed || missing.has(by) || fields.get(key)?.added),
   )
 }
 
-/** Returns what was added to a member to give it a value; undefined unless both are numbers, or it was empty. */
+/** Returns what was added to a field to give it a value; undefined unless both are numbers, or it was empty. */
 function differenceOf(old: string | undefined, value: string | undefined): bigint | undefined {
   const to = value === undefined ? undefined : amountOf(value)
   const from = to === undefined ? undefined : isEmpty(old) ? 0n : amountOf(old!)
@@ -87,7 +91,7 @@ function isAddition(edit: Edit): boolean {
   return edit.size > 0 && leavesOf(edit).every(([, amount]) => amount !== undefined)
 }
 
-/** Lists the members that an edit names, by key, each with its amount if it has one. */
+/** Lists the fields that an edit names, by key, each with its amount if it has one. */
 export function leavesOf(edit: Edit, outer?: string): [key: string, amount: bigint | undefined][] {
   return [...edit].flatMap(([name, change]) =>
     typeof change === 'object'
@@ -96,13 +100,13 @@ export function leavesOf(edit: Edit, outer?: string): [key: string, amount: bigi
   )
 }
 
-/** Compares two values of one member of `data`. Avoids parsing for long data, since that would hold up a commit. */
+/** Compares two values of one field of `data`. Avoids parsing for long data, since that would hold up a commit. */
 export function isSame(a: string | undefined, b: string | undefined, data = ''): boolean {
   if (a === b || a === undefined || b === undefined) return a === b
   return data.length > MAX_PARSED_CHARACTERS ? isSameInOrder(a, b) : isSameJson(a, b)
 }
 
-/** Returns the stamp that a write must exceed to be the latest. An addition need not be later than other additions. */
+/** Returns the timestamp that a write must exceed to be the latest. An addition need not be later than other additions. */
 export function floorFor(version: Writes, { set, added }: Omit<Changes, 'object'>): bigint {
   const latest = set.length > 0 ? latestWithin(version) : undefined
   return [
@@ -112,8 +116,12 @@ export function floorFor(version: Writes, { set, added }: Omit<Changes, 'object'
 }
 
 /** Counts the changes of a write that stand in a version which has it. */
-export function countStanding(version: Writes, { set, added }: Changes, write: Stamped): number {
-  const assigned = set.filter((key) => isWrite(version.members.get(key)?.assignment, write))
+export function countStanding(
+  version: Writes,
+  { set, added }: Changes,
+  write: Timestamped,
+): number {
+  const assigned = set.filter((key) => isWrite(version.fields.get(key)?.assignment, write))
   return (
     assigned.length +
     added.filter(([key]) => write.stamp > lastAssignment(version, key).stamp).length

@@ -51,15 +51,15 @@ function combined(idRanges: readonly IdRange[]): IdRange[] {
 export function idRangesAround(
   idRanges: readonly IdRange[],
   names: readonly string[],
-  stamp: bigint,
+  timestamp: bigint,
 ) {
   return idRanges.filter(
     ({ sender, first, last }) =>
-      first <= stamp && stamp <= last && (sender === ANYBODY || names.includes(sender)),
+      first <= timestamp && timestamp <= last && (sender === ANYBODY || names.includes(sender)),
   )
 }
 
-/** Returns the stamp of the latest addition that may count twice in the union of two ledgers, or 0. */
+/** Returns the timestamp of the latest addition that may count twice in the union of two ledgers, or 0. */
 export function doubtBetween(a: Ledger, b: Ledger): bigint {
   return higher(doubtOf(a, b), doubtOf(b, a))
 }
@@ -103,7 +103,7 @@ function unknownTo({ tallies, idRanges = [], rows }: Ledger, all: readonly IdRan
 
 function mayOverlap(a: IdRange, b: IdRange): boolean {
   if (a.sender !== b.sender && a.sender !== ANYBODY && b.sender !== ANYBODY) return false
-  // A retry under a key has a stamp of its own.
+  // A retry under a key has a timestamp of its own.
   const hasKeys = a.sender.startsWith(' ') || b.sender.startsWith(' ')
   return hasKeys || (a.first <= b.last && b.first <= a.last)
 }

@@ -14,7 +14,7 @@ import {
 } from './tally.ts'
 
 // The ledger of an entry has a row for each addition, and ledgers merge by union. A row is known by its source and
-// serial number. Its stamp only says whether it came after an assignment. Old rows fold into one tally for each source,
+// serial number. Its timestamp only says whether it came after an assignment. Old rows fold into one tally for each source,
 // so a row that arrives late still counts, and one that was folded does not count again.
 
 /** One addition. Its parts are texts, since pages store each text once and most rows are only passed on. */
@@ -28,9 +28,9 @@ export interface AdditionRow {
   readonly id: bigint
   /** The offline client or nothing, then a space and the holder of the token, if any. */
   readonly writer: string
-  /** The keys of the members, with tabs between. */
-  readonly members: string
-  /** The amount for each member, with tabs between. */
+  /** The keys of the fields, with tabs between. */
+  readonly fields: string
+  /** The amount for each field, with tabs between. */
   readonly amounts: string
 }
 
@@ -42,7 +42,7 @@ export interface IdRange {
   /** The serial numbers of the last row, and of the last one that was void or 0. */
   readonly serial: bigint
   readonly voided: bigint
-  /** The lowest and the highest stamp. */
+  /** The lowest and the highest timestamp. */
   readonly first: bigint
   readonly last: bigint
 }
@@ -61,16 +61,16 @@ export const FIRST_ROW_SLOT = 2 ** 32
 
 export function amountFields(
   amounts: readonly (readonly [string, bigint])[],
-): Pick<AdditionRow, 'members' | 'amounts'> {
+): Pick<AdditionRow, 'fields' | 'amounts'> {
   return {
-    members: amounts.map(([member]) => member).join('\t'),
+    fields: amounts.map(([field]) => field).join('\t'),
     amounts: amounts.map(([, amount]) => amountText(amount)).join('\t'),
   }
 }
 
 export function amountsOf(row: AdditionRow): [member: string, amount: bigint][] {
   const amounts = row.amounts.split('\t')
-  return row.members.split('\t').map((member, at) => [member, amountOf(amounts[at]!)!])
+  return row.fields.split('\t').map((field, at) => [field, amountOf(amounts[at]!)!])
 }
 
 export function writerField({ origin, via, by }: Signature): string {
@@ -83,43 +83,42 @@ export function authorOf({ source, writer }: AdditionRow): Signature {
   return client === '' ? { origin: node, by } : { origin: client, by, via: node }
 }
 
-/** Sums the additions to each member. */
+/** Sums the additions to each field. */
 export function sumsOf({ tallies, rows }: Ledger): Map<string, bigint> {
   const sums = new Map<string, bigint>()
-  const add = (member: string, amount: bigint) =>
-    sums.set(member, (sums.get(member) ?? 0n) + amount)
-  for (const { member, steps } of tallies) add(member, sumOf(steps))
-  for (const row of rows) for (const [member, amount] of amountsOf(row)) add(member, amount)
+  const add = (field: string, amount: bigint) => sums.set(field, (sums.get(field) ?? 0n) + amount)
+  for (const { field, steps } of tallies) add(field, sumOf(steps))
+  for (const row of rows) for (const [field, amount] of amountsOf(row)) add(field, amount)
   return sums
 }
 
 /**
  * Merges the tallies and rows of two ledgers.
- * @param floorOf gives the stamp up to which an assignment has replaced the additions to a member
+ * @param floorOf gives the timestamp up to which an assignment has replaced the additions to a field
  */
-export function union(a: Ledger, b: Ledger, floorOf: (member: string) => bigint): Ledger {
+export function union(a: Ledger, b: Ledger, floorOf: (field: string) => bigint): Ledger {
   const tallies = new Map<string, Tally>()
   for (const tally of [...a.tallies, ...b.tallies]) {
     const key = keyOfTally(tally)
-    const [rest, kept] = [above(tally, floorOf(tally.member)), tallies.get(key)]
+    const [rest, kept] = [above(tally, floorOf(tally.field)), tallies.get(key)]
     if (rest && (kept === undefined || isLaterCopy(rest, kept))) tallies.set(key, rest)
   }
   const rows: AdditionRow[] = []
   for (const row of withoutRepeats([...a.rows, ...b.rows])) {
-    const counts = (member: string): boolean =>
-      row.stamp > floorOf(member) &&
-      row.serial > (tallies.get(tallyKey(row.source, member))?.serial ?? -1n)
-    const members = row.members.split('\t')
-    if (members.every(counts)) rows.push(row)
-    else if (members.some(counts))
-      rows.push({ ...row, ...amountFields(amountsOf(row).filter(([member]) => counts(member))) })
+    const counts = (field: string): boolean =>
+      row.stamp > floorOf(field) &&
+      row.serial > (tallies.get(tallyKey(row.source, field))?.serial ?? -1n)
+    const fields = row.fields.split('\t')
+    if (fields.every(counts)) rows.push(row)
+    else if (fields.some(counts))
+      rows.push({ ...row, ...amountFields(amountsOf(row).filter(([field]) => counts(field))) })
   }
   return { tallies: [...tallies.values()], rows }
 }
 
 /** Sorts rows and keeps each once. An addition that another source has too stays with amounts of 0, so that all learn of it. */
 function withoutRepeats(all: AdditionRow[]): AdditionRow[] {
-  // Of two copies the earlier stamp wins, since it comes from correcting a fast clock.
+  // Of two copies the earlier timestamp wins, since it comes from correcting a fast clock.
   all.sort(
     (a, b) =>
       compare(a.serial, b.serial) || compare(a.source, b.source) || compare(a.stamp, b.stamp),
@@ -166,13 +165,13 @@ export function intoTallies(ledger: Ledger, count: number, most?: number): Ledge
   const tallies = new Map(ledger.tallies.map((each) => [keyOfTally(each), each]))
   const grown = new Map<string, Tally & { serial: bigint; steps: Step[] }>()
   for (const row of ledger.rows.slice(0, count)) {
-    for (const [member, amount] of amountsOf(row)) {
-      const key = tallyKey(row.source, member)
+    for (const [field, amount] of amountsOf(row)) {
+      const key = tallyKey(row.source, field)
       if (!grown.has(key)) {
         const [origin, slot] = row.source.split(' ') as [string, string]
         const { steps = [], isSummed = false, isInexact, isCopy } = tallies.get(key) ?? {}
         grown.set(key, {
-          member,
+          field,
           author: { origin },
           slot: Number(slot),
           serial: 0n,

@@ -1,7 +1,7 @@
 import { compare } from '../../entry.ts'
 import type { Step } from './tally.ts'
 import type { PlainVersion } from './version.ts'
-import { lastWrite, type Member, type Stamped } from './writes.ts'
+import { lastWrite, type Field, type Timestamped } from './writes.ts'
 
 /**
  * Corrects the timestamps in an entry's version after a clock error. Preserves their order, so the entry's data does
@@ -16,43 +16,46 @@ export function restampedVersion(
 ): PlainVersion {
   const shift = right - lastWrite(version).stamp
   const wrong = new Set<bigint>()
-  mapStamps(version, (stamp) => {
-    if (stamp > floor) wrong.add(stamp)
-    return stamp
+  mapTimestamps(version, (timestamp) => {
+    if (timestamp > floor) wrong.add(timestamp)
+    return timestamp
   })
   const corrected = new Map<bigint, bigint>()
   let last = floor
-  for (const stamp of [...wrong].sort(compare)) {
-    // A stamp that the shift would push below the floor dates from before the clock went wrong.
-    const likely = stamp + shift <= floor && stamp <= right ? stamp : stamp + shift
+  for (const timestamp of [...wrong].sort(compare)) {
+    // A timestamp that the shift would push below the floor dates from before the clock went wrong.
+    const likely = timestamp + shift <= floor && timestamp <= right ? timestamp : timestamp + shift
     last = likely > last ? likely : last + 1n
-    corrected.set(stamp, last)
+    corrected.set(timestamp, last)
   }
-  return mapStamps(version, (stamp) => corrected.get(stamp) ?? stamp)
+  return mapTimestamps(version, (timestamp) => corrected.get(timestamp) ?? timestamp)
 }
 
-function mapStamps(version: PlainVersion, map: (stamp: bigint) => bigint): PlainVersion {
+function mapTimestamps(version: PlainVersion, map: (timestamp: bigint) => bigint): PlainVersion {
   const { whole, ledger, object } = version
-  const moved = <T extends Pick<Stamped, 'stamp'>>(write: T): T => ({
+  const moved = <T extends Pick<Timestamped, 'stamp'>>(write: T): T => ({
     ...write,
     stamp: map(write.stamp),
   })
-  const members = new Map<string, Member>()
-  for (const [key, { assignment, added, doubted }] of version.members)
-    members.set(key, {
+  const fields = new Map<string, Field>()
+  for (const [key, { assignment, added, doubted }] of version.fields)
+    fields.set(key, {
       assignment: assignment && moved(assignment),
       added: added && moved(added),
       doubted: doubted && map(doubted),
     })
   const tallies = ledger.tallies.map((tally) => {
-    return { ...tally, steps: tally.steps.map(([stamp, amount]): Step => [map(stamp), amount]) }
+    return {
+      ...tally,
+      steps: tally.steps.map(([timestamp, amount]): Step => [map(timestamp), amount]),
+    }
   })
   const rows = ledger.rows.map(moved)
   const stamp = map(whole.stamp)
   const created = whole.created === whole.stamp || whole.created > stamp ? stamp : whole.created
   return {
     whole: { ...whole, stamp, created },
-    members,
+    fields,
     ledger: { ...ledger, tallies, rows },
     object,
   }

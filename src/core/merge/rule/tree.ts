@@ -1,7 +1,7 @@
-import { joinMembers, jsonKind, membersIn } from '../../json.ts'
+import { joinFields, jsonKind, fieldsIn } from '../../json.ts'
 import { isEmpty, plus } from './amount.ts'
 
-// A member's key is the list of names that lead to it, each escaped as in JSON, with line feeds between. So a key is
+// A field's key is the list of names that lead to it, each escaped as in JSON, with line feeds between. So a key is
 // valid UTF-8, and sorts before the keys within it.
 
 export function keyOf(name: string, outer?: string): string {
@@ -13,12 +13,12 @@ export function namesOf(key: string): string[] {
   return key.split('\n').map((escaped) => JSON.parse(`"${escaped}"`) as string)
 }
 
-/** Names a member as queries do: `sizes.m`. */
+/** Names a field as queries do: `sizes.m`. */
 export function dotted(key: string): string {
   return namesOf(key).join('.')
 }
 
-/** Lists the keys of the objects around a member, outermost first, and then its own. */
+/** Lists the keys of the objects around a field, outermost first, and then its own. */
 export function wayTo(key: string): string[] {
   const way: string[] = []
   for (let at = key.indexOf('\n'); at !== -1; at = key.indexOf('\n', at + 1))
@@ -30,15 +30,15 @@ export function isObject(text: string | null | undefined): text is string {
   return typeof text === 'string' && jsonKind(text) === 'object'
 }
 
-/** Splits data into its members; empty unless the data is an object. */
+/** Splits data into its fields; empty unless the data is an object. */
 export function valuesOf(text: string | null | undefined): Map<string, string> {
-  return isObject(text) ? membersIn(text) : new Map<string, string>()
+  return isObject(text) ? fieldsIn(text) : new Map<string, string>()
 }
 
 type Branch = Map<string, string | Branch>
 
-/** A JSON object whose members are read and changed by key. Members that no key leads into keep their text. */
-export class MemberTree {
+/** A JSON object whose fields are read and changed by key. Fields that no key leads into keep their text. */
+export class FieldTree {
   readonly #root: Branch
 
   constructor(text: string | null | undefined) {
@@ -65,14 +65,14 @@ export class MemberTree {
     return branch?.get(name) === 'null'
   }
 
-  /** Sets or removes a member. Other values on the way to it become objects, as under a merge patch. */
+  /** Sets or removes a field. Other values on the way to it become objects, as under a merge patch. */
   set(key: string, text: string | undefined): void {
     const [branch, name] = this.#reach(key, () => true)
     if (text === undefined) branch!.delete(name)
     else branch!.set(name, text)
   }
 
-  /** Adds to a member. One that is missing or null counts as 0, and any other value than a number stays. */
+  /** Adds to a field. One that is missing or null counts as 0, and any other value than a number stays. */
   add(key: string, amount: bigint): void {
     const [branch, name] = this.#reach(key, isEmpty)
     const value = branch?.get(name)
@@ -97,5 +97,5 @@ export class MemberTree {
 
 function textOf(value: string | Branch): string {
   if (typeof value === 'string') return value
-  return joinMembers(new Map(Array.from(value, ([name, inner]) => [name, textOf(inner)])))
+  return joinFields(new Map(Array.from(value, ([name, inner]) => [name, textOf(inner)])))
 }

@@ -14,7 +14,7 @@ import {
   writerField,
 } from './ledger.ts'
 import { withoutOldRemovals, withRecalledRemovals } from './removals.ts'
-import { MemberTree } from './tree.ts'
+import { FieldTree } from './tree.ts'
 import {
   countedKeys,
   inDoubt,
@@ -24,58 +24,58 @@ import {
   joinWrites,
   lastAssignment,
   latestWithin,
-  type Member,
-  type Stamped,
+  type Field,
+  type Timestamped,
   type Writes,
 } from './writes.ts'
 
 // The rule: `apply` a write, `join` two versions, `fold` old rows. A version shows what would be there if all writes had
-// been made in one place, in the order of their stamps. `../README.md` works through an example.
+// been made in one place, in the order of their timestamps. `../README.md` works through an example.
 
 export interface PlainVersion extends Writes {
-  /** The additions that are later than the last assignment of their member. */
+  /** The additions that are later than the last assignment of their field. */
   readonly ledger: Ledger
   /**
-   * The JSON object with all changes: each member has its last assigned value, plus its sum in the ledger. While the
+   * The JSON object with all changes: each field has its last assigned value, plus its sum in the ledger. While the
    * whole write is a delete or no object, this keeps the changes for an object that may yet arrive.
    */
   readonly object: string
 }
 
-/** The author and stamp of a write to members, and the fields of its row if it adds. */
-export type Editor = Stamped & Pick<AdditionRow, 'source' | 'serial' | 'id'>
+/** The author and timestamp of a write to fields, and the fields of its row if it adds. */
+export type Editor = Timestamped & Pick<AdditionRow, 'source' | 'serial' | 'id'>
 
 const NEVER = 2n ** 63n
 
 /**
- * Applies a write to a version. A write that arrives late changes no member that was set after it.
- * @param sawHeld false if the write was made on another object than that of `held`
+ * Applies a write to a version. A write that arrives late changes no field that was set after it.
+ * @param sawStored false if the write was made on another object than that of `stored`
  */
 export function apply(
-  held: PlainVersion,
+  stored: PlainVersion,
   changes: Changes,
   editor: Editor,
-  sawHeld = true,
+  sawStored = true,
 ): PlainVersion {
   const { stamp, author, source, serial, id } = editor
-  // The latest write has made the result already, with the members in the order that its writer chose.
-  const result = sawHeld && stamp > floorFor(held, changes) ? changes.object : undefined
+  // The latest write has made the result already, with the fields in the order that its writer chose.
+  const result = sawStored && stamp > floorFor(stored, changes) ? changes.object : undefined
   const version =
     changes.set.length > 0
-      ? merge(held, assignmentsOf(held, changes, editor), { object: result })
-      : held
+      ? merge(stored, assignmentsOf(stored, changes, editor), { object: result })
+      : stored
   const added = changes.added.filter(([key]) => stamp > lastAssignment(version, key).stamp)
-  const tree = new MemberTree(result ?? version.object)
-  const members = new Map(version.members)
+  const tree = new FieldTree(result ?? version.object)
+  const fields = new Map(version.fields)
   for (const [key, amount] of added) {
     if (result === undefined) tree.add(key, amount)
-    const { assignment, added: last, doubted } = members.get(key) ?? {}
+    const { assignment, added: last, doubted } = fields.get(key) ?? {}
     if (stamp > (last?.stamp ?? 0n))
-      members.set(key, { assignment, added: { stamp, author }, doubted })
+      fields.set(key, { assignment, added: { stamp, author }, doubted })
   }
   const writes = {
-    whole: held.whole,
-    members: new Map([...members].sort(([a], [b]) => compare(a, b))),
+    whole: stored.whole,
+    fields: new Map([...fields].sort(([a], [b]) => compare(a, b))),
   }
   // Spell all counts in one way, as 2.5 and not 2.50, whatever a filter made of them.
   for (const key of countedKeys(writes)) tree.add(key, 0n)
@@ -86,21 +86,25 @@ export function apply(
 }
 
 /** Makes the version that has only the assignments of a write. */
-function assignmentsOf(held: Writes, changes: Changes, { stamp, author }: Stamped): PlainVersion {
-  const seen = latestWithin(held, ({ assignment }) =>
+function assignmentsOf(
+  stored: Writes,
+  changes: Changes,
+  { stamp, author }: Timestamped,
+): PlainVersion {
+  const seen = latestWithin(stored, ({ assignment }) =>
     assignment?.author.origin === author.origin ? assignment.knew : (assignment?.stamp ?? 0n),
   )
-  const members = new Map<string, Member>()
+  const fields = new Map<string, Field>()
   for (const key of changes.set) {
     const assignment = { stamp, author, knew: seen.get(key) ?? 0n }
-    const isStocktake = isCounter(held.members.get(key))
-    members.set(key, { assignment: isStocktake ? { isStocktake, ...assignment } : assignment })
+    const isStocktake = isCounter(stored.fields.get(key))
+    fields.set(key, { assignment: isStocktake ? { isStocktake, ...assignment } : assignment })
   }
-  return { whole: held.whole, members, ledger: NO_LEDGER, object: changes.object }
+  return { whole: stored.whole, fields, ledger: NO_LEDGER, object: changes.object }
 }
 
 /**
- * Merges two versions of an entry. The merge is commutative, associative and idempotent, but for the order of members
+ * Merges two versions of an entry. The merge is commutative, associative and idempotent, but for the order of fields
  * in the text. Returns `a` itself if `b` adds nothing.
  */
 export function join(a: PlainVersion, b: PlainVersion): PlainVersion {
@@ -110,7 +114,7 @@ export function join(a: PlainVersion, b: PlainVersion): PlainVersion {
 
 /**
  * @param how.object the merged object, if the caller has it
- * @param how.prefersB true takes the unchanged members from `b`, if both have the same whole write
+ * @param how.prefersB true takes the unchanged fields from `b`, if both have the same whole write
  */
 function merge(
   a: PlainVersion,
@@ -120,21 +124,21 @@ function merge(
   const writes = inDoubt(joinWrites(a, b), doubtBetween(a.ledger, b.ledger))
   const ledger = joinLedgers(a.ledger, b.ledger, writes)
   if (isUnchanged(a, writes) && isSameLedger(a.ledger, ledger)) return a
-  const { whole, members } = writes
-  if (object !== undefined) return { whole, members, ledger, object }
+  const { whole, fields } = writes
+  if (object !== undefined) return { whole, fields, ledger, object }
   // Take each assigned value from the side whose write won, and put the sums on top.
   const [ofA, ofB] = [withoutAdditions(a), withoutAdditions(b)]
-  const values = [...members].flatMap(([key, { assignment }]) => {
-    const winner = assignment === a.members.get(key)?.assignment ? ofA : ofB
+  const values = [...fields].flatMap(([key, { assignment }]) => {
+    const winner = assignment === a.fields.get(key)?.assignment ? ofA : ofB
     return assignment ? [[key, winner.get(key)] as const] : []
   })
   const tree = whole !== a.whole || (prefersB && isWrite(b.whole, whole)) ? ofB : ofA
   for (const [key, text] of values) tree.set(key, text)
   for (const [key, sum] of sumsOf(ledger)) tree.add(key, sum)
-  return { whole, members, ledger, object: tree.text }
+  return { whole, fields, ledger, object: tree.text }
 }
 
-/** Keeps each addition of both ledgers once, unless its member was assigned after it. */
+/** Keeps each addition of both ledgers once, unless its field was assigned after it. */
 function joinLedgers(a: Ledger, b: Ledger, writes: Writes): Ledger {
   const floors = new Map(countedKeys(writes).map((key) => [key, lastAssignment(writes, key).stamp]))
   const { tallies, rows } = union(a, b, (key) => floors.get(key) ?? NEVER)
@@ -168,8 +172,8 @@ export function fold(ledger: Ledger, count: number): Ledger {
 export function withoutAdditions({
   object,
   ledger,
-}: Pick<PlainVersion, 'object' | 'ledger'>): MemberTree {
-  const tree = new MemberTree(object)
+}: Pick<PlainVersion, 'object' | 'ledger'>): FieldTree {
+  const tree = new FieldTree(object)
   for (const [key, sum] of sumsOf(ledger)) tree.add(key, -sum)
   return tree
 }

@@ -4,118 +4,122 @@ import { wayTo } from './tree.ts'
 
 // Who last wrote each part of an entry, and when. The values are in `version.ts`, and the additions in `ledger.ts`.
 
-export interface Stamped {
+export interface Timestamped {
   readonly stamp: bigint
   readonly author: Signature
 }
 
 /** A write of an entry's whole value, or its delete. */
-export interface Whole extends Stamped {
+export interface Whole extends Timestamped {
   readonly created: bigint
-  /** The value, if it is no object: null for a delete. Readers see this, and no change of a member. */
+  /** The value, if it is no object: null for a delete. Readers see this, and no change of a field. */
   readonly instead?: string | null | undefined
 }
 
-/** A write that sets or removes one member. */
-export interface Assignment extends Stamped {
-  /** The stamp of the last assignment by another writer that this one had seen, or 0. It tells conflicts. */
+/** A write that sets or removes one field. */
+export interface Assignment extends Timestamped {
+  /** The timestamp of the last assignment by another writer that this one had seen, or 0. It tells conflicts. */
   readonly knew: bigint
   /** True if it has set a counter. That stays one, though it has no additions now. */
   readonly isStocktake?: true
 }
 
-export interface Member {
+export interface Field {
   readonly assignment?: Assignment | undefined
   /** The latest addition since then. */
-  readonly added?: Stamped | undefined
-  /** The stamp of the latest addition since then that may have counted twice. */
+  readonly added?: Timestamped | undefined
+  /** The timestamp of the latest addition since then that may have counted twice. */
   readonly doubted?: bigint | undefined
 }
 
 export interface Writes {
   readonly whole: Whole
-  /** The members that have changed since the whole write, sorted by key. */
-  readonly members: ReadonlyMap<string, Member>
+  /** The fields that have changed since the whole write, sorted by key. */
+  readonly fields: ReadonlyMap<string, Field>
 }
 
 /** Keeps the later write of each part. A write ends all earlier ones within what it writes. */
 export function joinWrites(a: Writes, b: Writes): Writes {
   const whole = compareWholes(a.whole, b.whole) >= 0 ? a.whole : b.whole
-  const members = new Map<string, Member>()
-  for (const key of [...new Set([...a.members.keys(), ...b.members.keys()])].sort()) {
-    const [mine = {}, theirs = {}] = [a.members.get(key), b.members.get(key)]
-    const outer = lastAssignment({ whole, members }, key)
+  const fields = new Map<string, Field>()
+  for (const key of [...new Set([...a.fields.keys(), ...b.fields.keys()])].sort()) {
+    const [mine = {}, theirs = {}] = [a.fields.get(key), b.fields.get(key)]
+    const outer = lastAssignment({ whole, fields }, key)
     const assignment = after(outer, newestOf([mine.assignment, theirs.assignment]))
     const added = after(assignment ?? outer, after(mine.added, theirs.added) ?? mine.added)
     const doubt = (theirs.doubted ?? 0n) > (mine.doubted ?? 0n) ? theirs.doubted : mine.doubted
     const doubted = added && doubt && doubt > (assignment ?? outer).stamp ? doubt : undefined
     const isSame =
       assignment === mine.assignment && added === mine.added && doubted === mine.doubted
-    if (assignment ?? added) members.set(key, isSame ? mine : { assignment, added, doubted })
+    if (assignment ?? added) fields.set(key, isSame ? mine : { assignment, added, doubted })
   }
-  return { whole, members }
+  return { whole, fields }
 }
 
-/** Marks the counts in which an addition with this stamp may be twice. */
-export function inDoubt<T extends Writes>(writes: T, stamp: bigint): T {
-  if (stamp === 0n) return writes
-  const members = new Map(writes.members)
-  for (const [key, member] of members)
-    if (member.added && stamp > (member.doubted ?? lastAssignment(writes, key).stamp))
-      members.set(key, { ...member, doubted: stamp })
-  return { ...writes, members }
+/** Marks the counts in which an addition with this timestamp may be twice. */
+export function inDoubt<T extends Writes>(writes: T, timestamp: bigint): T {
+  if (timestamp === 0n) return writes
+  const fields = new Map(writes.fields)
+  for (const [key, field] of fields)
+    if (field.added && timestamp > (field.doubted ?? lastAssignment(writes, key).stamp))
+      fields.set(key, { ...field, doubted: timestamp })
+  return { ...writes, fields }
 }
 
-/** Returns `write` if it is the later one. So the wider of two writes wins a tie of stamps. */
-function after<T extends Stamped>(wider: Stamped | undefined, write: T | undefined): T | undefined {
+/** Returns `write` if it is the later one. So the wider of two writes wins a tie of timestamps. */
+function after<T extends Timestamped>(
+  wider: Timestamped | undefined,
+  write: T | undefined,
+): T | undefined {
   return write && write.stamp > (wider?.stamp ?? -1n) ? write : undefined
 }
 
 /** True if `joined`, a result of {@link joinWrites}, has nothing that `writes` lacked. */
 export function isUnchanged(writes: Writes, joined: Writes): boolean {
-  if (joined.whole !== writes.whole || joined.members.size !== writes.members.size) return false
-  for (const [key, member] of joined.members) if (member !== writes.members.get(key)) return false
+  if (joined.whole !== writes.whole || joined.fields.size !== writes.fields.size) return false
+  for (const [key, field] of joined.fields) if (field !== writes.fields.get(key)) return false
   return true
 }
 
-/** Returns the last write that has set a member: by itself, with an object around it, or with the whole entry. */
-export function lastAssignment({ whole, members }: Writes, key: string): Whole | Assignment {
+/** Returns the last write that has set a field: by itself, with an object around it, or with the whole entry. */
+export function lastAssignment({ whole, fields }: Writes, key: string): Whole | Assignment {
   let reset: Whole | Assignment = whole
-  for (const each of wayTo(key)) reset = members.get(each)?.assignment ?? reset
+  for (const each of wayTo(key)) reset = fields.get(each)?.assignment ?? reset
   return reset
 }
 
-/** Lists the members that have additions. */
-export function countedKeys({ members }: Writes): string[] {
-  return [...members.keys()].filter((key) => members.get(key)!.added)
+/** Lists the fields that have additions. */
+export function countedKeys({ fields }: Writes): string[] {
+  return [...fields.keys()].filter((key) => fields.get(key)!.added)
 }
 
-/** Lists the members that have had additions since the whole write, also those that a stocktake has set since. */
-export function counterKeys({ members }: Writes): string[] {
-  return [...members.keys()].filter((key) => isCounter(members.get(key)))
+/** Lists the fields that have had additions since the whole write, also those that a stocktake has set since. */
+export function counterKeys({ fields }: Writes): string[] {
+  return [...fields.keys()].filter((key) => isCounter(fields.get(key)))
 }
 
-export function isCounter(member: Member | undefined): boolean {
-  return member?.added !== undefined || member?.assignment?.isStocktake === true
+export function isCounter(field: Field | undefined): boolean {
+  return field?.added !== undefined || field?.assignment?.isStocktake === true
 }
 
-export function lastChange({ assignment, added }: Member): Stamped {
+export function lastChange({ assignment, added }: Field): Timestamped {
   return (added ?? assignment)!
 }
 
-export function lastWrite({ whole, members }: Writes): Stamped {
-  return newestOf(Array.from(members.values(), lastChange)) ?? whole
+export function lastWrite({ whole, fields }: Writes): Timestamped {
+  return newestOf(Array.from(fields.values(), lastChange)) ?? whole
 }
 
-/** Maps each changed member, and each object around one, to the highest `stampIn` of the members within it. */
+/** Maps each changed field, and each object around one, to the highest `timestampIn` of the fields within it. */
 export function latestWithin(
-  { members }: Writes,
-  stampIn = (member: Member) => lastChange(member).stamp,
+  { fields }: Writes,
+  timestampIn = (field: Field) => lastChange(field).stamp,
 ): Map<string, bigint> {
   const latest = new Map<string, bigint>()
-  for (const [key, member] of members) {
-    const stamp = stampIn(member)
-    for (const each of wayTo(key)) if (stamp > (latest.get(each) ?? 0n)) latest.set(each, stamp)
+  for (const [key, field] of fields) {
+    const timestamp = timestampIn(field)
+    for (const each of wayTo(key))
+      if (timestamp > (latest.get(each) ?? 0n)) latest.set(each, timestamp)
   }
   return latest
 }
@@ -132,36 +136,36 @@ export function revertOrigin(origin: string): string {
   return origin.slice(0, MAX_STEM).replace(/[^z]z*$/, 'z') + REVERT
 }
 
-/** Returns the stamp and origin that come just after a write. */
-export function revertOf(write: Stamped | Whole): Stamped {
+/** Returns the timestamp and origin that come just after a write. */
+export function revertOf(write: Timestamped | Whole): Timestamped {
   // A delete wins a tie. So follow it by 1 ns, with the lowest origin, which loses to any other write of that time.
   if ('instead' in write && write.instead === null)
     return { stamp: write.stamp + 1n, author: { origin: REVERT } }
   return { stamp: write.stamp, author: { origin: revertOrigin(write.author.origin) } }
 }
 
-export function isRevertOf(revert: Stamped, write: Stamped): boolean {
+export function isRevertOf(revert: Timestamped, write: Timestamped): boolean {
   return isWrite(revert, revertOf(write))
 }
 
-export function isRevert({ author }: Stamped): boolean {
+export function isRevert({ author }: Timestamped): boolean {
   return author.origin.endsWith(REVERT)
 }
 
-export function newestOf<T extends Stamped>(writes: readonly (T | undefined)[]): T | undefined {
+export function newestOf<T extends Timestamped>(writes: readonly (T | undefined)[]): T | undefined {
   return writes.reduce((a, b) => (a && (!b || compareWrites(a, b) >= 0) ? a : b), undefined)
 }
 
 /** True if both are the same write. */
-export function isWrite(one: Stamped | undefined, { stamp, author }: Stamped): boolean {
+export function isWrite(one: Timestamped | undefined, { stamp, author }: Timestamped): boolean {
   return one?.stamp === stamp && one.author.origin === author.origin
 }
 
-function compareWrites(a: Stamped, b: Stamped): number {
+function compareWrites(a: Timestamped, b: Timestamped): number {
   return compare(a.stamp, b.stamp) || compare(a.author.origin, b.author.origin)
 }
 
-/** Orders two whole writes by stamp. On a tie, a delete sorts last. Writer ids break other ties. */
+/** Orders two whole writes by timestamp. On a tie, a delete sorts last. Writer ids break other ties. */
 export function compareWholes(a: Whole, b: Whole): number {
   return (
     compare(a.stamp, b.stamp) ||

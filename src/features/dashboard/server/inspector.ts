@@ -1,5 +1,5 @@
 import { runThrough } from '../../../core/backlog.ts'
-import { type Entry, isTombstone, stampOf } from '../../../core/entry.ts'
+import { type Entry, isTombstone, timestampOf } from '../../../core/entry.ts'
 import { lastWriteIn } from '../../../core/merge/merge.ts'
 import { EVERYTHING, isGlob, matches } from '../../../core/path.ts'
 import { BTree } from '../../../core/tree.ts'
@@ -158,6 +158,6 @@ async function* latestDeletions(store: EntryStore): AsyncGenerator<Deletion[]> {
   for await (const { changes } of feedPages(store, after, CHANGES_AT_ONCE)) {
     yield changes
       .filter(({ entry }) => isTombstone(entry))
-      .map(({ entry }) => ({ path: entry.path, stamp: stampOf(entry), tombstone: entry }))
+      .map(({ entry }) => ({ path: entry.path, stamp: timestampOf(entry), tombstone: entry }))
   }
 }

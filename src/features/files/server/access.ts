@@ -32,11 +32,11 @@ export function assertMayUpload(
   principal: Principal,
   paths: readonly string[],
 ): void {
-  const rights = [
+  const permissions = [
     ...pathsOf(principal, 'write'),
     ...(principal.conditions?.('write', EVERYTHING) ?? []),
   ]
-  if (rights.length === 0) assertMay(principal, 'write', EVERYTHING)
+  if (permissions.length === 0) assertMay(principal, 'write', EVERYTHING)
   const isOpen =
     state.isOpen(EVERYTHING, 'write') ||
     state.filters().some(({ verbs }) => verbs.includes('write'))
@@ -51,7 +51,7 @@ export function assertMayUpload(
 
 /**
  * Finds a reference in an entry or its history, as the read filters show them. Without `file`, the entry's first. A
- * conditional right gives no history.
+ * conditional permission gives no history.
  */
 export async function referenceAt(
   state: State,

@@ -31,7 +31,7 @@ export async function send(
   void reply.headers({
     etag,
     'accept-ranges': 'bytes',
-    // The bytes never change, but the right to read them may.
+    // The bytes never change, but the permission to read them may.
     'cache-control': 'private, no-cache, no-transform',
     'x-content-type-options': 'nosniff',
     'content-security-policy': "sandbox; default-src 'none'; style-src 'unsafe-inline'",

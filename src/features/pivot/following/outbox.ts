@@ -3,14 +3,14 @@ import { type Entry, tombstone } from '../../../core/entry.ts'
 import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError } from '../../../core/errors.ts'
 import { isSameJson } from '../../../core/json.ts'
-import { isWaiting, wholeStamp } from '../../../core/merge/merge.ts'
+import { isWaiting, wholeTimestamp } from '../../../core/merge/merge.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { SequencedEntry } from '../../../store/store.ts'
 import { matches } from '../../../core/path.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import { isDeferred } from '../protocol/receiver.ts'
 import { isSameWrite } from '../protocol/wire.ts'
-import { readNote } from '../../../store/reading.ts'
+import { readMetadata } from '../../../store/reading.ts'
 
 /** A local write that the leader refused, or that can't be pushed to the leader yet. It stays unacknowledged. */
 export interface Undeliverable {
@@ -71,7 +71,7 @@ export interface OutboxHost {
 export class Outbox {
   readonly #host: OutboxHost
   readonly #key: PivotKey
-  readonly #notePrefix: string
+  readonly #recordPrefix: string
   readonly #undeliverable = new Map<string, Undeliverable>()
   /**
    * The paths to push to the leader again, each with a serial number. Queuing a path again changes its number, so a
@@ -79,7 +79,7 @@ export class Outbox {
    */
   readonly #retries = new Map<string, number>()
   #retrySerial = 0
-  readonly #cursorNote: string
+  readonly #cursorRecord: string
   /** All local changes up to this sequence number were pushed to the leader, or recorded as undeliverable. */
   #cursor = 0
   #savedCursor = 0
@@ -90,17 +90,17 @@ export class Outbox {
   constructor(host: OutboxHost, key: PivotKey) {
     this.#host = host
     this.#key = key
-    this.#notePrefix = `${RECORD.pivotUndeliverable}${host.leader} ${key.path} `
-    this.#cursorNote = `${RECORD.pivotCursor}${host.leader} ${key.path}`
+    this.#recordPrefix = `${RECORD.pivotUndeliverable}${host.leader} ${key.path} `
+    this.#cursorRecord = `${RECORD.pivotCursor}${host.leader} ${key.path}`
   }
 
   async open(): Promise<void> {
-    const cursor = await readNote(this.#key.store, this.#cursorNote)
+    const cursor = await readMetadata(this.#key.store, this.#cursorRecord)
     if (cursor !== undefined) this.#cursor = readCount(unpack(cursor), 'cursor')
     this.#savedCursor = this.#cursor
-    for (const { name, value } of await this.#key.store.notes(this.#notePrefix)) {
+    for (const { name, value } of await this.#key.store.notes(this.#recordPrefix)) {
       const [seq, status, reason, since] = readTuple(unpack(value), 'undeliverable')
-      const path = name.slice(this.#notePrefix.length)
+      const path = name.slice(this.#recordPrefix.length)
       this.#undeliverable.set(path, {
         path,
         seq: readCount(seq, 'sequence'),
@@ -212,7 +212,7 @@ export class Outbox {
 
   async #saveCursor(): Promise<void> {
     const seq = this.#cursor
-    await this.#key.store.saveNotes([{ name: this.#cursorNote, value: pack(seq) }])
+    await this.#key.store.saveNotes([{ name: this.#cursorRecord, value: pack(seq) }])
     this.#savedCursor = seq
   }
 
@@ -275,7 +275,7 @@ export class Outbox {
     const theirs = listed?.get(entry.path)
     if (theirs !== undefined && isSameWrite(theirs, entry)) return this.#markDelivered(placed)
     // Additions that wait for their entry are no delete of it.
-    if (isWaiting(entry) && wholeStamp(entry) === 0n) return this.#markDelivered(placed)
+    if (isWaiting(entry) && wholeTimestamp(entry) === 0n) return this.#markDelivered(placed)
     // Skip the delete of an entry that the leader lacks: Go leaders would answer 500.
     if (listed !== undefined && theirs === undefined && entry.data === null) {
       return this.#markDelivered(placed)
@@ -315,7 +315,7 @@ export class Outbox {
   async #markDelivered({ entry: { path }, seq }: SequencedEntry): Promise<void> {
     this.#host.delivered?.(path, seq)
     if (!this.#undeliverable.delete(path)) return
-    await this.#key.store.saveNotes([{ name: this.#notePrefix + path }])
+    await this.#key.store.saveNotes([{ name: this.#recordPrefix + path }])
   }
 
   async #recordUndeliverable(refused: Omit<Undeliverable, 'since'>): Promise<void> {
@@ -326,7 +326,7 @@ export class Outbox {
     const known = this.#undeliverable.get(path)
     const since = known?.seq === seq ? known.since : this.#host.env.now()
     const value = pack([seq, status, reason, since])
-    await this.#key.store.saveNotes([{ name: this.#notePrefix + path, value }])
+    await this.#key.store.saveNotes([{ name: this.#recordPrefix + path, value }])
     // Move the path to the end of the map, so that retries go round robin.
     this.#undeliverable.delete(path)
     this.#undeliverable.set(path, { ...refused, since })

@@ -1,5 +1,5 @@
-import { pack, readCount, readStamp, readTuple, unpack } from '../../../core/codec.ts'
-import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
+import { pack, readCount, readTimestamp, readTuple, unpack } from '../../../core/codec.ts'
+import { type Entry, timestampOf, tombstone } from '../../../core/entry.ts'
 import type { Env } from '../../../core/env.ts'
 import { isSameJson } from '../../../core/json.ts'
 import { RECORD } from '../../../store/records.ts'
@@ -13,7 +13,7 @@ import type { RemovedEntries } from './removed.ts'
 import { Resends } from './resends.ts'
 import { type Remote, Unshared } from './remote.ts'
 import { isSameWrite } from '../protocol/wire.ts'
-import { readNote } from '../../../store/reading.ts'
+import { readMetadata } from '../../../store/reading.ts'
 
 export interface PullerOptions {
   readonly env: Env
@@ -49,7 +49,7 @@ interface PullStart {
 /** Pulls the entries of one replicated path or glob from the leader. Detects those deleted or lost there. */
 export class Puller {
   readonly #options: PullerOptions
-  readonly #noteName: string
+  readonly #recordName: string
   #record: PullRecord | undefined
   /**
    * The position in the leader's change feed that the last pull reached; undefined if the next pull must fetch
@@ -69,15 +69,15 @@ export class Puller {
   constructor(options: PullerOptions) {
     this.#options = options
     this.#resends = new Resends(options.env)
-    this.#noteName = `${RECORD.pivotPull}${options.leader} ${options.key.path}`
+    this.#recordName = `${RECORD.pivotPull}${options.leader} ${options.key.path}`
   }
 
   async open(): Promise<void> {
-    const note = await readNote(this.#options.key.store, this.#noteName)
+    const note = await readMetadata(this.#options.key.store, this.#recordName)
     if (note === undefined) return
     const [lastEntry, seq, cursor, rewound, incarnation, changes] = readTuple(unpack(note), 'pull')
     this.#record = {
-      lastEntry: readStamp(lastEntry, 'last entry'),
+      lastEntry: readTimestamp(lastEntry, 'last entry'),
       changes: typeof changes === 'string' ? BigInt(changes) : undefined,
       seq: readCount(seq, 'sequence'),
       cursor: readCount(cursor, 'cursor'),
@@ -216,7 +216,7 @@ export class Puller {
     if (isGone) await removed.remove(missing, leader, verdict === 'doubted')
     await this.#recordVerdict(verdict, start)
     // Resend oldest first. The leader's `lastEntry` then stays low, so other nodes still detect the loss.
-    const oldestFirst = missing.sort((a, b) => (stampOf(a) < stampOf(b) ? -1 : 1))
+    const oldestFirst = missing.sort((a, b) => (timestampOf(a) < timestampOf(b) ? -1 : 1))
     const lacked = isGone ? [] : oldestFirst.map(({ path }) => path)
     this.#resend([...overruled, ...lacked])
   }
@@ -263,10 +263,10 @@ export class Puller {
         continue
       }
       if (stored === undefined || !outbox.isAcknowledged(stored, cursor)) continue
-      const stamp = stampOf(stored.entry)
-      if (stamp === stampOf(listed) && (await removed.wasRemoved(listed.path, stamp))) {
+      const timestamp = timestampOf(stored.entry)
+      if (timestamp === timestampOf(listed) && (await removed.wasRemoved(listed.path, timestamp))) {
         // The entry is back unchanged, so deleting it was a mistake. One more nanosecond beats only that tombstone.
-        await key.store.merge([{ ...listed, updated: stamp + 1n }], { peer: '' })
+        await key.store.merge([{ ...listed, updated: timestamp + 1n }], { peer: '' })
       } else {
         overruled.push(listed.path)
       }
@@ -278,7 +278,7 @@ export class Puller {
   async #overrule(own: Entry, listed: Entry): Promise<void> {
     const { key, leader } = this.#options
     if (own.data !== null && isSameJson(own.data, listed.data!)) return
-    await key.store.merge([{ ...listed, updated: stampOf(own) + 1n }], { peer: leader })
+    await key.store.merge([{ ...listed, updated: timestampOf(own) + 1n }], { peer: leader })
   }
 
   async #hasUnchangedEntry(entries: ReadonlyMap<string, Entry>): Promise<boolean> {
@@ -310,7 +310,7 @@ export class Puller {
   async #save(record: PullRecord): Promise<void> {
     const { lastEntry, seq, cursor, rewound, incarnation = null, changes } = record
     const value = pack([lastEntry, seq, cursor, rewound, incarnation, changes?.toString() ?? null])
-    await this.#options.key.store.saveNotes([{ name: this.#noteName, value }])
+    await this.#options.key.store.saveNotes([{ name: this.#recordName, value }])
     this.#record = record
   }
 }
@@ -318,15 +318,17 @@ export class Puller {
 /** True if the newest stored version (`stored`) is the one that readers see (`shown`), and is not a tombstone. */
 function isShown(stored: SequencedEntry | undefined, shown: Entry): stored is SequencedEntry {
   return (
-    stored?.entry.data !== null && stored !== undefined && stampOf(stored.entry) === stampOf(shown)
+    stored?.entry.data !== null &&
+    stored !== undefined &&
+    timestampOf(stored.entry) === timestampOf(shown)
   )
 }
 
 function highest(entries: readonly Entry[]): bigint | undefined {
   let most: bigint | undefined
   for (const entry of entries) {
-    const stamp = stampOf(entry)
-    if (most === undefined || stamp > most) most = stamp
+    const timestamp = timestampOf(entry)
+    if (most === undefined || timestamp > most) most = timestamp
   }
   return most
 }

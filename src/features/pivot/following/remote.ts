@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../../core/entry.ts'
+import { type Entry, timestampOf } from '../../../core/entry.ts'
 import { messageOf, skerryErrorFrom, skerryError } from '../../../core/errors.ts'
 import { parseInt64 } from '../../../core/json.ts'
 import {
@@ -120,7 +120,7 @@ export class Remote {
   async push(entry: Entry, key: PivotKey): Promise<Pushed> {
     const own = this.#ownAddress()
     const isDelete = entry.data === null
-    const suffix = isDelete ? `/${stampOf(entry)}` : ''
+    const suffix = isDelete ? `/${timestampOf(entry)}` : ''
     const answer = await this.#request({
       method: isDelete ? 'DELETE' : 'POST',
       url: `${this.url}${PIVOT_ROUTE}/pivot/${urlPath(entry.path)}${suffix}`,

@@ -1,11 +1,11 @@
 import { entryTuple, pack, readEntry, unpack } from '../../../core/codec.ts'
-import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
+import { type Entry, timestampOf, tombstone } from '../../../core/entry.ts'
 import { type Env, NS_PER_MS } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { matches } from '../../../core/path.ts'
 import { RECORD } from '../../../store/records.ts'
-import type { Change, Note, Store } from '../../../store/store.ts'
-import { readNote } from '../../../store/reading.ts'
+import type { Change, MetadataRecord, Store } from '../../../store/store.ts'
+import { readMetadata } from '../../../store/reading.ts'
 
 /** An entry deleted because the leader no longer listed it. */
 export interface RemovedEntry {
@@ -28,7 +28,7 @@ export class RemovedEntries {
   readonly #store: Store
   readonly #env: Env
   readonly #keepMs: number
-  readonly #stamps = new Map<string, bigint>()
+  readonly #timestamps = new Map<string, bigint>()
   readonly #withheld = new Set<string>()
 
   constructor(store: Store, env: Env, keepMs: number) {
@@ -48,10 +48,10 @@ export class RemovedEntries {
 
   /** Discards the saved copy of a deleted entry once its path is written or deleted again. */
   follow(changes: readonly Change[]): void {
-    const dropped: Note[] = []
+    const dropped: MetadataRecord[] = []
     for (const { entry } of changes) {
-      const stamp = this.#stamps.get(entry.path)
-      if (stamp === undefined || stampOf(entry) === stamp) continue
+      const timestamp = this.#timestamps.get(entry.path)
+      if (timestamp === undefined || timestampOf(entry) === timestamp) continue
       this.#forget(entry.path)
       dropped.push({ name: RECORD.pivotRemoved + entry.path })
     }
@@ -65,9 +65,11 @@ export class RemovedEntries {
    */
   async remove(entries: readonly Entry[], leader: string, isWithheld = false): Promise<void> {
     const at = this.#env.now()
-    await this.#store.saveNotes(entries.map((entry) => noteOf(entry, at, isWithheld)))
+    await this.#store.saveNotes(entries.map((entry) => recordOf(entry, at, isWithheld)))
     for (const entry of entries) this.#note(entry, isWithheld)
-    const tombstones = entries.map((entry) => tombstone(entry.path, stampOf(entry), entry.origin))
+    const tombstones = entries.map((entry) =>
+      tombstone(entry.path, timestampOf(entry), entry.origin),
+    )
     await this.#store.merge(tombstones, { peer: leader })
   }
 
@@ -77,15 +79,15 @@ export class RemovedEntries {
       if (found.length >= limit) break
       if (!matches(pattern, name.slice(RECORD.pivotRemoved.length))) continue
       const removed = read(value)
-      if (this.#stamps.has(removed.entry.path)) found.push(removed)
+      if (this.#timestamps.has(removed.entry.path)) found.push(removed)
     }
     return found
   }
 
   /** True if this follower deleted `path`, at version `stamp`, only because the leader did not have the entry. */
-  async wasRemoved(path: string, stamp: bigint): Promise<boolean> {
+  async wasRemoved(path: string, timestamp: bigint): Promise<boolean> {
     const copy = await this.#copyAt(path)
-    return copy !== undefined && stampOf(copy) === stamp
+    return copy !== undefined && timestampOf(copy) === timestamp
   }
 
   /**
@@ -115,7 +117,7 @@ export class RemovedEntries {
       const entry = matches(pattern, path) ? await this.#copyAt(path) : undefined
       if (entry === undefined) continue
       if (decision === 'release') await this.restore(path)
-      else await this.#store.saveNotes([noteOf(entry, this.#env.now(), false)])
+      else await this.#store.saveNotes([recordOf(entry, this.#env.now(), false)])
       this.#withheld.delete(path)
       count++
     }
@@ -124,10 +126,10 @@ export class RemovedEntries {
 
   async prune(): Promise<void> {
     const oldest = this.#env.now() - BigInt(this.#keepMs) * NS_PER_MS
-    const dropped: Note[] = []
+    const dropped: MetadataRecord[] = []
     for (const { name, value } of await this.#store.notes(RECORD.pivotRemoved)) {
       const { entry, removedAt, isWithheld } = read(value)
-      if ((isWithheld || removedAt >= oldest) && this.#stamps.has(entry.path)) continue
+      if ((isWithheld || removedAt >= oldest) && this.#timestamps.has(entry.path)) continue
       this.#forget(entry.path)
       dropped.push({ name })
     }
@@ -137,28 +139,30 @@ export class RemovedEntries {
   }
 
   #note(entry: Entry, isWithheld: boolean): void {
-    this.#stamps.set(entry.path, stampOf(entry))
+    this.#timestamps.set(entry.path, timestampOf(entry))
     if (isWithheld) this.#withheld.add(entry.path)
   }
 
   #forget(path: string): void {
-    this.#stamps.delete(path)
+    this.#timestamps.delete(path)
     this.#withheld.delete(path)
   }
 
   async #copyAt(path: string): Promise<Entry | undefined> {
-    const note = await readNote(this.#store, RECORD.pivotRemoved + path)
-    return note !== undefined && this.#stamps.has(path) ? read(note).entry : undefined
+    const note = await readMetadata(this.#store, RECORD.pivotRemoved + path)
+    return note !== undefined && this.#timestamps.has(path) ? read(note).entry : undefined
   }
 
   /** True if the path of a deleted entry is still deleted, with no newer write since. */
   async #isInEffect(entry: Entry): Promise<boolean> {
-    const held = await this.#store.newest(entry.path)
-    return held === undefined || (held.data === null && stampOf(held) === stampOf(entry))
+    const stored = await this.#store.newest(entry.path)
+    return (
+      stored === undefined || (stored.data === null && timestampOf(stored) === timestampOf(entry))
+    )
   }
 }
 
-function noteOf(entry: Entry, at: bigint, isWithheld: boolean): Note {
+function recordOf(entry: Entry, at: bigint, isWithheld: boolean): MetadataRecord {
   return {
     name: RECORD.pivotRemoved + entry.path,
     value: pack([at, entryTuple(entry), isWithheld]),

@@ -1,5 +1,5 @@
 import type { CancelTimer, Env } from '../../../core/env.ts'
-import { stampOf } from '../../../core/entry.ts'
+import { timestampOf } from '../../../core/entry.ts'
 import { matches } from '../../../core/path.ts'
 import type { Change, Store } from '../../../store/store.ts'
 import { nodeAddress, peerName } from '../protocol/address.ts'
@@ -60,7 +60,7 @@ export class Leader {
   readonly #registered = new Map<string, string>()
   /**
    * The addresses of registered followers that this leader lists in its status but never contacts. The users who
-   * registered them have no right to write any replicated path.
+   * registered them have no permission to write any replicated path.
    */
   #barred: readonly string[] = []
   #ignored = 0
@@ -103,7 +103,7 @@ export class Leader {
       if (key === undefined) continue
       const byPeer = counts.get(key) ?? new Map<string, PeerChanges>()
       const { entries, stamp } = byPeer.get(from) ?? { entries: 0, stamp: 0n }
-      const newest = stampOf(entry) > stamp ? stampOf(entry) : stamp
+      const newest = timestampOf(entry) > stamp ? timestampOf(entry) : stamp
       counts.set(key, byPeer.set(from, { entries: entries + 1, stamp: newest }))
     }
     if (moved) this.#reconcileNodes()
@@ -225,7 +225,7 @@ export class Leader {
     const { registrars } = this.#options
     const { path } = change.entry
     const address = change.after === undefined ? undefined : nodeAddress(change.after.data!)
-    // The same address written by another principal takes that principal's rights. A new stamp alone does not.
+    // The same address written by another principal takes that principal's permissions. A new timestamp alone does not.
     const moved = this.#registered.get(path) !== address
     if (!moved && change.by === undefined) return false
     if (address === undefined) {

@@ -27,7 +27,7 @@ export interface NodeHealth {
    */
   readonly lag: readonly KeyLag[]
   /**
-   * The paths and globs not replicated with this follower. The user who registered the follower has no right to write
+   * The paths and globs not replicated with this follower. The user who registered the follower has no permission to write
    * them.
    */
   readonly barredKeys: readonly string[]
@@ -202,12 +202,12 @@ export class NodePeer {
    * of them at the next health check. A follower ignores notifications while it writes, so it is notified at once if
    * one may have been ignored.
    */
-  recordOwnWrites(key: PivotKey, entries: number, stamp: bigint): void {
+  recordOwnWrites(key: PivotKey, entries: number, timestamp: bigint): void {
     const notifiedAt = this.#notifiedAt.get(key) ?? 0n
     if (
       this.#keysToNotify.has(key) ||
       this.#notifying === key ||
-      stamp <= notifiedAt + OVERLAP_NS
+      timestamp <= notifiedAt + OVERLAP_NS
     ) {
       this.recordChanges(key, entries)
     } else {

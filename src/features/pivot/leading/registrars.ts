@@ -3,7 +3,7 @@ import { covers } from '../../../core/path.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Change, Store } from '../../../store/store.ts'
 import { peerName } from '../protocol/address.ts'
-import { readNote } from '../../../store/reading.ts'
+import { readMetadata } from '../../../store/reading.ts'
 import { serial } from '../../../core/serial.ts'
 
 /** Prefix of the names of peers that use the pivot protocol. */
@@ -25,7 +25,7 @@ export interface RegistrarsOptions {
  */
 export class Registrars {
   readonly #options: RegistrarsOptions
-  readonly #rights = new Map<string, Keys>()
+  readonly #permissions = new Map<string, Keys>()
   readonly #inTurn = serial()
 
   constructor(options: RegistrarsOptions) {
@@ -41,32 +41,32 @@ export class Registrars {
     for (const { name, value } of await store.notes(RECORD.pivotRegistrar)) {
       const [keys] = readTuple(unpack(value), 'registrar')
       const read = keys === null ? undefined : readTuple(keys, 'keys')
-      this.#rights.set(
+      this.#permissions.set(
         name.slice(RECORD.pivotRegistrar.length),
         read?.map((key) => readText(key, 'key')),
       )
     }
-    const isRecording = (await readNote(store, RECORD.pivotRecordsRegistrars)) !== undefined
-    const unrecorded = registered.filter((path) => !this.#rights.has(path))
-    // A node that leads no key grants all rights anyway, so it can safely restore records lost in a crash.
+    const isRecording = (await readMetadata(store, RECORD.pivotRecordsRegistrars)) !== undefined
+    const unrecorded = registered.filter((path) => !this.#permissions.has(path))
+    // A node that leads no key grants all permissions anyway, so it can safely restore records lost in a crash.
     if (isRecording && (this.#options.keys.length > 0 || unrecorded.length === 0)) return
-    const notes = unrecorded.map((path) => ({
+    const records = unrecorded.map((path) => ({
       name: RECORD.pivotRegistrar + path,
       value: pack([null]),
     }))
-    for (const path of unrecorded) this.#rights.set(path, undefined)
-    await store.saveNotes([...notes, { name: RECORD.pivotRecordsRegistrars, value: pack([1]) }])
+    for (const path of unrecorded) this.#permissions.set(path, undefined)
+    await store.saveNotes([...records, { name: RECORD.pivotRecordsRegistrars, value: pack([1]) }])
   }
 
   registered(change: Change): void {
     const { path } = change.entry
     const keys = this.#keysOf(change)
-    this.#rights.set(path, keys)
+    this.#permissions.set(path, keys)
     this.#save({ name: RECORD.pivotRegistrar + path, value: pack([keys ?? null]) })
   }
 
   gone(path: string): void {
-    if (this.#rights.delete(path)) this.#save({ name: RECORD.pivotRegistrar + path })
+    if (this.#permissions.delete(path)) this.#save({ name: RECORD.pivotRegistrar + path })
   }
 
   /**
@@ -74,8 +74,8 @@ export class Registrars {
    * @param path the path of the entry that registers the follower with this leader
    */
   allows(path: string, key: string): boolean {
-    if (!this.#rights.has(path)) return false
-    return this.#rights.get(path)?.includes(key) ?? true
+    if (!this.#permissions.has(path)) return false
+    return this.#permissions.get(path)?.includes(key) ?? true
   }
 
   #keysOf(change: Change): Keys {
@@ -91,9 +91,9 @@ export class Registrars {
    * Saves a follower's permissions in the background. A failed save is ignored, so the permissions then last only until
    * this node restarts.
    */
-  #save(note: { name: string; value?: Uint8Array }): void {
+  #save(record: { name: string; value?: Uint8Array }): void {
     const { store } = this.#options
-    this.#inTurn(() => store.saveNotes([note])).catch(() => undefined)
+    this.#inTurn(() => store.saveNotes([record])).catch(() => undefined)
   }
 }
 

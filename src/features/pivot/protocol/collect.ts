@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../../core/entry.ts'
+import { type Entry, timestampOf } from '../../../core/entry.ts'
 import { matches } from '../../../core/path.ts'
 import { peerName } from './address.ts'
 import {
@@ -35,9 +35,9 @@ export async function collectFrom(
   const entries = (await listOf(http, address, key)) ?? new Map<string, Entry>()
   const outdated = await mergeEntries(key, [...entries.values()], peerName(address))
   for (const lost of outdated) {
-    // A Go node accepts only later stamps, so the winner of a tie is written again.
+    // A Go node accepts only later timestamps, so the winner of a tie is written again.
     const tied = (shown?: Entry) =>
-      shown && stampOf(shown) === stampOf(lost) ? shown.data : undefined
+      shown && timestampOf(shown) === timestampOf(lost) ? shown.data : undefined
     if (tied(await key.store.read(lost.path)) === undefined) continue
     await key.store.write([{ path: lost.path, restated: true, decide: tied }])
   }
@@ -45,7 +45,7 @@ export async function collectFrom(
   const listing = await key.store.list(key.path)
   return listing.entries.filter(isForGo).some((entry) => {
     const theirs = entries.get(entry.path)
-    return theirs === undefined || stampOf(theirs) < stampOf(entry)
+    return theirs === undefined || timestampOf(theirs) < timestampOf(entry)
   })
 }
 
@@ -81,18 +81,18 @@ export async function confirmAt(
   const wanted = await Promise.all(paths.map((path) => key.store.placed(path)))
   const entries = await listOf(http, address, key, `?${ANY_PATH}`)
   if (entries === undefined) return false
-  const held = wanted.filter(
+  const stored = wanted.filter(
     (own) => own !== undefined && holds(entries.get(own.entry.path), own.entry),
   )
-  for (const own of held) receipts.note(peerName(address), own!.entry.path, own!.seq)
+  for (const own of stored) receipts.note(peerName(address), own!.entry.path, own!.seq)
   receipts.announce(peerName(address))
-  return held.length === wanted.length
+  return stored.length === wanted.length
 }
 
 /** True if a peer's entry is the version `own`, or a later one. */
 function holds(theirs: Entry | undefined, own: Entry): boolean {
   if (theirs === undefined) return own.data === null
-  return stampOf(theirs) > stampOf(own) || isSameWrite(theirs, own)
+  return timestampOf(theirs) > timestampOf(own) || isSameWrite(theirs, own)
 }
 
 /**
@@ -144,12 +144,12 @@ export async function mergeEntries(
     for (const entry of entries.slice(at, at + BATCH)) {
       const stored = await store.newest(entry.path)
       if (stored !== undefined && isSameWrite(stored, entry)) continue
-      if (stored !== undefined && stampOf(stored) > stampOf(entry)) {
+      if (stored !== undefined && timestampOf(stored) > timestampOf(entry)) {
         lost.push(entry)
         continue
       }
       newer.push(entry)
-      if (stored !== undefined && stampOf(stored) === stampOf(entry)) ties.push(entry)
+      if (stored !== undefined && timestampOf(stored) === timestampOf(entry)) ties.push(entry)
     }
     if (newer.length > 0)
       await store.merge(newer, { peer: from, repair: true, doubted: pathsOf(newer) })

@@ -1,4 +1,4 @@
-import { type Entry, sizeOf, stampOf } from '../../../core/entry.ts'
+import { type Entry, sizeOf, timestampOf } from '../../../core/entry.ts'
 import type { Env } from '../../../core/env.ts'
 import { jsonElements, jsonMembers, parseInt64 } from '../../../core/json.ts'
 import { lastSegment, matches, pathFault, pathJson } from '../../../core/path.ts'
@@ -72,7 +72,7 @@ export class DeltaFeed {
       if (shown !== undefined) entries.push(pivotJson(shown))
       // A deferred version may hide a delete, which only the full list would show.
       else if (entry.data !== null) return undefined
-      else deleted.push(`{${nameJson(key, entry.path)},"time":${stampOf(entry)}}`)
+      else deleted.push(`{${nameJson(key, entry.path)},"time":${timestampOf(entry)}}`)
     }
     return `{"entries":[${entries.join(',')}],"deleted":[${deleted.join(',')}]}`
   }
@@ -114,15 +114,15 @@ export function runOf(place: string): string {
  */
 export function parseDeltaOrList(text: string, key: PivotKey): Listed | Delta {
   if (!text.trimStart().startsWith('{')) return parseList(text, key)
-  const members = jsonMembers(text)
+  const fields = jsonMembers(text)
   const deleted = new Map<string, bigint>()
-  for (const element of jsonElements(members.get('deleted') ?? '[]')) {
+  for (const element of jsonElements(fields.get('deleted') ?? '[]')) {
     const each = jsonMembers(element)
     const path = listedPath(each, key)
     if (path === undefined || pathFault(path) !== undefined) continue
     deleted.set(path, parseInt64(each.get('time') ?? ''))
   }
-  return { ...parseList(members.get('entries') ?? '[]', key), deleted }
+  return { ...parseList(fields.get('entries') ?? '[]', key), deleted }
 }
 
 export function isDelta<T extends Listed>(response: T | Delta): response is Delta {

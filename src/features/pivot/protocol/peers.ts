@@ -1,5 +1,5 @@
 import { untilDone } from '../../../core/once.ts'
-import { pack, readStamp, readText, readTuple, unpack } from '../../../core/codec.ts'
+import { pack, readTimestamp, readText, readTuple, unpack } from '../../../core/codec.ts'
 import { NS_PER_MS } from '../../../core/env.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { CollectionRule } from '../../../store/replication.ts'
@@ -173,7 +173,7 @@ export class PivotPeers implements UnlinkedPeers {
         name: peer,
         keys: readTuple(keys, 'keys').map((key) => readText(key, 'key')),
         answered: readTuple(answered, 'keys').map((key) => readText(key, 'key')),
-        since: readStamp(since, 'since'),
+        since: readTimestamp(since, 'since'),
       })
     }
   }

@@ -1,4 +1,4 @@
-import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
+import { type Entry, timestampOf, tombstone } from '../../../core/entry.ts'
 import type { Writer } from '../../../store/store.ts'
 import type { PivotKey } from './keys.ts'
 import type { PivotPeers } from './peers.ts'
@@ -48,7 +48,7 @@ export class Receiver {
     const stored = await store.newest(target.path)
     // No version was stored, so the posted one is withheld.
     if (stored === undefined) return { hidden: true }
-    if (stored.data === null) return { deleted: stampOf(stored) }
+    if (stored.data === null) return { deleted: timestampOf(stored) }
     const isHidden = isDeferred(stored, await store.read(target.path)) && isSameWrite(stored, entry)
     return isHidden ? { hidden: true } : {}
   }
@@ -58,18 +58,18 @@ export class Receiver {
     const stored = await store.newest(target.path)
     if (stored === undefined) return this.#merge(target, entry)
     if (isSameWrite(stored, entry)) return
-    const stamp = stampOf(entry)
+    const timestamp = timestampOf(entry)
     const shown = await store.read(target.path)
     if (isDeferred(stored, shown)) {
-      if (stamp > stampOf(stored)) return this.#merge(target, entry)
-      if (shown !== undefined && stampOf(shown) >= stamp) return this.#notifyAll(target.key)
+      if (timestamp > timestampOf(stored)) return this.#merge(target, entry)
+      if (shown !== undefined && timestampOf(shown) >= timestamp) return this.#notifyAll(target.key)
       // The visible version is older, so write over the deferred one, as a local write would.
       return write(target, entry.data)
     }
-    if (stored.data !== null || stamp <= stampOf(stored)) return this.#merge(target, entry)
+    if (stored.data !== null || timestamp <= timestampOf(stored)) return this.#merge(target, entry)
     // The write re-creates a deleted entry. Peers compare only `updated`, and may still have the old entry.
-    if (!target.isSkerry && stamp <= store.time()) return write(target, entry.data)
-    await this.#merge(target, { ...entry, created: stamp, updated: stamp })
+    if (!target.isSkerry && timestamp <= store.time()) return write(target, entry.data)
+    await this.#merge(target, { ...entry, created: timestamp, updated: timestamp })
   }
 
   /**
@@ -82,11 +82,11 @@ export class Receiver {
     await this.#peers.recordContact(target.from, [target.key])
     const stored = await store.newest(path)
     const shown = await store.read(path)
-    if (stored !== undefined && isDeferred(stored, shown) && time <= stampOf(stored)) {
-      if (shown === undefined || time <= stampOf(shown)) return this.#notifyAll(target.key)
+    if (stored !== undefined && isDeferred(stored, shown) && time <= timestampOf(stored)) {
+      if (shown === undefined || time <= timestampOf(shown)) return this.#notifyAll(target.key)
       return write(target, null)
     }
-    if (stored !== undefined && stored.data !== null && time <= stampOf(stored)) {
+    if (stored !== undefined && stored.data !== null && time <= timestampOf(stored)) {
       return this.#restampWinner(target)
     }
     await this.#merge(target, tombstone(path, time, ''))
@@ -101,7 +101,7 @@ export class Receiver {
     await this.#peers.recordContact(peer, [key])
     const paths: string[] = []
     await key.store.visit(target.path, (entry) => {
-      if (stampOf(entry) >= time) return
+      if (timestampOf(entry) >= time) return
       allow?.(entry.path)
       paths.push(entry.path)
     })
@@ -145,5 +145,5 @@ async function write({ key, path, by }: Target, data: string | null): Promise<vo
 /** True if a path's `newest` version is future-dated and still hidden. `shown` is the version that readers see. */
 export function isDeferred(newest: Entry, shown: Entry | undefined): boolean {
   if (shown === undefined) return newest.data !== null
-  return newest.data === null || stampOf(shown) !== stampOf(newest)
+  return newest.data === null || timestampOf(shown) !== timestampOf(newest)
 }

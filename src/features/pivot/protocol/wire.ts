@@ -1,5 +1,5 @@
 import { headFault } from '../../../core/codec.ts'
-import { type Entry, entryJson, entryOf, stampOf } from '../../../core/entry.ts'
+import { type Entry, entryJson, entryOf, timestampOf } from '../../../core/entry.ts'
 import { SkerryError } from '../../../core/errors.ts'
 import { isNarrow, matches } from '../../../core/path.ts'
 import {
@@ -7,7 +7,7 @@ import {
   jsonElements,
   jsonMembers,
   parseInt64,
-  splitMembers,
+  splitFields,
   stringEnd,
 } from '../../../core/json.ts'
 import { scanEntry } from '../../../core/json-scan.ts'
@@ -27,8 +27,8 @@ export const PIVOT_ROUTE = '/_pivot'
  * field alone.
  */
 export function pivotJson(entry: Entry): string {
-  const json = entryJson({ ...entry, updated: stampOf(entry) })
-  // Go nodes ignore this flag. Without it, Skerry nodes would defer the entry for its stamp.
+  const json = entryJson({ ...entry, updated: timestampOf(entry) })
+  // Go nodes ignore this flag. Without it, Skerry nodes would defer the entry for its timestamp.
   return entry.overrules ? `${json.slice(0, -1)},"overrules":true}` : json
 }
 
@@ -112,9 +112,9 @@ export function parseList(text: string, key: PivotKey): Listed {
  */
 export function parsePosted(text: string, path: string): Entry {
   scanEntry(text)
-  const members = splitMembers(text)
-  const parsed = entryOf(members, path, '')
-  const overrules = members.get('overrules') === 'true'
+  const fields = splitFields(text)
+  const parsed = entryOf(fields, path, '')
+  const overrules = fields.get('overrules') === 'true'
   const entry: Entry = overrules ? { ...parsed, overrules } : parsed
   const fault = headFault(entry)
   if (fault !== undefined) throw new SkerryError('SKERRY_JSON_INVALID', 400, fault)
@@ -131,11 +131,8 @@ function listedEntry(text: string, key: PivotKey): Entry | undefined {
 }
 
 /** Returns the path of an item in a list of `key`; undefined if it names none under that key. */
-export function listedPath(
-  members: ReadonlyMap<string, string>,
-  key: PivotKey,
-): string | undefined {
-  const name = JSON.parse(members.get(key.isNested ? 'path' : 'index') ?? '""') as unknown
+export function listedPath(fields: ReadonlyMap<string, string>, key: PivotKey): string | undefined {
+  const name = JSON.parse(fields.get(key.isNested ? 'path' : 'index') ?? '""') as unknown
   if (typeof name !== 'string') return undefined
   if (key.isNested) return matches(key.path, name) ? name : undefined
   if (name.includes('/')) return undefined
@@ -152,12 +149,12 @@ export interface LeaderActivity {
 
 /** Parses a leader's response to a poll for changes, ignoring unknown fields. */
 export function parseActivity(text: string): LeaderActivity {
-  const members = jsonMembers(text)
-  const place = members.get('place')
-  const counts = members.get('vv')?.match(/(?<=":\s*)\d+/g)
+  const fields = jsonMembers(text)
+  const place = fields.get('place')
+  const counts = fields.get('vv')?.match(/(?<=":\s*)\d+/g)
   return {
     changes: counts?.reduce((sum, count) => sum + BigInt(count), 0n),
-    lastEntry: parseInt64(members.get('lastEntry') ?? ''),
+    lastEntry: parseInt64(fields.get('lastEntry') ?? ''),
     place: place === undefined ? undefined : String(JSON.parse(place)),
   }
 }
@@ -170,9 +167,9 @@ export interface PeerVersion {
 }
 
 export function parseVersion(text: string): PeerVersion {
-  const members = jsonMembers(text)
-  const protocol = JSON.parse(members.get('protocol') ?? '""') as unknown
-  const skerry = JSON.parse(members.get('skerry') ?? 'null') as { link?: unknown } | null
+  const fields = jsonMembers(text)
+  const protocol = JSON.parse(fields.get('protocol') ?? '""') as unknown
+  const skerry = JSON.parse(fields.get('skerry') ?? 'null') as { link?: unknown } | null
   return {
     protocol: typeof protocol === 'string' ? protocol : '',
     isSkerry: typeof skerry === 'object' && skerry !== null,
@@ -185,7 +182,7 @@ export function parseVersion(text: string): PeerVersion {
  * drop them.
  */
 export function isSameWrite(a: Entry, b: Entry): boolean {
-  if (stampOf(a) !== stampOf(b)) return false
+  if (timestampOf(a) !== timestampOf(b)) return false
   if (a.data === null || b.data === null) return a.data === b.data
   return isSameJson(a.data, b.data)
 }

@@ -47,7 +47,7 @@ export class PivotGate {
   async enter(request: FastifyRequest): Promise<void> {
     const { authenticator, signed, unsigned } = this.#options
     if (request.routeOptions.config.access === 'nothing') {
-      // Without access control, the caller has all rights and may see the node's id.
+      // Without access control, the caller has all permissions and may see the node's id.
       if (authenticator === openAccess) request.principal = EVERYONE
       return
     }

@@ -144,7 +144,7 @@ async function withRoom<T>(
 }
 
 /**
- * Returns the Fastify options for a route that requires the rights in `access`. The route skips the node's standard
+ * Returns the Fastify options for a route that requires the permissions in `access`. The route skips the node's standard
  * authentication, since `PivotGate` also admits peers by IP address.
  */
 function asks(access: Access) {

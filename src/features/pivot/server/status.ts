@@ -148,7 +148,7 @@ export class StatusBoard {
       linkedPeers,
     })
     await this.#store.write([
-      { path: STATUS_PATH, decide: (held) => (held?.data === text ? undefined : text) },
+      { path: STATUS_PATH, decide: (stored) => (stored?.data === text ? undefined : text) },
     ])
   }
 }

@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { skerryError } from '../../../core/errors.ts'
 import { EVERYTHING } from '../../../core/path.ts'
 import type { EngineOp } from '../../../store/engine.ts'
-import { IDENTITY_KEY, pathOfHeldKey, prefixRange, unpackHeld } from '../../../store/layout.ts'
+import { IDENTITY_KEY, pathOfVersionKey, prefixRange, unpackStored } from '../../../store/layout.ts'
 import { openEngine } from '../../../store/sqlite.ts'
 import { MARK } from '../../../store/sqlite/files.ts'
 import { DATABASE } from '../../../store/sqlite/schema.ts'
-import { isHeldStep, type StoreEngine, type StoreStep } from '../../../store/store-engine.ts'
+import { isVersionStep, type StoreEngine, type StoreStep } from '../../../store/store-engine.ts'
 import { fingerprintOf, type Label, labelIn, labelOp } from './label.ts'
 
 /** The start of the name of each folder that has a copy which was ahead of the database. */
@@ -46,17 +46,17 @@ export class Copy {
   /** Decodes records into steps that replace what the copy has now. */
   stepsOf(ops: readonly EngineOp[]): StoreStep[] {
     return ops.map((op) => {
-      const path = pathOfHeldKey(op.key)
+      const path = pathOfVersionKey(op.key)
       if (path === undefined) return op
       const old = this.#engine.held(path)
-      return op.value ? { path, held: unpackHeld(op.value), old } : { path, old }
+      return op.value ? { path, held: unpackStored(op.value), old } : { path, old }
     })
   }
 
   /** Writes the steps and changes the label, atomically. */
   async write(steps: readonly StoreStep[], change: Partial<Label>, shown?: () => void) {
     const label = { ...this.label!, ...change }
-    const identity = steps.findLast((step) => !isHeldStep(step) && step.key === IDENTITY_KEY)
+    const identity = steps.findLast((step) => !isVersionStep(step) && step.key === IDENTITY_KEY)
     const fingerprint = identity ? fingerprintOf((identity as EngineOp).value) : this.fingerprint
     await this.#engine.write([...steps, labelOp(label, fingerprint)], () => {
       Object.assign(this, { label, fingerprint })
@@ -67,7 +67,7 @@ export class Copy {
   /** Reads everything, to move it into the database. */
   async *contents(): AsyncGenerator<StoreStep[]> {
     for await (const chunk of this.#engine.walk({ by: 'path', pattern: EVERYTHING }))
-      yield chunk.map((held) => ({ path: held.entry.path, held, old: undefined }))
+      yield chunk.map((stored) => ({ path: stored.entry.path, held: stored, old: undefined }))
     for await (const chunk of this.#engine.scan(prefixRange('')))
       yield chunk.map(([key, value]) => ({ key, value }))
   }
@@ -105,7 +105,7 @@ export class Copy {
     engine.watchDamage?.((key) => {
       this.damage = `the record '${key}' is damaged`
       // Fail the read: the database has the record, so it must not count as missing.
-      throw skerryError('ENTRY_DAMAGED', pathOfHeldKey(key) ?? key)
+      throw skerryError('ENTRY_DAMAGED', pathOfVersionKey(key) ?? key)
     })
     const folders = (await readdir(this.directory)).filter((name) => name.startsWith(AHEAD))
     this.setAside = folders.sort().map((name) => join(this.directory, name))

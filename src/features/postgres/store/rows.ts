@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto'
 import { pack, readText, readTuple, unpack } from '../../../core/codec.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import { visible } from '../../../store/stored-version.ts'
-import { heldKey, packHeld, RANGE_DELETE_KEY } from '../../../store/layout.ts'
+import { versionKey, packStored, RANGE_DELETE_KEY } from '../../../store/layout.ts'
 import { unpackRangeDelete } from '../../../store/range-delete.ts'
-import { isHeldStep, type StoreStep } from '../../../store/store-engine.ts'
+import { isVersionStep, type StoreStep } from '../../../store/store-engine.ts'
 
 /** The longest key that is stored as it is. An index of PostgreSQL takes about 2,700 bytes. */
 const KEY_LENGTH = 1000
@@ -33,8 +33,8 @@ export function opOf(item: Uint8Array): EngineOp {
 }
 
 function rowOf(step: StoreStep): Row {
-  const key = isHeldStep(step) ? heldKey(step.path) : step.key
-  const value = isHeldStep(step) ? step.held && packHeld(step.held) : step.value
+  const key = isVersionStep(step) ? versionKey(step.path) : step.key
+  const value = isVersionStep(step) ? step.held && packStored(step.held) : step.value
   const item = pack([key, value ?? null])
   return { key: shortened(key), item, isRemoved: !value, columns: forView(step) }
 }
@@ -45,7 +45,7 @@ function shortened(key: string): string {
 }
 
 function forView(step: StoreStep): Row['columns'] {
-  if (isHeldStep(step)) {
+  if (isVersionStep(step)) {
     const entry = visible(step.held)
     if (entry === undefined) return {}
     const { path, created, updated } = entry

@@ -3,9 +3,9 @@ import { skerryError } from '../../../core/errors.ts'
 import type { GroupContext } from '../../../store/commit/group-context.ts'
 import { Group } from '../../../store/commit/group.ts'
 import type { StoredVersion } from '../../../store/stored-version.ts'
-import { type Grant, GroupClock, StampsExhausted } from './clock.ts'
+import { type Grant, GroupClock, TimestampsExhausted } from './clock.ts'
 import { countChanges } from './commit.ts'
-import type { Notes } from './metadata.ts'
+import type { MetadataCache } from './metadata.ts'
 
 /** The most paths that one request may change, since all its changes must fit into one Lua script call. */
 export const MAX_CHANGES = 20_000
@@ -24,7 +24,7 @@ export interface Work<T> {
   /** The remote caller of the operation. Default: this process. */
   readonly caller?: string | undefined
   /** The metadata records in the operation's read set. Redis rejects the commit if any of them has changed. */
-  readonly notes?: Notes
+  readonly notes?: MetadataCache
   /** True refuses the operation if its records exceed the memory limit. Internal work is never refused. */
   readonly mayBeRefused?: boolean
   /** Commits a large operation in two halves, one after the other. Default: the operation is atomic. */
@@ -90,7 +90,7 @@ export async function attempt(
   for (const record of records.values()) {
     provisional = Math.max(provisional, record?.seq ?? 0)
   }
-  const held = (path: string): StoredVersion | undefined => {
+  const stored = (path: string): StoredVersion | undefined => {
     const found = records.get(path)
     readSet.set(path, found)
     return found
@@ -98,7 +98,7 @@ export async function attempt(
   const notes = new Map<string, Buffer | undefined>()
   const note = async (key: string) =>
     (notes.has(key) ? notes : notes.set(key, await context.note(key))).get(key)
-  const group = new Group({ ...context.context, clock, held, note }, provisional)
+  const group = new Group({ ...context.context, clock, held: stored, note }, provisional)
   const accepted: Accepted[] = []
   const postponed: Request[] = []
   for (const request of requests) {
@@ -134,7 +134,7 @@ async function run(request: Request, group: Group): Promise<Accepted | 'postpone
     return { request, result, from, to: group.changes.length }
   } catch (error) {
     rollBack()
-    if (error instanceof StampsExhausted) return mayTryAgain(request) ? 'postponed' : undefined
+    if (error instanceof TimestampsExhausted) return mayTryAgain(request) ? 'postponed' : undefined
     request.reject(error)
     return undefined
   }

@@ -9,7 +9,7 @@ export interface Grant {
  * Thrown when a group commit runs out of the timestamps reserved for it in Redis. The affected write is retried in the
  * next group commit.
  */
-export class StampsExhausted extends Error {}
+export class TimestampsExhausted extends Error {}
 
 /**
  * The clock that issues the timestamps for one group commit. The first attempt to commit uses this server's own clock.
@@ -50,22 +50,22 @@ export class GroupClock extends HybridClock {
 
   /**
    * Issues the next timestamp.
-   * @throws StampsExhausted if the reserved ones are used up
+   * @throws TimestampsExhausted if the reserved ones are used up
    */
   override next(): bigint {
     const grant = this.#grant
-    if (grant !== undefined && this.#issued >= grant.count) throw new StampsExhausted()
-    const stamp = grant === undefined ? this.#clock.next() : grant.first + BigInt(this.#issued)
-    // Versions merged earlier in the group may be stamped above the reserved range.
-    if (stamp <= this.#observed) throw new StampsExhausted()
+    if (grant !== undefined && this.#issued >= grant.count) throw new TimestampsExhausted()
+    const timestamp = grant === undefined ? this.#clock.next() : grant.first + BigInt(this.#issued)
+    // Versions merged earlier in the group may be timestamped above the reserved range.
+    if (timestamp <= this.#observed) throw new TimestampsExhausted()
     this.#issued++
-    this.#first ??= stamp
-    return stamp
+    this.#first ??= timestamp
+    return timestamp
   }
 
-  override observe(stamp: bigint): void {
-    if (stamp > this.#observed && !this.isAhead(stamp)) this.#observed = stamp
-    this.#clock.observe(stamp)
+  override observe(timestamp: bigint): void {
+    if (timestamp > this.#observed && !this.isAhead(timestamp)) this.#observed = timestamp
+    this.#clock.observe(timestamp)
   }
 
   override horizon(): bigint {

@@ -2,22 +2,22 @@ import type { SharedTuples } from '../../../core/merge/merge.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import type { StoredVersion } from '../../../store/stored-version.ts'
-import { isHeldStep } from '../../../store/store-engine.ts'
+import { isVersionStep } from '../../../store/store-engine.ts'
 import { indexOps } from '../../../store/index-keys.ts'
 import {
   deferredKey,
   escapePath,
-  heldKey,
+  versionKey,
   INDEX_KIND,
   KIND,
-  packHeld,
+  packStored,
   unescapePath,
 } from '../../../store/layout.ts'
 import { seqAndPath } from './layout.ts'
-import { type Hash, stampOf } from '../../../core/entry.ts'
+import { type Hash, timestampOf } from '../../../core/entry.ts'
 import { changesGcMetadata } from './gc-metadata.ts'
-import { type Point, stampDigits } from './head.ts'
-import { parseHeld } from './record.ts'
+import { type Point, timestampDigits } from './head.ts'
+import { parseStored } from './record.ts'
 import { Rows } from './rows.ts'
 import type { Argument } from './scripts.ts'
 
@@ -63,17 +63,17 @@ export function countChanges(group: Group): number {
 export function commitArguments(commit: Commit): Argument[] {
   const { group, provisional, first } = commit
   const [checks, writes] = [new Rows(), new Rows()]
-  for (const [path, held] of commit.readSet) {
-    checks.add('read', escapePath(path), held?.seq ?? 0)
-    if (held?.visibleEntry !== undefined) {
-      checks.add('deferred', deferredKey(stampOf(held.entry), path), escapePath(path))
+  for (const [path, stored] of commit.readSet) {
+    checks.add('read', escapePath(path), stored?.seq ?? 0)
+    if (stored?.visibleEntry !== undefined) {
+      checks.add('deferred', deferredKey(timestampOf(stored.entry), path), escapePath(path))
     }
   }
   for (const [key, value] of commit.notes) checks.add('note', key, value ?? '')
   const storesNoData = addRecords(commit, writes)
   for (const [path] of group.collected) {
     writes.add('purge', escapePath(path))
-    writes.add('unindex', heldKey(path))
+    writes.add('unindex', versionKey(path))
   }
   // Keep only the last operation on each key, since the script runs them by kind and not in order.
   const last = new Map<string, EngineOp>()
@@ -82,7 +82,11 @@ export function commitArguments(commit: Commit): Argument[] {
   const toCheck = checks.arguments()
   return [
     ...[group.epoch, commit.seen, commit.term, commit.server, commit.gcRevision],
-    ...[first === undefined ? '' : stampDigits(first), commit.stamps, stampDigits(commit.mark)],
+    ...[
+      first === undefined ? '' : timestampDigits(first),
+      commit.stamps,
+      timestampDigits(commit.mark),
+    ],
     ...[commit.channel, commit.commit, commit.message],
     ...[group.seq - provisional, storesNoData ? 1 : 0, toCheck.length],
     commit.ops.some(changesGcMetadata) ? 1 : 0,
@@ -93,20 +97,22 @@ export function commitArguments(commit: Commit): Argument[] {
 /** Adds the rows of a commit's records. Returns true if all of them are tombstones. */
 function addRecords({ group, provisional, tuples }: Commit, writes: Rows): boolean {
   let storesNoData = true
-  for (const [path, held] of group.records) {
-    const isNew = held.seq > provisional
-    const seq = isNew ? held.seq - provisional : held.seq
-    const record = packHeld(held, tuples.of)
+  for (const [path, stored] of group.records) {
+    const isNew = stored.seq > provisional
+    const seq = isNew ? stored.seq - provisional : stored.seq
+    const record = packStored(stored, tuples.of)
     writes.add(isNew ? 'put' : 'release', escapePath(path), seq, record)
-    if (group.replaced(path) === undefined) writes.add('index', '0', heldKey(path))
-    storesNoData &&= held.entry.data === null
+    if (group.replaced(path) === undefined) writes.add('index', '0', versionKey(path))
+    storesNoData &&= stored.entry.data === null
   }
   return storesNoData
 }
 
 /** Lists a commit's changes to index and metadata keys. The records of its entries are not included. */
 export async function storageOps(group: Group, hash: Hash): Promise<EngineOp[]> {
-  return (await group.steps()).flatMap((step) => (isHeldStep(step) ? indexOps(step, hash) : [step]))
+  return (await group.steps()).flatMap((step) =>
+    isVersionStep(step) ? indexOps(step, hash) : [step],
+  )
 }
 
 function addOp(writes: Rows, { key, value }: EngineOp, provisional: number): void {
@@ -144,7 +150,7 @@ export function readOutcome(answer: readonly Buffer[]): Outcome {
   const records = new Map<string, StoredVersion | undefined>()
   for (let at = 0; at < rest.length; at += 2) {
     const value: Buffer | null = rest[at + 1] ?? null
-    records.set(unescapePath(String(rest[at])), value === null ? undefined : parseHeld(value))
+    records.set(unescapePath(String(rest[at])), value === null ? undefined : parseStored(value))
   }
   return { kind, records }
 }

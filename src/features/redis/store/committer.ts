@@ -28,7 +28,7 @@ import type { CommitNotice } from './follower.ts'
 import { packSteps, stepsOf } from './steps.ts'
 
 /** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
-const SPARE_STAMPS = 16
+const SPARE_TIMESTAMPS = 16
 
 /** Size of the record cache, in characters of paths and data. */
 const CACHE_CHARACTERS = 8 * 1024 * 1024
@@ -76,9 +76,9 @@ export class Committer {
     return this.#cache.get(path)
   }
 
-  cache(held: StoredVersion): void {
-    const { entry } = held
-    this.#cache.set(entry.path, held, sizeOf(entry) + RECORD_OVERHEAD)
+  cache(stored: StoredVersion): void {
+    const { entry } = stored
+    this.#cache.set(entry.path, stored, sizeOf(entry) + RECORD_OVERHEAD)
   }
 
   /** Removes a purged tombstone from the cache, unless a newer record is cached. */
@@ -119,9 +119,9 @@ export class Committer {
       if (outcome === undefined) break
       rest = tried.accepted.map(({ request }) => request)
       if (outcome.kind === 'stamps') {
-        grant = { first: outcome.first, count: tried.clock.issued + SPARE_STAMPS }
+        grant = { first: outcome.first, count: tried.clock.issued + SPARE_TIMESTAMPS }
       } else if (outcome.kind === 'conflict') {
-        for (const [path, held] of outcome.records) records.set(path, held)
+        for (const [path, stored] of outcome.records) records.set(path, stored)
         const { free, behind } = splitByConflict(tried, outcome.records)
         postponed.unshift(...behind)
         rest = free
@@ -180,7 +180,7 @@ export class Committer {
       server,
       gcRevision,
       first: clock.first,
-      stamps: clock.issued + SPARE_STAMPS,
+      stamps: clock.issued + SPARE_TIMESTAMPS,
       mark: clock.mark,
       channel: this.#keyspace.channel,
       commit,
@@ -211,9 +211,9 @@ export class Committer {
     const shift = reached.to.seq - group.seq
     const renumber = (seq: number): number => (seq > provisional ? seq + shift : seq)
     for (const path of group.collected.keys()) this.#cache.delete(path)
-    for (const held of group.records.values()) {
-      const seq = renumber(held.seq)
-      this.cache(seq === held.seq ? held : { ...held, seq })
+    for (const stored of group.records.values()) {
+      const seq = renumber(stored.seq)
+      this.cache(seq === stored.seq ? stored : { ...stored, seq })
     }
     const steps = stepsOf(group, provisional, provisional + shift)
     this.#host.committed(group, { ...reached, steps, delay: group.delay }, gc)

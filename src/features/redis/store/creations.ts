@@ -67,8 +67,8 @@ export class RedisCreations implements CreationIndex {
   async #indexPage(after: number): Promise<void> {
     const { changes, last, seq, epoch } = await this.#keyspace.changes(after, Infinity)
     const upTo = last ? seq : changes.at(-1)!.seq
-    const keys = changes.flatMap((held) =>
-      creationKeys(held).flatMap((key) => [escapePath(held.entry.path), held.seq, key]),
+    const keys = changes.flatMap((stored) =>
+      creationKeys(stored).flatMap((key) => [escapePath(stored.entry.path), stored.seq, key]),
     )
     await this.#keyspace.script('skerryIndex', [epoch, after, upTo, ...keys])
   }

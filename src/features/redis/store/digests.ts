@@ -3,11 +3,11 @@ import type { Env } from '../../../core/env.ts'
 import { matches } from '../../../core/path.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import { Digest } from '../../../store/digest.ts'
-import { heldKey, patternRange } from '../../../store/layout.ts'
+import { versionKey, patternRange } from '../../../store/layout.ts'
 import type { Point } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 import { afterKey } from './layout.ts'
-import { parseHeld } from './record.ts'
+import { parseStored } from './record.ts'
 import type { Step } from './steps.ts'
 
 /** Limit of attempts to build a hash tree. A build starts over if changes were missed meanwhile. */
@@ -109,7 +109,7 @@ export class RedisDigests {
     for (let next = from; ;) {
       const { items, seq, released, last } = await this.#keyspace.page({ from: next, to })
       await new TimeSlice(this.#env).each(items, ([, value]) => {
-        const { entry } = parseHeld(value)
+        const { entry } = parseStored(value)
         if (matches(key, entry.path)) cached.digest.add(entry)
       })
       next = last ? to : afterKey(items.at(-1)![0])
@@ -118,7 +118,7 @@ export class RedisDigests {
       cached.waiting = []
       cached.building = !last
       // Applies changes within the scanned range; later pages already include the others.
-      const due = arrived.filter(({ change }) => heldKey(change.entry.path) < next)
+      const due = arrived.filter(({ change }) => versionKey(change.entry.path) < next)
       apply(due.flatMap((step) => updatesOf(cached, step)))
       if (last) return cached.digest
     }
@@ -132,14 +132,14 @@ function apply(updates: readonly Update[]): void {
 /** Returns a change's update of a hash tree. Buffers the change instead if the scan has not reached its path. */
 function updatesOrBuffer(cached: CachedDigest, step: Step): Update[] {
   const read = cached.scanned.at(-1)?.to ?? ''
-  if (!cached.building || heldKey(step.change.entry.path) < read) return updatesOf(cached, step)
+  if (!cached.building || versionKey(step.change.entry.path) < read) return updatesOf(cached, step)
   cached.waiting.push(step)
   return []
 }
 
 /** Returns a change's update of a hash tree; none if the tree's initial scan of the store already saw that change. */
 function updatesOf({ digest, scanned }: CachedDigest, { change, old }: Step): Update[] {
-  const key = heldKey(change.entry.path)
+  const key = versionKey(change.entry.path)
   const range = scanned.find(({ to }) => key < to)
   return range !== undefined && change.seq <= range.seq ? [] : [[digest, old, change.entry]]
 }

@@ -11,7 +11,7 @@ import {
 } from '../../../store/epochs/identity.ts'
 import type { Position } from '../../../store/store.ts'
 import type { Follower } from './follower.ts'
-import { formerText, type Head, parseHead, type Rewind, stampDigits } from './head.ts'
+import { formerText, type Head, parseHead, type Rewind, timestampDigits } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 
 const LOST_PAGE = 1000
@@ -181,7 +181,7 @@ export class Epochs {
   async #renew({ before, term, mark, next, all }: Renewal): Promise<boolean> {
     const { server, follower } = this.#host
     const { epoch, runs, formerly, acknowledgedTo } = next
-    const lowered = mark === undefined ? '' : stampDigits(mark)
+    const lowered = mark === undefined ? '' : timestampDigits(mark)
     const given = [
       ...[before, epoch, runs.at(-1)!.id, follower.seq, term, server],
       ...[this.#keyspace.channel, lowered],

@@ -259,7 +259,7 @@ export class Follower {
       const records = new Map<string, StoredVersion>()
       for (let seq = from.seq; ;) {
         const page = await this.#keyspace.changes(seq, Infinity)
-        for (const held of page.changes) records.set(held.entry.path, held)
+        for (const stored of page.changes) records.set(stored.entry.path, stored)
         // Redis may have lost data. Keeps the changes in memory until the new epoch is known: they
         // may be the only copy.
         if (page.seq < from.seq || page.epoch !== this.#host.epoch()) {
@@ -289,28 +289,30 @@ export class Follower {
     to: Point,
   ): Promise<boolean> {
     if (to.released <= from.released) return true
-    const found = await this.#keyspace.heldMany(await this.#keyspace.releasedAfter(from.released))
-    for (const held of found) {
-      if (held !== undefined && held.visibleEntry === undefined) records.set(held.entry.path, held)
+    const found = await this.#keyspace.storedMany(await this.#keyspace.releasedAfter(from.released))
+    for (const stored of found) {
+      if (stored !== undefined && stored.visibleEntry === undefined)
+        records.set(stored.entry.path, stored)
     }
     const mayLackDelete = to.seq > from.seq && found.includes(undefined)
     return !mayLackDelete && to.released - from.released <= RELEASED_KEPT
   }
 
   #publishRead(records: readonly StoredVersion[], to: Point): void {
-    const changes = records.map((held) => this.#changeTo(held))
+    const changes = records.map((stored) => this.#changeTo(stored))
     this.#restart(to)
     this.#host.missed()
     const delay: Delay = (work) => void this.#delays.push(work)
     if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq, summarized: true }, delay)
   }
 
-  #changeTo(held: StoredVersion): Change {
-    const { entry, seq, from } = held
-    const after = visible(held)
+  #changeTo(stored: StoredVersion): Change {
+    const { entry, seq, from } = stored
+    const after = visible(stored)
     const known = visible(this.#host.known(entry.path))
     // Listeners ignore a delete without `before`, so the tombstone stands in for an unknown previous entry.
-    const before = after === undefined && held.visibleEntry === undefined ? (known ?? entry) : known
+    const before =
+      after === undefined && stored.visibleEntry === undefined ? (known ?? entry) : known
     return { seq, entry, before, after, from }
   }
 }

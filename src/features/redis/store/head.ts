@@ -125,8 +125,8 @@ function parseFormer(text: string): Identity['formerly'] {
     })
 }
 
-export function stampDigits(stamp: bigint): string {
-  return stamp.toString().padStart(19, '0')
+export function timestampDigits(timestamp: bigint): string {
+  return timestamp.toString().padStart(19, '0')
 }
 
 /** Splits the reply of a script that reads a page into its header and its items. */

@@ -6,7 +6,7 @@ import type { EngineItem, EngineRange } from '../../../store/engine.ts'
 import type { StoredVersion } from '../../../store/stored-version.ts'
 import {
   escapePath,
-  heldKey,
+  versionKey,
   INDEX_KIND,
   prefixRange,
   unescapePath,
@@ -17,7 +17,7 @@ import type { Walk } from '../../../store/store-engine.ts'
 import { BulkConnection } from './bulk-connection.ts'
 import { type Head, parseHead, type Point, readPage } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'
-import { parseHeld, seqOf } from './record.ts'
+import { parseStored, seqOf } from './record.ts'
 import {
   type Argument,
   clientWithScripts,
@@ -46,7 +46,7 @@ type Purpose = 'read' | 'page' | 'commit'
 const LONG_REPLY = 512
 
 /** The position at which the path begins within an entry's key, counted from 1 as in Lua. */
-const PATH_AT = heldKey('a').length
+const PATH_AT = versionKey('a').length
 const HASHED_AT = hashKey('0'.repeat(16), 'a').length
 
 /** A prefetched record. A number is the size in bytes of a record too large for the reply. Undefined means none. */
@@ -133,13 +133,13 @@ export class Keyspace {
   /**
    * Reads a path's record. A large one takes a second round trip, so that it holds up no small reply.
    */
-  async held(path: string): Promise<StoredVersion | undefined> {
+  async stored(path: string): Promise<StoredVersion | undefined> {
     const reading = this.try(() =>
       scriptsOf(this.#client)['skerryReadBuffer']!(this.#key('entries'), escapePath(path)),
     ) as Promise<Buffer | number | null>
     const found = await reading
     if (typeof found === 'number') return this.#fetch('read', path, found)
-    return found === null ? undefined : parseHeld(found)
+    return found === null ? undefined : parseStored(found)
   }
 
   /** Reads a path's record without decoding it. */
@@ -165,7 +165,7 @@ export class Keyspace {
   /** Decodes a stored record. A long one waits for a time slice, so that small requests go first. */
   decode(value: Buffer): StoredVersion | Promise<StoredVersion> {
     const slice = value.length < LONG_RECORD ? undefined : this.#env.nextSlice?.(false)
-    return slice?.then(() => parseHeld(value)) ?? parseHeld(value)
+    return slice?.then(() => parseStored(value)) ?? parseStored(value)
   }
 
   async data(key: string): Promise<Buffer | undefined> {
@@ -190,7 +190,7 @@ export class Keyspace {
   }
 
   /** Reads records page by page, so that other commands go between. The pages do not share a snapshot. */
-  async heldMany(paths: readonly string[]): Promise<(StoredVersion | undefined)[]> {
+  async storedMany(paths: readonly string[]): Promise<(StoredVersion | undefined)[]> {
     const records: (StoredVersion | undefined)[] = []
     while (records.length < paths.length) {
       const batch = paths.slice(records.length, records.length + LOAD_BATCH)
@@ -199,7 +199,7 @@ export class Keyspace {
         const path = paths[records.length]!
         if (typeof record !== 'number') records.push(record)
         else if (record >= LONG_RECORD) records.push(await this.#fetch('commit', path, record))
-        else records.push(await this.record(path).then((value) => value && parseHeld(value)))
+        else records.push(await this.record(path).then((value) => value && parseStored(value)))
       }
     }
     return records
@@ -209,7 +209,7 @@ export class Keyspace {
     const given = [bytes, whenFull, ...paths.map(escapePath)]
     const values: readonly (Buffer | number)[] = await this.binaryScript('skerryPeek', given)
     return values.map((value) =>
-      typeof value === 'number' ? value || undefined : parseHeld(value),
+      typeof value === 'number' ? value || undefined : parseStored(value),
     )
   }
 
@@ -273,7 +273,7 @@ export class Keyspace {
       const paths = chunk.map(([key]) =>
         by === 'due' ? pathOfDeferredKey(key) : seqAndPath(key).path,
       )
-      const found = (await this.heldMany(paths)).filter((held) => held !== undefined)
+      const found = (await this.storedMany(paths)).filter((stored) => stored !== undefined)
       yield found.filter(({ entry, visibleEntry }) =>
         by === 'due' ? visibleEntry !== undefined : entry.data === null,
       )

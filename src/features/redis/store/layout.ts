@@ -1,11 +1,11 @@
 import { literalPrefix } from '../../../core/path.ts'
 import type { EngineRange } from '../../../store/engine.ts'
 import {
-  heldKey,
+  versionKey,
   INDEX_KIND,
   patternRange,
   prefixRange,
-  STAMP_DIGITS,
+  TIMESTAMP_DIGITS,
   unescapePath,
 } from '../../../store/layout.ts'
 
@@ -37,11 +37,11 @@ export function creationIndexRange(glob: string): EngineRange | undefined {
 }
 
 /** The offset of the path in the key of an entry, and of its parent in a key of the creation-time index. */
-const PATH_AT = heldKey('a').length - 1
+const PATH_AT = versionKey('a').length - 1
 
 export function pathOfCreationKey(key: string): string {
-  const stampAt = Math.max(PATH_AT, key.lastIndexOf('/') + 1)
-  return unescapePath(key.slice(PATH_AT, stampAt) + key.slice(stampAt + STAMP_DIGITS))
+  const timestampAt = Math.max(PATH_AT, key.lastIndexOf('/') + 1)
+  return unescapePath(key.slice(PATH_AT, timestampAt) + key.slice(timestampAt + TIMESTAMP_DIGITS))
 }
 
 /** Extracts the path from the index key of a future-dated version. */

@@ -3,7 +3,7 @@ import { skerryError } from '../../../core/errors.ts'
 import { isGlob, matches } from '../../../core/path.ts'
 import type { TimeSlice } from '../../../core/time-slice.ts'
 import { type StoredVersion, visible } from '../../../store/stored-version.ts'
-import { heldKey, pathOfHeldKey, patternRange } from '../../../store/layout.ts'
+import { versionKey, pathOfVersionKey, patternRange } from '../../../store/layout.ts'
 import type { RedisCreations } from './creations.ts'
 import {
   afterHash,
@@ -48,8 +48,8 @@ export async function visit(
   const { seq, records } = await snapshotOf(parts, pattern)
   for (const record of records) {
     if (slice.isOver) await slice.next()
-    const held = Buffer.isBuffer(record) ? keyspace.decode(record) : record
-    const entry = visible(held instanceof Promise ? await held : held)
+    const stored = Buffer.isBuffer(record) ? keyspace.decode(record) : record
+    const entry = visible(stored instanceof Promise ? await stored : stored)
     if (slice.isOver) await slice.next()
     const visiting = entry && visitor(entry)
     if (visiting instanceof Promise) await visiting
@@ -59,7 +59,7 @@ export async function visit(
 
 async function snapshotOf(parts: ListingParts, pattern: string): Promise<Snapshot> {
   if (!isGlob(pattern)) {
-    const key = heldKey(pattern)
+    const key = versionKey(pattern)
     const { items, seq } = await parts.keyspace.page({ from: key, to: afterKey(key) })
     return { seq, records: items.map(([, value]) => value) }
   }
@@ -85,7 +85,7 @@ async function attemptSnapshot(
   const indexed = creations && creationIndexRange(pattern)
   const indexedTo = indexed ? await creations.complete() : Infinity
   const { from, to } = indexed ?? patternRange(pattern)
-  const pathOf = indexed ? pathOfCreationKey : pathOfHeldKey
+  const pathOf = indexed ? pathOfCreationKey : pathOfVersionKey
   let first: KeyPage | undefined
   for (let next = from; ;) {
     const page = await keyspace.page({ from: next, to })
@@ -99,7 +99,7 @@ async function attemptSnapshot(
   }
   for (let seq = Math.min(first.seq, indexedTo); ;) {
     const page = await keyspace.changes(seq, Infinity)
-    for (const held of page.changes) take(held.entry.path, held)
+    for (const stored of page.changes) take(stored.entry.path, stored)
     // A deferred version became visible or a tombstone was removed; the feed shows neither.
     if (page.released !== first.released) return undefined
     if (page.last) return { seq: page.seq, records: found.values() }

@@ -1,5 +1,5 @@
 import { type Entry, sizeOf } from '../../../core/entry.ts'
-import type { PeerLedger } from '../../../store/epochs/peer-positions.ts'
+import type { PeerPositions } from '../../../store/epochs/peer-positions.ts'
 import { joinMerged } from '../../../store/feed/merge.ts'
 import type { Merged, MergeSource } from '../../../store/replication.ts'
 import type { Work } from './attempt.ts'
@@ -12,7 +12,7 @@ import type { GcMetadata } from './gc-metadata.ts'
 export function merging(
   entries: readonly Entry[],
   source: MergeSource,
-  ledger: PeerLedger,
+  ledger: PeerPositions,
   how: 'atomic' | 'in parts',
 ): Work<Merged> {
   const work: Work<Merged> = {

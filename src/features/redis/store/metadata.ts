@@ -1,7 +1,7 @@
 import type { Keyspace } from './keyspace.ts'
 
 /** Caches the metadata records (notes) of one request, by storage key. They tell which writes are duplicates. */
-export class Notes {
+export class MetadataCache {
   readonly #keyspace: Keyspace
   readonly #values: Map<string, Buffer | undefined>
 

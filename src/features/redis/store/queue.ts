@@ -91,7 +91,7 @@ export class RedisQueue {
       (request) => bytesOf(request) + (request.work.characters ?? 0),
     )
     const missing = pathsOf(group).filter((path) => unread.has(path))
-    for (const [at, found] of (await this.#keyspace.heldMany(missing)).entries())
+    for (const [at, found] of (await this.#keyspace.storedMany(missing)).entries())
       records.set(missing[at]!, found)
     return [...(await this.#committer.commit(group, records)), ...offered.slice(group.length)]
   }

@@ -1,10 +1,12 @@
 import type { StoredVersion } from '../../../store/stored-version.ts'
-import { unpackHeld } from '../../../store/layout.ts'
+import { unpackStored } from '../../../store/layout.ts'
 
-// A record in Redis is a sequence number, a space, and the MessagePack of `packHeld`.
+// A record in Redis is a sequence number, a space, and the MessagePack of `packStored`.
 
-export function parseHeld(record: Buffer): StoredVersion {
-  return Object.assign(unpackHeld(record.subarray(record.indexOf(' ') + 1)), { seq: seqOf(record) })
+export function parseStored(record: Buffer): StoredVersion {
+  return Object.assign(unpackStored(record.subarray(record.indexOf(' ') + 1)), {
+    seq: seqOf(record),
+  })
 }
 
 export function seqOf(record: Buffer): number {

@@ -1,4 +1,4 @@
-import { stampOf } from '../../../core/entry.ts'
+import { timestampOf } from '../../../core/entry.ts'
 import { EVERYTHING } from '../../../core/path.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import { patternRange } from '../../../store/layout.ts'
@@ -42,15 +42,18 @@ function restampOwn(server: NodeServer, survey: DriftSurvey, group: Group): numb
   }
   for (const { entry } of group.records.values()) survey.note(entry)
   // A write that came after the clock was lowered has overruled the version before it, even one of this node's own.
-  // It needs its high stamp only if a peer knows a future-dated version of the path.
-  const asWritten = (held: StoredVersion): StoredVersion => {
-    const { overrules, ...entry } = held.entry
-    return overrules && !clock.isAhead(floorOf(held, knowledge)) ? { ...held, entry } : held
+  // It needs its high timestamp only if a peer knows a future-dated version of the path.
+  const asWritten = (stored: StoredVersion): StoredVersion => {
+    const { overrules, ...entry } = stored.entry
+    return overrules && !clock.isAhead(floorOf(stored, knowledge)) ? { ...stored, entry } : stored
   }
   const own = [...survey.ahead]
     .flatMap((path) => group.held(path) ?? [])
-    .filter((held) => clock.isAhead(stampOf(held.entry)) && mayLower(asWritten(held), knowledge))
-    .sort((a, b) => (stampOf(a.entry) < stampOf(b.entry) ? -1 : 1))
-  for (const held of own) group.restamp(held)
+    .filter(
+      (stored) =>
+        clock.isAhead(timestampOf(stored.entry)) && mayLower(asWritten(stored), knowledge),
+    )
+    .sort((a, b) => (timestampOf(a.entry) < timestampOf(b.entry) ? -1 : 1))
+  for (const stored of own) group.restamp(stored)
   return own.length
 }

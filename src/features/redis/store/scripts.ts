@@ -3,7 +3,7 @@
  * page, or the checkpoints.
  */
 
-import { STAMP_DIGITS } from '../../../store/layout.ts'
+import { TIMESTAMP_DIGITS } from '../../../store/layout.ts'
 import type { Client, RedisOptions } from '../connection.ts'
 import { newClient } from '../driver.ts'
 import { UNSAFE_FAILOVER } from '../failover.ts'
@@ -24,7 +24,7 @@ export const SCRIPT_KEYS = [
  * Lua arithmetic on timestamps. Int64 nanoseconds exceed the precision of Lua's numbers, so they are passed as 19
  * digits and split into seconds and nanoseconds.
  */
-export const STAMPS = `
+export const TIMESTAMPS = `
 local function split(stamp)
   return tonumber(string.sub(stamp, 1, 10)), tonumber(string.sub(stamp, 11, 19))
 end
@@ -264,7 +264,7 @@ for _, key in ipairs(keys) do
   elseif kind == 'i' then
     local stampAt = pathAt
     for _ = 2, tonumber(string.sub(key, 2, pathAt - 1)) do stampAt = string.find(key, '/', stampAt, true) + 1 end
-    value, length = record(string.sub(key, pathAt, stampAt - 1) .. string.sub(key, stampAt + ${STAMP_DIGITS}))
+    value, length = record(string.sub(key, pathAt, stampAt - 1) .. string.sub(key, stampAt + ${TIMESTAMP_DIGITS}))
   else
     value = redis.call('HGET', data, key) or ''
     length = #value
@@ -343,7 +343,7 @@ export type ScriptName = keyof typeof verbs
 export const scripts: ReadonlyMap<ScriptName, string> = new Map(
   Object.entries(verbs).map(([name, body]) => [
     name as ScriptName,
-    PRELUDE + HEAD + RUNS + STAMPS + body,
+    PRELUDE + HEAD + RUNS + TIMESTAMPS + body,
   ]),
 )
 

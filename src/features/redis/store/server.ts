@@ -1,10 +1,10 @@
-import { type Entry, stampOf } from '../../../core/entry.ts'
+import { type Entry, timestampOf } from '../../../core/entry.ts'
 import { type Env, randomId } from '../../../core/env.ts'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../../core/hlc.ts'
 import { DeferredVersions } from '../../../store/clock/deferred.ts'
 import type { Group } from '../../../store/commit/group.ts'
-import { PeerLedger } from '../../../store/epochs/peer-positions.ts'
+import { PeerPositions } from '../../../store/epochs/peer-positions.ts'
 import { FailoverWarning } from '../failover.ts'
 import { Committer } from './committer.ts'
 import { RedisDigests } from './digests.ts'
@@ -20,7 +20,7 @@ import { merging } from './merge.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { RedisRelay } from './relay.ts'
 import { GcMetadata, type GcUpdate } from './gc-metadata.ts'
-import { heldAfter, type Step } from './steps.ts'
+import { storedAfter, type Step } from './steps.ts'
 
 export interface Opened {
   readonly keyspace: Keyspace
@@ -54,7 +54,7 @@ export class NodeServer {
   readonly #failover: FailoverWarning
   readonly #leadListeners = new Set<(leads: boolean) => void>()
   readonly gcMetadata: GcMetadata
-  #ledger: PeerLedger
+  #ledger: PeerPositions
   #deferred: DeferredVersions
   #durable: boolean
   #available = true
@@ -84,7 +84,7 @@ export class NodeServer {
     this.relay = new RedisRelay(keyspace, env, options.timeoutMs)
     const drift = maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
     this.clock = new HybridClock(() => env.now(), head.mark, drift)
-    this.#ledger = new PeerLedger(head.identity.acknowledgedTo)
+    this.#ledger = new PeerPositions(head.identity.acknowledgedTo)
     this.gcMetadata = new GcMetadata(keyspace)
     this.digests = new RedisDigests(keyspace, env)
     this.follower = new Follower(keyspace, options, this.#followerHost())
@@ -108,7 +108,7 @@ export class NodeServer {
   }
 
   /** The replication progress of each peer. It is up to date only on the server that holds the lease. */
-  get ledger(): PeerLedger {
+  get ledger(): PeerPositions {
     return this.#ledger
   }
 
@@ -237,11 +237,11 @@ export class NodeServer {
     if (step.collected) {
       this.committer.collected(step.change.entry.path, step.change.seq)
     } else {
-      const held = heldAfter(step)
-      this.committer.cache(held)
-      this.#mayHaveDeferred ||= held.visibleEntry !== undefined
+      const stored = storedAfter(step)
+      this.committer.cache(stored)
+      this.#mayHaveDeferred ||= stored.visibleEntry !== undefined
     }
-    this.clock.observe(stampOf(step.change.entry))
+    this.clock.observe(timestampOf(step.change.entry))
   }
 
   #epochHost(): ConstructorParameters<typeof Epochs>[2] {
@@ -346,7 +346,7 @@ export class NodeServer {
     await this.follower.catchUp()
     await this.gcMetadata.load()
     const floor = this.epochs.acknowledgedTo
-    this.#ledger = await PeerLedger.load(this.keyspace, floor)
+    this.#ledger = await PeerPositions.load(this.keyspace, floor)
     this.#deferred = this.#newDeferred()
     await this.#deferred.review()
     await this.#deferred.trim()

@@ -37,7 +37,7 @@ export interface Step {
  */
 export function* stepsOf(group: Group, provisional: number, seq: number): Iterable<Step> {
   const newest = new Map<string, Entry | undefined>()
-  for (const held of group.collected.values()) yield collectedStep(held)
+  for (const stored of group.collected.values()) yield collectedStep(stored)
   for (const change of group.changes) {
     const { path } = change.entry
     const old = newest.has(path) ? newest.get(path) : group.replaced(path)?.entry
@@ -91,10 +91,10 @@ export function unpackSteps(bytes: Buffer, seq: number): Step[] {
   })
 }
 
-export function heldAfter({ change, isDeferred, replaced }: Step): StoredVersion {
+export function storedAfter({ change, isDeferred, replaced }: Step): StoredVersion {
   const { entry, seq, from, before } = change
-  const held = { entry, seq, from, ...(replaced && { replaced }) }
-  return isDeferred ? { ...held, visibleEntry: before ?? null } : held
+  const stored = { entry, seq, from, ...(replaced && { replaced }) }
+  return isDeferred ? { ...stored, visibleEntry: before ?? null } : stored
 }
 
 function collectedStep({ entry, seq, from }: StoredVersion): Step {

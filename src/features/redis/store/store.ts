@@ -3,7 +3,7 @@ import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import { Collection, takeHorizonsOver } from '../../../store/tombstones/collection.ts'
-import { deliver, noteKeysOf } from '../../../store/feed/delivery.ts'
+import { deliver, metadataKeysOf } from '../../../store/feed/delivery.ts'
 import type { Digest } from '../../../store/digest.ts'
 import type { CommitListener } from '../../../store/entry-store.ts'
 import type { Group } from '../../../store/commit/group.ts'
@@ -18,7 +18,7 @@ import { findOrCreate } from './epochs.ts'
 import { Keyspace } from './keyspace.ts'
 import { hashedPage, visit } from './listing.ts'
 import { merging, resolving } from './merge.ts'
-import { Notes } from './metadata.ts'
+import { MetadataCache } from './metadata.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { restamp } from './restamp.ts'
 import { NodeServer } from './server.ts'
@@ -120,15 +120,15 @@ export class RedisStore implements port.Store {
   }
 
   async read(path: string): Promise<Entry | undefined> {
-    return visible(await this.#server.keyspace.held(path))
+    return visible(await this.#server.keyspace.stored(path))
   }
 
   async newest(path: string): Promise<Entry | undefined> {
-    return (await this.#server.keyspace.held(path))?.entry
+    return (await this.#server.keyspace.stored(path))?.entry
   }
 
   async placed(path: string): Promise<port.SequencedEntry | undefined> {
-    return this.#server.keyspace.held(path)
+    return this.#server.keyspace.stored(path)
   }
 
   lengthsOf(paths: readonly string[]): Promise<Map<string, number>> {
@@ -153,7 +153,7 @@ export class RedisStore implements port.Store {
 
   async deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {
     assertGlobsFit(deliveries)
-    const notes = new Notes(this.#server.keyspace, noteKeysOf(origin, deliveries))
+    const notes = new MetadataCache(this.#server.keyspace, metadataKeysOf(origin, deliveries))
     await notes.load()
     const engine = notes.values
     const { clock } = this.#server
@@ -217,22 +217,23 @@ export class RedisStore implements port.Store {
     return this.#keep((group) => this.#server.ledger.keepAcknowledgements(group, acknowledgements))
   }
 
-  async notes(prefix: string): Promise<Required<port.Note>[]> {
-    const notes: Required<port.Note>[] = []
+  async notes(prefix: string): Promise<Required<port.MetadataRecord>[]> {
+    const records: Required<port.MetadataRecord>[] = []
     for await (const chunk of this.#server.keyspace.scan(
-      layout.prefixRange(layout.noteKey(prefix)),
+      layout.prefixRange(layout.metadataKey(prefix)),
     )) {
-      for (const [key, value] of chunk) notes.push({ name: layout.nameInKey(key), value })
+      for (const [key, value] of chunk) records.push({ name: layout.nameInKey(key), value })
     }
-    return notes
+    return records
   }
 
-  saveNotes(notes: readonly port.Note[], by?: 'any server'): Promise<void> {
+  saveNotes(records: readonly port.MetadataRecord[], by?: 'any server'): Promise<void> {
     return this.#server.queue.submit({
       paths: [],
       fenced: by === undefined,
       run(group) {
-        for (const { name, ...note } of notes) group.keep({ key: layout.noteKey(name), ...note })
+        for (const { name, ...note } of records)
+          group.keep({ key: layout.metadataKey(name), ...note })
       },
     })
   }
@@ -303,8 +304,8 @@ export class RedisStore implements port.Store {
 
   async aside(limit: number): Promise<Entry[]> {
     const paths = await this.#server.deferred.list(limit)
-    const records = await this.#server.keyspace.heldMany(paths)
-    return records.flatMap((held) => held?.entry ?? [])
+    const records = await this.#server.keyspace.storedMany(paths)
+    return records.flatMap((stored) => stored?.entry ?? [])
   }
 
   overruled(limit: number): Promise<Entry[]> {

@@ -1,5 +1,5 @@
 import type { Client } from '../../../client/client.ts'
-import { stampOf } from '../../../client/entry.ts'
+import { timestampOf } from '../../../client/entry.ts'
 import { trialPath } from '../rollout.ts'
 
 /**
@@ -29,7 +29,7 @@ export function applySetting<T = unknown>(
     // Read both paths again, since the two watches may report the end of a trial in either order.
     const entry = (trial && (await client.get<T>(trial.path))) ?? (await client.get<T>(path))
     if (entry === null) return
-    const version = stampOf(entry)
+    const version = timestampOf(entry)
     if (last?.version !== version)
       last = { version, error: await refusalOf(() => apply(entry.data)) }
     if (client.sync.state.online) await client.applied(entry.path, last)

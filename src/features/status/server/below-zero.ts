@@ -1,5 +1,5 @@
 import type { Entry } from '../../../core/entry.ts'
-import { countedKeys, dotted, MemberTree, versionIn } from '../../../core/merge/merge.ts'
+import { countedKeys, dotted, FieldTree, versionIn } from '../../../core/merge/merge.ts'
 import type { Commit } from '../../../store/store.ts'
 import type { Logger } from '../../../server/log.ts'
 
@@ -52,7 +52,7 @@ export class BelowZero {
 
 function negativeCounts({ path, data }: Entry, keys: readonly string[]): NegativeCount[] {
   if (keys.length === 0) return []
-  const values = new MemberTree(data)
+  const values = new FieldTree(data)
   const counts = keys.map((key) => ({ path, member: dotted(key), value: Number(values.get(key)) }))
   return counts.filter(({ value }) => value < 0)
 }

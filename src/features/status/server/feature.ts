@@ -5,7 +5,7 @@ import type { NodeStatus } from '../../../server/health/health.ts'
 import { silent } from '../../../server/log.ts'
 import type { State } from '../../../state/state.ts'
 import { BelowZero } from './below-zero.ts'
-import { Doubts } from './uncertain-counters.ts'
+import { UncertainCounters } from './uncertain-counters.ts'
 import { diagnoseData } from './findings.ts'
 import { Overruled } from './overruled.ts'
 import { diagnoseRegion } from './region.ts'
@@ -17,7 +17,7 @@ export async function statusFeature({ store, options }: NodeContext): Promise<Bu
   const overruled = new Overruled()
   const unshared = new Unshared(store, keys)
   const belowZero = new BelowZero(logger)
-  const doubts = new Doubts(store, logger)
+  const doubts = new UncertainCounters(store, logger)
   await doubts
     .load()
     .catch((err: unknown) => logger.warn({ err }, 'the counts in doubt were not read'))
@@ -43,7 +43,7 @@ export async function statusFeature({ store, options }: NodeContext): Promise<Bu
       ]),
     statusFields: (caller) => ({
       overruled: overruled.named,
-      // Counters are data, so rights and read filters apply to them.
+      // Counters are data, so permissions and read filters apply to them.
       belowZero: belowZero.named.filter(({ path }) => !caller || mayRead(caller, path)),
       inDoubt: doubts.named.filter(({ path }) => !caller || mayRead(caller, path)),
       unshared: unshared.status(),

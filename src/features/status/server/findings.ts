@@ -1,6 +1,6 @@
 import type { Diagnosis, Finding } from '../../../core/fleet/findings.ts'
 import { counted, listed } from '../../../core/fleet/format.ts'
-import type { DoubtfulCount } from './uncertain-counters.ts'
+import type { UncertainCounter } from './uncertain-counters.ts'
 import type { UnsharedEntries } from './unshared.ts'
 
 /** The most paths that a finding names. */
@@ -8,13 +8,13 @@ const MAX_NAMED = 3
 
 /** Reports counts that are in doubt, and entries that stay on this node through what looks like a typo. */
 export function diagnoseData(
-  inDoubt: readonly DoubtfulCount[],
+  inDoubt: readonly UncertainCounter[],
   unshared: readonly UnsharedEntries[],
 ): Diagnosis {
   return { findings: [...doubts(inDoubt), ...unshared.flatMap(typo)] }
 }
 
-function doubts(counts: readonly DoubtfulCount[]): Finding[] {
+function doubts(counts: readonly UncertainCounter[]): Finding[] {
   if (counts.length === 0) return []
   // Sorted, so that all nodes with these counts say the same, and the verdict says it once.
   const paths = [...new Set(counts.map(({ path }) => path))].sort().slice(0, MAX_NAMED)

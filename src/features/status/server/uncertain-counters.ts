@@ -1,7 +1,7 @@
 import { pack, readText, readTuple, unpack } from '../../../core/codec.ts'
 import { doubtfulCounts } from '../../../core/merge/merge.ts'
 import type { Logger } from '../../../server/log.ts'
-import { readNote } from '../../../store/reading.ts'
+import { readMetadata } from '../../../store/reading.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Change, Commit, Store } from '../../../store/store.ts'
 
@@ -9,16 +9,16 @@ import type { Change, Commit, Store } from '../../../store/store.ts'
 const MAX_NAMED = 100
 
 /** A count that may be wrong, since writes to it have met beyond the horizon. A stocktake ends that. */
-export interface DoubtfulCount {
+export interface UncertainCounter {
   readonly path: string
   readonly member: string
 }
 
 /** Reports the counts that are in doubt. */
-export class Doubts {
+export class UncertainCounters {
   readonly #store: Store
   readonly #logger: Logger
-  readonly #named = new Map<string, readonly DoubtfulCount[]>()
+  readonly #named = new Map<string, readonly UncertainCounter[]>()
 
   constructor(store: Store, logger: Logger) {
     this.#store = store
@@ -27,14 +27,14 @@ export class Doubts {
 
   /** Looks again at the entries that were listed before the last stop. */
   async load(): Promise<void> {
-    const note = await readNote(this.#store, RECORD.uncertainCounters)
+    const note = await readMetadata(this.#store, RECORD.uncertainCounters)
     for (const each of note ? readTuple(unpack(note), RECORD.uncertainCounters) : []) {
       const path = readText(each, 'path')
       this.#note(path, await this.#store.read(path))
     }
   }
 
-  get named(): DoubtfulCount[] {
+  get named(): UncertainCounter[] {
     return [...this.#named.values()].reverse().flat()
   }
 
@@ -65,7 +65,7 @@ export class Doubts {
       this.#logger.warn({ path, members }, 'a count is in doubt; take stock if that lasts')
     this.#named.set(
       path,
-      members.map((member) => ({ path, member })),
+      members.map((field) => ({ path, member: field })),
     )
     if (this.#named.size > MAX_NAMED) this.#named.delete(this.#named.keys().next().value!)
     return !wasNamed

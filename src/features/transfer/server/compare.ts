@@ -7,7 +7,7 @@ import {
   counterKeys,
   isObject,
   lastAssignment,
-  MemberTree,
+  FieldTree,
   namesOf,
   valuesOf,
   versionIn,
@@ -86,7 +86,7 @@ async function compared(
     names: key === undefined ? [] : namesOf(key),
     ...texts,
   }))
-  const shown = new MemberTree(entry.data)
+  const shown = new FieldTree(entry.data)
   const { counters, version, unfiltered } = await writesAt(state, path)
   // A write between the two reads must not be taken for the work of a filter.
   const stored = state.parts.rules.reader(path) ? unfiltered : entry.data
@@ -98,7 +98,7 @@ async function compared(
       : written
   // An export bypasses read filters, but a checksum must not reveal to others what those hide.
   const exportable =
-    stored === entry.data ? shown : mayExport && stored ? new MemberTree(stored) : undefined
+    stored === entry.data ? shown : mayExport && stored ? new FieldTree(stored) : undefined
   const checksumAt = (key: string | undefined, names: Names) => {
     const value = exportable && (key === undefined ? stored : exportable.get(key))
     return value ? fieldChecksum(names, value) : undefined

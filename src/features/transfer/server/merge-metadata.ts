@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { compareVersions, type Entry, type Hash } from '../../../core/entry.ts'
-import { isMergedOrigin, membersFault } from '../../../core/merge/merge.ts'
+import { isMergedOrigin, mergeMetadataFault } from '../../../core/merge/merge.ts'
 import type { Store } from '../../../store/store.ts'
 
 // An export can carry the record of each entry's patches and additions, as `"members":"CHECKSUM.BASE64"`. An import then
@@ -11,22 +11,22 @@ function checksumOf({ created, updated, origin, data }: Entry): string {
   return crc32(`${created} ${updated} ${origin} ${data!.trim()}`).toString(16)
 }
 
-/** Formats the member `members` of a line, with its comma; empty for an entry that was written whole. */
-export function membersJson(entry: Entry): string {
+/** Formats the field `members` of a line, with its comma; empty for an entry that was written whole. */
+export function mergeMetadataJson(entry: Entry): string {
   if (entry.members === undefined) return ''
   return `,"members":"${checksumOf(entry)}.${Buffer.from(entry.members).toString('base64')}"`
 }
 
 /**
- * Gives an imported entry its members. One whose line was edited stays a flat copy.
+ * Gives an imported entry its fields. One whose line was edited stays a flat copy.
  * @throws TypeError if they are damaged
  */
-export function withExportedMembers(entry: Entry, text: string | undefined): Entry {
+export function withExportedMergeMetadata(entry: Entry, text: string | undefined): Entry {
   const [checksum, base64 = ''] = text?.split('.') ?? []
   if (checksum === undefined || checksum !== checksumOf(entry)) return entry
   const members = new Uint8Array(Buffer.from(base64, 'base64'))
   const merged = Object.assign({}, entry, { members })
-  const fault = membersFault(merged)
+  const fault = mergeMetadataFault(merged)
   if (fault !== undefined) throw new TypeError(`'members' is damaged: ${fault}`)
   return merged
 }
@@ -36,9 +36,10 @@ export async function erasingCopies(entries: readonly Entry[], store: Store, has
   const erasing = new Set<Entry>()
   for (const entry of entries) {
     if (entry.members !== undefined || !isMergedOrigin(entry.origin)) continue
-    const held = await store.newest(entry.path)
-    if (held?.members === undefined || held.data === null || held.origin === entry.origin) continue
-    if (compareVersions(entry, held, hash) > 0) erasing.add(entry)
+    const stored = await store.newest(entry.path)
+    if (stored?.members === undefined || stored.data === null || stored.origin === entry.origin)
+      continue
+    if (compareVersions(entry, stored, hash) > 0) erasing.add(entry)
   }
   return erasing
 }

@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../../core/entry.ts'
+import { type Entry, timestampOf } from '../../../core/entry.ts'
 import { Patterns } from '../../../core/patterns.ts'
 import type { TimeSlice } from '../../../core/time-slice.ts'
 import type { Store } from '../../../store/store.ts'
@@ -27,5 +27,5 @@ export async function possibleRevivals(
 
 /** False for an entry that was written after the store last ran, as on another data directory of the same node. */
 export function predatesStart(entry: Entry, store: Store): boolean {
-  return stampOf(entry) <= (store.lastStampAtStart ?? store.time())
+  return timestampOf(entry) <= (store.lastStampAtStart ?? store.time())
 }

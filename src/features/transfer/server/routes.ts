@@ -1,9 +1,9 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { authorMembers, withAuthor } from '../../../core/author.ts'
+import { authorFields, withAuthor } from '../../../core/author.ts'
 import { headFault } from '../../../core/codec.ts'
 import { type Entry, entryOf } from '../../../core/entry.ts'
 import { messageOf, skerryError } from '../../../core/errors.ts'
-import { assertJson, parseInt64, splitMembers } from '../../../core/json.ts'
+import { assertJson, parseInt64, splitFields } from '../../../core/json.ts'
 import { scanEntry } from '../../../core/json-scan.ts'
 import { assertKey, EVERYTHING, matches, pathJson } from '../../../core/path.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
@@ -14,7 +14,7 @@ import type { Store } from '../../../store/store.ts'
 import { assertMay, type Verb } from '../../../server/access/access.ts'
 import { type Access, type Demand, writerIn } from '../../../server/access/policy.ts'
 import { ImportOrder } from './import-order.ts'
-import { erasingCopies, membersJson, withExportedMembers } from './merge-metadata.ts'
+import { erasingCopies, mergeMetadataJson, withExportedMergeMetadata } from './merge-metadata.ts'
 import { possibleRevivals, predatesStart } from './revivals.ts'
 import { machineEnv } from '../../../server/machine/env.ts'
 import { targetQuery } from '../../../server/http/address.ts'
@@ -59,7 +59,7 @@ export function transferRoutes(
   app.get('/_skerry/export', exporting, async (request, reply) => {
     const query = targetQuery(request.raw.url!)
     const key = single(query, 'key') ?? EVERYTHING
-    const hasMembers = single(query, 'members') === 'true'
+    const hasMergeMetadata = single(query, 'members') === 'true'
     assertKey(key)
     return app.capacity.scan(reply, async () => {
       void reply.header(TOTAL_HEADER, await countOf(store, key))
@@ -67,7 +67,7 @@ export function transferRoutes(
       return sendAll(
         request,
         reply.type('application/x-ndjson'),
-        exportLines(store, key, hasMembers),
+        exportLines(store, key, hasMergeMetadata),
       )
     })
   })
@@ -158,10 +158,11 @@ function damagedCount({ disk }: Store, key: string): number {
 async function* exportLines(
   store: Store,
   key: string,
-  hasMembers: boolean,
+  hasMergeMetadata: boolean,
 ): AsyncGenerator<string> {
   for await (const entries of store.pages?.stream(key) ?? entriesByHash(store, key)) {
-    if (entries.length > 0) yield entries.map((entry) => exportLine(entry, hasMembers)).join('')
+    if (entries.length > 0)
+      yield entries.map((entry) => exportLine(entry, hasMergeMetadata)).join('')
   }
 }
 
@@ -169,18 +170,18 @@ async function* exportLines(
 async function* entriesByHash(store: Store, key: string): AsyncGenerator<readonly Entry[]> {
   for (let from = FIRST_HASH; from !== AFTER_LAST_HASH;) {
     const page = await store.hashed(key, from, AFTER_LAST_HASH, EXPORT_PAGE)
-    // The newest version may be a tombstone, or deferred for its stamp.
+    // The newest version may be a tombstone, or deferred for its timestamp.
     const seen = await Promise.all(page.entries.map(({ entry }) => store.read(entry.path)))
     yield seen.filter((entry) => entry !== undefined)
     from = page.upTo
   }
 }
 
-function exportLine(entry: Entry, hasMembers: boolean): string {
+function exportLine(entry: Entry, hasMergeMetadata: boolean): string {
   const { path, created, updated, origin } = entry
   const data = oneLine(entry.data!)
-  const members = hasMembers && entry.members ? membersJson({ ...entry, data }) : ''
-  return `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}"${authorMembers(entry)}${members},"data":${data}}\n`
+  const fields = hasMergeMetadata && entry.members ? mergeMetadataJson({ ...entry, data }) : ''
+  return `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}"${authorFields(entry)}${fields},"data":${data}}\n`
 }
 
 const [LF, CR, SPACE] = [0x0a, 0x0d, 0x20]
@@ -218,7 +219,7 @@ function importedEntries(text: string): Entry[] {
 
 function scannedEntry(line: string): Entry {
   scanEntry(line)
-  return entryIn(splitMembers(line))
+  return entryIn(splitFields(line))
 }
 
 /** Matches a line exactly as `skerry export` writes it. */
@@ -252,11 +253,14 @@ function exportedEntry(line: string): Entry | undefined {
   }
 }
 
-function entryIn(members: ReadonlyMap<string, string>): Entry {
+function entryIn(fields: ReadonlyMap<string, string>): Entry {
   const [origin = '', by, via, merged] = ['origin', 'by', 'via', 'members'].map((name) => {
-    const value: unknown = members.has(name) ? JSON.parse(members.get(name)!) : undefined
+    const value: unknown = fields.has(name) ? JSON.parse(fields.get(name)!) : undefined
     if (value === undefined || typeof value === 'string') return value
     throw skerryError('JSON_INVALID', `'${name}' should be text`)
   })
-  return withExportedMembers(withAuthor(entryOf(members, undefined, origin), { by, via }), merged)
+  return withExportedMergeMetadata(
+    withAuthor(entryOf(fields, undefined, origin), { by, via }),
+    merged,
+  )
 }

@@ -16,7 +16,7 @@ export function validateRoute(app: FastifyInstance, state: State): void {
       const writes = allowedBatch(bodyText(body as Buffer | undefined), principal)
       if (writes.some(({ op }) => op === 'delete'))
         throw skerryError('BATCH_INVALID', "a delete can't be validated")
-      // A right with conditions would let its holder probe them without leaving a write.
+      // A permission with conditions would let its holder probe them without leaving a write.
       for (const { path } of writes) assertMay(principal, 'write', path)
       const tried = await state.tryAll(writes, connectionOf(request)).catch((error: unknown) => {
         throw redactedBatchError(principal, writes, error)

@@ -17,7 +17,7 @@ const REFUSING: SyncExtension = {
 const unavailable = () => Promise.reject(skerryError('SIGN_IN_UNAVAILABLE'))
 
 /** Tells those who sign in at a node without tokens, or ask it for people, that it has none. */
-export const withoutPeople: BuiltInFeature = {
+export const withoutUsers: BuiltInFeature = {
   name: 'people',
   operations: { ...operations, ...adminOperations },
   diagnose: nothingToReport,

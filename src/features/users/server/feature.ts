@@ -1,7 +1,7 @@
 import { NS_PER_MS } from '../../../core/env.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
-import { diagnosePeople } from '../findings.ts'
+import { diagnoseUsers } from '../findings.ts'
 import { Guesses, guessTarget } from '../guesses.ts'
 import type { PeopleStatus } from '../status.ts'
 import { adminHandlers } from './admin/handlers.ts'
@@ -13,8 +13,8 @@ import { Passwords } from './passwords.ts'
 import { operations, sessionRoutes, signInRequest } from './route.ts'
 import { Signer } from './signer.ts'
 
-/** Adds sign-in, and the lists of people that go from leader to follower, to a node with tokens. */
-export async function peopleFeature(context: NodeContext): Promise<BuiltInFeature> {
+/** Adds sign-in, and the lists of users that go from leader to follower, to a node with tokens. */
+export async function usersFeature(context: NodeContext): Promise<BuiltInFeature> {
   const lists = new Lists(context)
   const { people, failed } = lists
   const { store, env, options } = context
@@ -32,7 +32,7 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
         checkPassword: (credentials, reply) => passwords.check(signInRequest(credentials, reply)),
       })
     : undefined
-  // A damaged note must not keep the node from starting: the leader sends the list again, and people sign in again.
+  // A damaged note must not keep the node from starting: the leader sends the list again, and users sign in again.
   await Promise.all([lists, signer, guesses].map((part) => part.load().catch(failed)))
   lists.authentication.extend({
     listed: (token) => people.principalOf(token),
@@ -70,7 +70,7 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
       return isUsed || found.managed || people.isFileOutdated ? { people: found } : {}
     },
     diagnose: () => ({
-      findings: diagnosePeople(store.nodeId, status(), Number(env.now() / NS_PER_MS)),
+      findings: diagnoseUsers(store.nodeId, status(), Number(env.now() / NS_PER_MS)),
     }),
     async start() {
       await lists.start()

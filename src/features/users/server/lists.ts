@@ -9,11 +9,11 @@ import type { Authentication } from '../../../server/tokens/authentication.ts'
 import { idOf, type TokenFile } from '../../../server/tokens/schema.ts'
 import { RECORD } from '../../../store/records.ts'
 import { type FollowerList, Handout } from '../handout.ts'
-import { HeldList } from '../stored-list.ts'
-import { noted, noteOf } from '../records.ts'
+import { StoredUserList } from '../stored-list.ts'
+import { readRecord, recordOf } from '../records.ts'
 import type { PeopleStatus } from '../status.ts'
 import { Receiver } from '../receiver.ts'
-import { People } from './user-directory.ts'
+import { UserDirectory } from './user-directory.ts'
 import { Removals } from './removals.ts'
 import { Revision } from './revision.ts'
 
@@ -23,14 +23,14 @@ const SAVE_INTERVAL_MS = 600_000
 /** The interval at which the servers of a shared store read the notes of the one that has the links. */
 const POLL_INTERVAL_MS = 1000
 
-/** Keeps the people of a node in step with its leader, its followers, and the other servers of its store. */
+/** Keeps the users of a node in step with its leader, its followers, and the other servers of its store. */
 export class Lists {
   readonly authentication: Authentication
-  readonly people: People
+  readonly people: UserDirectory
   readonly revision: Revision
   fileDiffers = false
   readonly #context: NodeContext
-  readonly #held: HeldList | undefined
+  readonly #stored: StoredUserList | undefined
   readonly #removals: Removals
   readonly #saving: PeriodicTask
   readonly #polling: PeriodicTask
@@ -47,9 +47,14 @@ export class Lists {
       this.authentication.endWithdrawn()
       this.#tellFollowers()
     })
-    this.people = new People(this.authentication, env.hash, options.peopleFromLeader, this.revision)
+    this.people = new UserDirectory(
+      this.authentication,
+      env.hash,
+      options.peopleFromLeader,
+      this.revision,
+    )
     if (options.peopleFromLeader)
-      this.#held = new HeldList(store, env.hash, (text) => this.people.apply(text))
+      this.#stored = new StoredUserList(store, env.hash, (text) => this.people.apply(text))
     this.#removals = new Removals(store, env, options.logger)
     this.#saving = new PeriodicTask(env, SAVE_INTERVAL_MS, () => this.#save().catch(this.failed))
     // A store that is out of reach is reported by the status, and the next poll tries again.
@@ -63,22 +68,22 @@ export class Lists {
     this.#context.options.logger?.warn({ err }, 'what is kept of people was not read or saved')
 
   async load(): Promise<void> {
-    await Promise.all([this.#held?.load(), this.revision.sync()])
+    await Promise.all([this.#stored?.load(), this.revision.sync()])
   }
 
   attach(links: Links): void {
     const { failed, people } = this
-    const held = this.#held
+    const stored = this.#stored
     this.#links = links
-    const asOfMs = () => (this.#receiver?.isCurrent ? undefined : held?.asOfMs)
+    const asOfMs = () => (this.#receiver?.isCurrent ? undefined : stored?.asOfMs)
     // A server that has just taken over the links may not know yet that its file is outdated.
     const refresh = () => this.revision.sync().catch(failed)
     const source = { parts: () => people.parts, asOfMs, refresh, failed }
     links.extend((sync) => (this.#handout = new Handout(sync.context, source)))
-    if (held === undefined) return
+    if (stored === undefined) return
     const isSealed = this.#context.accessControl.secrets !== undefined
     const isPrivate = (url: string) => isSealed || isTlsOrLoopback(url)
-    const host = { held, isPrivate, failed, changed: () => this.#tellFollowers() }
+    const host = { stored, isPrivate, failed, changed: () => this.#tellFollowers() }
     links.extend((sync) => (this.#receiver = new Receiver(sync, host)))
   }
 
@@ -127,7 +132,7 @@ export class Lists {
     const { followers } = this.#handout!
     if (this.#receiver === undefined) return { followers }
     const { isCurrent: current, fault } = this.#receiver
-    const asOfMs = current ? Number(this.#context.env.now() / NS_PER_MS) : this.#held!.asOfMs
+    const asOfMs = current ? Number(this.#context.env.now() / NS_PER_MS) : this.#stored!.asOfMs
     return { followers, list: { place: this.people.place, asOfMs, current, fault } }
   }
 
@@ -144,13 +149,13 @@ export class Lists {
   async #poll(): Promise<void> {
     const { store } = this.#context
     const differs =
-      ((await noted<string>(store, RECORD.tokenFileDigest)) ?? '') !== this.#fileDigest
+      ((await readRecord<string>(store, RECORD.tokenFileDigest)) ?? '') !== this.#fileDigest
     const { running } = this.#links!
     this.fileDiffers = differs && !running
     if (!running) return this.load()
     await this.revision.sync()
     await this.#handout!.load()
-    if (differs) await store.saveNotes([noteOf(RECORD.tokenFileDigest, this.#fileDigest)])
+    if (differs) await store.saveNotes([recordOf(RECORD.tokenFileDigest, this.#fileDigest)])
   }
 }
 

@@ -5,9 +5,9 @@ import { FairSemaphore } from '../../../core/fair-semaphore.ts'
 import { ClientCounts } from '../../../server/access/client.ts'
 import type { Logger } from '../../../server/log.ts'
 import { isPassword } from '../../../server/tokens/password.ts'
-import type { Person } from '../../../server/tokens/tokens.ts'
+import type { LocalUser } from '../../../server/tokens/tokens.ts'
 import { type Guess, type Guesses, guessTarget, MAX_FAILURES } from '../guesses.ts'
-import type { People } from './user-directory.ts'
+import type { UserDirectory } from './user-directory.ts'
 import type { SignInRequest } from './route.ts'
 
 /** The checks at once. They leave a core to the event loop, and half of Node's thread pool to the disk. */
@@ -21,23 +21,23 @@ const BUSY_SECONDS = 5
 
 /** Checks passwords, few at a time and with addresses taking turns. */
 export class Passwords {
-  readonly #people: People
+  readonly #users: UserDirectory
   readonly #guesses: Guesses
   readonly #logger: Logger
   readonly #checks = new FairSemaphore({ total: MAX_CHECKS, each: MAX_CHECKS })
   readonly #waiting = new ClientCounts(MAX_WAITING_PER_ADDRESS)
 
-  constructor(people: People, guesses: Guesses, logger: Logger) {
-    this.#people = people
+  constructor(users: UserDirectory, guesses: Guesses, logger: Logger) {
+    this.#users = users
     this.#guesses = guesses
     this.#logger = logger
   }
 
   /**
-   * Returns the person with this name and password.
+   * Returns the user with this name and password.
    * @throws SKERRY_SIGN_IN_REFUSED, SKERRY_SIGN_IN_DELAYED, SKERRY_SIGN_IN_LOCKED
    */
-  async check(request: SignInRequest): Promise<Person> {
+  async check(request: SignInRequest): Promise<LocalUser> {
     const { address } = request
     this.#allowedGuess(request)
     if (this.#checks.waiting >= MAX_WAITING || !this.#waiting.take(address))
@@ -52,35 +52,35 @@ export class Passwords {
     }
   }
 
-  async #verify(request: SignInRequest): Promise<Person> {
-    const people = this.#people
+  async #verify(request: SignInRequest): Promise<LocalUser> {
+    const users = this.#users
     // Ask again: guesses that were sent together have all passed the first check.
     const guess = this.#allowedGuess(request)
-    // An unknown name is checked against another person's hash, so that it takes as long.
-    const hash = (people.named(request.name) ?? people.somebody)?.password
-    if (hash === undefined) throw skerryError('SIGN_IN_REFUSED', people.lacksList)
+    // An unknown name is checked against another user's hash, so that it takes as long.
+    const hash = (users.named(request.name) ?? users.somebody)?.password
+    if (hash === undefined) throw skerryError('SIGN_IN_REFUSED', users.lacksList)
     const isRight = await isPassword(request.password, hash)
-    const person = people.named(request.name)
+    const user = users.named(request.name)
     const { address } = request
     const unsaved = (err: unknown) => this.#logger.warn({ err }, 'a sign-in was not recorded')
-    if (isRight && person !== undefined && guessTarget(person) === guess.password) {
+    if (isRight && user !== undefined && guessTarget(user) === guess.password) {
       this.#guesses.succeeded(guess).catch(unsaved)
-      this.#logger.info({ person: person.name, address }, 'a person signed in')
-      return person
+      this.#logger.info({ person: user.name, address }, 'a person signed in')
+      return user
     }
     this.#guesses.failed(guess).catch(unsaved)
     // An unknown name may be a password in the wrong field, so it is not logged.
-    this.#logger.info({ person: person?.name, address }, 'a sign-in was refused')
-    throw skerryError('SIGN_IN_REFUSED', people.lacksList)
+    this.#logger.info({ person: user?.name, address }, 'a sign-in was refused')
+    throw skerryError('SIGN_IN_REFUSED', users.lacksList)
   }
 
   #allowedGuess(request: SignInRequest): Guess {
-    if (this.#people.isFileOutdated) throw skerryError('TOKEN_FILE_OUTDATED')
+    if (this.#users.isFileOutdated) throw skerryError('TOKEN_FILE_OUTDATED')
     const { name, address } = request
     const guess = {
       name: foldedName(name),
       address,
-      password: guessTarget(this.#people.named(name)),
+      password: guessTarget(this.#users.named(name)),
     }
     const waitMs = this.#guesses.waitMs(guess)
     if (waitMs === Infinity) throw skerryError('SIGN_IN_LOCKED', MAX_FAILURES)

@@ -6,7 +6,7 @@ import { type Logger, warnOperator } from '../../../server/log.ts'
 import { feedPages } from '../../../store/reading.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Store } from '../../../store/store.ts'
-import { noted, noteOf } from '../records.ts'
+import { readRecord, recordOf } from '../records.ts'
 
 const MAX_REMOVED_IDS = 10_000
 
@@ -86,11 +86,11 @@ export class Removals {
   }
 
   async #known(): Promise<KnownIds> {
-    return (await noted<KnownIds>(this.#store, RECORD.userIds)) ?? { current: [], removed: [] }
+    return (await readRecord<KnownIds>(this.#store, RECORD.userIds)) ?? { current: [], removed: [] }
   }
 
   async #save(known: KnownIds): Promise<void> {
     const removed = known.removed.slice(-MAX_REMOVED_IDS)
-    await this.#store.saveNotes([noteOf(RECORD.userIds, { ...known, removed })], 'any server')
+    await this.#store.saveNotes([recordOf(RECORD.userIds, { ...known, removed })], 'any server')
   }
 }

@@ -2,7 +2,7 @@ import { serial } from '../../../core/serial.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Store } from '../../../store/store.ts'
-import { noted, noteOf } from '../records.ts'
+import { readRecord, recordOf } from '../records.ts'
 
 /**
  * Keeps the highest revision of the token file in the store. An older file may list users who have since been removed:
@@ -40,9 +40,9 @@ export class Revision {
     return this.#inTurn(async () => {
       // A backup may be restored under another id, with another token file.
       const name = RECORD.tokenFileRevision + this.#store.nodeId
-      const stored = (await noted<number>(this.#store, name)) ?? 0
+      const stored = (await readRecord<number>(this.#store, name)) ?? 0
       if (stored < this.#highest)
-        return this.#store.saveNotes([noteOf(name, this.#highest)], 'any server')
+        return this.#store.saveNotes([recordOf(name, this.#highest)], 'any server')
       if (stored === this.#highest) return
       // Another server may have just edited the shared file.
       await this.#authentication.refresh()

@@ -6,11 +6,11 @@ import { type SessionClaims, sessionTimes } from '../../../core/session.ts'
 import type { Principal } from '../../../server/access/access.ts'
 import type { NodeContext } from '../../../server/feature.ts'
 import { Holder } from '../../../server/tokens/permissions.ts'
-import type { Person } from '../../../server/tokens/tokens.ts'
+import type { LocalUser } from '../../../server/tokens/tokens.ts'
 import { VerifiedTokens } from '../../../server/tokens/verified.ts'
 import { RECORD } from '../../../store/records.ts'
-import { noted, notedBelow, noteOf } from '../records.ts'
-import type { People } from './user-directory.ts'
+import { readRecord, readRecords, recordOf } from '../records.ts'
+import type { UserDirectory } from './user-directory.ts'
 import type { IssuedToken } from './route.ts'
 
 /** Tokens of identity providers are never signed with a shared key, so the algorithm tells the two kinds apart. */
@@ -22,22 +22,22 @@ const DEFAULT_MAX_MS = 7 * 86_400_000
 const CLOCK_SKEW_MS = 3_600_000
 
 /**
- * Makes and checks the tokens of people. The key of a token joins a random key of this node with the hash of the
- * person's password. So it is worthless at other nodes, and ends with that password. It holds no rights: those come
+ * Makes and checks the tokens of users. The key of a token joins a random key of this node with the hash of the
+ * user's password. So it is worthless at other nodes, and ends with that password. It holds no permissions: those come
  * from the present list.
  */
 export class Signer {
   readonly #context: NodeContext
-  readonly #people: People
+  readonly #users: UserDirectory
   readonly #failed: (error: unknown) => void
   readonly #verified: VerifiedTokens
   /** The node's keys by id. There are several if servers of one store made their first at the same time. */
   readonly #keys = new Map<string, string>()
   #loading: Promise<void> | undefined
 
-  constructor(context: NodeContext, people: People, failed: (error: unknown) => void) {
+  constructor(context: NodeContext, users: UserDirectory, failed: (error: unknown) => void) {
     this.#context = context
-    this.#people = people
+    this.#users = users
     this.#failed = failed
     this.#verified = new VerifiedTokens(
       context.env,
@@ -49,7 +49,7 @@ export class Signer {
     const { store } = this.#context
     const read = async (): Promise<void> => {
       await store.catchUp?.()
-      for (const [id, key] of await notedBelow<string>(store, RECORD.signingKey))
+      for (const [id, key] of await readRecords<string>(store, RECORD.signingKey))
         this.#keys.set(id, key)
     }
     return (this.#loading ??= read().finally(() => (this.#loading = undefined)))
@@ -57,7 +57,7 @@ export class Signer {
 
   /** @param signedInMs when the password was checked; default now */
   async sign(
-    { id, name, password }: Person,
+    { id, name, password }: LocalUser,
     nowMs = this.#nowMs(),
     signedInMs = nowMs,
   ): Promise<IssuedToken> {
@@ -65,7 +65,7 @@ export class Signer {
     if (this.#keys.size === 0)
       this.#keys.set(randomBytes(6).toString('hex'), randomBytes(32).toString('hex'))
     const [kid = ''] = this.#keys.keys()
-    // People must get in on a full disk too. They then sign in again after a restart.
+    // Users must get in on a full disk too. They then sign in again after a restart.
     await this.#save(kid).catch(this.#failed)
     const expiresMs = Math.min(nowMs + options.sessionMs, this.#endOf(signedInMs))
     const times = { auth_time: signedInMs / 1000, iat: nowMs / 1000, exp: expiresMs / 1000 }
@@ -90,7 +90,7 @@ export class Signer {
   }
 
   /**
-   * Returns the person of a token; undefined if it is no token of a sign-in.
+   * Returns the user of a token; undefined if it is no token of a sign-in.
    * @throws SKERRY_UNAUTHENTICATED
    */
   principalOf(token: string): Principal | Promise<Principal> | undefined {
@@ -100,8 +100,8 @@ export class Signer {
   /** Saves a key that the store lacks: a new one, or one that a restore of a shared store has taken away. */
   async #save(kid: string): Promise<void> {
     const { store } = this.#context
-    if ((await noted<string>(store, RECORD.signingKey + kid)) !== undefined) return
-    await store.saveNotes([noteOf(RECORD.signingKey + kid, this.#keys.get(kid))], 'any server')
+    if ((await readRecord<string>(store, RECORD.signingKey + kid)) !== undefined) return
+    await store.saveNotes([recordOf(RECORD.signingKey + kid, this.#keys.get(kid))], 'any server')
   }
 
   #keyOf(kid: string, passwordHash: string): Uint8Array {
@@ -126,7 +126,7 @@ export class Signer {
       skerryError('UNAUTHENTICATED', 'the one it brings was withdrawn, or is of another node')
     const expired = () => skerryError('UNAUTHENTICATED', 'the one it brings has expired')
     if (!this.#keys.has(kid)) throw unknown()
-    const password = this.#people.withId(sub)?.password
+    const password = this.#users.withId(sub)?.password
     const { payload } = await jwtVerify<SessionClaims>(token, this.#keyOf(kid, password ?? ''), {
       algorithms: [ALGORITHM],
       audience: store.nodeId,
@@ -137,8 +137,8 @@ export class Signer {
       throw error instanceof errors.JOSEError ? unknown() : error
     })
     // The list may have changed during the check.
-    const person = this.#people.withId(sub)
-    if (person === undefined || person.password !== password) throw unknown()
+    const user = this.#users.withId(sub)
+    if (user === undefined || user.password !== password) throw unknown()
     const { signedInMs, issuedMs, expiresMs: statedMs } = sessionTimes(payload)
     // A lowered maximum also shortens the sessions that have begun.
     const expiresMs = Math.min(statedMs, this.#endOf(signedInMs))
@@ -150,13 +150,13 @@ export class Signer {
         'UNAUTHENTICATED',
         'the one it brings is from before its clock was set back',
       )
-    const principal = new Holder(person.id, person.rights, {
+    const principal = new Holder(user.id, user.rights, {
       expiresMs,
-      userName: person.name,
-      subject: person.id,
-      isWithdrawn: () => this.#people.withId(sub) !== person || isFromFuture(),
+      userName: user.name,
+      subject: user.id,
+      isWithdrawn: () => this.#users.withId(sub) !== user || isFromFuture(),
     })
-    return { principal, person, signedInMs }
+    return { principal, person: user, signedInMs }
   }
 }
 

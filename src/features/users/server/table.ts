@@ -3,7 +3,7 @@ import { group } from '../../../server/options/option.ts'
 
 const duration = whole('<ms>', 1000, 365 * 86_400_000)
 
-export const peopleOptions = group('Access', {
+export const userOptions = group('Access', {
   peopleFromLeader: {
     kind: toggle,
     text: 'Take [users and tokens](users.md) from the leader, and keep them for when it is unreachable. Callers then need a token.',

@@ -4,12 +4,12 @@ import type { Principal } from '../../../server/access/access.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
 import type { TokenFile } from '../../../server/tokens/schema.ts'
 import { checkTokenFile, digestOf, expiryMs } from '../../../server/tokens/token-file.ts'
-import { type Person, Tokens } from '../../../server/tokens/tokens.ts'
+import { type LocalUser, Tokens } from '../../../server/tokens/tokens.ts'
 import { Parts } from '../places.ts'
 import type { Revision } from './revision.ts'
 
-/** The people of a node: those of its own token file, and those of its leader's list. */
-export class People {
+/** The users of a node: those of its own token file, and those of its leader's list. */
+export class UserDirectory {
   /** The place that the leader has given to this node. */
   place: string | undefined
   readonly #authentication: Authentication
@@ -19,7 +19,7 @@ export class People {
   #received: Tokens | undefined
   #parts: { readonly of: Tokens; readonly parts: Parts } | undefined
 
-  /** @param isFollower true if the node takes people from its leader */
+  /** @param isFollower true if the node takes users from its leader */
   constructor(
     authentication: Authentication,
     hash: Env['hash'],
@@ -36,7 +36,7 @@ export class People {
     const [own, received] = [this.#own?.people, this.#received]
     if (received === undefined) return own?.size ?? 0
     const shadowed = [...(own ?? [])].flatMap(([name, { id }]) =>
-      [received.people.get(name), received.peopleById.get(id)].filter(Boolean),
+      [received.people.get(name), received.usersById.get(id)].filter(Boolean),
     )
     return (own?.size ?? 0) + received.people.size - new Set(shadowed).size
   }
@@ -50,35 +50,33 @@ export class People {
     return this.isFileOutdated ? undefined : this.#authentication.file
   }
 
-  /** True if the node takes people from its leader, and has no list yet. */
+  /** True if the node takes users from its leader, and has no list yet. */
   get lacksList(): boolean {
     return this.#isFollower && this.#received === undefined
   }
 
-  /** Any one of the people; undefined if there are none. */
-  get somebody(): Person | undefined {
+  /** Any one of the users; undefined if there are none. */
+  get somebody(): LocalUser | undefined {
     const [received] = this.#received?.people.values() ?? []
     const [own] = this.#own?.people.values() ?? []
     return received ?? own
   }
 
-  /** Finds a person. The node's own file comes first. */
-  named(name: string): Person | undefined {
+  /** Finds a user. The node's own file comes first. */
+  named(name: string): LocalUser | undefined {
     const key = foldedName(name)
     return this.#own?.people.get(key) ?? this.#unlessShadowed(this.#received?.people.get(key))
   }
 
-  withId(id: string): Person | undefined {
-    return this.#own?.peopleById.get(id) ?? this.#unlessShadowed(this.#received?.peopleById.get(id))
+  withId(id: string): LocalUser | undefined {
+    return this.#own?.usersById.get(id) ?? this.#unlessShadowed(this.#received?.usersById.get(id))
   }
 
-  /** Hides a person of the leader's list whose name or id is in the node's own file. */
-  #unlessShadowed(person: Person | undefined): Person | undefined {
+  /** Hides a user of the leader's list whose name or id is in the node's own file. */
+  #unlessShadowed(user: LocalUser | undefined): LocalUser | undefined {
     const own = this.#own
-    if (person === undefined || own === undefined) return person
-    return own.peopleById.has(person.id) || own.people.has(foldedName(person.name))
-      ? undefined
-      : person
+    if (user === undefined || own === undefined) return user
+    return own.usersById.has(user.id) || own.people.has(foldedName(user.name)) ? undefined : user
   }
 
   /** Looks up a token in the leader's list. */
@@ -87,7 +85,7 @@ export class People {
   }
 
   /**
-   * Puts the leader's list into effect, and ends the sockets of those who have lost rights.
+   * Puts the leader's list into effect, and ends the sockets of those who have lost permissions.
    * @throws Error if the list is invalid; the old one then stays
    */
   apply(text: string): void {

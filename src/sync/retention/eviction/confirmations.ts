@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../../core/entry.ts'
+import { type Entry, timestampOf } from '../../../core/entry.ts'
 import { NS_PER_MS } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { filesIn } from '../../../core/file.ts'
@@ -33,14 +33,14 @@ import { evictedByPeer } from '../../protocol/peering.ts'
 import type { DurableMap } from '../../protocol/records.ts'
 import type { EvictedElsewhere, EvictedGap, RetentionStatus, UnrecoveredEntry } from '../status.ts'
 
-interface Noted extends NamedVersion {
+interface Saved extends NamedVersion {
   readonly isAccepted: boolean
   /** The other missing versions that the follower has named. It names some of each glob. */
   readonly others?: readonly NamedVersion[] | undefined
   readonly isInferred?: boolean | undefined
 }
 
-const NOTED = record<Noted>({
+const CODEC = record<Saved>({
   path: text,
   stamp,
   isAccepted: flag,
@@ -60,13 +60,13 @@ const MOVE = record<Move>({ versions: list(evictedVersion), isAccepted: flag })
 export class Confirmations implements SyncExtension {
   readonly #context: SyncContext
   readonly #oneCheckAtATime = serial()
-  readonly #gaps: DurableMap<Noted>
+  readonly #gaps: DurableMap<Saved>
   readonly #moves: DurableMap<Move>
   readonly #backupTimes: DurableMap<bigint>
 
   constructor(context: SyncContext) {
     this.#context = context
-    this.#gaps = context.metadata.map(RECORD.lacksEvicted, NOTED)
+    this.#gaps = context.metadata.map(RECORD.lacksEvicted, CODEC)
     this.#moves = context.metadata.map(RECORD.evictedElsewhere, MOVE)
     this.#backupTimes = context.metadata.map(RECORD.backupTime, stamp)
   }
@@ -167,7 +167,7 @@ export class Confirmations implements SyncExtension {
       if (gap.isAccepted) continue
       for (const { path, stamp } of versionsOf(gap)) {
         const entry = await this.#context.store.newest(path)
-        if (entry === undefined || stampOf(entry) < stamp) return { peer, path, lacks: 'entry' }
+        if (entry === undefined || timestampOf(entry) < stamp) return { peer, path, lacks: 'entry' }
       }
       const withoutFile = await this.#findWithoutFile(peer, gap)
       if (withoutFile !== undefined) return { peer, path: withoutFile, lacks: 'file' }
@@ -180,7 +180,11 @@ export class Confirmations implements SyncExtension {
     const { store, known, env } = this.#context
     let found: string | undefined
     const check = async (entry: Entry): Promise<void> => {
-      if (found === undefined && stampOf(entry) <= newest.stamp && !(await this.#hasFiles(entry)))
+      if (
+        found === undefined &&
+        timestampOf(entry) <= newest.stamp &&
+        !(await this.#hasFiles(entry))
+      )
         found = entry.path
     }
     const { keys = [], receiveOnlyKeys = [] } = known.get(peer) ?? {}
@@ -209,7 +213,7 @@ export class Confirmations implements SyncExtension {
     const { store } = this.#context
     if (!session!.sharing.takes(path)) return undefined
     const entry = await store.newest(path)
-    return entry && stampOf(entry) >= stamp ? entry : undefined
+    return entry && timestampOf(entry) >= stamp ? entry : undefined
   }
 }
 
@@ -218,7 +222,7 @@ function hasOthers(named: readonly NamedVersion[], known: readonly NamedVersion[
   return named.some(({ stamp }) => !known.some((each) => each.stamp === stamp))
 }
 
-function versionsOf(gap: Noted): NamedVersion[] {
+function versionsOf(gap: Saved): NamedVersion[] {
   return gap.isInferred ? [] : [gap, ...(gap.others ?? [])]
 }
 

@@ -1,7 +1,7 @@
 import { pack } from '../../../core/codec.ts'
 import { covers, intersect } from '../../../core/path.ts'
 import { RECORD } from '../../../store/records.ts'
-import type { Note } from '../../../store/store.ts'
+import type { MetadataRecord } from '../../../store/store.ts'
 import type { SyncContext } from '../../link/context.ts'
 import type { Session } from '../../link/session.ts'
 import { cutoff, list } from '../../protocol/fields.ts'
@@ -16,7 +16,7 @@ const CUTOFFS = list(cutoff)
  */
 export class EvictedRanges {
   readonly #context: SyncContext
-  readonly #stamps = new Map<string, bigint>()
+  readonly #timestamps = new Map<string, bigint>()
 
   constructor(context: SyncContext) {
     this.#context = context
@@ -24,9 +24,9 @@ export class EvictedRanges {
   }
 
   /** Extends the ranges in memory. Returns the note to save before the entries are gone, or in the same commit. */
-  raise(cutoffs: readonly Cutoff[]): Note {
+  raise(cutoffs: readonly Cutoff[]): MetadataRecord {
     for (const { glob, stamp } of cutoffs)
-      if (stamp > (this.#stamps.get(glob) ?? 0n)) this.#stamps.set(glob, stamp)
+      if (stamp > (this.#timestamps.get(glob) ?? 0n)) this.#timestamps.set(glob, stamp)
     return this.#note
   }
 
@@ -68,7 +68,7 @@ export class EvictedRanges {
         if (returned === undefined) return
         // The leader must first check all writes that were made without these entries.
         if (!session.isInStepAt(returned.seq)) return session.ask(returned.seq)
-        for (const glob of returned.globs) this.#stamps.delete(glob)
+        for (const glob of returned.globs) this.#timestamps.delete(glob)
         returned = undefined
         store.saveNotes([this.#note]).catch(session.fail)
         this.#send(session)
@@ -82,7 +82,7 @@ export class EvictedRanges {
   }
 
   #globsUnder(key: string): string[] {
-    return [...this.#stamps.keys()].filter((glob) => covers(key, glob))
+    return [...this.#timestamps.keys()].filter((glob) => covers(key, glob))
   }
 
   #send(link: Peering): void {
@@ -90,11 +90,11 @@ export class EvictedRanges {
       link.send({ kind: 'evicted-up-to', cutoffs: this.sentOn(link) })
   }
 
-  get #note(): Note {
+  get #note(): MetadataRecord {
     return { name: RECORD.evictedRanges, value: pack(CUTOFFS.write(this.cutoffs)) }
   }
 
   get cutoffs(): Cutoff[] {
-    return Array.from(this.#stamps, ([glob, stamp]) => ({ glob, stamp }))
+    return Array.from(this.#timestamps, ([glob, stamp]) => ({ glob, stamp }))
   }
 }

@@ -1,10 +1,10 @@
-import { stampOf } from '../../../core/entry.ts'
+import { timestampOf } from '../../../core/entry.ts'
 import { type CancelTimer, NS_PER_MS } from '../../../core/env.ts'
 import { messageOf, skerryError } from '../../../core/errors.ts'
 import { untilDone } from '../../../core/once.ts'
 import { intersect, matches } from '../../../core/path.ts'
 import { serial } from '../../../core/serial.ts'
-import { noteKey } from '../../../store/layout.ts'
+import { metadataKey } from '../../../store/layout.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { SequencedEntry } from '../../../store/store.ts'
 import { isCutOff } from '../../../store/withheld/evicted.ts'
@@ -94,7 +94,7 @@ export class LocalEvictor implements SyncExtension {
     await this.#inferLeaders()
     const { store } = this.#context
     // The store skips a record with a bad checksum, so all entries that are old enough must count as evicted.
-    if (store.disk?.damage.list(Infinity).includes(noteKey(RECORD.evictedRanges)))
+    if (store.disk?.damage.list(Infinity).includes(metadataKey(RECORD.evictedRanges)))
       await store.saveNotes([this.#ranges.raise([...this.cutoffs, ...this.#lastEvictedCutoffs()])])
   })
 
@@ -280,16 +280,16 @@ export class LocalEvictor implements SyncExtension {
       const own = page.changes.filter(
         ({ entry, seq }) => seq <= upTo && entry.data !== null && matches(rule.glob, entry.path),
       )
-      const old = own.filter(({ entry }) => stampOf(entry) <= cutoff)
-      const held = old.length > 0 ? await this.#ask(pass.link, old) : []
-      if (held === undefined || !pass.link.open) return false
-      if (held.length > 0) await this.#remove(rule, held, pass.link)
-      const [kept] = old.filter((each) => !held.includes(each))
+      const old = own.filter(({ entry }) => timestampOf(entry) <= cutoff)
+      const stored = old.length > 0 ? await this.#ask(pass.link, old) : []
+      if (stored === undefined || !pass.link.open) return false
+      if (stored.length > 0) await this.#remove(rule, stored, pass.link)
+      const [kept] = old.filter((each) => !stored.includes(each))
       if (kept !== undefined) {
         const { count = 0, path = kept.entry.path } = pass.unconfirmed ?? {}
-        pass.unconfirmed = { count: count + old.length - held.length, path }
+        pass.unconfirmed = { count: count + old.length - stored.length, path }
       }
-      pass.skipped += own.length - held.length
+      pass.skipped += own.length - stored.length
       pass.upTo = upTo
       await env.nextSlice?.(false)
     }
@@ -318,10 +318,10 @@ export class LocalEvictor implements SyncExtension {
     // A restore first loses what the leader got last: the newest entry, or one that it had lacked until now.
     const newest = all.reduce((one, other) => (other.stamp > one.stamp ? other : one))
     const witnesses = [...new Set([newest, ...all.slice(1 - WITNESSES)])]
-    const note = this.#witnesses.encode(name, witnesses)
+    const record = this.#witnesses.encode(name, witnesses)
     const ranges = this.#ranges.raise([{ glob: rule.glob, stamp: newest.stamp }])
     this.#ranges.announce(link.session!)
-    rule.evicted += await this.#context.store.evict!(entries, [note, ranges])
+    rule.evicted += await this.#context.store.evict!(entries, [record, ranges])
     this.#witnesses.set(name, witnesses)
   }
 
@@ -357,5 +357,5 @@ function keysOf({ session }: Link, { glob }: Rule): string[] {
 }
 
 function versionOf({ entry }: SequencedEntry): NamedVersion {
-  return { path: entry.path, stamp: stampOf(entry) }
+  return { path: entry.path, stamp: timestampOf(entry) }
 }

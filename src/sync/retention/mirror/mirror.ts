@@ -1,5 +1,5 @@
 import { pack, unpack } from '../../../core/codec.ts'
-import { type Entry, stampOf } from '../../../core/entry.ts'
+import { type Entry, timestampOf } from '../../../core/entry.ts'
 import { NS_PER_MS } from '../../../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../../core/hlc.ts'
 import { intersect, matches } from '../../../core/path.ts'
@@ -17,14 +17,14 @@ import type { CountedEntries } from '../../peers/stranded.ts'
 import { isPeerEpoch } from '../../protocol/epochs.ts'
 import type { Entries } from '../../protocol/messages.ts'
 import type { Peering } from '../../protocol/peering.ts'
-import type { Handover } from '../tombstones/horizon-exchange.ts'
+import type { HorizonExchange } from '../tombstones/horizon-exchange.ts'
 import { AHEAD_RULES, isOwnWrite, removalOf, replacementOf } from './pulled.ts'
 
 /** The most paths that are remembered for a key. Once the leader has these, a repair finds the next. */
 const MAX_REMEMBERED = 10_000
 
 export interface MirrorLink extends Peering {
-  readonly handover: Handover
+  readonly handover: HorizonExchange
   readonly host: { readonly maxClockDriftMs?: number | undefined }
 }
 
@@ -91,7 +91,7 @@ export class Mirror {
     if (!sharing.followsAny) return
     this.#seqAtStart = store.seq
     const epochs = new Map<string, string>()
-    for (const { key, epoch } of await mirrorNotes(store)) {
+    for (const { key, epoch } of await mirrorRecords(store)) {
       if (isPeerEpoch(peer, epoch)) epochs.set(key, epoch)
       else if (sharing.follows(key)) await this.#save(key, false)
     }
@@ -134,10 +134,10 @@ export class Mirror {
     if (lacking === undefined) found.isInconclusive = true
     const hashes = new Set(lacking ?? wanted)
     const removals: Write[] = []
-    for (const held of local) {
-      const { hash, entry } = held
+    for (const stored of local) {
+      const { hash, entry } = stored
       if (!hashes.has(hash) || entry.data === null || found.streamed.has(entry.path)) continue
-      if (lacking !== undefined && this.#followsLeader(held, found.key, false))
+      if (lacking !== undefined && this.#followsLeader(stored, found.key, false))
         removals.push(removalOf(entry))
       else found.surplus.add(entry.path)
     }
@@ -201,19 +201,19 @@ export class Mirror {
   }
 
   #followsLeader(
-    held: Pick<SequencedEntry, 'entry' | 'from'>,
+    stored: Pick<SequencedEntry, 'entry' | 'from'>,
     key: string,
     leaderHasVersion: boolean,
   ): boolean {
     const { store, handover, host } = this.#link
     const { maxClockDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS } = host
-    const stamp = stampOf(held.entry)
+    const timestamp = timestampOf(stored.entry)
     const outcome = decide(AHEAD_RULES, {
       leaderHasVersion,
-      isOwnWrite: isOwnWrite(held, store.nodeId),
+      isOwnWrite: isOwnWrite(stored, store.nodeId),
       isMirrored: this.#mirrored.has(key),
-      isFutureDated: stamp > store.time() + BigInt(maxClockDriftMs) * NS_PER_MS,
-      mayBeDeleted: stamp <= handover.peerHorizon(key),
+      isFutureDated: timestamp > store.time() + BigInt(maxClockDriftMs) * NS_PER_MS,
+      mayBeDeleted: timestamp <= handover.peerHorizon(key),
     })
     return outcome === 'follow'
   }
@@ -261,11 +261,13 @@ export class Mirror {
 
 /** Ends the mirror of the keys that overlap `key` for later links. {@link Mirror.recheck} does so for an open one. */
 export async function endMirrors(store: Store, key: string): Promise<void> {
-  const notes = (await mirrorNotes(store)).filter((note) => intersect(note.key, key) !== undefined)
+  const notes = (await mirrorRecords(store)).filter(
+    (note) => intersect(note.key, key) !== undefined,
+  )
   if (notes.length > 0) await store.saveNotes(notes.map(({ name }) => ({ name })))
 }
 
-async function mirrorNotes(store: Store) {
+async function mirrorRecords(store: Store) {
   return (await store.notes(RECORD.mirror)).map(({ name, value }) => {
     const [key, epoch] = unpack(value) as [string, string]
     return { name, key, epoch }

@@ -1,5 +1,5 @@
-import { type Entry, stampOf } from '../../../core/entry.ts'
-import { stampOrigin, wholeOrigin } from '../../../core/merge/merge.ts'
+import { type Entry, timestampOf } from '../../../core/entry.ts'
+import { timestampOrigin, wholeOrigin } from '../../../core/merge/merge.ts'
 import type { SequencedEntry, Write } from '../../../store/store.ts'
 import { JOINED } from '../../../store/stored-version.ts'
 import type { Rules } from '../../../store/withheld/decision.ts'
@@ -36,25 +36,31 @@ export function isOwnWrite(
 ): boolean {
   if (from !== '') return from === JOINED && wholeOrigin(entry) === nodeId
   // An imported or released version has no sender either, but is another node's write.
-  return entry.data === null || stampOrigin(entry) === nodeId || entry.via === nodeId
+  return entry.data === null || timestampOrigin(entry) === nodeId || entry.via === nodeId
 }
 
 /** Builds a compare-and-set write: it stores `data` only if `version` is still the path's current version. */
 export function replacementOf(version: Entry, data: string | null): Write {
-  const isThere = (held: Entry | undefined): boolean =>
+  const isThere = (stored: Entry | undefined): boolean =>
     version.data === null
-      ? held === undefined
-      : held !== undefined && stampOf(held) === stampOf(version) && held.data === version.data
-  return { path: version.path, relayed: true, decide: (held) => (isThere(held) ? data : undefined) }
+      ? stored === undefined
+      : stored !== undefined &&
+        timestampOf(stored) === timestampOf(version) &&
+        stored.data === version.data
+  return {
+    path: version.path,
+    relayed: true,
+    decide: (stored) => (isThere(stored) ? data : undefined),
+  }
 }
 
 /** Deletes exactly this version. The tombstone takes its time, so that any later write of the leader wins. */
 export function removalOf(version: Entry): Write {
-  const isThere = (held: Entry | undefined) =>
-    held !== undefined && stampOf(held) === stampOf(version)
+  const isThere = (stored: Entry | undefined) =>
+    stored !== undefined && timestampOf(stored) === timestampOf(version)
   return {
     path: version.path,
     inferred: true,
-    decide: (held) => (isThere(held) ? null : undefined),
+    decide: (stored) => (isThere(stored) ? null : undefined),
   }
 }

@@ -9,13 +9,13 @@ import { FOLLOWS, type Hello } from '../../protocol/messages.ts'
 import type { Peering, SessionExtension } from '../../protocol/peering.ts'
 import type { BeganEmpty, RetentionStatus } from '../status.ts'
 
-type Noted = BeganEmpty & { readonly isAccepted: boolean }
+type Saved = BeganEmpty & { readonly isAccepted: boolean }
 
-const NOTED = record<Noted>({ peer: text, noticedMs: count, isAccepted: flag })
+const CODEC = record<Saved>({ peer: text, noticedMs: count, isAccepted: flag })
 
 /** True if the note, as a backup has it, stands for an empty start that no operator has accepted. */
 export function isReported(note: Uint8Array): boolean {
-  return !NOTED.read(unpack(note), RECORD.emptyStart).isAccepted
+  return !CODEC.read(unpack(note), RECORD.emptyStart).isAccepted
 }
 
 /**
@@ -25,12 +25,12 @@ export function isReported(note: Uint8Array): boolean {
 export class EmptyStart implements SyncExtension {
   readonly #context: SyncContext
   readonly #hasLeader: boolean
-  #noted: Noted | undefined
+  #noted: Saved | undefined
 
   constructor(context: SyncContext, hasLeader: boolean) {
     this.#context = context
     this.#hasLeader = hasLeader
-    context.metadata.single(RECORD.emptyStart, NOTED, (noted) => (this.#noted = noted))
+    context.metadata.single(RECORD.emptyStart, CODEC, (noted) => (this.#noted = noted))
   }
 
   retention(): RetentionStatus {
@@ -60,9 +60,9 @@ export class EmptyStart implements SyncExtension {
     return true
   }
 
-  async #save(noted: Noted): Promise<void> {
+  async #save(noted: Saved): Promise<void> {
     await this.#context.store.saveNotes([
-      { name: RECORD.emptyStart, value: pack(NOTED.write(noted)) },
+      { name: RECORD.emptyStart, value: pack(CODEC.write(noted)) },
     ])
     this.#noted = noted
   }

@@ -1,4 +1,4 @@
-import { type Entry, sizeOf, stampOf } from '../../../core/entry.ts'
+import { type Entry, sizeOf, timestampOf } from '../../../core/entry.ts'
 import { skerryError } from '../../../core/errors.ts'
 import {
   MAX_RECOVERY_PATHS,
@@ -44,7 +44,7 @@ interface Offered {
  * Takes back from a follower the pulled versions that are ahead of this node's, with their timestamps, as after a
  * restore. Only this lets a follower change a pulled key. A run that is cut off can be repeated.
  */
-export class Recovery {
+export class PulledEntryRecovery {
   readonly #context: SyncContext
   readonly #request: RecoveryRequest
   /** The patterns that this node pulls itself, as a region does. */
@@ -103,7 +103,7 @@ export class Recovery {
     for (const entry of this.#session.intake.acceptable(entries, [key])) {
       const one = await this.#compare(entry)
       if (one === undefined) continue
-      // A follower of release 0.3.0 stamped old versions anew when it followed a restore. Those would beat newer ones.
+      // A follower of release 0.3.0 timestamped old versions anew when it followed a restore. Those would beat newer ones.
       if (drop || !own.has(entry)) offered.push(one)
       else if (one.outcome) this.#note(entry, 'skipped')
     }
@@ -126,14 +126,14 @@ export class Recovery {
   async #compare(entry: Entry): Promise<Offered | undefined> {
     const { store, env } = this.#context
     const { path } = entry
-    const held = await store.newest(path)
-    const joined = held === undefined ? entry : joinEntries(held, entry, env.hash)
-    const isPurged = !held && entry.data === null && stampOf(entry) <= this.#horizon(path)
-    if (joined === held || isPurged) return undefined
-    if (joined.data === (held?.data ?? null)) return { entry, outcome: undefined }
-    if (joined.data === null || held?.data)
+    const current = await store.newest(path)
+    const joined = current === undefined ? entry : joinEntries(current, entry, env.hash)
+    const isPurged = !current && entry.data === null && timestampOf(entry) <= this.#horizon(path)
+    if (joined === current || isPurged) return undefined
+    if (joined.data === (current?.data ?? null)) return { entry, outcome: undefined }
+    if (joined.data === null || current?.data)
       return { entry, outcome: joined.data === null ? 'deleted' : 'changed' }
-    const stored = held && { entry: held, from: '' }
+    const stored = current && { entry: current, from: '' }
     const offer = { entry, stored, source: this.#sourceOf([entry]) }
     const context = { hash: env.hash, withheld: () => undefined }
     const isWithheld =
@@ -174,23 +174,23 @@ export class Recovery {
     await endMirrors(store, key)
   }
 
-  /** Writes this node's version again, stamped just above the follower's. So newer ones of other followers stay. */
+  /** Writes this node's version again, timestamped just above the follower's. So newer ones of other followers stay. */
   async #drop(offered: readonly Offered[]): Promise<void> {
     const { store } = this.#context
     const { by, dryRun } = this.#request
     let [batch, characters] = [[] as Entry[], 0]
     for (const [index, { entry }] of offered.entries()) {
-      const held = await store.newest(entry.path)
-      const newest = held && stampOf(held) > stampOf(entry) ? held : entry
-      const hand = { stamp: stampOf(newest) + 1n, origin: store.nodeId, by: authorName(by) }
-      batch.push(versionOf(entry.path, held, held?.data ?? null, hand))
+      const stored = await store.newest(entry.path)
+      const newest = stored && timestampOf(stored) > timestampOf(entry) ? stored : entry
+      const hand = { stamp: timestampOf(newest) + 1n, origin: store.nodeId, by: authorName(by) }
+      batch.push(versionOf(entry.path, stored, stored?.data ?? null, hand))
       if (
-        held?.data &&
-        [held, entry].some(hasCounter) &&
+        stored?.data &&
+        [stored, entry].some(hasCounter) &&
         this.#resetCounters.length < MAX_RECOVERY_PATHS
       )
         this.#resetCounters.push(entry.path)
-      characters += held ? sizeOf(held) : 0
+      characters += stored ? sizeOf(stored) : 0
       if (characters < MAX_PAGE_CHARACTERS && index < offered.length - 1) continue
       if (!dryRun) await store.merge(batch, { peer: '', by })
       for (const version of batch) this.#note(version, 'dropped')

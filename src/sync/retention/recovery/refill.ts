@@ -1,6 +1,6 @@
 import { pack, unpack } from '../../../core/codec.ts'
 import { skerryError } from '../../../core/errors.ts'
-import { readNote } from '../../../store/reading.ts'
+import { readMetadata } from '../../../store/reading.ts'
 import { RECORD } from '../../../store/records.ts'
 import { isOwnEpoch } from '../../protocol/epochs.ts'
 import type { Resume } from '../../protocol/messages.ts'
@@ -47,7 +47,7 @@ export class PushedEntryRefill implements Refill {
   async #begin({ store, peer }: Peering, { isSuccessor }: Resume): Promise<void> {
     if (this.#pushed.length === 0 || this.#isTaking) return
     const name = RECORD.refill + peer.nodeId
-    const note = await readNote(store, name)
+    const note = await readMetadata(store, name)
     const noted = note && (unpack(note) as true | string)
     if (noted !== true) {
       if (!isSuccessor || (noted !== undefined && isOwnEpoch(store, noted))) return

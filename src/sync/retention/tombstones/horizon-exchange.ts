@@ -6,7 +6,7 @@ import { collectedTo, type Staleness, StaleKeys, horizonOf } from './stale-peer.
  * Exchanges GC horizons with one peer. A GC horizon is the timestamp of the newest purged tombstone under a replicated
  * path or glob. A node that may have missed those deletes adopts the peer's horizon.
  */
-export class Handover {
+export class HorizonExchange {
   /** The replicated path patterns where the peer may have missed deletes. This node has purged those tombstones. */
   readonly staleKeys = new StaleKeys()
   /** The path patterns under which this node may have missed deletes. The peer has already purged the tombstones. */
@@ -66,9 +66,9 @@ export class Handover {
    */
   take(key: string): bigint {
     const place = this.#keys.indexOf(key)
-    const stamp = this.#peerHorizons[place] ?? 0n
-    if (stamp > this.#sentHorizons[place]!) this.#sentHorizons[place] = stamp
-    return stamp
+    const timestamp = this.#peerHorizons[place] ?? 0n
+    if (timestamp > this.#sentHorizons[place]!) this.#sentHorizons[place] = timestamp
+    return timestamp
   }
 
   /**

@@ -52,9 +52,9 @@ export class StaleKeys {
    * @param stamp the timestamp up to which the node knows of purged tombstones. The call does nothing if newer ones
    * were purged since. Older releases omit it.
    */
-  end(key: string, seq: number, stamp?: bigint): void {
+  end(key: string, seq: number, timestamp?: bigint): void {
     const staleness = this.#staleKeys.get(key)
-    if (staleness !== undefined && (stamp === undefined || stamp >= staleness.stamp))
+    if (staleness !== undefined && (timestamp === undefined || timestamp >= staleness.stamp))
       staleness.until = seq
   }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { pack } from '../../../../src/core/codec.ts'
 import type { DamageListener } from '../../../../src/store/engine.ts'
-import { noteKey } from '../../../../src/store/layout.ts'
+import { metadataKey } from '../../../../src/store/layout.ts'
 import { RECORD } from '../../../../src/store/records.ts'
 import { disk } from '../../absence.ts'
 import { put } from '../../loop.ts'
@@ -39,7 +39,7 @@ test.each([
   const scene = await evictedSale()
   // An engine skips such a record, and reports its key.
   await scene.shop.store.saveNotes([{ name: RECORD.evictedRanges }])
-  const watchDamage = (found: DamageListener) => found(noteKey(RECORD.evictedRanges))
+  const watchDamage = (found: DamageListener) => found(metadataKey(RECORD.evictedRanges))
   const engine = Object.assign(disk(scene.shop.engine.copy()), { watchDamage })
   await scene.startShop({ engine, ...options })
   await scene.pass(10_000)

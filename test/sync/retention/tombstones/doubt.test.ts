@@ -165,7 +165,7 @@ test('what a peer acknowledged of a history that was lost since counts no more',
   expect(peer.all('entries')[0]?.entries).toMatchObject([{ path: 'users/2', data: null }])
 })
 
-test('what a peer acknowledged counts on though it has stamped its own anew since', async () => {
+test('what a peer acknowledged counts on though it has timestamped its own anew since', async () => {
   const { loop, node } = await acknowledgedDeletes()
   const peer = new HandPeer(loop, node)
   const anew = { ...hello, epoch: 'anew', previousEpochs: [hello.epoch] }

@@ -4,7 +4,7 @@ import { matches } from '../../../../core/path.ts'
 import type { Inspector } from '../inspector.ts'
 import type { Conflict } from '../../../../sync/options.ts'
 import { lastWriteIn } from '../../../../core/merge/merge.ts'
-import { NoteLog, type NoteStore } from './record-log.ts'
+import { RecordLog, type MetadataStore } from './record-log.ts'
 
 export const MAX_CONFLICTS = 500
 
@@ -32,10 +32,10 @@ export interface LoggedConflict {
 }
 
 /** A log of recent write conflicts, with the winning and losing values. It works without version history. */
-export class ConflictLog extends NoteLog<LoggedConflict> {
+export class ConflictLog extends RecordLog<LoggedConflict> {
   readonly #inspector: Inspector
 
-  constructor(store: NoteStore, inspector: Inspector) {
+  constructor(store: MetadataStore, inspector: Inspector) {
     super(store, 'conflicts')
     this.#inspector = inspector
   }
@@ -43,7 +43,7 @@ export class ConflictLog extends NoteLog<LoggedConflict> {
   note(conflict: Conflict, atMs: number): void {
     const winner = this.#logged(conflict.winner, conflict.members?.[0])
     const loser = this.#logged(conflict.loser, conflict.members?.[0])
-    // Member names are useless without the values, and their size is unbounded.
+    // Field names are useless without the values, and their size is unbounded.
     const members = loser.data === undefined ? undefined : conflict.members
     this.add(atMs, { atMs, path: conflict.winner.path, winner, loser, members })
     this.trim(MAX_CONFLICTS)
@@ -57,9 +57,9 @@ export class ConflictLog extends NoteLog<LoggedConflict> {
     this.trim(0, ({ path }) => matches(pattern, path))
   }
 
-  #logged(entry: Entry, member: string | undefined): LoggedVersion {
+  #logged(entry: Entry, field: string | undefined): LoggedVersion {
     const { path, created, data } = entry
-    const { stamp: updated, author } = lastWriteIn(entry, member)
+    const { stamp: updated, author } = lastWriteIn(entry, field)
     const { by, via } = author
     // A value with a time to live must not outlive it in this log.
     const isKept =

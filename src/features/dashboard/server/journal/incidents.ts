@@ -1,6 +1,6 @@
 import type { Incident, JournalPage } from '../../journal.ts'
 import type { FleetNode, FleetOverview } from '../../../status/overview.ts'
-import { NoteLog, type NoteStore } from './record-log.ts'
+import { RecordLog, type MetadataStore } from './record-log.ts'
 
 export const MAX_INCIDENTS = 5000
 
@@ -34,8 +34,8 @@ const LAST_RUN = 'last'
 
 /** Detects outages, restarts and full disks by comparing successive snapshots of the fleet's state. */
 export class Incidents {
-  readonly #log: NoteLog<Incident>
-  readonly #runs: NoteLog<Run>
+  readonly #log: RecordLog<Incident>
+  readonly #runs: RecordLog<Run>
   #nodes = new Map<string, Tracked>()
   /** The log keys of ongoing incidents, by kind and node. */
   readonly #open = new Map<string, string>()
@@ -43,9 +43,9 @@ export class Incidents {
   #startedMs = 0
   #observedMs = 0
 
-  constructor(store: NoteStore) {
-    this.#log = new NoteLog(store, 'incidents')
-    this.#runs = new NoteLog(store, 'run')
+  constructor(store: MetadataStore) {
+    this.#log = new RecordLog(store, 'incidents')
+    this.#runs = new RecordLog(store, 'run')
   }
 
   get hasUnsaved(): boolean {

@@ -1,19 +1,19 @@
 import { pack, readText, unpack } from '../../../../core/codec.ts'
 import { turnEnd } from '../../../../runtime/event-loop.ts'
 import { RECORD } from '../../../../store/records.ts'
-import type { Note, Store } from '../../../../store/store.ts'
+import type { MetadataRecord, Store } from '../../../../store/store.ts'
 
 /** The number of log records to read or write before yielding to the event loop. */
 const RECORDS_PER_TURN = 100
 
-export type NoteStore = Pick<Store, 'notes' | 'saveNotes'>
+export type MetadataStore = Pick<Store, 'notes' | 'saveNotes'>
 
 /**
  * A log of JSON records, oldest first. It is saved in the store's local metadata, which is not replicated. All records
  * also stay in memory, so a full disk loses none.
  */
-export class NoteLog<T> {
-  readonly #store: NoteStore
+export class RecordLog<T> {
+  readonly #store: MetadataStore
   readonly #prefix: string
   #records = new Map<string, T>()
   /** Keys of the records that may be on disk. Dropping such a record must also delete it from the disk. */
@@ -21,7 +21,7 @@ export class NoteLog<T> {
   readonly #unsaved = new Set<string>()
   #added = 0
 
-  constructor(store: NoteStore, name: string) {
+  constructor(store: MetadataStore, name: string) {
     this.#store = store
     this.#prefix = `${RECORD.journal}${name}/`
   }
@@ -89,7 +89,7 @@ export class NoteLog<T> {
         this.#stored.add(key)
         return [key, this.#records.get(key)] as const
       })
-      await this.#store.saveNotes(batch.map(([key, record]) => this.#noteOf(key, record)))
+      await this.#store.saveNotes(batch.map(([key, record]) => this.#recordOf(key, record)))
       for (const [key, record] of batch) {
         if (this.#records.get(key) === record) this.#unsaved.delete(key)
         if (record === undefined) this.#stored.delete(key)
@@ -97,7 +97,7 @@ export class NoteLog<T> {
     }
   }
 
-  #noteOf(key: string, record: T | undefined): Note {
+  #recordOf(key: string, record: T | undefined): MetadataRecord {
     const name = this.#prefix + key
     return record === undefined ? { name } : { name, value: pack(JSON.stringify(record)) }
   }

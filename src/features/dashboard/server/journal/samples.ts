@@ -1,7 +1,7 @@
 import { type Figures, type Sample, SAMPLE_MS, SAMPLES_KEPT_MS } from '../../journal.ts'
 import { type FleetNode, isBehind, type FleetOverview } from '../../../status/overview.ts'
 import type { Commit } from '../../../../store/store.ts'
-import { NoteLog, type NoteStore, sortable } from './record-log.ts'
+import { RecordLog, type MetadataStore, sortable } from './record-log.ts'
 
 /** Limit on the nodes whose metrics are recorded. This node comes first, then the others in name order. */
 const MAX_SAMPLED_NODES = 250
@@ -9,13 +9,13 @@ const MAX_SAMPLED_NODES = 250
 /**
  * Aggregates writes, lag, disk use and clock offset of each node into one record per ten minutes.
  */
-export class Samples extends NoteLog<Sample> {
+export class Samples extends RecordLog<Sample> {
   /** The number of writes since the last poll of the fleet, keyed by the node that accepted them. */
   #writes = new Map<string, number>()
   #events = 0
   readonly #nodeId: string
 
-  constructor(store: NoteStore, nodeId: string) {
+  constructor(store: MetadataStore, nodeId: string) {
     super(store, 'samples')
     this.#nodeId = nodeId
   }

@@ -1,4 +1,4 @@
-import { stampOf } from '../../../../core/entry.ts'
+import { timestampOf } from '../../../../core/entry.ts'
 import { SkerryError } from '../../../../core/errors.ts'
 import { EVERYTHING } from '../../../../core/path.ts'
 import { turnEnd } from '../../../../runtime/event-loop.ts'
@@ -105,7 +105,7 @@ async function lineOf(
     if (!entry) return {}
     const counts = countsIn(entry, inspector).filter(needsAttention).slice(0, MAX_MARKED_COUNTS)
     return {
-      changedMs: msOf(stampOf(entry)),
+      changedMs: msOf(timestampOf(entry)),
       ...previewOf(entry, matcher),
       ...(counts.length > 0 && { counts }),
     }

@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../../../core/entry.ts'
+import { type Entry, timestampOf } from '../../../../core/entry.ts'
 import { skerryError } from '../../../../core/errors.ts'
 import { EVERYTHING, matches } from '../../../../core/path.ts'
 import { TimeSlice } from '../../../../core/time-slice.ts'
@@ -115,5 +115,5 @@ function versionAtEndOfLink(
   if (linked || endedMs === undefined) return undefined
   const replaced = versions.filter(({ keptAt }) => keptAt !== undefined && msOf(keptAt) >= endedMs)
   const entry = replaced.findLast(({ kind }) => kind === 'superseded')?.entry
-  return entry && msOf(stampOf(entry)) <= endedMs ? entry : undefined
+  return entry && msOf(timestampOf(entry)) <= endedMs ? entry : undefined
 }

@@ -3,7 +3,7 @@ import {
   counterKeys,
   dotted,
   doubtfulCounts,
-  MemberTree,
+  FieldTree,
   namesOf,
   versionIn,
 } from '../../../../core/merge/merge.ts'
@@ -14,10 +14,10 @@ import type { Inspector } from '../inspector.ts'
 import type { PagesSource } from './source.ts'
 
 /**
- * Describes the members at a path for a form: which are counts, and for a writer the schema that they must fit.
+ * Describes the fields at a path for a form: which are counts, and for a writer the schema that they must fit.
  * A glob such as `users/*` stands for an entry that is yet to be pushed.
  */
-export async function membersPage(
+export async function fieldsPage(
   { state, inspector }: PagesSource,
   query: URLSearchParams,
   principal: Principal,
@@ -39,7 +39,7 @@ export function countsIn(entry: Entry, inspector: Inspector): Count[] {
   if (inspector.isFiltered(entry.path)) return []
   const keys = counterKeys(versionIn(entry))
   if (keys.length === 0) return []
-  const [values, doubtful] = [new MemberTree(entry.data), new Set(doubtfulCounts(entry))]
+  const [values, doubtful] = [new FieldTree(entry.data), new Set(doubtfulCounts(entry))]
   return keys.map((key) => ({
     names: namesOf(key),
     isBelowZero: Number(values.get(key)) < 0,

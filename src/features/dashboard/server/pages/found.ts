@@ -1,4 +1,4 @@
-import { stampOf } from '../../../../core/entry.ts'
+import { timestampOf } from '../../../../core/entry.ts'
 import { skerryError } from '../../../../core/errors.ts'
 import { EVERYTHING } from '../../../../core/path.ts'
 import { assertMay, type Principal } from '../../../../server/access/access.ts'
@@ -36,7 +36,7 @@ export async function foundPage(
       const advice = 'narrow the search, or use skerry export'
       throw skerryError('REQUEST_INVALID', `a download has at most ${most}; ${advice}`)
     }
-    texts.set(path, { text: data!, stamp: String(stampOf(entry)) })
+    texts.set(path, { text: data!, stamp: String(timestampOf(entry)) })
     ranking.add(entry)
   })
   if (principal.anonymous && texts.size === 0) assertMay(principal, 'read', EVERYTHING)

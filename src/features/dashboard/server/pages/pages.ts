@@ -7,7 +7,7 @@ import { deletedPage, deletesPage } from './deleted.ts'
 import { copiesPage, differencesPage } from './differences.ts'
 import { foundPage } from './found.ts'
 import { keyPage } from './key-page.ts'
-import { membersPage } from './fields.ts'
+import { fieldsPage } from './fields.ts'
 import { conflictsPage, journalPage } from './past.ts'
 import { searchIn } from './query.ts'
 import { finds, searchPaths } from './search.ts'
@@ -26,14 +26,14 @@ const pages: Readonly<Record<string, Page>> = {
   keys: keysPage,
   browse: browsePage,
   found: foundPage,
-  members: membersPage,
+  members: fieldsPage,
   deletes: deletesPage,
   deleted: deletedPage,
   conflicts: conflictsPage,
   differences: differencesPage,
   copies: copiesPage,
   journal: journalPage,
-  rights: rightsPage,
+  rights: permissionsPage,
   info: (source, _query, principal) => {
     assertMay(principal, 'monitor', EVERYTHING)
     const { id, url, ready, epoch, run, seq, durable, uptimeMs, sockets, watched } = source.status()
@@ -45,7 +45,7 @@ const pages: Readonly<Record<string, Page>> = {
   },
   state: ({ state }, _query, principal) => {
     assertMay(principal, 'monitor', EVERYTHING)
-    // An operator without read rights must not learn any paths.
+    // An operator without read permissions must not learn any paths.
     return state.subscriptions(MAX_PATTERNS).filter(({ pattern }) => principal.may('read', pattern))
   },
   pivot: (source, _query, principal) => {
@@ -70,8 +70,8 @@ export function apiPage(
   throw skerryError('REQUEST_INVALID', `'api' is one of ${Object.keys(pages).join(', ')}`)
 }
 
-/** Lists the caller's rights, so that the dashboard can hide actions that would be refused. */
-function rightsPage(_source: PagesSource, _query: URLSearchParams, principal: Principal) {
+/** Lists the caller's permissions, so that the dashboard can hide actions that would be refused. */
+function permissionsPage(_source: PagesSource, _query: URLSearchParams, principal: Principal) {
   const { name, userName = name, expiresMs } = principal
   return {
     name,

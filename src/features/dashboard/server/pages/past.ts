@@ -1,7 +1,7 @@
 import type { Entry } from '../../../../core/entry.ts'
 import { skerryError } from '../../../../core/errors.ts'
 import type { JournalPage } from '../../journal.ts'
-import { joinMembers } from '../../../../core/json.ts'
+import { joinFields } from '../../../../core/json.ts'
 import { valuesOf } from '../../../../core/merge/merge.ts'
 import { EVERYTHING } from '../../../../core/path.ts'
 import { TimeSlice } from '../../../../core/time-slice.ts'
@@ -95,7 +95,7 @@ async function shownConflict(
     const stands = isSmall && text === only(members, present)
     return { ...written, ...((stands || showsPast) && { text }), stands }
   }
-  // Writing a filtered value back would erase the members that the filter hides.
+  // Writing a filtered value back would erase the fields that the filter hides.
   const restorable =
     showsPast &&
     loser.data !== null &&
@@ -115,10 +115,10 @@ async function shownConflict(
 }
 
 /** Returns the JSON object `data` with only the fields named in `members`, or whole if `members` is undefined. */
-function only(members: readonly string[] | undefined, data: string | null): string | null {
-  if (members === undefined || data === null) return data
-  const names = new Set(members)
-  return joinMembers(new Map([...valuesOf(data)].filter(([name]) => names.has(name))))
+function only(fields: readonly string[] | undefined, data: string | null): string | null {
+  if (fields === undefined || data === null) return data
+  const names = new Set(fields)
+  return joinFields(new Map([...valuesOf(data)].filter(([name]) => names.has(name))))
 }
 
 function entryOf(path: string, { created, updated, data = null, ...author }: LoggedVersion): Entry {

@@ -1,4 +1,4 @@
-import { type Entry, stampOf } from '../../../../core/entry.ts'
+import { type Entry, timestampOf } from '../../../../core/entry.ts'
 import { NS_PER_MS } from '../../../../core/env.ts'
 import type { Viewer } from '../../../../state/reads/history-reader.ts'
 import type { Inspector } from '../inspector.ts'
@@ -8,8 +8,8 @@ import type { Matcher } from './matcher.ts'
 /** The length to which a value is truncated in the dashboard's lists. */
 const MAX_TEXT_CHARACTERS = 1000
 
-export function msOf(stamp: bigint): number {
-  return Number(stamp / NS_PER_MS)
+export function msOf(timestamp: bigint): number {
+  return Number(timestamp / NS_PER_MS)
 }
 
 /** Truncates a value for a list. A truncated value also gets an excerpt around the search match. */
@@ -25,5 +25,5 @@ export function sideOf(inspector: Inspector, entry: Entry, viewer: Viewer) {
   // The last writer of a merged entry may be somebody who added to it.
   const by = entry.members && !inspector.history.showsPast(path, viewer) ? undefined : entry.by
   const text = (data?.length ?? 0) <= MAX_VALUE_CHARACTERS ? data : undefined
-  return { atMs: msOf(stampOf(entry)), origin: inspector.originOf(entry), by, via, text }
+  return { atMs: msOf(timestampOf(entry)), origin: inspector.originOf(entry), by, via, text }
 }

@@ -1,7 +1,7 @@
 import BTreeModule from 'sorted-btree'
-import { type Entry, stampOf } from '../../../../core/entry.ts'
+import { type Entry, timestampOf } from '../../../../core/entry.ts'
 import { skerryError } from '../../../../core/errors.ts'
-import { jsonKind, membersIn } from '../../../../core/json.ts'
+import { jsonKind, fieldsIn } from '../../../../core/json.ts'
 import { MAX_SEARCHED_CHARACTERS } from './matcher.ts'
 import type { Search } from './search.ts'
 
@@ -31,18 +31,18 @@ export class Ranking {
    * @throws SKERRY_RANGE_INVALID
    */
   constructor(sort: string, { page, limit }: Search) {
-    const [known, minus, column, member] = SORT.exec(sort) ?? []
+    const [known, minus, column, field] = SORT.exec(sort) ?? []
     if (known === undefined) {
       throw skerryError('RANGE_INVALID', 'sort', sort, 'use path, changed or data.MEMBER')
     }
-    this.needsValues = member !== undefined
+    this.needsValues = field !== undefined
     this.#kept = page * limit
     this.#skipped = this.#kept - limit
     if (this.#kept > MAX_ROWS) {
       throw skerryError('RANGE_INVALID', 'page', page, `narrow the search to ${MAX_ROWS} entries`)
     }
-    if (member !== undefined) this.#keyOf = ({ data }) => memberKey(data!, member)
-    else this.#keyOf = column === 'changed' ? stampOf : ({ path }) => path
+    if (field !== undefined) this.#keyOf = ({ data }) => fieldKey(data!, field)
+    else this.#keyOf = column === 'changed' ? timestampOf : ({ path }) => path
     const direction = minus === '' ? 1 : -1
     this.#rows = new BTreeModule.default<Row, undefined>(
       undefined,
@@ -65,9 +65,9 @@ export class Ranking {
   }
 }
 
-function memberKey(data: string, member: string): Key {
+function fieldKey(data: string, field: string): Key {
   if (data.length > MAX_SEARCHED_CHARACTERS || jsonKind(data) !== 'object') return undefined
-  const text = membersIn(data).get(member)
+  const text = fieldsIn(data).get(field)
   if (text === undefined || /^[[{n]/.test(text)) return undefined
   const value = JSON.parse(text) as number | string | boolean
   return typeof value === 'number' ? value : String(value).slice(0, SORTED_CHARACTERS).toUpperCase()

@@ -1,8 +1,8 @@
 import { foldedName } from '../../../../core/author.ts'
 import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
 import { type PasswordCost, unusableHash } from '../../../../server/tokens/password.ts'
-import { idOf, type PersonRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
-import { assertPerson } from '../../../../server/tokens/token-file.ts'
+import { idOf, type UserRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
+import { assertUser } from '../../../../server/tokens/token-file.ts'
 import type { Invitation } from '../../admin-api.ts'
 import { type InvitationRecord, newInvitation } from './invitations.ts'
 import type { AccountState } from './state.ts'
@@ -23,7 +23,7 @@ export class Accounts {
     this.#invitations = new Map(state.invitations?.map((record) => [record.id, record]))
   }
 
-  get people(): readonly PersonRecord[] {
+  get people(): readonly UserRecord[] {
     return this.file.people ?? []
   }
 
@@ -32,56 +32,56 @@ export class Accounts {
     return { usedIds: [...this.#usedIds], ...(invitations.length > 0 && { invitations }) }
   }
 
-  named(name: string): PersonRecord | undefined {
+  named(name: string): UserRecord | undefined {
     const key = foldedName(name)
-    return this.people.find((person) => foldedName(person.name) === key)
+    return this.people.find((user) => foldedName(user.name) === key)
   }
 
-  withId(id: string): PersonRecord | undefined {
-    return this.people.find((person) => idOf(person) === id)
+  withId(id: string): UserRecord | undefined {
+    return this.people.find((user) => idOf(user) === id)
   }
 
   /** Adds a user. Without an `id`, they get one that nobody has had. */
-  add(record: PersonRecord): PersonRecord {
+  add(record: UserRecord): UserRecord {
     const id = record.id ?? this.#unusedId(record.name)
     if (this.#usedIds.add(id).size > MAX_USED_IDS)
       throw new Error(`${MAX_USED_IDS} user ids are used; delete the oldest from its .state file`)
-    const person = identified(record, id)
-    this.#validate(person)
-    this.file = { ...this.file, people: [...this.people, person] }
-    return person
+    const user = identified(record, id)
+    this.#validate(user)
+    this.file = { ...this.file, people: [...this.people, user] }
+    return user
   }
 
   /** Replaces the given fields, and keeps the id. A move from shops to the office revokes the password. */
-  change(person: PersonRecord, fields: Partial<Omit<PersonRecord, 'id'>>): PersonRecord {
-    let changed = identified({ ...person, ...fields }, idOf(person))
+  change(user: UserRecord, fields: Partial<Omit<UserRecord, 'id'>>): UserRecord {
+    let changed = identified({ ...user, ...fields }, idOf(user))
     // Shops have had the hash, and nothing on a stolen machine may open the office.
-    if (person.at && !changed.at) changed = { ...changed, password: unusableHash(this.#cost) }
-    this.#validate(changed, person)
-    if (changed.password !== person.password) this.#invitations.delete(idOf(person))
-    const people = this.people.map((each) => (each === person ? changed : each))
-    this.file = { ...this.file, people }
+    if (user.at && !changed.at) changed = { ...changed, password: unusableHash(this.#cost) }
+    this.#validate(changed, user)
+    if (changed.password !== user.password) this.#invitations.delete(idOf(user))
+    const users = this.people.map((each) => (each === user ? changed : each))
+    this.file = { ...this.file, people: users }
     return changed
   }
 
-  revokePassword(person: PersonRecord): PersonRecord {
-    return this.change(person, { password: unusableHash(this.#cost) })
+  revokePassword(user: UserRecord): UserRecord {
+    return this.change(user, { password: unusableHash(this.#cost) })
   }
 
-  unlock(person: PersonRecord): PersonRecord {
-    return this.change(person, { unlocks: (person.unlocks ?? 0) + 1 })
+  unlock(user: UserRecord): UserRecord {
+    return this.change(user, { unlocks: (user.unlocks ?? 0) + 1 })
   }
 
   /** Makes an invitation, in place of any earlier one. */
-  invite(person: PersonRecord, nowMs: number): Invitation {
-    const [invitation, record] = newInvitation(person, nowMs)
+  invite(user: UserRecord, nowMs: number): Invitation {
+    const [invitation, record] = newInvitation(user, nowMs)
     this.#invitations.set(record.id, record)
     return invitation
   }
 
-  remove(person: PersonRecord): void {
-    this.#invitations.delete(idOf(person))
-    this.file = { ...this.file, people: this.people.filter((each) => each !== person) }
+  remove(user: UserRecord): void {
+    this.#invitations.delete(idOf(user))
+    this.file = { ...this.file, people: this.people.filter((each) => each !== user) }
   }
 
   /** Accepts a restored file. Its invitations end, since they may have been used or revoked after the backup. */
@@ -91,11 +91,11 @@ export class Accounts {
   }
 
   /** Reports the mistakes that a manager can make without positions in a file that they never see. */
-  #validate(person: PersonRecord, replaced?: PersonRecord): void {
+  #validate(user: UserRecord, replaced?: UserRecord): void {
     try {
-      assertPerson(person, this.file)
-      if (/\p{Cs}/u.test(person.name)) throw new Error('the name is not valid Unicode')
-      if ((this.named(person.name) ?? replaced) !== replaced)
+      assertUser(user, this.file)
+      if (/\p{Cs}/u.test(user.name)) throw new Error('the name is not valid Unicode')
+      if ((this.named(user.name) ?? replaced) !== replaced)
         throw new Error('a person of that name is there already')
     } catch (error) {
       throw skerryErrorFrom(error, 'USER_INVALID', messageOf(error))
@@ -115,6 +115,6 @@ export class Accounts {
 }
 
 /** Omits an id that equals the name, so that release 0.3.0 can still read the record. */
-function identified(person: PersonRecord, id: string): PersonRecord {
-  return { ...person, id: id === person.name ? undefined : id }
+function identified(user: UserRecord, id: string): UserRecord {
+  return { ...user, id: id === user.name ? undefined : id }
 }

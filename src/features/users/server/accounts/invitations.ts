@@ -1,5 +1,5 @@
 import { hash, randomBytes } from 'node:crypto'
-import { idOf, type PersonRecord } from '../../../../server/tokens/schema.ts'
+import { idOf, type UserRecord } from '../../../../server/tokens/schema.ts'
 import { type Invitation, INVITATION_HOURS } from '../../admin-api.ts'
 
 const HOUR_MS = 3_600_000
@@ -15,13 +15,13 @@ export interface InvitationRecord {
   readonly replaces: string
 }
 
-export function newInvitation(person: PersonRecord, nowMs: number): [Invitation, InvitationRecord] {
+export function newInvitation(user: UserRecord, nowMs: number): [Invitation, InvitationRecord] {
   const code = randomBytes(CODE_BYTES).toString('hex')
   const expires = new Date(nowMs + LIFETIME_MS).toISOString()
-  const replaces = hash('sha256', person.password)
+  const replaces = hash('sha256', user.password)
   return [
     { code, expires },
-    { id: idOf(person), sha256: digestOfCode(code), expires, replaces },
+    { id: idOf(user), sha256: digestOfCode(code), expires, replaces },
   ]
 }
 
@@ -29,9 +29,9 @@ export function digestOfCode(code: string): string {
   return hash('sha256', code)
 }
 
-export function isOpen(record: InvitationRecord, person: PersonRecord, nowMs: number): boolean {
+export function isOpen(record: InvitationRecord, user: UserRecord, nowMs: number): boolean {
   const leftMs = Date.parse(record.expires) - nowMs
   // A clock that was a year fast must not make an invitation that lasts for a year.
   const isInTime = leftMs > 0 && leftMs <= LIFETIME_MS + HOUR_MS
-  return isInTime && record.replaces === hash('sha256', person.password)
+  return isInTime && record.replaces === hash('sha256', user.password)
 }

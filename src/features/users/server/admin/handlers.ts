@@ -7,7 +7,7 @@ import type { Schema } from '../../../../server/operation.ts'
 import { bodyText } from '../../../../server/rest/body.ts'
 import { conditionOf } from '../../../../server/rest/conditions.ts'
 import { describeMismatch, parseSecretJson } from '../../../../server/tokens/token-file.ts'
-import type { Person } from '../../../../server/tokens/tokens.ts'
+import type { LocalUser } from '../../../../server/tokens/tokens.ts'
 import { ajv } from '../../../../server/tokens/ajv.ts'
 import { Listing, type ListingHost } from './listing.ts'
 import type { ManagedFile } from './managed-file.ts'
@@ -22,7 +22,7 @@ interface AdminHost extends ListingHost {
   checkPassword(
     credentials: { name: string; password: string },
     reply: FastifyReply,
-  ): Promise<Person>
+  ): Promise<LocalUser>
 }
 
 interface PasswordBody {
@@ -72,8 +72,8 @@ export function adminHandlers(file: ManagedFile, host: AdminHost): AdminHandlers
       if (code !== undefined || name === undefined || oldPassword === undefined)
         throw skerryError('REQUEST_INVALID', "send either 'code', or 'name' and 'oldPassword'")
       // Users of shops never pass this check, so a password cracked from a stolen machine changes nothing here.
-      const person = await host.checkPassword({ name, password: oldPassword }, reply)
-      return selfService.replace(person, password).catch(hideFileError)
+      const user = await host.checkPassword({ name, password: oldPassword }, reply)
+      return selfService.replace(user, password).catch(hideFileError)
     },
   }
 }

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { foldedName } from '../../../../core/author.ts'
 import { credentialOf } from '../../../../server/tokens/password.ts'
-import { idOf, type PersonRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
+import { idOf, type UserRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
 import { PAGE_SIZE, type Shop, type User, type UserList } from '../../admin-api.ts'
 import type { FollowerList } from '../../handout.ts'
 import { placesOf, unmatched } from '../../places.ts'
@@ -20,7 +20,7 @@ const collator = new Intl.Collator('en', { numeric: true })
 export class Listing {
   readonly #file: ManagedFile
   readonly #host: ListingHost
-  readonly #indexes = new WeakMap<TokenFile, { person: PersonRecord; text: string }[]>()
+  readonly #indexes = new WeakMap<TokenFile, { person: UserRecord; text: string }[]>()
 
   constructor(file: ManagedFile, host: ListingHost) {
     this.#file = file
@@ -42,29 +42,29 @@ export class Listing {
     }
   }
 
-  async describe(people: readonly PersonRecord[]): Promise<User[]> {
+  async describe(users: readonly UserRecord[]): Promise<User[]> {
     const file = this.#file
-    const patterns = [...new Set(people.flatMap(({ at = [] }) => at))]
+    const patterns = [...new Set(users.flatMap(({ at = [] }) => at))]
     const { tokens = [] } = await file.read()
     const holders = new Set(tokens.map(({ name }) => name))
     const unknown = new Set(unmatched(patterns, placesOf(tokens)))
     const invitations = new Map((await file.invitations()).map((record) => [record.id, record]))
     const locked = new Set(this.#host.locked())
-    return people.map((person) => {
-      const { name, roles, at = [] } = person
-      const invitation = invitations.get(idOf(person))
-      const isInvited = invitation !== undefined && isOpen(invitation, person, file.nowMs)
+    return users.map((user) => {
+      const { name, roles, at = [] } = user
+      const invitation = invitations.get(idOf(user))
+      const isInvited = invitation !== undefined && isOpen(invitation, user, file.nowMs)
       return {
-        id: idOf(person),
+        id: idOf(user),
         name,
         roles,
         at,
         unknownPlaces: at.filter((pattern) => unknown.has(pattern)),
-        credential: credentialOf(person.password),
+        credential: credentialOf(user.password),
         locked: locked.has(foldedName(name)),
-        hasToken: holders.has(name) || holders.has(idOf(person)),
+        hasToken: holders.has(name) || holders.has(idOf(user)),
         invitedUntil: isInvited ? invitation.expires : undefined,
-        version: versionOf(person),
+        version: versionOf(user),
       }
     })
   }
@@ -75,9 +75,9 @@ export class Listing {
     if (index === undefined) {
       index = (content.people ?? [])
         .toSorted((a, b) => collator.compare(a.name, b.name))
-        .map((person) => {
-          const { name, id, roles, at = [] } = person
-          return { person, text: foldedName([name, id, ...roles, ...at].join('\n')) }
+        .map((user) => {
+          const { name, id, roles, at = [] } = user
+          return { person: user, text: foldedName([name, id, ...roles, ...at].join('\n')) }
         })
       this.#indexes.set(content, index)
     }
@@ -85,7 +85,7 @@ export class Listing {
   }
 }
 
-export function versionOf({ name, roles, at }: PersonRecord): string {
+export function versionOf({ name, roles, at }: UserRecord): string {
   return hash('sha256', JSON.stringify([name, roles, at])).slice(0, 16)
 }
 

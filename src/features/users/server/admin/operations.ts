@@ -37,7 +37,7 @@ export const BODIES = {
   password: request({ password: text }, { code: text, name: text, oldPassword: text }),
 }
 
-const person = object(
+const user = object(
   {
     id: text,
     name: text,
@@ -55,7 +55,7 @@ const shop = object(
   { node: text, state: { ...text, enum: SHOP_STATES } },
   { place: text, asOfMs: { type: 'number' }, fault: text },
 )
-const invited = object({ person, invitation: object({ code: text, expires: text }) })
+const invited = object({ person: user, invitation: object({ code: text, expires: text }) })
 const ownAccount = object({ name: text, at: texts, allowsPin: flag })
 
 function json(schema: Schema, maxBytes: number) {
@@ -74,7 +74,7 @@ export const adminOperations: Readonly<Record<string, Operation>> = {
     answers: {
       200: object({
         total: { type: 'integer' },
-        people: listOf(person),
+        people: listOf(user),
         roles: texts,
         places: texts,
         shops: listOf(shop),
@@ -91,7 +91,7 @@ export const adminOperations: Readonly<Record<string, Operation>> = {
   'PATCH /_skerry/people/:id': {
     summary: "Replaces a user's name, roles or places.",
     bodies: json(BODIES.change, MAX_ADMIN_BYTES),
-    answers: { 200: object({ person }) },
+    answers: { 200: object({ person: user }) },
     ...CONDITIONAL,
   },
   'DELETE /_skerry/people/:id': {
@@ -107,7 +107,7 @@ export const adminOperations: Readonly<Record<string, Operation>> = {
   },
   'POST /_skerry/people/:id/unlock': {
     summary: "Resets the count of a user's wrong passwords, at every node.",
-    answers: { 200: object({ person }) },
+    answers: { 200: object({ person: user }) },
     ...CONDITIONAL,
   },
   'POST /_skerry/invitation': {

@@ -1,9 +1,9 @@
 import { skerryError } from '../../../../core/errors.ts'
 import type { Logger } from '../../../../server/log.ts'
 import { hashPassword } from '../../../../server/tokens/password.ts'
-import { idOf, type PersonRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
+import { idOf, type UserRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
 import { whyNoPin } from '../../../../server/tokens/token-file.ts'
-import type { Person } from '../../../../server/tokens/tokens.ts'
+import type { LocalUser } from '../../../../server/tokens/tokens.ts'
 import type { OwnAccount } from '../../admin-api.ts'
 import type { Accounts } from '../accounts/accounts.ts'
 import { digestOfCode, type InvitationRecord, isOpen } from '../accounts/invitations.ts'
@@ -39,16 +39,16 @@ export class SelfService {
   }
 
   /** @param proved a user of this node whose old password has just been checked */
-  replace(proved: Person, password: string): Promise<OwnAccount> {
+  replace(proved: LocalUser, password: string): Promise<OwnAccount> {
     return this.#set(password, (accounts) => {
-      const person = accounts.withId(proved.id)
-      if (person?.password !== proved.password) throw skerryError('SIGN_IN_REFUSED', false)
-      return person
+      const user = accounts.withId(proved.id)
+      if (user?.password !== proved.password) throw skerryError('SIGN_IN_REFUSED', false)
+      return user
     })
   }
 
   /** @param find repeats the proof under the lock, since it may have ended while the password was hashed */
-  #set(typed: string, find: (accounts: Accounts) => PersonRecord): Promise<OwnAccount> {
+  #set(typed: string, find: (accounts: Accounts) => UserRecord): Promise<OwnAccount> {
     return this.#inTurn(async () => {
       const password = await hashPassword(typed, this.#file.passwordCost)
       const { person, content } = await this.#file.edit((accounts) => ({
@@ -60,9 +60,9 @@ export class SelfService {
     })
   }
 
-  #invitee(record: InvitationRecord, { people }: TokenFile): PersonRecord {
-    const person = people?.find((each) => idOf(each) === record.id)
-    if (person !== undefined && isOpen(record, person, this.#file.nowMs)) return person
+  #invitee(record: InvitationRecord, { people }: TokenFile): UserRecord {
+    const user = people?.find((each) => idOf(each) === record.id)
+    if (user !== undefined && isOpen(record, user, this.#file.nowMs)) return user
     throw skerryError('INVITATION_INVALID')
   }
 }
@@ -75,7 +75,7 @@ function recordOf(code: string, records: readonly InvitationRecord[] = []): Invi
   return record
 }
 
-function ownAccount(person: PersonRecord, content: TokenFile): OwnAccount {
-  const { name, at = [] } = person
-  return { name, at, allowsPin: whyNoPin(person, content) === undefined }
+function ownAccount(user: UserRecord, content: TokenFile): OwnAccount {
+  const { name, at = [] } = user
+  return { name, at, allowsPin: whyNoPin(user, content) === undefined }
 }

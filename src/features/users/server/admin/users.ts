@@ -4,8 +4,8 @@ import type { Principal } from '../../../../server/access/access.ts'
 import type { Logger } from '../../../../server/log.ts'
 import { credentialOf, unusableHash } from '../../../../server/tokens/password.ts'
 import { Holder } from '../../../../server/tokens/permissions.ts'
-import { idOf, type PersonRecord } from '../../../../server/tokens/schema.ts'
-import { rightsOf } from '../../../../server/tokens/token-file.ts'
+import { idOf, type UserRecord } from '../../../../server/tokens/schema.ts'
+import { permissionsOf } from '../../../../server/tokens/token-file.ts'
 import type { Condition } from '../../../../state/writes/version.ts'
 import type { InvitedUser, User } from '../../admin-api.ts'
 import type { Accounts } from '../accounts/accounts.ts'
@@ -40,8 +40,8 @@ export class Users {
   add(fields: UserFields, by: Principal): Promise<InvitedUser> {
     return this.#edit('added', by, (accounts) => {
       const password = unusableHash(this.#file.passwordCost)
-      const person = accounts.add({ ...asStored(fields), password })
-      return { person, invitation: accounts.invite(person, this.#file.nowMs) }
+      const user = accounts.add({ ...asStored(fields), password })
+      return { person: user, invitation: accounts.invite(user, this.#file.nowMs) }
     })
   }
 
@@ -54,8 +54,8 @@ export class Users {
   invite(target: Target, revokePassword: boolean): Promise<InvitedUser> {
     return this.#edit('invited', target.by, (accounts) => {
       const found = find(accounts, target)
-      const person = revokePassword ? accounts.revokePassword(found) : found
-      return { person, invitation: accounts.invite(person, this.#file.nowMs) }
+      const user = revokePassword ? accounts.revokePassword(found) : found
+      return { person: user, invitation: accounts.invite(user, this.#file.nowMs) }
     })
   }
 
@@ -67,13 +67,13 @@ export class Users {
 
   async remove(target: Target): Promise<void> {
     await this.#edit('removed', target.by, (accounts) => {
-      const person = find(accounts, target)
-      accounts.remove(person)
-      return { person }
+      const user = find(accounts, target)
+      accounts.remove(user)
+      return { person: user }
     })
   }
 
-  async #edit<T extends { person: PersonRecord }>(
+  async #edit<T extends { person: UserRecord }>(
     action: string,
     by: Principal,
     change: (accounts: Accounts) => T,
@@ -100,16 +100,16 @@ function asStored<T extends Partial<UserFields>>(fields: T): T {
   return fields.at?.length === 0 ? { ...fields, at: undefined } : fields
 }
 
-function find(accounts: Accounts, { id, ifMatch = '*' }: Target): PersonRecord {
-  const person = accounts.withId(id)
-  if (person === undefined) throw skerryError('USER_NOT_FOUND', id)
-  if (ifMatch !== '*' && ![ifMatch].flat().includes(versionOf(person)))
-    throw skerryError('PRECONDITION_FAILED', id, versionOf(person))
-  return person
+function find(accounts: Accounts, { id, ifMatch = '*' }: Target): UserRecord {
+  const user = accounts.withId(id)
+  if (user === undefined) throw skerryError('USER_NOT_FOUND', id)
+  if (ifMatch !== '*' && ![ifMatch].flat().includes(versionOf(user)))
+    throw skerryError('PRECONDITION_FAILED', id, versionOf(user))
+  return user
 }
 
 function canAdminister(accounts: Accounts, id: string): boolean {
-  const person = accounts.withId(id)
-  if (person === undefined || person.at || credentialOf(person.password) === 'none') return false
-  return new Holder(id, rightsOf(person, accounts.file)).may('admin', EVERYTHING)
+  const user = accounts.withId(id)
+  if (user === undefined || user.at || credentialOf(user.password) === 'none') return false
+  return new Holder(id, permissionsOf(user, accounts.file)).may('admin', EVERYTHING)
 }
