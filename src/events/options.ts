@@ -144,7 +144,12 @@ export function resolveOptions(options: CoordinatorOptions): ResolvedOptions {
     )
   }
   if (subject !== undefined && (typeof subject !== 'string' || subject === '')) {
-    throw skerryError('OPTION_INVALID', 'subject', subject, 'give the name of a member of events')
+    throw skerryError(
+      'OPTION_INVALID',
+      'subject',
+      subject,
+      'give the name of a field of the events',
+    )
   }
   const counts = resolveCounts(options)
   return Object.freeze({

@@ -39,7 +39,7 @@ export class CloseHooks {
       try {
         await budget.within(HOOK_MS, Promise.resolve(run()))
       } catch (error) {
-        logger.error({ err: error, phase, feature }, 'a hook of the stop failed')
+        logger.error({ err: error, phase, feature }, 'a shutdown hook failed')
       }
     }
   }

@@ -172,7 +172,7 @@ export class Server {
     const reserved = this.#builtIn.filter((other) => other.name in this)
     const isTaken = [...reserved, ...added].some((other) => other.name === name)
     if (!name || name in this.status() || isTaken) {
-      throw refused('give it a name that no other feature and no member of the status has')
+      throw refused('give it a name that no other feature and no field of the status has')
     }
     this.#add(feature)
     return this
@@ -405,7 +405,7 @@ export class Server {
     return new Links(
       this.store,
       () => new Sync(options),
-      (error) => this.#logger.error({ err: error }, 'links were not closed in order'),
+      (error) => this.#logger.error({ err: error }, 'links were not closed cleanly'),
       this.store.lead && new LinkPacer(this.#env),
     )
   }
@@ -435,7 +435,8 @@ export class Server {
         this.#live.sendLeaderState()
         log.follow(this.#links.sync.repairs)
       },
-      failed: (error) => this.#logger.warn({ err: error }, 'what peers lack was not counted'),
+      failed: (error) =>
+        this.#logger.warn({ err: error }, 'the changes that peers lack were not counted'),
     })
   }
 

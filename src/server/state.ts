@@ -39,7 +39,7 @@ export function stateOn(
     scannedByRight: (glob, fields) =>
       logger.warn(
         { glob, fields },
-        "reads under a right with 'where' scan the whole glob; name its fields by --index, which serves no glob with a read filter",
+        "reads under a permission with 'where' scan the whole glob; name its fields by --index, which serves no glob with a read filter",
       ),
   })
   return new ValueState(

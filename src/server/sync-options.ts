@@ -64,7 +64,7 @@ export function syncOptions(
       const { path } = conflict.winner
       Promise.resolve(conflict)
         .then(onConflict)
-        .catch((error: unknown) => logger.warn({ err: error, path }, 'a hook of conflicts failed'))
+        .catch((error: unknown) => logger.warn({ err: error, path }, 'the onConflict hook failed'))
     },
     onEvent: (event) => log.tell(event),
     ...leadersOf(options),

@@ -122,7 +122,7 @@ function leaderLacks(node: string, { peer, surplus, lacksRecover }: LinkStatus):
     {
       ...{ kind: 'leader-lacks', urgency: 'now', node, paths: [path] },
       says: `keeps ${counted(count, 'change')} to pulled entries that ${peer} lacks, such as ${path}.`,
-      advice: `The leader may have gone back to a backup, or lost data. ${advice}`,
+      advice: `The leader may have been restored from a backup, or have lost data. ${advice}`,
     },
   ]
 }
@@ -132,7 +132,7 @@ function emptyStart({ nodeId: node, beganEmpty }: SyncStatus): Finding[] {
   return [
     {
       ...{ kind: 'began-empty', urgency: 'now', node, command: 'skerry recover --done' },
-      says: `began without data, but ${beganEmpty.peer} knows it with other data.`,
+      says: `started on an empty data directory, but ${beganEmpty.peer} has synced with it before.`,
       advice:
         'Stop it, and start it on its own disk or on its newest backup; keep this directory if it has writes that no other node got. If there is neither, wait until all nodes have linked, and recover from them. Only then accept the data as it is.',
     },
@@ -147,7 +147,7 @@ function lacksEvicted({ nodeId: node, lacksEvicted = [] }: SyncStatus): Finding[
       ? `may lack entries of ${path} that ${peer} has evicted, since its backup is older than those.`
       : `lacks entries that ${peer} has evicted, up to ${path}.`,
     advice:
-      'It has gone back to an older backup, or lost its data, and only a newer backup or its previous data directory has them, with their files. First save the list of skerry history --deleted --since TIME, with the time of the restore. Export all entries here, start this node on that data, and import the export with --skip-deleted, or it revives deleted entries. An export has no deletes or files, so delete the listed entries again, and keep this directory. Only then accept the data as it is.',
+      'It was restored from an older backup, or lost its data, and only a newer backup or its previous data directory has them, with their files. First save the list of skerry history --deleted --since TIME, with the time of the restore. Export all entries here, start this node on that data, and import the export with --skip-deleted, or it revives deleted entries. An export has no deletes or files, so delete the listed entries again, and keep this directory. Only then accept the data as it is.',
   }))
 }
 
@@ -181,7 +181,7 @@ function unprotected({ nodeId: node, unprotected = [] }: SyncStatus): Finding[] 
     return {
       ...{ kind: 'evict', urgency: 'now', node, paths: [glob] },
       says: `has evicted entries of ${glob}, but ${peer} runs a version before 0.4.0, which does not protect the entries, and won't notice if it lacks them.`,
-      advice: `A write at ${node} to one of their paths replaces the only copy, so upgrade ${peer}. If it has gone back to a backup, check that it has the entries written up to ${time}.`,
+      advice: `A write at ${node} to one of their paths replaces the only copy, so upgrade ${peer}. If it was restored from a backup, check that it has the entries written up to ${time}.`,
     }
   })
 }
@@ -290,7 +290,7 @@ export function undeliverableFindings(count: number): Finding[] {
     {
       ...{ kind: 'undeliverable', urgency: 'later', action: 'See which' },
       says: `${counted(count, 'version')} can’t be delivered.`,
-      advice: 'The status names them, with the reason.',
+      advice: 'The status lists them, with the reason.',
       command: 'skerry status --json',
     },
   ]

@@ -94,7 +94,7 @@ test.each([
   await expect.poll(() => warned).toHaveLength(1)
   expect(warned[0]).toMatchObject([
     { err: { message }, path: 'shared' },
-    'a hook of conflicts failed',
+    'the onConflict hook failed',
   ])
   await expect.poll(async () => (await leader.state.get('shared'))?.data).toBe('node')
   await leader.state.set('later', 1)

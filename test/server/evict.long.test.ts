@@ -275,7 +275,7 @@ test.each([EVICTING, { evict: { [SALES]: '1d' } }, {}])(
 )
 
 test.each([
-  [{ 'notes/*': '1d' }, 'only entries under a key of --push-key'],
+  [{ 'notes/*': '1d' }, 'only entries under a pattern of --push-key'],
   [{ [SALES]: '90' }, 'an age with the unit'],
   [{ [SALES]: 90 }, 'an age with the unit'],
   [{ [SALES]: '0d' }, 'an age with the unit'],

@@ -96,7 +96,7 @@ test('the log tells how far a repair is, each figure once, and how it ended', ()
   ])
   const cut = {
     level: 'info',
-    message: 'the repair was cut off, and goes on with the next link',
+    message: 'the repair was interrupted, and continues with the next link',
     fields: at,
   }
   log.follow([linkTo('leader', key, 1)])

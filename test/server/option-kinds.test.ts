@@ -13,7 +13,7 @@ const many = (length: number) => Array.from({ length }, (_, n) => `p${n}:1`)
 
 test.each<[ServerConfig, string]>([
   [{ leader, keys: [{ path: 'a', local: true, clusterUrl: 'b:1' }] }, "can't be 'local'"],
-  [{ pullKey: 'a' }, 'a key to pull has a leader'],
+  [{ pullKey: 'a' }, 'a pattern to pull needs a leader'],
   [{ leader, keys: [{ path: 'a', direction: 'push', store }] }, 'no store of its own'],
   [{ keys: ['a/*', { path: 'a/1', store }] }, 'another store'],
   [{ leader, key: 'a/*', localKey: 'a/1' }, 'another leader'],

@@ -197,7 +197,7 @@ test('a repair is logged again when its total grows, and is not done by the link
   expect(lines.map(([, message]) => message)).toEqual([
     'repairing',
     'repairing',
-    'the repair was cut off, and goes on with the next link',
+    'the repair was interrupted, and continues with the next link',
   ])
 })
 

@@ -241,7 +241,7 @@ test('a check of signatures forgets nonces only when their time is over', () => 
     expect(() => check.verify(first, asked)).toThrow(/sent before/)
   }
   nowMs += SIGNATURE_WINDOW_MS
-  expect(() => check.verify(first, asked)).toThrow(/out of its time/)
+  expect(() => check.verify(first, asked)).toThrow(/too old or too new/)
 })
 
 test('a mac by another key is refused, whatever the id says', () => {

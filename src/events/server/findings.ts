@@ -42,7 +42,7 @@ function refilling(node: string, status: CoordinatorStatus): Finding[] {
     uncheckedPeers.length > 0 &&
       `It is not known whether events are missing on ${listed(uncheckedPeers)}, since calls for events fail there.`,
     restoring === true &&
-      'Missing replicas of events, such as those that a removed member held, are being replaced.',
+      'Missing replicas of events, such as those that a removed member stored, are being replaced.',
   ]
   return problems
     .filter((says) => says !== false)

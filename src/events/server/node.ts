@@ -82,7 +82,7 @@ export class EventNode {
       logger.error({ key, nodes }, 'nodes hold different events under one key')
     })
     this.coordinator.on('handedOff', (peer, events) => {
-      logger.info({ peer, events }, 'handed over what was kept for a node')
+      logger.info({ peer, events }, 'delivered the hints for a node')
     })
     this.coordinator.on('consumerStuck', (consumer, key, error) => {
       logger.error({ consumer, key, err: error }, 'a consumer is stuck at an event')

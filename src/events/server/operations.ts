@@ -29,15 +29,13 @@ export const operations: Record<string, Operation> = {
   },
   'GET /_skerry/events/intervals': look('The intervals of the log.'),
   'GET /_skerry/events/latest': look('The newest events on this node.'),
-  'GET /_skerry/events/status': look('How the coordinator is.'),
+  'GET /_skerry/events/status': look('The status of the coordinator.'),
   'GET /_skerry/events/under-replicated': {
     summary: 'Events that lack replicas.',
     answers: { 200: NDJSON },
   },
   'POST /_skerry/events/repair': {
-    ...act(
-      'A sweep, and what it found; with progress=1 how far it is, a line each, and then that.',
-    ),
+    ...act('Runs a sweep and returns its result. With progress=1, lines of progress come first.'),
     answers: { 200: [ref('Any'), NDJSON] },
     query: ['from', 'to', 'full', 'progress'],
   },
@@ -45,7 +43,7 @@ export const operations: Record<string, Operation> = {
     ...look('Starts to hand the events of a member to the others.', 'id', 'direct'),
     errors: [404, 409, 502],
   },
-  'GET /_skerry/events/decommission': look('How far that has come.', 'id', 'direct'),
+  'GET /_skerry/events/decommission': look('The progress of a decommission.', 'id', 'direct'),
   'DELETE /_skerry/events/decommission': look('Lets the member take events again.', 'id', 'direct'),
   'GET /_skerry/events/audit': look('What would be lost with a member.', 'id', 'direct'),
   'POST /_skerry/events/replicas': act('Takes replicas of other nodes.'),

@@ -55,7 +55,7 @@ export function resolveServerEvents(options: ServerEventsOptions, env: Env): Res
     throw skerryError('OPTION_INVALID', 'closeGraceMs', closeGraceMs, 'a whole number is expected')
   }
   if (exportDirectory !== undefined && rest.retention === undefined) {
-    const why = 'it takes what retention drops: set that too'
+    const why = 'it receives the events that retention drops, so set that too'
     throw skerryError('OPTION_INVALID', 'exportDirectory', exportDirectory, why)
   }
   const coordinator = { ...rest, sweepIntervalMs: rest.sweepIntervalMs ?? SWEEP_INTERVAL_MS }

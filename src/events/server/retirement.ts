@@ -82,7 +82,7 @@ export class Retirement {
     const found: OnlyHere[] = []
     if (onlyHere > 0) found.push({ what: `${counted(onlyHere, 'event')} (${remedy})`, stays })
     if (atRisk > 0) {
-      const what = `${counted(atRisk, 'replica')} that events with too few can’t spare (${remedy})`
+      const what = `${counted(atRisk, 'replica')} of events that would have too few copies without this node (${remedy})`
       found.push({ what, stays })
     }
     if (conflicts > 0) {

@@ -110,7 +110,7 @@ export function diagnoseTimestamps(node: string, aheadMs = 0): Diagnosis {
     ...{ kind: 'clock', urgency: 'now', node },
     says: `dates its writes ${spanOf(aheadMs)} ahead, since its clock has gone back. Changes from offline devices may lose to them.`,
     advice:
-      'Check its clock. Once that is right, the next link corrects the dates. A single node needs a second one for that, for a minute.',
+      'Check its clock. Once the clock is correct, the next link corrects the timestamps. If the node has no peer, link a second node to it for a minute.',
   }
   return { findings: [finding] }
 }
@@ -167,7 +167,7 @@ function damagedParts(facts: ServerFacts, report?: DiskReport): Finding | undefi
     ...{ kind: 'damaged', urgency: 'later', node: facts.id, command: 'skerry status --json' },
     says: `has ${counted(facts.damagedCount, 'damaged record')} on its disk.`,
     advice:
-      'The status names them. Only if no other node brings them back, restore a backup: that loses what no peer has since.',
+      'The status lists them. Only if no other node brings them back, restore a backup: that loses what no peer has since.',
   }
 }
 
@@ -198,7 +198,7 @@ function deferred({ id: node, deferred: count }: ServerFacts): Finding | undefin
     ...{ kind: 'clock', urgency: 'now', node },
     says: `hides ${counted(count, 'version')} until ${count === 1 ? 'its' : 'their'} time has come: the clock of a node that wrote was ahead.`,
     advice:
-      'Set the clock of that node right. To have the data at once, write it again on a node whose clock is right.',
+      'Correct the clock of that node. To have the data at once, write it again on a node whose clock is correct.',
   }
 }
 

@@ -11,7 +11,7 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/history/*': {
     summary:
-      'Takes `{"undo":"<version>"}` and undoes that change, or `{"restore":"<version>"}` and writes that data again. Answers `{"index"}`, with the `counts` that a restore sets back, or the `numbers` that an undo sets.',
+      'Takes `{"undo":"<version>"}` and undoes that change, or `{"restore":"<version>"}` and writes that data again. Answers `{"index"}`, with the `counts` that a restore rolls back, or the `numbers` that an undo sets.',
     answers: { 200: ref('Reverted'), 202: ref('Short') },
     errors: [404, 408, 409, 412, 413, 415, 422, 501],
     query: ['commit', 'timeoutMs', 'dryRun'],

@@ -27,7 +27,7 @@ export class LinkLog {
       const repaired = links.some((link) => isRepaired(link, peer, key))
       this.#logger.info(
         { peer, key },
-        repaired ? 'repaired' : 'the repair was cut off, and goes on with the next link',
+        repaired ? 'repaired' : 'the repair was interrupted, and continues with the next link',
       )
     }
     for (const [peer, repair] of this.#repairs) {
@@ -41,14 +41,14 @@ export class LinkLog {
 
 const UNREACHED = 'no link to this address: the node keeps trying'
 const RENEWED =
-  "this node's data or clock was set back, so it compares all entries with its peers and fetches what it lacks. Pulled keys don't come back by themselves: do what skerry status says"
+  "this node's data or clock was rolled back, so it compares all entries with its peers and fetches what it lacks. Pulled entries don't come back by themselves: do what skerry status says"
 const BEGAN_EMPTY =
-  'this node began without data, but the peer knows it with other data: is its disk mounted? Do what skerry status says'
+  'this node started on an empty data directory, but the peer has synced with it before: is its disk mounted? Do what skerry status says'
 const NOT_FOLLOWING =
   'the leader moves, and is not followed: give this node the new address by --leader'
 const NOT_FOLLOWED =
   'the node does not follow this leader to its new address: give it that address by --leader'
-const DRIFTED = 'the clocks of this node and the peer are too far apart: set them right'
+const DRIFTED = 'the clocks of this node and the peer are too far apart: correct them'
 const WITHHELD =
   'what the peer offers may undo forgotten deletes or replace evicted entries, and is withheld: see skerry withheld'
 const UNACCEPTED =

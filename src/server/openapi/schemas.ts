@@ -125,7 +125,8 @@ export const schemas = {
   }),
   Lag: {
     ...having({ key: text, entries: whole, seconds: { type: 'number', minimum: 0 }, more: flag }),
-    description: 'What a peer lacks of a key; with `more`, both figures are at least.',
+    description:
+      'What a peer lacks of a shared pattern; with `more`, both figures are lower bounds.',
   },
   Health: having({ status: text }),
   BatchResult: {

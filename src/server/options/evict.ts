@@ -21,7 +21,7 @@ export function evictionAges(
   const result = new Map<string, number>()
   for (const [glob, age] of Object.entries(evict)) {
     if (!keys.some(({ path, direction }) => direction === 'push' && covers(path, glob)))
-      invalid('evict', glob, 'only entries under a key of --push-key can be evicted')
+      invalid('evict', glob, 'only entries under a pattern of --push-key can be evicted')
     const other = [...result.keys()].find((each) => intersect(each, glob) !== undefined)
     if (other !== undefined) invalid('evict', glob, `'${other}' overlaps with it`)
     result.set(glob, parseInt(age) * UNIT_MS[age.at(-1) as keyof typeof UNIT_MS])

@@ -74,7 +74,11 @@ function resolveKey(
   }
   const address = local ? undefined : (clusterUrl ?? leader)
   if (direction !== undefined && (address === undefined || store !== undefined)) {
-    invalid('keys', path, `a key to ${direction} has a leader, and no store of its own`)
+    invalid(
+      'keys',
+      path,
+      `a pattern to ${direction} needs a leader, and can have no store of its own`,
+    )
   }
   return { path, store, leader: address === undefined ? undefined : httpUrl(address), direction }
 }

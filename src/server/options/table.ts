@@ -183,7 +183,7 @@ const links = group('Replication', {
 const data = group('Data', {
   merge: {
     kind: list(pattern),
-    text: 'Path or glob where a patch is refused, not written whole, if the entry is [too large to merge](reference/limits.md#merging). Patches merge without it.',
+    text: 'Path or glob where a patch is refused, instead of replacing the entry, if the entry is [too large to merge](reference/limits.md#merging). Patches merge without it.',
     default: [],
   },
   history: {

@@ -125,7 +125,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     if (next.authenticated && isSame && hasAll) return next
     throw skerryError(
       'UNAUTHENTICATED',
-      'the new one is not of the same holder with the same rights',
+      'the new one must have the same holder and at least the same permissions',
     )
   }
 
@@ -211,8 +211,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
       for (const name of this.#tokens.adminsWithoutData) {
         this.logger.warn(
           { token: name },
-          `the token of '${name}' has the right 'admin' on everything, and carries only data that it also has ` +
-            "the rights 'read' and 'write' on: by export, backup and import; for metrics 'monitor' is enough",
+          `the token of '${name}' has the permission 'admin' on everything, but export, backup and import also need ` +
+            "the permissions 'read' and 'write' on the data; for metrics 'monitor' is enough",
         )
       }
     }

@@ -110,7 +110,7 @@ const validNodes = ajv.compile<readonly string[]>(nodesSchema)
 function holderOf(payload: JWTPayload, claim: string): Principal {
   const permissions = payload[claim] ?? []
   if (!validPermissions(permissions)) {
-    throw skerryError('UNAUTHENTICATED', `its claim '${claim}' is not a list of rights`)
+    throw skerryError('UNAUTHENTICATED', `its claim '${claim}' is not a list of permissions`)
   }
   const nodes = payload[claim + NODES]
   if (nodes !== undefined && !validNodes(nodes)) {

@@ -17,7 +17,7 @@ const MAX_ID_LENGTH = 140
 const name = { type: 'string', minLength: 1, maxLength: 128 }
 const texts = { type: 'array', minItems: 1, maxItems: MAX_LISTED, items: { type: 'string' } }
 const counter = { type: 'integer', minimum: 0, maximum: Number.MAX_SAFE_INTEGER }
-const roles = { description: 'names of the roles whose rights it has', ...texts }
+const roles = { description: 'names of the roles whose permissions it has', ...texts }
 const at = {
   description:
     'the places where it counts, such as north/*; by default only at the node that reads this file',
@@ -27,7 +27,7 @@ const at = {
 /** JSON Schema of a token file; `docs/token-file.schema.json` is its published copy. */
 export const tokenFileSchema = {
   $schema: 'http://json-schema.org/draft-07/schema#',
-  title: 'Tokens and people of a Skerry node',
+  title: 'Tokens and users of a Skerry node',
   type: 'object',
   additionalProperties: false,
   properties: {
@@ -37,7 +37,7 @@ export const tokenFileSchema = {
       ...counter,
     },
     roles: {
-      description: 'lists of rights by name',
+      description: 'lists of permissions by name',
       type: 'object',
       maxProperties: MAX_ROLES,
       additionalProperties: permissionsSchema,

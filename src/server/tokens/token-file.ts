@@ -57,10 +57,10 @@ export function checkTokenFile(file: unknown): TokenFile {
     })
   }
   for (const [index, user] of people.entries()) {
-    about(`the person '${user.name}' (/people/${index})`, () => {
+    about(`the user '${user.name}' (/people/${index})`, () => {
       assertUser(user, file)
-      assertNew(names, foldedName(user.name), 'a person of that name is there already')
-      assertNew(ids, idOf(user), `another person has the id '${idOf(user)}'`)
+      assertNew(names, foldedName(user.name), 'a user of that name is there already')
+      assertNew(ids, idOf(user), `another user has the id '${idOf(user)}'`)
     })
   }
   return file
@@ -108,7 +108,7 @@ function assertToken(record: TokenRecord, file: TokenFile): void {
     throw new Error("give it either 'token' or 'sha256'")
   if ((rights ?? roles) === undefined) throw new Error("give it 'rights' or 'roles'")
   if (expires !== undefined && Number.isNaN(expiryMs(expires)))
-    throw new Error("'expires' is no time that there is")
+    throw new Error("'expires' is not a valid date or time")
   if (place !== undefined) assertPlace(place)
   assertPermissions(rights ?? [])
   assertRolesAndPlaces(record, file)
@@ -129,7 +129,7 @@ export function whyNoPin(user: UserRecord, file: TokenFile): string | undefined 
   const { at = [] } = user
   if (at.length > 1 || at.some(isGlob)) return 'a PIN is for one place only'
   const isAdmin = permissionsOf(user, file).some(({ verbs }) => verbs.includes('admin'))
-  return isAdmin ? "a PIN is too weak for the right 'admin'" : undefined
+  return isAdmin ? "a PIN is too weak for the permission 'admin'" : undefined
 }
 
 function assertRolesAndPlaces(record: TokenRecord | UserRecord, { roles = {} }: TokenFile): void {
@@ -178,7 +178,7 @@ function mistakeOf({ keyword, params, instancePath, message }: ErrorObject): str
     case 'additionalProperties': {
       const field = given('additionalProperty')
       // A longer name may be a token in the wrong place.
-      return `has an unknown member${field.length < MIN_TOKEN_LENGTH ? ` '${field}'` : ''}`
+      return `has an unknown field${field.length < MIN_TOKEN_LENGTH ? ` '${field}'` : ''}`
     }
     case 'pattern':
       return FORMS[instancePath.split('/').at(-1)!]!
@@ -194,7 +194,7 @@ function mistakeOf({ keyword, params, instancePath, message }: ErrorObject): str
       return `has more than ${given('limit')} characters`
     case 'maxItems':
     case 'maxProperties':
-      return `has more than ${given('limit')} members`
+      return `has more than ${given('limit')} items`
     default:
       return message ?? 'is not valid'
   }

@@ -77,7 +77,7 @@ export class SignatureCheck {
     }
     const nowMs = this.#nowMs()
     if (Math.abs(nowMs - Number(time)) > SIGNATURE_WINDOW_MS) {
-      throw refused(`its signature is out of its time; see that the clocks of both nodes are right`)
+      throw refused(`its signature is too old or too new; check the clocks of both nodes`)
     }
     this.#spend(nonce, nowMs)
     return digest

@@ -185,7 +185,7 @@ export class Inquiries {
     const others = await this.#host.audit()
     if (unshared.found === undefined) return [...others]
     const { count, path } = unshared.found
-    const what = `${counted(count, 'entry', 'entries')} that no key shares with ${peer.nodeId}`
+    const what = `${counted(count, 'entry', 'entries')} that no pattern shares with ${peer.nodeId}`
     return [{ what, path, stays: true }, ...others]
   }
 

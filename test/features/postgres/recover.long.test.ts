@@ -51,7 +51,7 @@ test('an office on PostgreSQL recovers from a restore and from an empty database
   const empty = newName()
   await office.start(scratchDir(), on(empty))
   await expectRecovered(empty)
-  await office.saysSoon(/began without data/)
+  await office.saysSoon(/started on an empty data directory/)
   await office.ask('recover', '--done')
   await office.saysSoon(ALL_IS_WELL)
 })

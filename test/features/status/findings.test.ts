@@ -178,7 +178,7 @@ test(
     const { code, stdout } = await ask(office, 'retire', 'shop')
     expect([code, stdout]).toEqual([
       1,
-      expect.stringContaining('1 entry that no key shares with office (as at notes/1)'),
+      expect.stringContaining('1 entry that no pattern shares with office (as at notes/1)'),
     ])
     await shop.state.delete('notes/1')
     expect((await ask(office, 'retire', 'shop')).code).toBe(0)

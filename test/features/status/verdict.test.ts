@@ -359,7 +359,9 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
   [
     'a start without the data',
     withSync({ beganEmpty: { peer: 'oban', noticedMs: NOW } }),
-    ['now began-empty: office began without data, but oban knows it with other data. [What to do]'],
+    [
+      'now began-empty: office started on an empty data directory, but oban has synced with it before. [What to do]',
+    ],
   ],
   [
     'a count in doubt',

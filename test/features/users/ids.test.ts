@@ -61,7 +61,7 @@ test('an id stays retired after a removal by hand, and is given back only on req
   expect(await hire(path, { name: 'SAM' })).toBe('SAM-3')
   expect(await hire(path, { name: 'samuel', id: 'sam' })).toBe('sam')
   await expect(hire(path, { name: 'eve', id: 'sam' })).rejects.toThrow(
-    "another person has the id 'sam'",
+    "another user has the id 'sam'",
   )
   await expect(hire(path, { name: 'eve', id: '*' })).rejects.toThrow('an id has none of')
 })

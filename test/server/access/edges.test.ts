@@ -36,7 +36,7 @@ test.each([-1, 1])('a signature counts for one window, in direction %i of time',
   )
   const edgeMs = NOW_MS + sign * SIGNATURE_WINDOW_MS
   check.verify(signedAt(edgeMs), REQUEST)
-  expect(() => check.verify(signedAt(edgeMs + sign), REQUEST)).toThrow('out of its time')
+  expect(() => check.verify(signedAt(edgeMs + sign), REQUEST)).toThrow('too old or too new')
 })
 
 test('a signed request counts once, whenever it comes again', () => {
@@ -50,7 +50,7 @@ test('a signed request counts once, whenever it comes again', () => {
     sent.push(signedAt(nowMs + SIGNATURE_WINDOW_MS))
     check.verify(sent.at(-1)!, REQUEST)
     for (const again of sent)
-      expect(() => check.verify(again, REQUEST)).toThrow(/sent before|out of its time/)
+      expect(() => check.verify(again, REQUEST)).toThrow(/sent before|too old or too new/)
   }
 })
 

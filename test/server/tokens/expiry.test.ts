@@ -60,7 +60,9 @@ test('a token ends at the time of its file, which must exist', () => {
     new Tokens(fileOf({ ...ada, expires })).principalOf(ada.token)!.expiresMs
   expect(endOf('2030-01-31T18:00+01:00')).toBe(Date.UTC(2030, 0, 31, 17))
   expect(endOf('2030-01-31')).toBe(new Date(2030, 0, 31).getTime())
-  expect(() => endOf('2030-13-01')).toThrow("the token 'ada' (/tokens/0): 'expires' is no time")
+  expect(() => endOf('2030-13-01')).toThrow(
+    "the token 'ada' (/tokens/0): 'expires' is not a valid date",
+  )
 })
 
 test.each([

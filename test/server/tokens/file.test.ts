@@ -15,7 +15,7 @@ test.each<[unknown, string]>([
   ['{\n"tokens": [\n{"token": secret}]}', 'see line 3: '],
   [[], 'it must be an object in { }'],
   [{}, "it lacks 'tokens' or 'people'"],
-  [{ tokens: [], 'secret-0123456789': 1 }, 'it has an unknown member'],
+  [{ tokens: [], 'secret-0123456789': 1 }, 'it has an unknown field'],
   [
     withToken({ token: 'secret with spaces' }),
     "/tokens/0/token (of 'till') may have only letters, digits",
@@ -28,7 +28,7 @@ test.each<[unknown, string]>([
   ],
   [withToken({ rights: undefined }), "give it 'rights' or 'roles'"],
   [withToken({ expires: '31.1.2027' }), 'must be a date such as 2027-01-31'],
-  [withToken({ expire: '2027-01-31' }), "has an unknown member 'expire'"],
+  [withToken({ expire: '2027-01-31' }), "has an unknown field 'expire'"],
   [withToken({ place: 'north/*' }), "'place' must be like north/depot"],
   [
     withToken({ rights: [{ verbs: ['wirte'] }] }),
@@ -48,10 +48,10 @@ test.each<[unknown, string]>([
   ],
   [withUser({ name: 'a/b' }), 'a name has none of'],
   [{ people: [ada] }, 'add "roles": { "cashier": [{'],
-  [{ roles, people: [ada, { ...ada, name: 'ADA' }] }, 'a person of that name is there already'],
+  [{ roles, people: [ada, { ...ada, name: 'ADA' }] }, 'a user of that name is there already'],
   [withUser({ ...pin, at: ['north/*'] }), 'a PIN is for one place only'],
   [withUser({ ...pin, at: ['north/a', 'north/b'] }), 'a PIN is for one place only'],
-  [withUser({ ...pin, roles: ['operator'] }), "a PIN is too weak for the right 'admin'"],
+  [withUser({ ...pin, roles: ['operator'] }), "a PIN is too weak for the permission 'admin'"],
 ])('mistake %# in a token file is told in plain words, without a secret', (file, said) => {
   const parse = () => parseTokenFile(typeof file === 'string' ? file : JSON.stringify(file))
   expect(parse).toThrow(said)

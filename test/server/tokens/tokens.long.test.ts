@@ -259,7 +259,7 @@ test.each([
   ['no token', { tokens: [{ name: 'a', rights: [] }] }, /\/tokens\/0/],
   ['an unknown verb', { tokens: [], anonymous: [{ verbs: ['fly'] }] }, /\/anonymous\/0\/verbs\/0/],
   ['a path that is none', { tokens: [], anonymous: [{ verbs: [], paths: ['a//b'] }] }, /a\/\/b/],
-  ['an unknown member', { tokens: [], users: [] }, /unknown member 'users'/],
+  ['an unknown field', { tokens: [], users: [] }, /unknown field 'users'/],
   ['one token twice', { tokens: [file.tokens[0], file.tokens[0]] }, /there already/],
 ])('a token file with %s is refused, and nothing is begun', async (_name, content, said) => {
   const path = `${await directory()}/tokens.json`

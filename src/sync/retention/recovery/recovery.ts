@@ -65,7 +65,7 @@ export class PulledEntryRecovery {
       throw skerryError('RECOVERY_UNAVAILABLE', from, 'is not linked; try again once it is')
     if (!supports(link.peer!, 'recover')) {
       const why =
-        'runs a version before 0.4.0; export its pulled keys and import them here, or name another node'
+        'runs a version before 0.4.0; export its pulled entries and import them here, or name another node'
       throw skerryError('RECOVERY_UNAVAILABLE', from, why)
     }
     this.#context = context

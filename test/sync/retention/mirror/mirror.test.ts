@@ -191,5 +191,5 @@ test('a shop may not go while it has the only prices, which an emptied office do
   await chain.startShop(chain.shop.engine.copy(), ['prices/*', 'sales/*'])
   const before = await onlyAtShop()
   await chain.startOffice(new MemoryEngine(), ['sales/*'])
-  expect(await onlyAtShop()).toEqual(['3 entries that no key shares with office', ...before])
+  expect(await onlyAtShop()).toEqual(['3 entries that no pattern shares with office', ...before])
 })
