@@ -129,8 +129,8 @@ export class Client {
 
   /**
    * Signs a user in at each of the client's nodes, and goes on as that user in the place of the option `token`.
-   * A `token` function that returns what `onToken` has saved stays in charge, so removing that token signs the user out.
-   * Resolves, once the client has connected anew or failed to, to the token of the first node that gave one.
+   * A `token` function that returns what `onToken` has saved stays in charge, so removing that token signs the user
+   * out. Resolves, once the client has connected anew or failed to, to the token of the first node that gave one.
    * @throws ClientError as {@link signIn} does; the client then stays as it was
    */
   async signIn(credentials: Credentials): Promise<SignedIn> {
@@ -290,7 +290,8 @@ export class Client {
    * Yields every change of a path or glob in the order of arrival at the node: each path's newest version, or its
    * delete. With a saved cursor, a program also gets the changes made while it was down. The loop waits while there is
    * no connection, and ends with the client.
-   * @throws ClientError; SKERRY_CURSOR_GONE if changes would be missing: empty your copy, and start over without `after`
+   * @throws ClientError; SKERRY_CURSOR_GONE if changes would be missing: empty your copy, and start over without
+   * `after`
    * @example
    * for await (const sale of client.follow<Sale>('sales/*', { after, saveCursor })) await book(sale)
    */

@@ -28,9 +28,9 @@ const RECEIPT_CHARACTERS = 8192
 const RETURN_MS = 5000
 
 /**
- * While all nodes refuse the token, only every tenth attempt opens a socket, and the others ask over HTTP. Firefox delays
- * sockets by up to a minute after failed ones, which would hold up the next sign-in. HTTP alone won't do, since a socket
- * may carry credentials that a request lacks, such as a cookie.
+ * While all nodes refuse the token, only every tenth attempt opens a socket, and the others ask over HTTP. Firefox
+ * delays sockets by up to a minute after failed ones, which would hold up the next sign-in. HTTP alone won't do, since
+ * a socket may carry credentials that a request lacks, such as a cookie.
  */
 const ATTEMPTS_PER_SOCKET = 10
 
@@ -198,7 +198,7 @@ export class Connection {
     this.#retries = 0
     this.#drop()
     this.#host.lost(undefined)
-    // At once, so that no later write gets into the outbox of the user before.
+    // At once, so that no later write gets into the outbox of the previous user.
     this.#identify(tokens)
     void this.#dial()
   }
@@ -437,7 +437,7 @@ export class Connection {
   }
 }
 
-/** Computes a backoff with full jitter, so that clients don't reconnect in step. */
+/** Computes a backoff with full jitter, so that clients don't reconnect all at once. */
 function retryDelayMs({ randomHex }: Platform, tries: number): number {
   return (backoffSpanMs(tries) * Number.parseInt(randomHex(8), 16)) / 2 ** 32
 }

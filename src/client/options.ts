@@ -16,7 +16,9 @@ export interface KeptList<Glob extends string = string> {
   readonly where?: Where | undefined
 }
 
-/** The options of `connect`. A variable whose `keep` has conditions needs the type `ClientOptions<string | KeptList>`. */
+/**
+ * The options of `connect`. A variable whose `keep` has conditions needs the type `ClientOptions<string | KeptList>`.
+ */
 export interface ClientOptions<Kept extends string | KeptList = string> {
   /** A token, or a function that supplies one for each connection, and when a file's transfer meets an expired one. */
   readonly token?: string | ((node: string) => string | Promise<string>)
@@ -30,9 +32,9 @@ export interface ClientOptions<Kept extends string | KeptList = string> {
   /** The WebSocket class; in Node below 22, pass that of the package `ws`. Default the global one. */
   readonly WebSocket?: SocketClass
   /**
-   * Enables offline mode, which keeps what is read and queues writes while disconnected. A string names the local storage,
-   * and `true` names it after the first address. Browsers store the data in IndexedDB, and Node.js stores it in the
-   * folder `directory`. Default false.
+   * Enables offline mode, which keeps what is read and queues writes while disconnected. A string names the local
+   * storage, and `true` names it after the first address. Browsers store the data in IndexedDB, and Node.js stores it
+   * in the folder `directory`. Default false.
    */
   readonly offline?: boolean | string
   /**

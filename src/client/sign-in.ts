@@ -23,7 +23,7 @@ export interface SignedIn {
 }
 
 /**
- * Signs a user in at a node. That node checks the password by itself, also while it is cut off from its leader.
+ * Signs a user in at a node. That node checks the password by itself, also while it is disconnected from its leader.
  * @throws ClientError: SKERRY_SIGN_IN_REFUSED, SKERRY_SIGN_IN_DELAYED, SKERRY_SIGN_IN_LOCKED,
  * SKERRY_SIGN_IN_UNAVAILABLE, SKERRY_CLIENT_UNREACHED
  * @example

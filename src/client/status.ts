@@ -34,7 +34,9 @@ export const NO_FILES: FileProgress = Object.freeze({
   error: undefined,
 })
 
-/** What a full device may lack room for: `files` of kept entries, `entries` that were only read, and those of `keep`. */
+/**
+ * What a full device may lack room for: `files` of kept entries, `entries` that were only read, and those of `keep`.
+ */
 export type Unfit = 'files' | 'entries' | 'keep'
 
 /** Unsent work in a storage that `offline: true` has named after another address. */
@@ -67,9 +69,15 @@ export interface SyncState {
   readonly refused: readonly RefusedWrite[]
   /** Writes that lost to newer ones, wholly or in part, oldest first. They stay on this device until dismissed. */
   readonly overruled: readonly OverruledWrite[]
-  /** Unsent work that this client will not deliver, as after a change of address or user. It is found soon after the start. */
+  /**
+   * Unsent work that this client will not deliver, as after a change of address or user. It is found soon after the
+   * start.
+   */
   readonly stranded: readonly Stranded[]
-  /** True once this device has all entries of the option `keep`, as of some connection. False without that option, and while the node fails to send them. */
+  /**
+   * True once this device has all entries of the option `keep`, as of some connection. False without that option, and
+   * while the node fails to send them.
+   */
   readonly complete: boolean
   /** The progress in entries while kept globs are loaded or brought up to date; otherwise undefined. */
   readonly loading: { readonly loaded: number; readonly total: number } | undefined

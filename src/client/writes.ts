@@ -46,7 +46,9 @@ export interface Written {
    * - `known`: the node had it already
    */
   readonly outcome: WriteOutcome
-  /** For a delete by glob: how many entries went. Absent if it went through the outbox, or the node is too old to tell. */
+  /**
+   * For a delete by glob: how many entries went. Absent if it went through the outbox, or the node is too old to tell.
+   */
   readonly deleted?: number
 }
 

@@ -58,7 +58,8 @@ export interface Feature {
    * throws, the node counts as not known.
    * @example
    * diagnose: () => ({
-   *   findings: paper ? [] : [{ kind: 'other', urgency: 'now', says: 'The printer has no paper.', advice: 'Fill it.' }],
+   *   findings: paper ? [] : [{ kind: 'other', urgency: 'now', says: 'The printer has no paper.', advice: 'Fill it.'
+   *   }],
    * })
    */
   diagnose?(): Diagnosis
@@ -97,7 +98,9 @@ export interface BuiltInFeature extends Feature {
   statusFields?(caller?: Principal): Partial<NodeStatus>
   /** Handlers for the WebSocket API operations that this feature adds, by operation name. */
   readonly socketOperations?: Readonly<Record<string, SocketOperation>>
-  /** Audits a node that is no peer of this one, for `skerry retire`. Resolves to undefined if the feature knows none. */
+  /**
+   * Audits a node that is no peer of this one, for `skerry retire`. Resolves to undefined if the feature knows none.
+   */
   auditMember?(id: string): Promise<Audit | undefined>
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
@@ -134,7 +137,9 @@ export type BackupPart = [name: string, bytes: AsyncIterable<Uint8Array>]
 export interface PeerProtocol {
   /** A separate database that publishes the status of this protocol's peers to clients, at `STATUS_PATH`. */
   readonly board: State
-  /** Adjusts the options of Skerry's own replication, so that both protocols can run. `sync` returns it, once it runs. */
+  /**
+   * Adjusts the options of Skerry's own replication, so that both protocols can run. `sync` returns it, once it runs.
+   */
   adapt(options: SyncOptions, sync: () => Sync): SyncOptions
   /** Called before each REST read, to start fetching data from peers in the background. The read doesn't wait. */
   beforeRead(pattern: string): void

@@ -61,10 +61,10 @@ function intercept(host: Server, prefix: string, node: Mounted): void {
 }
 
 /**
- * Calls `found` with the server that Fastify makes for the second address of `localhost`. Fastify does not expose it, so
- * it is recognised at its first connection.
- * Node does not document `socket.server`, but nothing else leads to that server before it handles a request. Without it,
- * only the first address is served, and mount.test.ts fails.
+ * Calls `found` with the server that Fastify makes for the second address of `localhost`. Fastify does not expose it,
+ * so it is recognised at its first connection.
+ * Node does not document `socket.server`, but nothing else leads to that server before it handles a request. Without
+ * it, only the first address is served, and mount.test.ts fails.
  */
 function watchForTwins(host: Server, found: (twin: Server) => void): void {
   const seen = new WeakSet([host])

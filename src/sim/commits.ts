@@ -100,7 +100,7 @@ class CommitChecker {
 }
 
 /**
- * True if the stored version `held` is at least as new as `entry`. A clock correction may have lowered a timestamp, so
+ * True if the version `stored` is at least as new as `entry`. A clock correction may have lowered a timestamp, so
  * two writes of one node are also compared by the serial number in their data.
  */
 function follows(stored: Entry, entry: Entry): boolean {

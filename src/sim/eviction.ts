@@ -13,7 +13,9 @@ import type { World } from './world.ts'
 const DAY_MS = 86_400_000
 const SALES_PER_DAY = 3
 
-/** The part of each day that is simulated, long enough for a round of eviction. The machines are suspended for the rest. */
+/**
+ * The part of each day that is simulated, long enough for a round of eviction. The machines are suspended for the rest.
+ */
 const AWAKE_MS = 660_000
 
 /** An answer of the office may be this long on its way, while the office loses the entry. */

@@ -50,8 +50,8 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   await converge(cluster)
   for (const { name, disk } of cluster.nodes) {
     for (const [path, data] of last) {
-      const held = disk.record(path)?.entry.data
-      if (held !== data) world.fail('later', `${name} holds ${held} at ${path}, not ${data}`)
+      const stored = disk.record(path)?.entry.data
+      if (stored !== data) world.fail('later', `${name} holds ${stored} at ${path}, not ${data}`)
     }
   }
   await world.run(0)

@@ -2,8 +2,8 @@ import type { Scenario } from './scenario.ts'
 import { Script } from './script.ts'
 import type { World } from './world.ts'
 
-// The defects of pivot as scripts that must end well here; `src/features/pivot/README.md` describes each under its name.
-// After each script the cluster settles: no node may have lost anything, and all must agree.
+// The defects of pivot as scripts that must end well here; `src/features/pivot/README.md` describes each under its
+// name. After each script the cluster settles: no node may have lost anything, and all must agree.
 
 const HOUR_MS = 3_600_000
 

@@ -9,11 +9,11 @@ import { type Code, SeasonMachine } from './season-machine.ts'
 import type { World } from './world.ts'
 
 // Shops sell one article for 13 weeks, while their office books deliveries and changes the price. Half of the shops
-// are cut off at any time. All machines are suspended between two days of trade, so a week costs no pings.
+// are disconnected at any time. All machines are suspended between two days of trade, so a week costs no pings.
 
 const PATH = 'stock/lamp'
 
-/** The counts that stocktakes set. They spare `left`, or they would hide an earlier miscount. */
+/** The counters that stocktakes set. They spare `left`, or they would hide an earlier miscount. */
 const COLOURS = ['red', 'green', 'blue'] as const
 
 const WEEKS = 13
@@ -35,7 +35,10 @@ const SETTLE_LIMIT_MS = 120_000
 
 export interface SeasonPlan {
   readonly shops: number
-  /** True adds stocktakes, tills, retries, back rooms and imports. Clocks are right then, since they decide what a stocktake replaces. */
+  /**
+   * True adds stocktakes, tills, retries, back rooms and imports. Clocks are right then, since they decide what a
+   * stocktake replaces.
+   */
   readonly takesStock?: boolean
   /** An earlier release, which half of the shops run until each is upgraded. */
   readonly release?: Code

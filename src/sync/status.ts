@@ -30,11 +30,16 @@ export interface LinkStatus {
   readonly pushed: readonly string[]
   /** The paths and globs that this node offers to replicate, but the peer refuses wholly or in part. */
   readonly unshared: readonly string[]
-  /** The keys of which the peer sends nothing, though they are pulled or a missing permission is the cause. Absent if none. */
+  /**
+   * The keys of which the peer sends nothing, though they are pulled or a missing permission is the cause. Absent if
+   * none.
+   */
   readonly untaken?: readonly string[]
   /** The entries under `unshared` that stay here for that reason, counted up to 1,000. Absent if there are none. */
   readonly stranded?: CountedEntries
-  /** The pulled entries and deletes that the leader lacks, and that stay since it may have lost them. Absent if none. */
+  /**
+   * The pulled entries and deletes that the leader lacks, and that stay since it may have lost them. Absent if none.
+   */
   readonly surplus?: CountedEntries
   /** Set with `surplus` if the leader's release can't take those back by `skerry recover`. */
   readonly lacksRecover?: true

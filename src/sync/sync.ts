@@ -202,8 +202,8 @@ export class Sync {
 
   /**
    * Accepts a connection opened by another node.
-   * @param holder the permissions in the peer's access token. A peer without a token must know the cluster secret, if one is
-   * set.
+   * @param holder the permissions in the peer's access token. A peer without a token must know the cluster secret, if
+   * one is set.
    */
   accept(channel: Channel, holder?: TokenHolder): Link | undefined {
     if (this.#stopped) return void channel.close('stopped')
@@ -270,7 +270,7 @@ export class Sync {
   }
 
   /**
-   * Asks the peers how they are now. Resolves to a function that lists the nodes that are not known to be in step. Call
+   * Asks the peers how they are now. Resolves to a function that lists the nodes that are not known to be in sync. Call
    * it together with reading the reports: a node that has linked since the question was not asked, and is among them.
    */
   async inquire(): Promise<() => string[]> {

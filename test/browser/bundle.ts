@@ -34,7 +34,10 @@ export async function chunksOf(file: string): Promise<Map<string, string>> {
   return new Map(outputFiles.map(({ path, text }) => [basename(path), text]))
 }
 
-/** What a page loads at first of a file and all that it imports, compressed, in bytes; what it loads on demand is left out. */
+/**
+ * What a page loads at first of a file and all that it imports, compressed, in bytes; what it loads on demand is left
+ * out.
+ */
 export async function weightOf(file: string): Promise<number> {
   const { outputFiles, metafile } = await split(file)
   const loaded = Object.keys(metafile.outputs).filter(

@@ -31,7 +31,10 @@ export function launchChromium(): Promise<Chromium> {
   return chromium.launch({ executablePath: pathOf(command()), headless: true, args: FLAGS })
 }
 
-/** Starts Chromium for one test, with a profile on the disk. Other contexts keep their storage in memory, and account for it otherwise. */
+/**
+ * Starts Chromium for one test, with a profile on the disk. Other contexts keep their storage in memory, and account
+ * for it otherwise.
+ */
 export async function launchOnDisk(profile: string): Promise<BrowserContext> {
   const options = { executablePath: pathOf(command()), headless: true, args: FLAGS }
   const browser = await chromium.launchPersistentContext(profile, options)

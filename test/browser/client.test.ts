@@ -153,7 +153,7 @@ test('in Chromium: pages that share a storage deliver each write once and lose n
   expect(scene.browser.failures).toEqual([])
 })
 
-test('in Chromium: a frozen page gives its socket up, and is right again when it wakes', async (context) => {
+test('in Chromium: a frozen page gives its socket up, and is up to date again when it wakes', async (context) => {
   const scene = await Scene.open(context)
   const page = await scene.visit(false)
   await page.call('watch', 'box/*')

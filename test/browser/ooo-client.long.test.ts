@@ -183,7 +183,7 @@ test('ooo-client: after a cut it comes back with its version, and gets only what
   expect(scene.browser.failures).toEqual([])
 })
 
-test('ooo-client: a page that is frozen and wakes up is right again', async (context) => {
+test('ooo-client: a page that is frozen and wakes up is up to date again', async (context) => {
   const scene = await Scene.open(context)
   await scene.write('box/a', { n: 1 })
   const at = await scene.watch('box/*')

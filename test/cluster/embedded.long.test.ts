@@ -120,7 +120,7 @@ test('a restored registry recovers first, and then grants epochs above those tha
     await registry.open(16)
     return registry
   }
-  // As a backup has it that was taken before any right was granted.
+  // As a backup has it that was taken before any slot was granted.
   const before = await open()
   const owners = ['a', ...new Array<string>(15).fill('')]
   const moves = [{ from: '', to: 'a', slots: [0] }]

@@ -149,7 +149,7 @@ test('the checkpoint moves with the job, and a write with an old epoch is refuse
   expect(await second.jobs.get('feed')!.checkpoint.get()).toBeUndefined()
 })
 
-test('while the registry is away, a worker knows its keys as long as its rights hold', async () => {
+test('while the registry is away, a worker knows its keys as long as its lease lasts', async () => {
   const { registry, away } = fragileRegistry()
   const cluster = await startCluster({ registry })
   await cluster.distribute(['a', 'b', 'c'])

@@ -7,7 +7,7 @@ import { until } from '../redis-server.ts'
 import { runningNode } from '../server/running.ts'
 import { LONG_LEASE_MS, PacedEnv } from './leases.ts'
 
-/** The lease is longer than a restart takes, so that rights could last. */
+/** The lease is longer than a restart takes, so that workers could keep their slots. */
 const TIMING = { slots: 64, leaseMs: 12_000, heartbeatIntervalMs: 500 }
 
 /** A node that keeps the registry on its disk, and can be started again at its address. */
@@ -70,7 +70,7 @@ test.each(['sesame', 'open:sesame', 'open@sesame'])(
   },
 )
 
-test('a registry node that restarts within a lease takes no right from anybody, and takes newcomers at once', async () => {
+test('a registry node that restarts within a lease takes no slot from anybody, and takes newcomers at once', async () => {
   const time = new PacedEnv()
   const { start, registry } = await registryNode(time)
   const first = await start()

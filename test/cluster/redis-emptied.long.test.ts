@@ -72,7 +72,7 @@ test.each([
   ['the eviction of its head', () => admin.del('skerry:my-cluster:head')],
   ['the eviction of its members', () => admin.del('skerry:my-cluster:members')],
   ['the eviction of its table', () => admin.del('skerry:my-cluster:table')],
-])('after %s, members, owners and rights return', async (_, empty) => {
+])('after %s, members, owners and slot leases return', async (_, empty) => {
   const both = await startWorking()
   const [owners, rights] = [ownersOf(both[0]!), heldBy(both)]
   const life = await lifeOf()

@@ -57,7 +57,7 @@ describe('registry: Redis, another database', () => {
 })
 
 describe('Redis only', () => {
-  test('a restart begins a recovery: rights are reasserted, nothing is granted', async () => {
+  test('a restart begins a recovery: slot leases are reasserted, nothing is granted', async () => {
     const registry = newRegistry()
     await registry.open(4)
     const { leadership, run } = await registry.head()
@@ -150,7 +150,7 @@ describe('Redis only', () => {
     expect(await registry.changesAfter(run, 1)).toBeUndefined()
   })
 
-  test('rights, keys and checkpoints of more than one batch are all handled', async () => {
+  test('slot leases, keys and checkpoints of more than one batch are all handled', async () => {
     const registry = newRegistry()
     const slots = Array.from({ length: 2500 }, (_, slot) => slot)
     await registry.open(slots.length)

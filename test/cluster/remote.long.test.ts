@@ -106,7 +106,7 @@ test('without its server every verb fails, and says where the server should be',
   })
 })
 
-test('a registry that forgets everything is refilled by its clients, and a worker keeps its rights', async () => {
+test('a registry that forgets everything is refilled by its clients, and a worker keeps its slots', async () => {
   const time = new PacedEnv()
   const { url, restart } = await servedRegistry('my-cluster', time)
   const options = { registry: url, slots: 64, leaseMs: 1_000, heartbeatIntervalMs: 3_600_000 }

@@ -102,7 +102,7 @@ test(
       if (signal === 'SIGSTOP') crew.signal(target, signal)
       else await crew.end(target, signal)
       if (target === 'bob') await crew.polls(['ada'])
-      // Without the registry, the rights of the other worker end after a lease.
+      // Without the registry, the other worker loses its slots after a lease.
       else if (signal === 'SIGSTOP') await crew.polls([], 'bob')
       if (signal === 'SIGSTOP') crew.signal(target, 'SIGCONT')
       else crew.start(target)

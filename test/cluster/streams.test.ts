@@ -90,7 +90,7 @@ test('a writer waits for a slow reader until that reads or goes', async () => {
   await stream.drained()
 })
 
-test('a reader that leaves more than 4 MiB unread is cut off by the next line, but not by a pulse', () => {
+test('a reader that leaves more than 4 MiB unread is disconnected by the next line, but not by a pulse', () => {
   const { env, streams, over } = scene()
   const stream = streams.begin(response().reply, over)
   stream.send('x'.repeat(4 * 1024 * 1024 - 1000))

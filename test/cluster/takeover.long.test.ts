@@ -82,7 +82,7 @@ test('with default options, others work on the keys of a killed worker within 15
   }
 })
 
-test('members and rights are back within two leases after the registry was emptied', async () => {
+test('members and slot leases are back within two leases after the registry was emptied', async () => {
   const { world, fleet } = await working(5)
   const { members, owners } = fleet.server.state.read()
   fleet.server.empty()

@@ -21,7 +21,7 @@ const TIMING = { slots: 64, leaseMs: 3_000, heartbeatIntervalMs: 1_000, heartbea
 const PATIENCE = { timeout: 90_000 }
 const KEYS = Array.from({ length: 12 }, (_, n) => `feed-${n}`).sort()
 
-/** Three nodes that keep the registry together, each with a worker that notes its jobs. */
+/** Three nodes that keep the registry together, each with a worker that records its jobs. */
 async function crewOfThree() {
   const ports = [await freePort(), await freePort(), await freePort()]
   const registry = ports.map((port) => `http://127.0.0.1:${port}`).join()

@@ -153,7 +153,7 @@ test('slots whose grant was never heard of are given back, so that their next ow
   expect([first, second].map((worker) => worker.rights().length)).toEqual([8, 8])
 })
 
-test('a lease that ran out while its worker stood still does not go on: the rights come anew, with higher epochs', async () => {
+test('a lease that ran out while its worker stood still does not go on: its slots are granted again, with higher epochs', async () => {
   const { env, pass, startWorker } = await clustered()
   const worker = await startWorker('a')
   const before = Math.max(...worker.rights().map(({ epoch }) => epoch))

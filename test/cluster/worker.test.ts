@@ -57,7 +57,7 @@ test('a move has two phases: what is revoked is finished before it is assigned',
   const kept = slotsOf(first)
   const second = await startWorker(cluster, 'b')
   await until(() => revoked.length === 32, 'the revocation')
-  // Nobody has the right to what is moving; what stays was never interrupted.
+  // Nobody has a lease on the slots that are moving; the others were never interrupted.
   expect(slotsOf(second)).toEqual([])
   expect(slotsOf(first).sort()).toEqual(kept.filter((slot) => !revoked.includes(slot)).sort())
   finish()

@@ -21,7 +21,7 @@ class CarelessState extends RegistryState {
   }
 }
 
-/** Takes a silent worker's rights before its lease ends: the beat it saw need not be the latest. */
+/** Takes a silent worker's slots before its lease ends: the beat it saw need not be the latest. */
 class HastyState extends RegistryState {
   override commit(
     ...given: Parameters<RegistryState['commit']>

@@ -114,7 +114,7 @@ describe('handing over', () => {
     expect(coordinator.status()).toMatchObject({ hints: 0, underReplicated: 0, handedOff: HINTS })
   })
 
-  test('goes on where it was cut off, and tells nobody twice what was taken', async () => {
+  test('continues where it was interrupted, and tells nobody twice what was taken', async () => {
     const { env, coordinator, peer, taken } = await hinted({ hintsPerSecond: 100_000 })
     const take = peer.answer
     peer.answer = (callback, key) => (taken.length < 100 ? take(callback, key) : refuse(callback))

@@ -106,7 +106,7 @@ describe('a log', () => {
     ])
   })
 
-  test('builds its index once, and again if a change of the subject was cut off', async () => {
+  test('builds its index once, and again if a change of the subject was interrupted', async () => {
     const { engine, open, key } = disk()
     await (await open({ subject: 's' })).put(key(), { s: 'x', t: 'y' })
     const write = engine.write.bind(engine)

@@ -60,7 +60,7 @@ describe('the placement examples of alldata', () => {
   })
 })
 
-/** A coordinator with all these peers, that notes whom it asks and what it stores. */
+/** A coordinator with all these peers, that records whom it asks and what it stores. */
 function coordinatorOf(
   options: Partial<CoordinatorOptions>,
   locations: Record<string, PeerLocation>,

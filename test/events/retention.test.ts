@@ -172,7 +172,7 @@ describe('events that are older than the retention', () => {
   })
 })
 
-test('a drop that was cut off goes on, and its room is given back', async () => {
+test('a drop that was interrupted continues, and frees its space', async () => {
   const env = new VirtualEnv(1)
   const compacted: unknown[] = []
   class Engine extends MemoryEngine {

@@ -145,7 +145,7 @@ test('a node dies: its copies are kept for it, and handed back when it returns',
   })
 })
 
-test('a node leaves for good: what it held is copied to others', async () => {
+test('a node leaves for good: what it stored is copied to others', async () => {
   const fleet = await Fleet.start('x1', 'y1', 'z1', 'z2')
   const puts: Put[] = []
   for (let n = 0; n < 20; n++) puts.push(await fleet.put('x1', { n }, '?level=ALL'))

@@ -43,7 +43,7 @@ test.each(
         ['backup', commit],
       ] as const,
   ),
-)('a %s of %s opens with all that it held', async (kind, commit) => {
+)('a %s of %s opens with all that it stored', async (kind, commit) => {
   const expectedText = (name: string) => expected(name, `${commit}/`)
   const node = await shopOn(
     await (kind === 'backup' ? restored(commit) : countingDirectory('data', commit)),

@@ -117,7 +117,7 @@ test('every route, metric and field of the status is there', async () => {
   expect(missing(surface['status']!, fields)).toEqual([])
 })
 
-/** The names of all members, those within others behind a dot. */
+/** The names of all fields, with nested ones in dot notation. */
 function fieldsOf(value: unknown): string[] {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return []
   return Object.entries(value).flatMap(([name, inner]) => [

@@ -25,7 +25,7 @@ test('what release 0.1.0 stored comes out byte for byte: entries, events, histor
   expect(members(found)).toEqual(members(await expected('-members.json')))
 })
 
-test('release 0.1.0 stays in step, and gets all but the paths that it does not take', async () => {
+test('release 0.1.0 stays in sync, and gets all but the paths that it does not take', async () => {
   const old = await (await releasedBuild()).createServer({ memory: true, port: 0 })
   onTestFinished(() => old.close())
   await old.listen()

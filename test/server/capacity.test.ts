@@ -27,7 +27,7 @@ function reply(destroyed = false, url = '/') {
   return made as typeof made & FastifyReply
 }
 
-/** Work that notes its start, and ends when the test says so. */
+/** Work that records its start, and ends when the test says so. */
 function gates() {
   const [started, ends] = [[] as string[], new Map<string, () => void>()]
   const work = (name: string) => () => {
@@ -76,7 +76,7 @@ test.each<[string, (capacity: Capacity, asked: FastifyReply) => unknown]>([
   ['a large response', (capacity, asked) => capacity.hold(asked, 1024 * MIB)],
   ['a part of a stream', (capacity, asked) => capacity.reserve(asked, 1024 * MIB)],
   ['a scan', (capacity, asked) => capacity.scan(asked, () => new Promise(() => undefined))],
-])('the caller of %s is cut off if it reads nothing while others wait', async (_, take) => {
+])('the caller of %s is disconnected if it reads nothing while others wait', async (_, take) => {
   const [capacity, asked] = [new Capacity(1024 * MIB), reply()]
   void take(capacity, asked)
   await turnEnd()

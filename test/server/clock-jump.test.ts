@@ -29,7 +29,7 @@ test('a sale after the clock of a till was set ahead is there at the office at o
   }
 })
 
-test('versions that are timestamped ahead are counted where users look', async () => {
+test('versions that are timestamped ahead are counted where operators look', async () => {
   const { url, store } = await runningNode({ id: 'office' })
   const created = machineEnv.now() + BigInt(HOUR_MS) * NS_PER_MS
   const ahead = { path: 'sales/1', created, updated: 0n, origin: 'till', data: '1' }

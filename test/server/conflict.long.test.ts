@@ -15,7 +15,7 @@ async function apart(write: (server: Server) => Promise<unknown>) {
   const first = await node('node', there, { leader: leader.url })
   await first.state.set('shared', 0)
   await expect.poll(() => leader.state.get('shared')).not.toBe(null)
-  // Only who was once in step can tell what the other one does not know.
+  // Only a node that was once in sync can tell what the other one does not know.
   for (const server of [leader, first]) {
     const links = () => server.status().sync.links.map(({ open, unrepaired }) => [open, unrepaired])
     await expect.poll(links).toEqual([[true, []]])

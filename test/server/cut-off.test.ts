@@ -44,7 +44,7 @@ async function reading(send: Send, headers: Record<string, string>) {
   return { source, logger, response: response.on('error', () => undefined) }
 }
 
-test.each(WAYS)('%s whose source fails is cut off, and the error is logged', async (_, ...way) => {
+test.each(WAYS)('%s whose source fails is aborted, and the error is logged', async (_, ...way) => {
   const { source, logger, response } = await reading(...way)
   source.failure = new Error('the disk failed')
   await expect(response.toArray()).rejects.toThrow('aborted')

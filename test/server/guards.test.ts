@@ -160,7 +160,7 @@ describe('cluster secrets', () => {
     )
   })
 
-  test('stay while their file is broken, which is reported until it is mended', async () => {
+  test('stay while their file is broken, which is reported until it is fixed', async () => {
     const [env, file] = [new VirtualEnv(), `${await directory()}/secret`]
     await writeFile(file, 'a'.repeat(32))
     const secrets = await ClusterSecrets.open(file, env, logger)

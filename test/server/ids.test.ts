@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { connected } from '../client/connected.ts'
 import { failure, runningNode } from './running.ts'
 
-/** Ids as users have them; the last ones would break JSON or addresses that are put together by hand. */
+/** Realistic ids; the last ones would break JSON or addresses that are put together by hand. */
 const IDS = [
   'mia@example.org',
   '2026-12-17T09:30:00+01:00',

@@ -22,7 +22,7 @@ async function shown(node: Server, path: string, data: string | undefined): Prom
   })
 }
 
-test('two nodes over real sockets keep each other in step', async () => {
+test('two nodes over real sockets keep each other in sync', async () => {
   const leader = await runningNode({ id: 'leader' })
   await leader.state.text.set('users/1', '{"from":"leader"}')
   const node = await runningNode({ id: 'node', leader: leader.url })

@@ -6,7 +6,7 @@ import { turnEnd } from '../../src/runtime/event-loop.ts'
 import { acceptsDeflate, isWorthDeflating } from '../../src/server/sockets/deflate.ts'
 import { Outbox } from '../../src/server/sockets/outbox.ts'
 
-/** An outbox whose socket notes each fragment and writes it to a stream that nobody reads. */
+/** An outbox whose socket records each fragment and writes it to a stream that nobody reads. */
 function scene() {
   const [stream, sent] = [new PassThrough({ highWaterMark: 8 }), [] as string[]]
   const socket = {

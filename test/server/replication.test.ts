@@ -51,7 +51,7 @@ test('a server replicates while it has the lease, and again each time that it ge
   expect(held.set).toBeUndefined()
 })
 
-/** Links over engines that note their calls, and whose stop ends when the test says so. */
+/** Links over engines that record their calls, and whose stop ends when the test says so. */
 function noting(store: object) {
   const [calls, failed] = [[] as string[], vi.fn()]
   const stops: ((error?: Error) => void)[] = []

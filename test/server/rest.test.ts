@@ -212,7 +212,7 @@ test('a body that breaks off writes nothing, and is no fault of the server', asy
   expect([faults, store.seq]).toEqual([[], 1])
 })
 
-test('what is not HTTP is answered and cut off', async () => {
+test('a request that is not HTTP is answered, and its connection is closed', async () => {
   const { url } = await runningNode()
   expect(await raw(url, 'nonsense\r\n\r\n')).toMatch(/^HTTP\/1.1 400 [^]*"SKERRY_REQUEST_INVALID"/)
   const long = `GET / HTTP/1.1\r\nhost: localhost\r\na: ${'x'.repeat(20_000)}\r\n\r\n`

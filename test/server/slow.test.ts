@@ -38,7 +38,7 @@ test.each([
   },
 )
 
-test('a head that never ends is cut off with 408', async () => {
+test('a head that never ends is refused with 408', async () => {
   const { url } = await runningNode({ requestTimeoutMs: 200 })
   expect(await untilCutOff(url, POST)).toMatch(CUT_OFF)
 })

@@ -34,7 +34,7 @@ async function listening(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-/** A forward proxy that wants a password, and notes what it is asked for. */
+/** A forward proxy that wants a password, and records what it is asked for. */
 async function webProxy() {
   const asked: string[] = []
   const admits = ({ method, url, headers }: IncomingMessage) => {

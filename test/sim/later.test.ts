@@ -6,7 +6,7 @@ import { expectFoundOut, failures } from './seeds.ts'
 
 const RUNS = 20
 
-test('of two writes further apart than clocks may drift the later one stands, after a restart while cut off', async () => {
+test('of two writes further apart than clocks may drift the later one stands, after a restart while disconnected', async () => {
   expect(await failures(laterScenario(), RUNS)).toEqual([])
 })
 

@@ -231,7 +231,7 @@ const leaksBackupScan = replaced({
 
 /**
  * Defect: a node believes what any client with a token reports about other nodes. It should believe only cluster
- * fields.
+ * members.
  */
 const trustsHearsay = withTokens(({ fleet: { gossip } }) => {
   const receive = gossip.receive.bind(gossip)

@@ -50,7 +50,7 @@ export async function pass({ line, office, shop, till }: Shops, ms: number): Pro
   }
 }
 
-/** The shop is cut off for longer than tombstones live, while `meanwhile` happens; then it is linked again. */
+/** The shop is disconnected for longer than tombstones live, while `meanwhile` happens; then it is linked again. */
 export async function stayAway(shops: Shops, meanwhile: () => Promise<void>): Promise<void> {
   await pass(shops, 20_000)
   shops.line.cut()

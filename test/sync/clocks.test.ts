@@ -22,7 +22,7 @@ function offsets({ sync }: LoopNode): Record<string, number | undefined> {
   return Object.fromEntries(links.map(({ peer, clockOffsetMs }) => [peer!, clockOffsetMs]))
 }
 
-test('a peer whose clock jumps while the link stands is noticed, and so is that it is right again', async () => {
+test('a peer whose clock jumps while the link stands is noticed, and so is its correction', async () => {
   const loop = new Loop()
   const events: SyncEvent[] = []
   const lead = await loopNode(loop, 'lead')
@@ -51,7 +51,7 @@ test('a peer whose clock jumps while the link stands is noticed, and so is that 
   ])
 })
 
-test('a node whose own clock jumps while links stand goes by its leader, and puts right what it timestamped', async () => {
+test('a node whose own clock jumps while links stand goes by its leader, and corrects its timestamps', async () => {
   const loop = new Loop()
   const lead = await loopNode(loop, 'lead', { keys: ['users/*'] })
   const node = await loopNode(loop, 'node', { leader: 'lead' })
@@ -179,7 +179,7 @@ test('a leader tells the time that it goes by, others their clocks as they are',
   expect(offsets(equal)).toEqual({ middle: HOUR_MS })
 })
 
-test('clocks that were wrong together and are put right one after another end right', async () => {
+test('clocks that were wrong together and are corrected one after another end up correct', async () => {
   const loop = new Loop()
   const ids = ['a', 'b', 'c']
   const nodes: LoopNode[] = []

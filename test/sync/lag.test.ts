@@ -22,7 +22,7 @@ function ack(upTo: number): Message {
   return { kind: 'ack', upTo, seq: 0, aside: [] }
 }
 
-/** A peer played by hand, in step with the node: it keeps its data, and shares `users/*`. */
+/** A peer played by hand, in sync with the node: it keeps its data, and shares `users/*`. */
 async function inStep(loop: Loop, node: LoopNode, nodeId = 'peer'): Promise<HandPeer> {
   const peer = new HandPeer(loop, node)
   const resume: Message = { kind: 'resume', positions: [undefined] }

@@ -243,7 +243,7 @@ describe('changes of first keys', () => {
   })
 })
 
-test('a conflict is counted once, and equal data or damaged fields make none', async () => {
+test('a conflict is counted once, and equal data or damaged merge metadata make none', async () => {
   const { node, peer, write, overwrite } = await streaming()
   await write(['users/a']).then(() => write(['users/same'], '2'))
   expect(await overwrite('users/a', 'users/same')).toEqual(['users/a'])

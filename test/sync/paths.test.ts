@@ -52,7 +52,7 @@ test('a delete at such a path is kept until it expires, whatever the older peer 
   await expect.poll(deletes).toEqual([])
 })
 
-test('nodes that take any path keep such entries in step, also below keys that hold them', async () => {
+test('nodes that take any path keep such entries in sync, also below keys that hold them', async () => {
   const loop = new Loop()
   const keys = ['users/*', 'straße/**', 'é']
   const leader = await loopNode(loop, 'leader', { keys })

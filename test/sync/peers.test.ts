@@ -30,7 +30,7 @@ describe('configured addresses', () => {
     expect(await store.notes('reached/')).toEqual([])
   })
 
-  test('count as reached if an earlier release noted them without an id', async () => {
+  test('count as reached if an earlier release recorded them without an id', async () => {
     const { node, restart } = await alone({ peers: ['old', 'new'] })
     await node.store.saveNotes([{ name: `reached/${node.env.hash('old')}`, value: pack(true) }])
     const { addresses, context } = (await restart()).sync
@@ -223,7 +223,7 @@ test('the bytes of a frame are divided by the sizes of its entries, and parts co
   ])
 })
 
-test('a peer that is away lacks nothing that it acknowledged, unless it came back set back', async () => {
+test('a peer that is away lacks nothing that it acknowledged, unless it was rolled back meanwhile', async () => {
   const { node, inStep, linked, write, pass } = await alone()
   const peer = await inStep()
   const lacked = async () => {

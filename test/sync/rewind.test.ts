@@ -57,7 +57,7 @@ test('a peer that names a run too old to be remembered is repaired: the node may
   }
 })
 
-test('a position that this store lacks proves that it was rewound: a new epoch begins', async () => {
+test('a position that this store lacks proves that it was rolled back: a new epoch begins', async () => {
   const { node, peer } = await meet()
   const { epoch, run } = node.store
   await peer.say(hello, { kind: 'resume', positions: [{ epoch, run, seq: 1000 }] })
@@ -65,7 +65,7 @@ test('a position that this store lacks proves that it was rewound: a new epoch b
   expect(node.store.epoch).not.toBe(epoch)
 })
 
-test('a peer is shown how far it was seen, though the repair that brought it was cut off', async () => {
+test('a peer is shown how far it was seen, though the repair that brought it was interrupted', async () => {
   const { loop, node, peer } = await meet()
   await peer.say(hello, { kind: 'resume', positions: [undefined] }, streamFrom(4, false))
   await peer.say({ kind: 'push', id: 1, key: 0, entries: [user], fresh: [0], seq: 9 })

@@ -7,7 +7,8 @@ export interface ClientFiles {
    * Stores a file, and returns the reference to write into an entry. In offline mode, resolves once the file is on this
    * device, and otherwise once the node has it.
    * @param options.type the media type, such as `image/jpeg`. Default: that of the Blob, or `application/octet-stream`.
-   * @throws ClientError; SKERRY_FILE_UNREADABLE if its source changes, SKERRY_TRANSFER_STALLED after 30 s without progress
+   * @throws ClientError; SKERRY_FILE_UNREADABLE if its source changes, SKERRY_TRANSFER_STALLED after 30 s without
+   * progress
    * @example await client.set('checks/17', { photo: await client.files.put(input.files[0]) })
    */
   put(

@@ -21,7 +21,9 @@ import { reasonOf } from '../../core/reason.ts'
 const REQUEST_MS = 60_000
 const RETRY_MS = 500
 
-/** A transfer fails once it has made no progress for this long. One try counts as a third at most, so there are three. */
+/**
+ * A transfer fails once it has made no progress for this long. One try counts as a third at most, so there are three.
+ */
 const PATIENCE_MS = 30_000
 
 /** The node to which the client is connected. */
@@ -30,7 +32,9 @@ export interface Endpoint {
   readonly token: string | undefined
   /** Aborts when the connection ends. */
   readonly signal: AbortSignal
-  /** Asks the app for its token again, and puts that into `token`. A socket outlives its token, but a request doesn't. */
+  /**
+   * Asks the app for its token again, and puts that into `token`. A socket outlives its token, but a request doesn't.
+   */
   renewToken(): Promise<void>
 }
 
@@ -80,7 +84,7 @@ class Patience {
     this.#sinceMs = platform.monotonicMs()
   }
 
-  /** Notes how far the transfer has come. Each node has its own count, since another one begins from zero. */
+  /** Records how far the transfer has come. Each node has its own count, since another one begins from zero. */
   reached(url: string, bytes: number): void {
     this.#sinceMs = this.#platform.monotonicMs()
     if (bytes <= (this.#furthest.get(url) ?? 0)) return
@@ -98,7 +102,9 @@ class Patience {
   }
 }
 
-/** Moves files over HTTP beside the socket. Its pieces take up to a second, so they build no queue in front of entries. */
+/**
+ * Moves files over HTTP beside the socket. Its pieces take up to a second, so they build no queue in front of entries.
+ */
 export class FileTransport {
   readonly #platform: Platform
   readonly #route: Route
@@ -241,7 +247,8 @@ async function exchange(
   const request = new AbortController()
   const abort = () => request.abort()
   const cancel = platform.after(signal.aborted ? 0 : REQUEST_MS, abort)
-  // One signal serves all transfers, so listen to a child of it where the platform has those: Node warns of many listeners.
+  // One signal serves all transfers, so listen to a child of it where the platform has those: Node warns of many
+  // listeners.
   const ended = AbortSignal.any?.([signal]) ?? signal
   ended.addEventListener('abort', abort)
   const send = async (bearer: string | undefined): Promise<Answer> => {

@@ -203,7 +203,7 @@ export class LeaderTerm {
     try {
       await this.#parts.registry.publish({ type: 'ask', id, incarnation })
     } catch (error) {
-      // A monitor that can't ask the others may be cut off itself, so it declares no death.
+      // A monitor that can't ask the others may be disconnected itself, so it declares no death.
       this.detector.recordVouch(id, incarnation)
       this.#parts.onError(error)
     }

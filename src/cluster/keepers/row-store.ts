@@ -6,7 +6,7 @@ export interface KeeperRecord {
   readonly term: number
   readonly vote: string
   readonly position: Position
-  /** True if the disk is new or set back, so that the node may have forgotten votes and confirmed changes. */
+  /** True if the disk is new or rolled back, so that the node may have forgotten votes and confirmed changes. */
   readonly mayHaveForgotten?: boolean
   /** True if rows of any age were lost, so that only a snapshot makes them whole. */
   readonly hasHoles?: boolean
@@ -53,7 +53,7 @@ export class RowStore {
     return this.store.disk?.damage.paths() ?? []
   }
 
-  /** Records that the disk was set back, by a restore or by lost writes. */
+  /** Records that the disk was rolled back, by a restore or by lost writes. */
   async markSetBack({ hasHoles }: { readonly hasHoles: boolean }): Promise<void> {
     // A disk without a record is doubted anyway, and may belong to a registry on a single node.
     if (!hasHoles && !(await this.store.newest(RECORD))?.data) return

@@ -247,8 +247,9 @@ return kept
 `,
 
   /**
-   * Saves a job's checkpoint if the session holds the slot, and the slot the key. Returns 'done', or the reason for refusal.
-   * Arguments: session id, slot, fencing epoch, key, JSON text. One more Redis key: the set of the slot's job keys.
+   * Saves a job's checkpoint if the session holds the slot, and the slot the key. Returns 'done', or the reason for
+   * refusal. Arguments: session id, slot, fencing epoch, key, JSON text. One more Redis key: the set of the slot's job
+   * keys.
    */
   skerrySaveCheckpoint: `
 if redis.call('HEXISTS', sessions, ARGV[1]) == 0 then return 'unknown' end

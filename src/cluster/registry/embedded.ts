@@ -63,7 +63,10 @@ export class EmbeddedRegistry extends RegistryProxy {
   #state: RegistryState
   #store: RegistryStore | undefined
   #reservedEpoch = 0
-  /** True if this registry was restored from a backup, or has lost rows. Other processes may then have seen newer registry state. */
+  /**
+   * True if this registry was restored from a backup, or has lost rows. Other processes may then have seen newer
+   * registry state.
+   */
   #isRewound = false
   #isOpen = false
   /** Serialises changes, so that each is durable before the next is decided. */

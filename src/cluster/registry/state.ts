@@ -148,11 +148,11 @@ export class RegistryState implements StateVerbs {
   addKeys(keys: ReadonlyMap<number, readonly string[]>): number {
     let added = 0
     for (const [slot, names] of keys) {
-      const held = this.data.keys.get(slot) ?? new Set()
-      const before = held.size
-      for (const name of names) held.add(name)
-      this.data.keys.set(slot, held)
-      added += held.size - before
+      const stored = this.data.keys.get(slot) ?? new Set()
+      const before = stored.size
+      for (const name of names) stored.add(name)
+      this.data.keys.set(slot, stored)
+      added += stored.size - before
     }
     if (added > 0) this.#keyChanges++
     return added
@@ -161,12 +161,12 @@ export class RegistryState implements StateVerbs {
   removeKeys(keys: ReadonlyMap<number, readonly string[]>): number {
     let removed = 0
     for (const [slot, names] of keys) {
-      const held = this.data.keys.get(slot)
+      const stored = this.data.keys.get(slot)
       for (const name of names) {
         this.data.checkpoints.delete(name)
-        if (held?.delete(name)) removed++
+        if (stored?.delete(name)) removed++
       }
-      if (held?.size === 0) this.data.keys.delete(slot)
+      if (stored?.size === 0) this.data.keys.delete(slot)
     }
     if (removed > 0) this.#keyChanges++
     return removed
@@ -175,8 +175,8 @@ export class RegistryState implements StateVerbs {
   keysIn(slots: readonly number[]): Map<number, string[]> {
     const found = new Map<number, string[]>()
     for (const slot of slots) {
-      const held = this.data.keys.get(slot)
-      if (held) found.set(slot, [...held])
+      const stored = this.data.keys.get(slot)
+      if (stored) found.set(slot, [...stored])
     }
     return found
   }

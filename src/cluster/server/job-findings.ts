@@ -27,7 +27,7 @@ export function jobFindings(node: string, status: MembershipStatus, leaseMs: num
   ]
 }
 
-/** Hides the keys and errors of jobs from a caller with limited rights, since they may contain any data. */
+/** Hides the keys and errors of jobs from a caller with limited permissions, since they may contain any data. */
 export function statusFor(status: MembershipStatus, caller?: Principal): MembershipStatus {
   if (status.jobs === undefined || caller === undefined || caller.may('read', EVERYTHING))
     return status

@@ -23,7 +23,9 @@ import { streamsOf } from './streams.ts'
  */
 const JOIN_MS = 5000
 
-/** The amount added to epochs that were ahead of the clock when their backup was made, since they went on from there. */
+/**
+ * The amount added to epochs that were ahead of the clock when their backup was made, since they went on from there.
+ */
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 
 export function clusterFeature(context: NodeContext, given: ServerClusterOptions): BuiltInFeature {

@@ -22,7 +22,8 @@ export interface ClusterNames {
 }
 
 /**
- * Creates a client for the cluster registry (shared membership state), hosted on PostgreSQL, on Redis or on other nodes.
+ * Creates a client for the cluster registry (shared membership state), hosted on PostgreSQL, on Redis or on other
+ * nodes.
  * @param credentials sent with each request to another node
  * @param warn gets warnings of settings that can lose data; by default they are process warnings
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID

@@ -16,7 +16,9 @@ export interface HandoverHost {
 
 export type RevokeReason = 'moved' | 'lost'
 
-/** The slots that a worker is giving up, for whatever reason. Each is finished as soon as its own jobs have returned. */
+/**
+ * The slots that a worker is giving up, for whatever reason. Each is finished as soon as its own jobs have returned.
+ */
 export class Handovers {
   readonly #env: Env
   readonly #timeoutMs: number

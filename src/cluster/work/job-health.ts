@@ -5,7 +5,9 @@ import { detached } from '../../core/text.ts'
 export interface JobProblem {
   /** The job's key, cut to 200 characters. */
   readonly key: string
-  /** `failing`: it has thrown three times in a row. `overdue`: it has not returned `handoverTimeoutMs` after its abort. */
+  /**
+   * `failing`: it has thrown three times in a row. `overdue`: it has not returned `handoverTimeoutMs` after its abort.
+   */
   readonly state: 'failing' | 'overdue'
   /** The message of the last error, cut to 200 characters. */
   readonly error: string

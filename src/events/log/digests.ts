@@ -48,7 +48,7 @@ export class LogDigests {
   /** The hour that is being read. Cleared if it changes meanwhile. */
   #reading: string | undefined
   #cancelScrub: CancelTimer | undefined
-  /** The last write that was noted, since many events share one. */
+  /** The last write that was recorded, since many events share one. */
   #lastWrite: { readonly hour: string; readonly done: Promise<void> } | undefined
 
   constructor(parts: DigestParts) {
@@ -76,7 +76,7 @@ export class LogDigests {
     return isReady ? digests : undefined
   }
 
-  /** Notes the write of an event. Call it before anybody else waits for `done`. */
+  /** Records the write of an event. Call it before anybody else waits for `done`. */
   written(key: string, done: Promise<void>): void {
     if (this.#lastWrite?.done === done && key.startsWith(this.#lastWrite.hour)) return
     const hour = key.slice(0, HOUR_LENGTH)

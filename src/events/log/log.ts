@@ -288,7 +288,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   #isSameRange({ from, below, limit, unless }: ReplicaRange): boolean {
     if (unless === undefined || !below?.endsWith('\0')) return false
     const stored = this.#records.checksums(EVENTS + from, EVENTS + below.slice(0, -1), limit + 1)
-    // A list that the limit has cut off says nothing about the rest of the range.
+    // A list that the limit has truncated says nothing about the rest of the range.
     if (!stored?.keys.endsWith(below.slice(0, -1))) return false
     return this.#env.hash(stored.keys + stored.sums) === unless
   }

@@ -11,7 +11,7 @@ export class WriteMarks {
   readonly #env: Env
   /** The latest marks, each with the lowest key committed between it and the next. */
   readonly #spans: { readonly mark: string; lowest: string }[] = []
-  /** The last write that was noted, since many events share one. */
+  /** The last write that was recorded, since many events share one. */
   #lastWrite: { readonly done: Promise<void>; lowest: string } | undefined
 
   constructor(env: Env) {
@@ -37,7 +37,7 @@ export class WriteMarks {
     return ''
   }
 
-  /** Notes the write of an event. Call it before anybody else waits for `done`. */
+  /** Records the write of an event. Call it before anybody else waits for `done`. */
   written(key: string, done: Promise<void>): void {
     if (this.#lastWrite?.done === done) {
       if (key < this.#lastWrite.lowest) this.#lastWrite.lowest = key

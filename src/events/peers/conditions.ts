@@ -16,7 +16,10 @@ export interface ConditionsHost {
 
 const FIRST_PAUSE_MS = 250
 
-/** Tracks which peers are refilling, leaving or running consumers. Each page of a peer tells that, so it polls such peers. */
+/**
+ * Tracks which peers are refilling, leaving or running consumers. Each page of a peer tells that, so it polls such
+ * peers.
+ */
 export class PeerConditions {
   readonly #host: ConditionsHost
   readonly #refilling = new Set<string>()

@@ -365,7 +365,9 @@ export class Consumers {
     if (this.#forgetting.has(name)) throw invalid('its progress is being deleted')
   }
 
-  /** Notes the consumers that a peer runs. They come with each page, so a duplicate is known before its first event. */
+  /**
+   * Records the consumers that a peer runs. They come with each page, so a duplicate is known before its first event.
+   */
   notePeer(peer: string, consumers: readonly ConsumerStatus[]): void {
     for (const [name, peers] of this.#duplicates) {
       if (!consumers.some((one) => one.name === name)) peers.delete(peer)

@@ -35,8 +35,8 @@ export class Progress {
   }
 
   /**
-   * Moves the start back to `from`, which corrects one that a wrong clock or a typo gave. Does nothing once the position
-   * has advanced, since the handled keys below it are then forgotten.
+   * Moves the start back to `from`, which corrects one that a wrong clock or a typo gave. Does nothing once the
+   * position has advanced, since the handled keys below it are then forgotten.
    */
   async extendTo(from: string): Promise<void> {
     const isAtStart = this.#records.get(this.#keys.start) === this.#position

@@ -71,7 +71,7 @@ export class Tail {
     this.#closing.abort()
   }
 
-  /** Picks the events that are new, and notes them as seen. */
+  /** Picks the events that are new, and marks them as seen. */
   #unseen(batch: readonly StoredText[]): StoredText[] {
     const fresh = batch.filter(({ key }) => !this.#seen.has(key))
     for (const { key } of fresh) this.#seen.add(key)

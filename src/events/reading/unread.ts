@@ -122,7 +122,7 @@ export class UnreadEvents {
     return { events, below: gone.at(-1)![0], noticedMs: noticed?.atMs ?? 0 }
   }
 
-  /** Notes the time if more events have expired since the last call, and returns how many. */
+  /** Records the time if more events have expired since the last call, and returns how many. */
   notice(start: string, env: Env): number {
     const saved = this.#saved
     const expired = this.expired(start)

@@ -2,7 +2,9 @@ import { HOUR_LENGTH } from '../log/digests.ts'
 import type { ChangeSearch } from '../reading/consumer.ts'
 import { Comparison, type ComparisonHost, type Findings, forgetBefore } from './comparison.ts'
 
-/** Creates one consumer's search for late events. It skips each hour whose digests are as when all of it was handled. */
+/**
+ * Creates one consumer's search for late events. It skips each hour whose digests are as when all of it was handled.
+ */
 export function searchByDigests(host: Omit<ComparisonHost, 'findings'>): ChangeSearch {
   const findings: Findings = new Map()
   return async ({ from, to }, handle, signal) => {

@@ -76,13 +76,13 @@ export class Hints {
 
   /** Deletes hints that were delivered or are no longer needed. */
   async remove(target: string, keys: readonly string[]): Promise<void> {
-    const held = keys.filter((key) => this.has(target, key))
-    if (held.length === 0) return
-    for (const key of held) this.#forget(target, key)
+    const stored = keys.filter((key) => this.has(target, key))
+    if (stored.length === 0) return
+    for (const key of stored) this.#forget(target, key)
     try {
-      await this.#records.write(held.map((key) => ({ key: recordKey(target, key) })))
+      await this.#records.write(stored.map((key) => ({ key: recordKey(target, key) })))
     } catch (error) {
-      for (const key of held) this.#remember(target, key)
+      for (const key of stored) this.#remember(target, key)
       throw error
     }
   }

@@ -8,7 +8,10 @@ const MISSED_MS = 86_400_000
 
 const HOLD_ON = 'Stop or replace no other member until this is over. It needs all members to run.'
 
-/** Reports events with too few replicas, members that come or go, consumers in trouble, and reads that wait for the members. */
+/**
+ * Reports events with too few replicas, members that come or go, consumers in trouble, and reads that wait for the
+ * members.
+ */
 export function diagnoseEvents(node: string, status: CoordinatorStatus, nowMs: number): Diagnosis {
   const { underReplicated: count, awaitsMembers } = status
   const findings = [...refilling(node, status), ...leaving(node, status)]

@@ -65,7 +65,7 @@ export class KnownMembers {
       .map(({ id, address, port }) => ({ id, address, port }))
   }
 
-  /** True if the disk is new or was set back, and no sweep has reached all members since. */
+  /** True if the disk is new or was rolled back, and no sweep has reached all members since. */
   get isRefilling(): boolean {
     const saved = this.#records.latest(REFILLING)
     return saved === undefined ? this.#records.latest(LATEST) === undefined : saved === 'true'

@@ -80,7 +80,7 @@ export class EventMembership {
     this.#sweepSoon()
   }
 
-  /** Notes that the log has lost events, so that reads don't count on it until a sweep has made up for them. */
+  /** Records that the log has lost events, so that reads don't count on it until a sweep has made up for them. */
   lostEvents(): void {
     if (!this.#hasSweeps) return
     this.#setRefilling(true).catch(this.#parts.failed)

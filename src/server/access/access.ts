@@ -123,8 +123,8 @@ export function assertMay(principal: Principal, verb: Verb, pattern: string): vo
 }
 
 /**
- * True if only a conditional permission covers the pattern. Use it only on a way to the data that enforces the conditions:
- * a read with `anyOf`, or a write with the principal as its `by`.
+ * True if only a conditional permission covers the pattern. Use it only on a way to the data that enforces the
+ * conditions: a read with `anyOf`, or a write with the principal as its `by`.
  */
 export function mayConditionally(principal: Principal, verb: Verb, pattern: string): boolean {
   const permissions = principal.conditions?.(verb, pattern)
@@ -138,7 +138,9 @@ export function assertMayTry(principal: Principal, verb: Verb, pattern: string):
   if (!mayConditionally(principal, verb, pattern)) assertMay(principal, verb, pattern)
 }
 
-/** Sets `request.principal`. A route with `config: { open: true }` needs no token, and its principal has no permissions. */
+/**
+ * Sets `request.principal`. A route with `config: { open: true }` needs no token, and its principal has no permissions.
+ */
 export function authenticate(app: FastifyInstance, authenticator: Authenticator): void {
   app.decorateRequest('principal')
   const open = new OpenRoutes(app)

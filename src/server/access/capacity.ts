@@ -126,8 +126,8 @@ export class Capacity {
   }
 
   /**
-   * Limits a client's concurrent requests to a route that reads many entries. If `answer` returns the reply, the request
-   * keeps its place until that is sent.
+   * Limits a client's concurrent requests to a route that reads many entries. If `answer` returns the reply, the
+   * request keeps its place until that is sent.
    */
   scan(reply: FastifyReply, answer: () => unknown, principal = reply.request.principal) {
     return this.inPlace(reply, () => (reply.raw.destroyed ? reply.send() : answer()), principal)

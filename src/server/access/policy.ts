@@ -26,7 +26,9 @@ export const MONITORS: readonly Demand[] = [['monitor', EVERYTHING]]
 /** A placeholder path used in access permissions. A token with `admin` on this path may connect for replication. */
 export const LINK_PERMISSION = 'link'
 
-/** Demands a permission of a route that enforces conditions itself: nothing, if the caller's permission is conditional. */
+/**
+ * Demands a permission of a route that enforces conditions itself: nothing, if the caller's permission is conditional.
+ */
 export function unlessConditional({ principal }: FastifyRequest, ...demand: Demand): Demand[] {
   return mayConditionally(principal, ...demand) ? [] : [demand]
 }

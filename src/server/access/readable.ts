@@ -5,8 +5,8 @@ import type { Range } from '../../state/reads/range.ts'
 import { assertMay, grantedTo, mayConditionally, type Principal } from './access.ts'
 
 /**
- * Checks the permission to read a pattern, and narrows the query by the conditions of that permission. With `readable`, narrows
- * it to the paths that the caller may read instead of refusing.
+ * Checks the permission to read a pattern, and narrows the query by the conditions of that permission. With `readable`,
+ * narrows it to the paths that the caller may read instead of refusing.
  * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
  */
 export function allowedRange(
@@ -25,8 +25,8 @@ export function allowedRange(
 }
 
 /**
- * Checks the permission to read a pattern. Returns the queries of which an entry must meet one; undefined if the permission has
- * no condition.
+ * Checks the permission to read a pattern. Returns the queries of which an entry must meet one; undefined if the
+ * permission has no condition.
  * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
  */
 export function allowedScopes(principal: Principal, pattern: string): Query[] | undefined {

@@ -36,7 +36,9 @@ export interface BackupManifest {
   readonly epoch: string
   /** The total number of records in the backup. */
   readonly records: number
-  /** The number of records in each backed-up database, by its name: `hints`, `events`, `cluster`, `store` or `files`. */
+  /**
+   * The number of records in each backed-up database, by its name: `hints`, `events`, `cluster`, `store` or `files`.
+   */
   readonly parts?: Readonly<Record<string, number>>
   /** The paths or keys of damaged records that the backup lacks; absent if there are none. */
   readonly damaged?: readonly string[]

@@ -77,7 +77,9 @@ export function diagnoseServer(facts: ServerFacts, report: DiskReport | undefine
   return { findings: finders.flatMap((find) => find(facts, report) ?? []) }
 }
 
-/** Reports a disk that neither finishes a commit nor fails it. The node refuses nothing then, since it may be just slow. */
+/**
+ * Reports a disk that neither finishes a commit nor fails it. The node refuses nothing then, since it may be just slow.
+ */
 export function diagnoseDisk(node: string, disk: DiskHealth | undefined): Diagnosis {
   const { waitedMs = 0, trouble, medium } = disk ?? {}
   if (waitedMs < HANGING_MS || trouble !== undefined) return {}
@@ -90,7 +92,9 @@ export function diagnoseDisk(node: string, disk: DiskHealth | undefined): Diagno
   return { findings: [finding] }
 }
 
-/** Reports a read transaction of another program that has been open for so long that the write-ahead log is too large. */
+/**
+ * Reports a read transaction of another program that has been open for so long that the write-ahead log is too large.
+ */
 export function diagnoseReaders(node: string, disk: DiskHealth | undefined): Diagnosis {
   const { pinnedLogBytes = 0 } = disk ?? {}
   if (pinnedLogBytes === 0) return {}

@@ -29,7 +29,10 @@ export interface NodeStatus {
   /** The number of damaged records not yet repaired. `damaged` lists the first ones, by path or record key. */
   readonly damagedCount: number
   readonly damaged: readonly string[]
-  /** Describes acknowledged writes that the disk has lost, if any. Cleared by a restart, once no folder `ahead-…` is left. */
+  /**
+   * Describes acknowledged writes that the disk has lost, if any. Cleared by a restart, once no folder `ahead-…` is
+   * left.
+   */
   readonly lostWrites?: string
   /** The number of versions that are hidden for now because their timestamps lie in the future. Capped at 1,000. */
   readonly deferred: number
@@ -52,7 +55,7 @@ export interface NodeStatus {
   readonly sync: SyncStatus
   /** The latest report of each known node, with its findings and what only it has. This node's is first. */
   readonly fleet: readonly NodeReport[]
-  /** With `?inquire`: the peers that did not confirm in time that they and their followers are in step. */
+  /** With `?inquire`: the peers that did not confirm in time that they and their followers are in sync. */
   readonly unconfirmed?: readonly string[]
 }
 
@@ -89,7 +92,7 @@ interface HealthSource {
   readonly status: (caller?: Principal) => NodeStatus
   /** Waits briefly for the measurements of replication lag to be refreshed. */
   readonly fresh: () => Promise<void>
-  /** Asks the peers how they are now, and resolves to a function that lists those not known to be in step. */
+  /** Asks the peers how they are now, and resolves to a function that lists those not known to be in sync. */
   readonly inquire: () => Promise<() => readonly string[]>
   /** False while a node with `waitForSync` has not finished its first sync. */
   readonly isFilled: () => Promise<boolean>

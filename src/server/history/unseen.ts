@@ -8,7 +8,7 @@ import type { Links } from '../links/links.ts'
 
 /**
  * Lists the peers that may have writes under the pattern which this node lacks. A node can't know of its own rollback
- * until a peer tells it, so each peer counts that does not confirm now that it is in step.
+ * until a peer tells it, so each peer counts that does not confirm now that it is in sync.
  * @param inquired the result of an earlier {@link Links.inquire}
  */
 export async function unseenPeers(

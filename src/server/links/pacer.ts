@@ -21,8 +21,8 @@ interface Waiter {
 
 /**
  * Limits how many incoming links are in their handshake at once. After a takeover all peers dial together. If all were
- * let in, each turn of the event loop would take seconds on a slow machine. A renewal of the store's lease needs several
- * turns, so the server would lose the links that it has just taken.
+ * let in, each turn of the event loop would take seconds on a slow machine. A renewal of the store's lease needs
+ * several turns, so the server would lose the links that it has just taken.
  *
  * The limit follows the delay of the event loop, since handshakes over slow lines are long but cheap. The limit on open
  * sockets bounds the queue.

@@ -52,7 +52,10 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/** Adds admin routes to audit and forget a peer, recover from one, change the leader's address, and decide on versions that may undo a delete. */
+/**
+ * Adds admin routes to audit and forget a peer, recover from one, change the leader's address, and decide on versions
+ * that may undo a delete.
+ */
 export const operator: Plugin = {
   async open({ store }) {
     const { tombstoneRoutes } = await import('./tombstones.ts')

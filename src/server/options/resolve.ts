@@ -24,7 +24,10 @@ export interface OptionTable extends Readonly<typeof coreOptions> {}
 export interface ServerOptions extends Omit<Checked<OptionTable>, 'keys' | 'leader'> {
   /** Paths and globs to share with other nodes. Default: `**`, everything. */
   readonly keys?: readonly (string | KeyOptions)[]
-  /** Node to follow: `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Default, or `''`: none, so this node leads. */
+  /**
+   * Node to follow: `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Default, or `''`: none, so this node
+   * leads.
+   */
   readonly leader?: string
 }
 

@@ -93,7 +93,7 @@ function assertPermission(
   try {
     assert(principal, op === 'delete' ? 'delete' : 'write', path)
     if (write.op === 'patch') assertMayTest(principal, write)
-    // The number of deleted entries tells what they held.
+    // The number of deleted entries reveals what they contained.
     if ('where' in write) assertMay(principal, 'read', path)
   } catch (error) {
     throw ofItem(item, error)

@@ -7,7 +7,10 @@ import { commitOf } from './commit.ts'
 
 const HEADERS = ['if-match', 'if-none-match', 'if-unmodified-since']
 
-/** Makes each writing route of the tables refuse the narrowing parameters and headers that its row does not list. A delete by glob refuses any other parameter too. */
+/**
+ * Makes each writing route of the tables refuse the narrowing parameters and headers that its row does not list. A
+ * delete by glob refuses any other parameter too.
+ */
 export function refuseUnlistedNarrowings(
   app: FastifyInstance,
   tables: readonly (Readonly<Record<string, Operation>> | undefined)[],

@@ -10,8 +10,8 @@ const MAX_HINTS_CHARACTERS = 1500
 const WHOLE = /^\d{1,19}$/
 
 /**
- * Parses the URL parameters for listing a glob: `where`, `orderBy`, `order`, `collate`, `limit`, `after`, `from` and `to`. Ignores
- * other parameters.
+ * Parses the URL parameters for listing a glob: `where`, `orderBy`, `order`, `collate`, `limit`, `after`, `from` and
+ * `to`. Ignores other parameters.
  * @throws SKERRY_RANGE_INVALID
  */
 export function rangeOf(glob: string, query: URLSearchParams): Range {

@@ -16,7 +16,7 @@ import type { Store } from '../../store/store.ts'
 import { grantedTo, mayConditionally, type Principal } from '../access/access.ts'
 import { allowedScopes } from '../access/readable.ts'
 
-// The requests by which a device keeps its copy of the data right.
+// The requests by which a device keeps its copy of the data up to date.
 
 const MAX_OWN_WRITES = 100
 
@@ -82,7 +82,7 @@ async function ownJson(
 ): Promise<string> {
   const { path } = shown
   const { env, rules } = state.parts
-  // Made-up writes would tell how a count has changed. One who may write can learn that by real ones too.
+  // Made-up writes would reveal how a counter has changed. One who may write can learn that by real ones too.
   const mayWrite = principal.may('write', path) || mayConditionally(principal, 'write', path)
   if (own === '' || !mayWrite || !rules.isOpen(path, 'write')) return ''
   const writes = readDelivery(own, principal).flat()
@@ -108,8 +108,8 @@ function isAllowed(write: ClientWrite, stored: Entry): boolean {
 }
 
 /**
- * Answers a device's `get`. For a missing entry, the timestamps of its tombstone and of the newest purged tombstone tell
- * the device whether its version was deleted, or has not reached this node yet.
+ * Answers a device's `get`. For a missing entry, the timestamps of its tombstone and of the newest purged tombstone
+ * tell the device whether its version was deleted, or has not reached this node yet.
  * @param entry what a reader sees at the path
  * @param own the `data` of the request
  */

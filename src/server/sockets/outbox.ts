@@ -33,7 +33,10 @@ export class Outbox {
   cuts = false
   /** The value of `cuts` when the current message began. */
   #isCutting = false
-  /** True to ping after each piece. The heartbeat's ping waits behind all bytes, too long for a slow client that only listens. */
+  /**
+   * True to ping after each piece. The heartbeat's ping waits behind all bytes, too long for a slow client that only
+   * listens.
+   */
   pings = false
   #unpingedBytes = 0
 

@@ -147,16 +147,16 @@ export class RefusedWrites {
 
   /** Replaces the stored reports of these devices by `report`, or by none. Writes only what differs. */
   async #save(devices: readonly string[], report?: RefusedOnClient): Promise<void> {
-    const notes = []
+    const records = []
     for (const device of devices) {
       const name = RECORD.refused + device
       const json = device === report?.device ? JSON.stringify(report) : undefined
       // Another server of the store may have saved the last report.
       const before = await readMetadata(this.#store, name)
       if (json !== (before && unpack(before)))
-        notes.push({ name, ...(json && { value: pack(json) }) })
+        records.push({ name, ...(json && { value: pack(json) }) })
     }
-    if (notes.length > 0) await this.#store.saveNotes(notes, 'any server')
+    if (records.length > 0) await this.#store.saveNotes(records, 'any server')
     for (const device of devices) {
       if (device === report?.device) this.#stored.set(device, report)
       else this.#stored.delete(device)

@@ -140,22 +140,22 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const principal = own ?? this.#more?.listed(token)
     const { expiresMs = Infinity } = principal ?? {}
     if (principal !== undefined && expiresMs > Number(this.env.now() / NS_PER_MS))
-      return own ?? this.#withAnonymousRights(principal)
+      return own ?? this.#withAnonymousPermissions(principal)
     const found = isJwt(token) && (this.#more?.signed(token) ?? this.#jwt?.principalOf(token))
     if (found) {
       return found instanceof Promise
         ? found.then(
-            (holder) => this.#withAnonymousRights(holder),
+            (holder) => this.#withAnonymousPermissions(holder),
             (error: unknown) => this.#asAnonymous(error),
           )
-        : this.#withAnonymousRights(found)
+        : this.#withAnonymousPermissions(found)
     }
     const why = principal === undefined ? 'is not known' : 'has expired'
     return this.#asAnonymous(skerryError('UNAUTHENTICATED', `the one it brings ${why}`))
   }
 
   /** Returns the token holder's principal, extended by the permissions that anonymous callers have. */
-  #withAnonymousRights(holder: Principal): Principal {
+  #withAnonymousPermissions(holder: Principal): Principal {
     const anonymous = this.#tokens?.anonymous
     if (anonymous === undefined) return holder
     const { name, userName, authenticated, expiresMs, nodes, place } = holder
@@ -181,8 +181,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   /**
-   * Gives a caller with a rejected token the anonymous permissions. If it needs more, the permission check throws `error`,
-   * so that the caller learns why its token was rejected.
+   * Gives a caller with a rejected token the anonymous permissions. If it needs more, the permission check throws
+   * `error`, so that the caller learns why its token was rejected.
    */
   #asAnonymous(error: unknown): Principal {
     const anonymous = this.#tokens?.anonymous

@@ -23,8 +23,8 @@ export function isConditional({ where, fields }: Omit<Template, 'verbs'>): boole
 }
 
 /**
- * Checks the `where` and `fields` of a permission, and puts the subject in place of `{sub}`. Returns undefined if the right
- * needs a subject, and there is none.
+ * Checks the `where` and `fields` of a permission, and puts the subject in place of `{sub}`. Returns undefined if the
+ * permission needs a subject, and there is none.
  * @throws Error that describes the mistake
  */
 export function conditionalPermission(

@@ -79,9 +79,9 @@ export class RemoteKeys {
 
   /** Loads the keys that were last fetched from the same address, and saves later ones in the store. */
   async keepIn(store: Store): Promise<void> {
-    const note = await readMetadata(store, RECORD.jwks)
-    if (note !== undefined) {
-      this.#savedText = new TextDecoder().decode(note)
+    const record = await readMetadata(store, RECORD.jwks)
+    if (record !== undefined) {
+      this.#savedText = new TextDecoder().decode(record)
       const { url, jwks } = JSON.parse(this.#savedText) as { url: string; jwks: JSONWebKeySet }
       if (url === this.#url) this.#keys ??= createLocalJWKSet(jwks)
     }

@@ -101,7 +101,9 @@ export class Jwt {
   }
 }
 
-/** The suffix of the JWT claim that lists node ids: permissions are in `skerry`, for example, and ids in `skerry_nodes`. */
+/**
+ * The suffix of the JWT claim that lists node ids: permissions are in `skerry`, for example, and ids in `skerry_nodes`.
+ */
 const NODES = '_nodes'
 const PLACE = '_place'
 

@@ -80,7 +80,7 @@ export class Holder implements Principal {
   readonly #conditional: { verbs: readonly Verb[]; permission: ConditionalPermission }[] = []
 
   /**
-   * Creates a principal. `rights` must already be validated against {@link permissionsSchema}.
+   * Creates a principal. `permissions` must already be validated against {@link permissionsSchema}.
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if a permission has an invalid path or glob
    * @throws Error if it has a mistake in `where` or `fields`
    */

@@ -2,7 +2,9 @@ import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { PERMISSIONS_CHANGED } from '../../core/follow.ts'
 import type { Open, Principal } from '../access/access.ts'
 
-/** The interval between checks for ended tokens of streaming HTTP responses, and of sockets after a jump of the clock. */
+/**
+ * The interval between checks for ended tokens of streaming HTTP responses, and of sockets after a jump of the clock.
+ */
 const LOOK_MS = 5_000
 
 const EXPIRED = 'the token has expired; connect again with a new one'

@@ -15,9 +15,9 @@ export interface JwtOptions {
   /** Algorithms that are accepted, all of them asymmetric. Default `['RS256', 'ES256', 'EdDSA']`. */
   readonly algorithms?: readonly string[]
   /**
-   * The name of the JWT claim that lists the holder's permissions, in the format of token files. Default `skerry`. A second
-   * claim, named with the suffix `_nodes`, lists the node ids that may replicate with the token. Without that claim,
-   * any node may. A third, with the suffix `_place`, names the place of that node.
+   * The name of the JWT claim that lists the holder's permissions, in the format of token files. Default `skerry`. A
+   * second claim, named with the suffix `_nodes`, lists the node ids that may replicate with the token. Without that
+   * claim, any node may. A third, with the suffix `_place`, names the place of that node.
    */
   readonly rightsClaim?: string
 }

@@ -90,7 +90,7 @@ export class Tokens {
     return this.#usersById
   }
 
-  /** The names of tokens that have the `admin` right, but lack read or write access to some paths. */
+  /** The names of tokens that have the `admin` permission, but lack read or write access to some paths. */
   get adminsWithoutData(): string[] {
     const may = (principal: Principal, verb: Verb): boolean => principal.may(verb, EVERYTHING)
     return [...this.#tokens.values()]

@@ -166,7 +166,7 @@ class Restores {
     }
   }
 
-  /** Returns at the first moment at which the office finds all nodes in step, and none has a finding. */
+  /** Returns at the first moment at which the office finds all nodes in sync, and none has a finding. */
   async #followAllAdvice(): Promise<void> {
     const world = this.#world
     for (const endMs = world.nowMs + SETTLE_MS; world.nowMs < endMs; await world.run(1000)) {

@@ -10,11 +10,11 @@ import { converge, CONVERGENCE_LIMIT_MS } from '../settle.ts'
 
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
-/** A path deleted while one node is cut off. The leader must reject that node's stale copy automatically. */
+/** A path deleted while one node is disconnected. The leader must reject that node's stale copy automatically. */
 const LED = 'led/dead'
 const ASKED = 'asked/dead'
 
-/** The paths that a node writes while it is cut off from the others. Those writes must survive its return. */
+/** The paths that a node writes while it is disconnected from the others. Those writes must survive its return. */
 const OWN = ['led/own', 'asked/own']
 
 /** Time allowed after a node's return for its new entries to replicate and its stale ones to be deleted. */
@@ -86,7 +86,7 @@ async function check(cluster: Cluster, away: Node): Promise<void> {
   const withheld = new Map(await withheldPaths(cluster))
   for (const node of nodes) {
     const shows = (path: string): boolean => visible(node.disk.record(path)) !== undefined
-    // A third node that was cut off as long may withhold the relayed entry.
+    // A third node that was disconnected as long may withhold the relayed entry.
     const asks = (path: string): boolean =>
       node !== nodes[0] && withheld.get(node)?.includes(path) === true
     const lacks = OWN.find((path) => !shows(path) && !asks(path))

@@ -5,7 +5,7 @@ import type { World } from '../world.ts'
 import type { Tab } from './till.ts'
 import { SUPERVISOR } from './users.ts'
 
-/** Lets users try to change prices without the right, and checks that each refusal holds and stays listed. */
+/** Lets users try to change prices without the permission, and checks that each refusal holds and stays listed. */
 export class Prices {
   readonly #world: World
   readonly #refused = new Set<string>()

@@ -23,7 +23,9 @@ interface Conditional {
   rightsOf(user: string, verb: DataVerb): ConditionalPermission[]
 }
 
-/** A shop's node as its tills see it. Data and subscriptions are real; the socket API, permissions and files are models. */
+/**
+ * A shop's node as its tills see it. Data and subscriptions are real; the socket API, permissions and files are models.
+ */
 export class Shop {
   readonly node: Node
   readonly files = new ShopFiles()

@@ -7,7 +7,7 @@ export const SUPERVISOR = 'sue'
 export const CASHIERS = ['ada', SUPERVISOR]
 export const USERS = [DEVICE, ...CASHIERS]
 
-/** Makes a user's token. As at a real node, that of a user is a JWT. */
+/** Makes a token. As at a real node, a user who signs in gets a JWT. */
 export function tokenOf(user: string): string {
   return user === DEVICE ? DEVICE : `head.${btoa(JSON.stringify({ sub: user }))}.signature`
 }

@@ -39,7 +39,7 @@ export interface InquiryHost {
 }
 
 /**
- * Asks peers how they are at this moment. Reports alone can't show that a fleet is in step: the last one is from before
+ * Asks peers how they are at this moment. Reports alone can't show that a fleet is in sync: the last one is from before
  * a shop's latest sale, and a line may have died since.
  */
 export class Inquiries {
@@ -57,7 +57,7 @@ export class Inquiries {
     this.#host = host
   }
 
-  /** Asks all peers, which ask their followers. Resolves to the ids of the peers that are not known to be in step. */
+  /** Asks all peers, which ask their followers. Resolves to the ids of the peers that are not known to be in sync. */
   askAll(): Promise<string[]> {
     return this.#askEach(() => true, INQUIRY_MS)
   }
@@ -177,7 +177,8 @@ export class Inquiries {
   async #auditFor({ session }: Link): Promise<OnlyHere[]> {
     const { sharing, peer } = session!
     const unshared = new Stranded(this.#context.store, ({ entry: { path }, from }) => {
-      // An entry that once came from the peer counts too if the link no longer carries it: the peer may have been rebuilt.
+      // An entry that once came from the peer counts too if the link no longer carries it: the peer may have been
+      // rebuilt.
       const isPeers = sharing.takes(path) && (from === peer.nodeId || sharing.followsAt(path))
       return !isPeers && !sharing.sends(path)
     })

@@ -52,7 +52,7 @@ export class LeaderAddresses {
     if (saved === undefined) return
     const isSame = JSON.stringify(saved.configured) === JSON.stringify(this.#saved.configured)
     if (isSame) this.#saved = saved
-    // Delete the note, or it would apply again if the old options returned.
+    // Delete the metadata record, or it would apply again if the old options returned.
     else await this.#store.saveNotes([{ name: RECORD.leader }])
   })
 

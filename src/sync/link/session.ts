@@ -95,7 +95,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   /** True if this link fetches pushed entries back from the leader. */
   readonly isRefilling: boolean
   readonly extensions: readonly SessionExtension[]
-  /** The count and sample paths of the peer's writes in quarantine on this node, as last reported to the peer. */
+  /** The count and sample paths of the peer's writes that this node withholds, as last reported to the peer. */
   #withheld = NOTHING_WITHHELD
   readonly #handshake: Handshake
   /** The paths and globs at the last step of their initial sync: saving how far the peer has purged tombstones. */
@@ -240,7 +240,9 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return this.#outgoing?.has(changes, seq) === true && !this.#hidden.hides(changes)
   }
 
-  /** Like {@link Session.has}, but requests what is missing, since the write may have begun to wait before this link. */
+  /**
+   * Like {@link Session.has}, but requests what is missing, since the write may have begun to wait before this link.
+   */
   confirm(changes: ReadonlyMap<string, number>, seq: number): boolean {
     if (this.has(changes, seq)) return true
     if (this.open) this.#outgoing!.confirm(changes, seq)

@@ -38,16 +38,16 @@ export class Departures extends DurableMap<Departure> {
 
   /** Records an end time for the peer connections that were still open when this node last stopped or crashed. */
   async endAll(peers: readonly { nodeId: string; since: bigint }[]): Promise<void> {
-    const note = await readDecodedMetadata(
+    const saved = await readDecodedMetadata(
       this.#store,
       RECORD.linkedUntil,
       record({ until: stamp }),
     )
-    if (note === undefined) return
+    if (saved === undefined) return
     for (const { nodeId, since } of peers) {
       const ended = this.get(nodeId)?.ended
       if (ended !== undefined && ended >= since) continue
-      await this.update(nodeId, { ended: note.until > since ? note.until : since })
+      await this.update(nodeId, { ended: saved.until > since ? saved.until : since })
     }
   }
 

@@ -58,7 +58,7 @@ export class EntryCarrier {
     return this.#takesAnyPath || isNarrow(path)
   }
 
-  /** True if the peer supports the entry's path and size. If not, notes the path for the connection's status. */
+  /** True if the peer supports the entry's path and size. If not, records the path for the connection's status. */
   fits({ path, data }: Entry): boolean {
     if (!this.takes(path)) {
       if (this.#unsupported.size < MAX_COUNTED) this.#unsupported.add(path)

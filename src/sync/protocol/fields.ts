@@ -86,20 +86,20 @@ export type Fields<T> = { readonly [Name in keyof Required<T>]: Field<T[Name]> }
 
 /** Encodes an object as a tuple, in the order of `fields`. New fields are appended: older releases ignore them. */
 export function record<T>(fields: Fields<T>): Field<T> {
-  const members = Object.entries(fields) as [keyof T & string, Field<T[keyof T & string]>][]
+  const codecs = Object.entries(fields) as [keyof T & string, Field<T[keyof T & string]>][]
   return {
     write(value, refer) {
-      const last = members.findLastIndex(
+      const last = codecs.findLastIndex(
         ([name, { isOmissible }]) => !isOmissible || value[name] !== undefined,
       )
-      return members.slice(0, last + 1).map(([name, field]) => field.write(value[name], refer))
+      return codecs.slice(0, last + 1).map(([name, field]) => field.write(value[name], refer))
     },
     read(value, recordName, resolve) {
       const tuple = readTuple(value, recordName)
       const result = {} as T
-      members.forEach(([name, field], i) => {
-        const fieldName = field.read(tuple[i], name, resolve)
-        if (fieldName !== undefined || !field.isOmissible) result[name] = fieldName
+      codecs.forEach(([name, field], i) => {
+        const decoded = field.read(tuple[i], name, resolve)
+        if (decoded !== undefined || !field.isOmissible) result[name] = decoded
       })
       return result
     },

@@ -30,9 +30,9 @@ type Body<K extends Kind> = Omit<Extract<Message, { kind: K }>, 'kind'>
 
 interface Format<T> {
   /**
-   * The access permissions that a peer needs to send this message. `none`: no permissions. `shared`: permissions to the paths
-   * replicated with that peer. `all`: unrestricted permissions, for messages about the whole fleet. A message from a peer
-   * without these permissions is ignored.
+   * The access permissions that a peer needs to send this message. `none`: no permissions. `shared`: permissions to the
+   * paths replicated with that peer. `all`: unrestricted permissions, for messages about the whole fleet. A message
+   * from a peer without these permissions is ignored.
    */
   readonly rights: 'none' | 'shared' | 'all'
   readonly body: Field<T>

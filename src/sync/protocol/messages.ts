@@ -18,10 +18,10 @@ export const OLDEST_PROTOCOL = 1
  * - `copy`: a repair may copy all entries instead of comparing hash trees
  * - `receipts`: nodes report which version of a setting they have applied
  * - `files`: nodes send each other the files that entries refer to
- * - `ledgers`: entries have the fields of data format 5, and streams send only the tails of ledgers
+ * - `ledgers`: entries have the merge metadata of data format 5, and streams send only the tails of ledgers
  * - `mirror`: a repair names the pulled entries that the leader lacks
  * - `inquiries`: nodes answer at once how they are, and what only they have
- * - `people`: a leader hands a follower that asks the users of its place
+ * - `people`: on request, a leader sends a follower the users of its place
  * - `recover`: a leader can ask a follower for the pulled versions that are ahead of its own
  * - `conditions`: a list of users may have permissions with `where` and `fields`
  * - `evict`: a leader confirms that it holds entries, before a follower evicts them
@@ -138,7 +138,7 @@ export interface Changes {
   readonly heard?: readonly number[] | undefined
   /** The sender's highest sequence number so far, if changes were sent out of order and it exceeds `upTo`. */
   readonly reached?: number | undefined
-  /** The ends of the ledgers that were cut off `entries`. Omitted if there are none. */
+  /** The ends of the ledgers that were removed from `entries`. Omitted if there are none. */
   readonly tails?: readonly Tail[] | undefined
 }
 
@@ -225,7 +225,9 @@ export interface Items {
 
 export type { Cutoff }
 
-/** Like {@link Items}, from a leader, for the versions of a pulled key that are ahead of its own. Requires `recover`. */
+/**
+ * Like {@link Items}, from a leader, for the versions of a pulled key that are ahead of its own. Requires `recover`.
+ */
 export interface Recover extends Omit<Items, 'kind' | 'cutoffs'> {
   readonly kind: 'recover'
 }
@@ -405,7 +407,7 @@ export interface Inquiry {
 export interface InquiryAnswer {
   readonly kind: 'inquiry-answer'
   readonly id: number
-  /** True if the asking node has acknowledged all changes of the sender, and the sender's followers are in step. */
+  /** True if the asking node has acknowledged all changes of the sender, and the sender's followers are in sync. */
   readonly inStep: boolean
   /** The result of an audit as a JSON list; `null` without one. */
   readonly onlyHere: string
@@ -422,14 +424,19 @@ export interface UserListStored {
   readonly fault: string | undefined
 }
 
-/** A leader's answer to {@link UserListStored}. It sends another whenever the list changes, or begins or ceases to age. */
+/**
+ * A leader's answer to {@link UserListStored}. It sends another whenever the list changes, or begins or ceases to age.
+ */
 export interface UserListOffer {
   readonly kind: 'people'
   /** The SHA-256 of the list that the follower should have; empty if the leader has none. */
   readonly digest: string
   /** That list as JSON, unless the follower has it. */
   readonly list: string | undefined
-  /** Set while the leader is itself cut off from the office: the time since its list was known to be the newest. */
+  /**
+   * Set while the leader is itself disconnected from its own leader: the time since its list was known to be the
+   * newest.
+   */
   readonly ageMs: number | undefined
   /** The reason why the follower gets no list, or an empty one. */
   readonly fault: string | undefined

@@ -89,14 +89,14 @@ export class DurableMap<T> extends Map<string, T> {
   }
 }
 
-/** Reads and decodes one note (metadata record) of a store; undefined if there is none. */
+/** Reads and decodes one metadata record of a store; undefined if there is none. */
 export async function readDecodedMetadata<T>(
   store: Store,
   name: string,
   field: Field<T>,
 ): Promise<T | undefined> {
-  const note = await readMetadata(store, name)
-  return note && field.read(unpack(note), name)
+  const saved = await readMetadata(store, name)
+  return saved && field.read(unpack(saved), name)
 }
 
 /** Makes a codec that stores a value as JSON. It validates nothing, so use it only for locally written data. */

@@ -46,8 +46,8 @@ export interface IntakeLink extends Peering {
 }
 
 /**
- * Checks the entries received from a peer: refuses invalid entries, and reports conflicts. An old entry is held for an
- * operator's decision if it may undo a delete whose tombstone was purged.
+ * Checks the entries received from a peer: refuses invalid entries, and reports conflicts. An old entry is withheld for
+ * an operator's decision if it may undo a delete whose tombstone was purged.
  */
 export class Intake {
   readonly refused = { count: 0, named: [] as RefusedEntry[] }

@@ -8,7 +8,9 @@ export interface RetentionStatus {
   readonly eviction?: readonly EvictionStatus[]
   /** The evicted entries that a leader before 0.4.0 does not protect. Absent if there are none. */
   readonly unprotected?: readonly UnprotectedRange[]
-  /** The followers that have evicted entries which this node lacks, until `recover --done`. Absent if there are none. */
+  /**
+   * The followers that have evicted entries which this node lacks, until `recover --done`. Absent if there are none.
+   */
   readonly lacksEvicted?: readonly EvictedGap[]
   /** The followers that have evicted entries under another leader, until `recover --done`. Absent if there are none. */
   readonly evictedElsewhere?: readonly EvictedElsewhere[]
@@ -24,7 +26,7 @@ export interface BeganEmpty {
   readonly noticedMs: number
 }
 
-/** The evidence that this node has gone back to a time before entries that a follower has evicted. */
+/** The evidence that this node was restored to a time before entries that a follower has evicted. */
 export interface EvictedGap {
   readonly peer: string
   /** The newest such entry that the follower has named. */
@@ -63,7 +65,7 @@ export interface EvictionStatus {
   readonly obstacle?: string | undefined
 }
 
-/** Evicted entries whose leader has gone back to a release before 0.4.0. */
+/** Evicted entries whose leader was downgraded to a release before 0.4.0. */
 export interface UnprotectedRange {
   readonly peer: string
   readonly glob: string

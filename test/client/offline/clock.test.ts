@@ -74,7 +74,7 @@ test.each(['answered', 'unanswered'])(
   },
 )
 
-test('after a fast clock is set right, a till changes the entries of the fast hour', async () => {
+test('after a fast clock is corrected, a till changes the entries of the fast hour', async () => {
   const { env, node, connect, dataAt } = await shop()
   await node.state.set('stop', { status: 'open' })
   const fast = await connect()
@@ -145,7 +145,7 @@ test('a till waits at a node of an earlier release, which would take its sales f
   expect(status.state).toMatchObject({ pending: 1, lastError: { code: 'SKERRY_STAMP_AHEAD' } })
 })
 
-test('after a fast clock is set right, sales that waited offline count, and the status tells of the dates ahead', async () => {
+test('after a fast clock is corrected, sales that waited offline count, and the status tells of the dates ahead', async () => {
   const { env, node, status, connect, dataAt } = await shop()
   await node.state.set('stock', { sold: 0 })
   expect(node.status().fleet[0]!.findings ?? []).toEqual([])

@@ -203,7 +203,7 @@ test('a storage that fails at an automatic retry is the last error', async () =>
   expect(status.state.lastError?.message).toContain('gone')
 })
 
-describe('stamps', () => {
+describe('timestamps', () => {
   const SECOND = 1_000_000_000n
 
   test.each([

@@ -60,7 +60,9 @@ const query = fc.record({
   after: fc.option(fc.constantFrom(...PATHS), { nil: undefined, freq: 2 }),
 })
 
-/** Changes `count` paths in a row. Many at once are merged into an index, and get pending entries indexes of their own. */
+/**
+ * Changes `count` paths in a row. Many at once are merged into an index, and get pending entries indexes of their own.
+ */
 const step = fc.record({
   does: fc.constantFrom(
     ...(['arrive', 'forget', 'set', 'patch', 'add', 'delete', 'settle', 'refuse'] as const),

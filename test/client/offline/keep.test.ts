@@ -112,7 +112,7 @@ test('while a kept glob fails, the device and the status say so, and reads go to
   expect(dataOf(await client.list('articles/*'))).toEqual({ lamp: 200, desk: 300 })
 })
 
-test('a user lists, watches and keeps what the token may read, and loses it with the right', async () => {
+test('a user lists, watches and keeps what the token may read, and loses it with the permission', async () => {
   const token = 'ada-0123456789abcdef'
   const nodeFor = async (...paths: string[]) => {
     const tokenFile = `${scratchDir()}/tokens.json`

@@ -129,7 +129,7 @@ test('a tab that has dropped the other blocks adopts no complete list from a tab
   expect([dataOf(list), list.complete]).toEqual([{ 1: 'changed' }, false])
 })
 
-test('a version that a tab of 0.3.0 has set back, as after a restore, does not come back', async () => {
+test('a version that a tab of 0.3.0 has rolled back, as after a restore, does not come back', async () => {
   const restored = await shop()
   const [node, { open, visit, offline }] = [await shop(), browser()]
   await node.state.set('notes/1', 'lost')

@@ -44,7 +44,7 @@ function dataOf(entries: readonly Entry[] | undefined): Record<string, unknown> 
   return entries && Object.fromEntries(entries.map(({ path, data }) => [path, data]))
 }
 
-test('what is written while cut off shows at once, and is delivered in order with its own timestamps', async () => {
+test('what is written while disconnected shows at once, and is delivered in order with its own timestamps', async () => {
   const here = await scene()
   const { server, client } = here
   await client.set('box/a', { n: 1 })
@@ -96,7 +96,7 @@ test('a delete by glob takes what is older than itself', async () => {
   expect(paths.sort()).toEqual(['box/after', 'box/newer'])
 })
 
-test('reads while cut off come from what was watched, read or listed, and else fail at once', async () => {
+test('reads while disconnected come from what was watched, read or listed, and else fail at once', async () => {
   const here = await scene()
   const { client } = here
   await client.set('box/a', 1)
@@ -203,7 +203,7 @@ test('over a line on which messages take 1.2 s, what is written or deleted 1 s a
   expect(await server.state.get('b')).toBeNull()
 })
 
-test('two clients write to the same paths while cut off, and end equal to the node', async () => {
+test('two clients write to the same paths while disconnected, and end equal to the node', async () => {
   const first = await scene()
   const second = connected(first.cutter.host, { offline: 'second' })
   await untilOnline(second)
@@ -302,7 +302,7 @@ test('when the token becomes that of another user, watches and reads show nothin
   await expect.poll(() => watch.value).toMatchObject({ data: 'of Ada' })
 })
 
-test('where the browser refuses IndexedDB, reads and writes go on in memory, online and cut off', async () => {
+test('where the browser refuses IndexedDB, reads and writes go on in memory, online and offline', async () => {
   const open = (): never => {
     throw new DOMException('not in a private window', 'SecurityError')
   }

@@ -12,7 +12,10 @@ const FIRST = { engine: false, rafts: false, left: 10 }
 const carry = async (from: Server, to: Server) =>
   to.store.merge([(await from.store.newest(PATH))!], { peer: from.store.nodeId })
 
-/** A tablet writes at a shop that is cut off, the office changes the entry later, and the tablet changes to the office. */
+/**
+ * A tablet writes at a shop that is disconnected, the office changes the entry later, and the tablet changes to the
+ * office.
+ */
 async function moved(
   write: (tablet: Client) => Promise<unknown>,
   how: 'keep' | 'get',

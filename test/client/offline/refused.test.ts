@@ -20,7 +20,7 @@ async function tokensFor(path: string, glob: string): Promise<void> {
   await rename(`${path}.new`, path)
 }
 
-test('of 151 sales that a typo in a permission refuses all stay, and go to the node by themselves once it is mended', async () => {
+test('of 151 sales that a typo in a permission refuses all stay, and go to the node by themselves once it is fixed', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   await tokensFor(tokenFile, 'sale/*')
   const server = await runningNode({ tokenFile })
@@ -81,7 +81,7 @@ test('what a filter refuses is tried again with growing pauses, and keeps its pl
   expect((await server.state.get('sales/2'))?.data).toBe('late')
 })
 
-test('refused writes are tried again or dismissed one by one, and what nobody can mend is not tried by itself', async () => {
+test('refused writes are tried again or dismissed one by one, and what nobody can fix is not tried by itself', async () => {
   const server = await runningNode()
   const client = connected(server.url, { offline: true })
   await untilOnline(client)
@@ -126,7 +126,7 @@ test('a sale that a filter refuses is not taken for delivered when the answer is
     .toMatchObject({ pending: 0, refused: [{ write: { path: 'sales/1', data: 1 } }] })
 })
 
-test('a sale arrives whose refusal was lost, though a later one was taken and the filter is mended since', async () => {
+test('a sale arrives whose refusal was lost, though a later one was taken and the filter is fixed since', async () => {
   let isBroken = true
   const write = (): void => {
     if (!isBroken) return

@@ -122,7 +122,7 @@ test('kept entries are saved if room is freed while an earlier save is still evi
   expect(client.sync.state).toMatchObject({ noRoomFor: [], complete: true })
 })
 
-test('a write with a condition is not made if there is no room to note the path of its file', async () => {
+test('a write with a condition is not made if there is no room to record the path of its file', async () => {
   const [node, quota] = [await runningNode(), new Quota(Infinity)]
   const client = await tablet({ storage: quota.storage }).visit(node)
   const file = await client.files.put(photo(100).blob)

@@ -2,7 +2,9 @@ import { DatabaseSync } from '@photostructure/sqlite'
 import type { SqlDatabase } from '../../../src/client.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 
-/** A real SQLite with the methods of expo-sqlite. Each answers in a later turn, so that other calls can come between. */
+/**
+ * A real SQLite with the methods of expo-sqlite. Each answers in a later turn, so that other calls can come between.
+ */
 export function sqlDatabase(path: string): SqlDatabase & { close(): void } {
   const database = new DatabaseSync(path)
   return {

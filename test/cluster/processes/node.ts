@@ -45,7 +45,7 @@ async function run(): Promise<void> {
   for (;;) {
     const keys = await persist(() => worker.keys())
     for (const key of keys.keys()) {
-      // Asked anew before each effect: between reading the keys and now the right may have ended.
+      // Asked anew before each effect: between reading the keys and now the lease may have ended.
       const epoch = worker.epochOf(key)
       if (epoch !== undefined) process.send?.({ key, epoch } satisfies Work)
     }

@@ -104,7 +104,9 @@ export class Checker {
     if (lost.length > 0) this.#violate(`C15 ${lost.length} slots have another owner`)
   }
 
-  /** Checks that a registry with a lost disk has its members and keys again, and that no process took a member for gone. */
+  /**
+   * Checks that a registry with a lost disk has its members and keys again, and that no process took a member for gone.
+   */
   checkKept(before: Snapshot['members'], lostKeys: number): void {
     const found = new Set(this.#fleet.server.state.read().members.map(({ id }) => id))
     for (const { id } of before)

@@ -110,7 +110,7 @@ class Scenario {
     return this.#seed % LOST_EVERY === 1
   }
 
-  /** Loses the registry's disk while all who know it are cut off, until a new monitor has ended its recovery. */
+  /** Loses the registry's disk while all who know it are disconnected, until a new monitor has ended its recovery. */
   async #loseDisk(lose: () => void): Promise<void> {
     const [world, server] = [this.#world, this.#server]
     const { members } = server.state.read()

@@ -39,8 +39,9 @@ const MAX_WAIT_MS = 1_800_000
 const LEVELS = ['ONE', 'QUORUM', 'QUORUM', 'ALL'] as const
 
 /**
- * Plays an operator who adds, replaces and decommissions machines while puts go on, messages are lost and nodes restart.
- * The operator goes on to the next machine as soon as any node reports no finding. Each node hears of changes late.
+ * Plays an operator who adds, replaces and decommissions machines while puts go on, messages are lost and nodes
+ * restart. The operator goes on to the next machine as soon as any node reports no finding. Each node hears of changes
+ * late.
  * - A put is acknowledged only once as many distinct disks have it as its level needs.
  * - Once a node reports no finding after a replacement, the earlier events have all their replicas.
  * - Once a decommission succeeds, the other disks have all replicas of the node's events, in the right zones.

@@ -15,7 +15,7 @@ const OPTIONS: Readonly<Record<string, (address: string) => ServerOptions>> = {
   jwks: (jwks) => ({ jwt: { jwks, issuer: 'login', audience: 'skerry' } }),
 }
 
-/** A server that fails each request, with its address typed in the ways of users. */
+/** A server that fails each request, with its address in each form that a user may type. */
 async function failing() {
   const authorizations: unknown[] = []
   const server = createServer(({ headers }, response) => {

@@ -7,7 +7,7 @@ const ACKNOWLEDGED = 600
 const WRITERS = 16
 const KEPT = 20
 
-test('history shows what a path held, a row each, and restores a version', async () => {
+test('history shows the versions of a path, one per row, and restores a version', async () => {
   const node = await runningNode({ id: 'here', history: { 'docs/*': 5 } })
   const at = ['--url', node.url]
   const { version } = await node.state.set('docs/a', { long: 'x'.repeat(100) })

@@ -35,7 +35,7 @@ test('a page of long versions comes in pieces, and is whole', async () => {
   expect(page.versions.slice(0, 2).map(({ data }) => texts.indexOf(data as string))).toEqual([1, 0])
 })
 
-test('history is told newest first, what the path holds before what it held, exact to the digit', async () => {
+test('history is listed newest first, starting with the current version, exact to the digit', async () => {
   const node = await documents()
   await node.state.text.set('docs/a', '9223372036854775807')
   const answer = await fetch(historyUrl(node, 'docs/a', '?limit=2'))

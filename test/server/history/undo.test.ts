@@ -98,7 +98,7 @@ test('an undo that would destroy something else is refused, with the reason', as
   expect(await data()).toEqual(before)
 })
 
-test('a restore names the counts that it sets back, and asks first on a terminal', async () => {
+test('a restore lists the counters that it rolls back, and asks first on a terminal', async () => {
   const { first, sell, data, command } = await shop()
   const refused = await runAnswering('', command('--restore', first))
   expect(refused.stderr).toMatch(/sets back the count "left".*--undo.*SKERRY_NOT_CONFIRMED/)

@@ -248,7 +248,7 @@ test('a delivery is authorized although it loses, but not again once it is writt
   expect(node.store.seq).toBe(seq)
 })
 
-test('a delivery is refused if its merged result leaves the right', async () => {
+test('a delivery is refused if its merged result is outside the permission', async () => {
   const permission: Permission = { verbs: ['write'], paths, where: { $or: [{ a: 1 }, { b: 1 }] } }
   const { node, state } = await office([permission])
   await state.set('visits/own', { a: 1, b: 1 })

@@ -21,7 +21,9 @@ const RIGHTS = {
   neighbour: [{ verbs: ['monitor'] }, { verbs: ['read'], paths: ['other/*'] }],
 }
 
-/** Starts a node with a conflict, a duplicate, a negative count, a rollout, a watch, and unshared and refused writes. */
+/**
+ * Starts a node with a conflict, a duplicate, a negative count, a rollout, a watch, and unshared and refused writes.
+ */
 async function troubledNode(): Promise<Server> {
   const dir = await directory()
   const tokens = Object.entries(RIGHTS).map(([name, rights]) => ({

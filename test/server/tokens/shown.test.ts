@@ -63,7 +63,7 @@ test('the log warns of a token file that others can write', async ({ skip }) => 
   expect(warned).toEqual([{ file, mode: '620' }])
 })
 
-test('a token file that breaks shows in status and metrics until it is mended', async () => {
+test('a token file that breaks shows in status and metrics until it is fixed', async () => {
   const env = new ManualEnv()
   const file = await tokenFile()
   const server = await runningNode({ tokenFile: file }, env)

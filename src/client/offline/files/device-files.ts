@@ -75,7 +75,7 @@ export class DeviceFiles implements LocalFiles {
   readonly #sentAhead = new Set<string>()
   /** The files and claims that wait for the next try, by hash or key. */
   readonly #failures = new Map<string, ClientError>()
-  /** The files whose last try ended in an error that waiting won't mend. */
+  /** The files whose last try ended in an error that waiting won't fix. */
   readonly #refused = new Set<string>()
   readonly #received = new Map<string, number>()
   /** The true sizes of the files that were fetched, but found no room. */
@@ -160,14 +160,14 @@ export class DeviceFiles implements LocalFiles {
     }
   }
 
-  /** Notes where the outbox refers to files. A write and its file may reach different nodes, or be weeks apart. */
+  /** Records where the outbox refers to files. A write and its file may reach different nodes, or be weeks apart. */
   setWrites(writes: readonly PendingWrite[], change: ShownChange): void {
     const before = this.#written
     // Spare the writes without files a walk through the whole outbox.
     if ('appended' in change && claimsOf(change.appended).length === 0) return
     if ('settled' in change && before.size === 0) return
     this.#written = queuedClaims(writes)
-    // A write has noted its paths, but a tab that did not know of it yet may have sent the file and cleared them.
+    // A write has recorded its paths, but a tab that did not know of it yet may have sent the file and cleared them.
     this.#note([...this.#written.values()].filter(({ key }) => !before.has(key)))
     if (before.size + this.#written.size > 0) this.#wake()
   }
@@ -230,7 +230,9 @@ export class DeviceFiles implements LocalFiles {
     ]).then(() => undefined)
   }
 
-  /** Removes the unsent files that a node has refused for good, if all their paths are chosen, and the chosen claims. */
+  /**
+   * Removes the unsent files that a node has refused for good, if all their paths are chosen, and the chosen claims.
+   */
   async dismiss(pattern: string): Promise<void> {
     for (const row of this.#unsent) {
       const isRefused = this.#refused.has(row.file.$file)
@@ -473,7 +475,7 @@ export class DeviceFiles implements LocalFiles {
       })
   }
 
-  /** Notes which files are unsent or missing, and returns the rows that no kept entry refers to. */
+  /** Records which files are unsent or missing, and returns the rows that no kept entry refers to. */
   #take(rows: readonly FileRow[]): FileRow[] {
     this.#isUsed ||= rows.length + this.#claims.length + this.#kept.size > 0
     this.#storedBytes = rows.reduce((sum, { file }) => sum + file.size, 0)

@@ -23,7 +23,9 @@ const ABANDONED_MS = 3_600_000
 /** How long a file that a node has waits on the device for its first write. That write may go to another node. */
 const AWAITS_WRITE_MS = 3_600_000
 
-/** The storages with the bytes of all users. The fetched ones have their own, since a full disk can only empty a log. */
+/**
+ * The storages with the bytes of all users. The fetched ones have their own, since a full disk can only empty a log.
+ */
 export interface ByteStorages {
   readonly own: Storage
   readonly cache: Storage
@@ -34,8 +36,9 @@ export function isDraft({ key }: FileRow): boolean {
 }
 
 /**
- * True for a fetched file whose reference this device has copied to `paths`. The writer may lose the permission to read the
- * original before the write arrives, so the device proves that it has the bytes. A full device evicts such files last.
+ * True for a fetched file whose reference this device has copied to `paths`. The writer may lose the permission to read
+ * the original before the write arrives, so the device proves that it has the bytes. A full device evicts such files
+ * last.
  */
 export function isCopied(row: FileRow): boolean {
   return !row.isUnsent && !isDraft(row) && row.paths.length > 0

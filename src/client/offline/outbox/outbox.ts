@@ -377,7 +377,9 @@ function shownOf({ writes, refused }: Contents): ShownWrite[] {
   return [...marked, ...writes].sort(byTimestamp).flatMap(partsOf)
 }
 
-/** True if a refused write may succeed later without being changed, for instance after its access permissions are fixed. */
+/**
+ * True if a refused write may succeed later without being changed, for instance after its access permissions are fixed.
+ */
 function isRetryable({ error: { status, code }, held }: RefusedWrite): boolean {
   if (held) return false
   return (

@@ -2,7 +2,10 @@ import type { ClientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import type { WriteOutcome } from '../../writes.ts'
 
-/** The time that a write waits for the node's answer. It is then reported as pending, since the connection may have died. */
+/**
+ * The time that a write waits for the node's answer. It is then reported as pending, since the connection may have
+ * died.
+ */
 const ANSWER_TIMEOUT_MS = 5000
 
 export type Outcome = WriteOutcome | ClientError

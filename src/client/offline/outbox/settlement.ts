@@ -16,7 +16,9 @@ export interface Settlement {
 }
 
 interface Verdict extends Settlement {
-  /** The outcomes that callers may learn at once, by timestamp. The others wait until the sync state lists their write. */
+  /**
+   * The outcomes that callers may learn at once, by timestamp. The others wait until the sync state lists their write.
+   */
   readonly outcomes: Map<bigint, WriteOutcome>
   /** The error of the first write that failed only for now. That write and all later ones stay pending. */
   readonly transient?: ClientError

@@ -39,12 +39,14 @@ export class Timestamps {
 
   /**
    * Takes a new offset from the node's clock, and gives new timestamps to the queued writes that are now too far ahead.
-   * They keep their order. If the device's clock has run ahead, they go back by as much: dated now, Monday's write would
-   * beat Tuesday's. If the node's clock was the fast one, they go back only to the present, since the versions that
-   * they replace were dated by that clock too. That node may have taken one already, so each tells how far it went back.
+   * They keep their order. If the device's clock has run ahead, they go back by as much: dated now, Monday's write
+   * would beat Tuesday's. If the node's clock was the fast one, they go back only to the present, since the versions
+   * that they replace were dated by that clock too. That node may have taken one already, so each tells how far it went
+   * back.
    *
-   * Such a node also takes all lower timestamps of this client id for repeats. So the client goes on under a new id, if the
-   * node supports that. Otherwise its timestamps stay above the last delivered one, and wait until that time has come.
+   * Such a node also takes all lower timestamps of this client id for repeats. So the client goes on under a new id, if
+   * the node supports that. Otherwise its timestamps stay above the last delivered one, and wait until that time has
+   * come.
    */
   corrected(
     before: ClientRecord,

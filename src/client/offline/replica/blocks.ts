@@ -80,7 +80,9 @@ export class Blocks {
     }
   }
 
-  /** Names one of 1,024 rows of either kind. IndexedDB takes far longer for many small rows than for a few large ones. */
+  /**
+   * Names one of 1,024 rows of either kind. IndexedDB takes far longer for many small rows than for a few large ones.
+   */
   #keyOf(path: string): string {
     const isMain = this.#kept?.some((glob) => matches(glob, path)) ?? true
     return `${isMain ? MAIN : OTHER}${hashOfPath(path) >>> 20}`
@@ -91,7 +93,10 @@ export class Blocks {
   }
 }
 
-/** Adds a tab's `keep` to the globs of the main blocks. Earlier ones stay, or pages with different ones would take turns. */
+/**
+ * Adds a tab's `keep` to the globs of the main blocks. Earlier ones stay, or pages with different ones would take
+ * turns.
+ */
 export function layoutFor(keep: readonly string[], before: readonly string[] | undefined) {
   if (areCovered(keep, before ?? [])) return before
   return [...new Set([...keep, ...(before ?? []).slice(0, MAX_EARLIER_GLOBS)])]
@@ -99,7 +104,7 @@ export function layoutFor(keep: readonly string[], before: readonly string[] | u
 
 /**
  * Leaves out the rows that a tab of 0.3.0 may have outdated. It changes only the main blocks, so what it has forgotten
- * or set back is still in the others. Of two lines with one path in the result, the later one counts.
+ * or rolled back is still in the others. Of two lines with one path in the result, the later one counts.
  */
 export function trustedRows(rows: readonly CopyRow[]): readonly CopyRow[] {
   const head = rows.find((row) => 'generation' in row)

@@ -48,7 +48,10 @@ interface News {
   readonly taken?: (missing: readonly string[]) => void
 }
 
-/** A node's answer to {@link checkRequest}, the version that the device had when it asked, and the writes that it asked about. */
+/**
+ * A node's answer to {@link checkRequest}, the version that the device had when it asked, and the writes that it asked
+ * about.
+ */
 type Check = readonly [
   path: string,
   answer: CheckAnswer,
@@ -58,7 +61,8 @@ type Check = readonly [
 
 /**
  * Puts what a node says during one connection into the table. A newer version simply counts. An older or a missing
- * one is checked by a `get`, since the answer may be late, or the node may be behind the one that the device met before.
+ * one is checked by a `get`, since the answer may be late, or the node may be behind the one that the device met
+ * before.
  */
 export class Intake {
   readonly hello: Hello
@@ -253,7 +257,9 @@ export class Intake {
     })
   }
 
-  /** True if this node can't be waiting for the version: it told of it, has no peers, or would not accept its timestamp. */
+  /**
+   * True if this node can't be waiting for the version: it told of it, has no peers, or would not accept its timestamp.
+   */
   #believes(stored: Version): boolean {
     const { node, alone, time, maxClockDriftMs } = this.hello
     if (stored.node === node || stored.node === '' || (alone && !this.#host.roams)) return true
@@ -277,7 +283,7 @@ export class Intake {
   }
 }
 
-/** Takes an entry that permissions or filters refuse for a missing one. */
+/** Treats an entry that permissions or filters refuse as missing. */
 function asHidden(error: ClientError): string {
   if (/^SKERRY_(FORBIDDEN|ROUTE_CLOSED|FILTER_REFUSED)$/.test(error.code)) return 'null'
   throw error

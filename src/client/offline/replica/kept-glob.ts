@@ -29,8 +29,9 @@ interface KeptHost extends Pick<OfflineHost, 'platform' | 'ask' | 'follow'> {
 }
 
 /**
- * Keeps one glob, or the part of it that meets conditions, complete during one connection. It compares hash trees with the node and fetches what differs, while
- * the node sends each change. A first load, its resumption and a return are all that one comparison.
+ * Keeps one glob, or the part of it that meets conditions, complete during one connection. It compares hash trees with
+ * the node and fetches what differs, while the node sends each change. A first load, its resumption and a return are
+ * all that one comparison.
  */
 export class KeptGlob {
   readonly glob: string

@@ -28,7 +28,7 @@ export function unknownAt(node: string, stored: Version | undefined, nowMs: numb
   return stored?.own?.filter((each) => each[3] !== node && isRecent(each[1])) ?? []
 }
 
-/** Notes that a node has the writes that it was asked about, apart from those at the places `lacks`. */
+/** Records that a node has the writes that it was asked about, apart from those at the places `lacks`. */
 export function notedAt(
   node: string,
   stored: Version,

@@ -334,7 +334,9 @@ export class Replica {
     return needless.length > 0
   }
 
-  /** Ends the claim that lists are complete which may contain an evicted entry, unless the node keeps them up to date. */
+  /**
+   * Ends the claim that lists are complete which may contain an evicted entry, unless the node keeps them up to date.
+   */
   #uncover({ path }: Version): void {
     const watched = [...this.#views.values()].map(({ selector }) => selector.target)
     const live = [...this.#lists.targets, ...watched]

@@ -15,7 +15,9 @@ import { SavedEntries } from './saved-entries.ts'
 /** The pause after a save, in which further changes gather. */
 const PAUSE_MS = 250
 
-/** The most acknowledged writes that wait for a save. More would share more blocks, but hold up a new write for longer. */
+/**
+ * The most acknowledged writes that wait for a save. More would share more blocks, but hold up a new write for longer.
+ */
 const MAX_DEFERRED = 2000
 
 const coverageKey = (target: string): string => `\nlist ${target}`

@@ -71,7 +71,7 @@ function subjectIn(key: string): string {
   }
 }
 
-/** True if the storage's user has a JWT with a subject, as a sign-in or an identity provider gives it to a user. */
+/** True if the storage's user has a JWT with a subject, such as one from a sign-in or an identity provider. */
 export function isPersonal(storageMap: StorageMap, name: string): boolean {
   return Object.entries(storageMap).some(([key, value]) => key[0] === 'j' && value === name)
 }

@@ -48,7 +48,9 @@ export class Storages {
     return stored
   }
 
-  /** Updates the map, and returns the storage that it names under `last`. If the save fails, the choice still applies. */
+  /**
+   * Updates the map, and returns the storage that it names under `last`. If the save fails, the choice still applies.
+   */
   async select(change: (map: StorageMap) => StorageMap): Promise<UserStorage> {
     await this.#update((before) => (this.#map = change(before)))
     return this.named(this.#map['last']!)

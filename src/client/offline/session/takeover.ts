@@ -63,8 +63,8 @@ export async function takeOver(from: Storage, into: Storage, takeover: Takeover)
 }
 
 /**
- * Copies the unsent files that a takeover leaves, since either user may be about to write the first reference. Each gets
- * bytes of their own, or one's eviction or erase would destroy the other's file.
+ * Copies the unsent files that a takeover leaves, since either user may be about to write the first reference. Each
+ * gets bytes of their own, or one's eviction or erase would destroy the other's file.
  */
 export async function copyUnreferenced(from: FileStore, into: FileStore): Promise<void> {
   for (const row of await from.rows())

@@ -93,7 +93,10 @@ export class UserSession {
     this.outbox.lost()
   }
 
-  /** Counts undelivered writes and files in the storage. The count in the sync state can be stale, as when tabs share it. */
+  /**
+   * Counts undelivered writes and files in the storage. The count in the sync state can be stale, as when tabs share
+   * it.
+   */
   async countUnsent(): Promise<number> {
     const { writes, refused } = await this.stored.writes.outgoing()
     await this.files.load()

@@ -51,8 +51,8 @@ export class UserStorage implements Evictable {
 
   /**
    * Removes everything but the unsent work of other users, and resolves to false if there is any. The bytes of files go
-   * first, since only their rows tell which are theirs. Another tab may write at any time, so both steps look for unsent
-   * work in their own transaction.
+   * first, since only their rows tell which are theirs. Another tab may write at any time, so both steps look for
+   * unsent work in their own transaction.
    * @throws SKERRY_WRITES_UNSENT
    */
   async erase({ unsent, isOwn }: EraseOptions): Promise<boolean> {

@@ -66,7 +66,7 @@ export class Quota {
     return write()
   }
 
-  /** Notes in the sync state whether there is room for something. */
+  /** Records in the sync state whether there is room for something. */
   report(what: Unfit, isUnfit: boolean): void {
     if (this.#isClosed) return
     if (isUnfit && !this.#retryTimer.isSet) {

@@ -96,7 +96,8 @@ async function wipeFreePages(database: SqlDatabase): Promise<void> {
   const pageBytes = await pragma('page_size')
   try {
     for (let free; (free = await pragma('freelist_count')) > 0;) {
-      // An overflow page has a link of 4 bytes. A seventh of a page stays in the row, so the last one is filled exactly.
+      // An overflow page has a link of 4 bytes. A seventh of a page stays in the row, so the last one is filled
+      // exactly.
       const pages = Math.min(free, MAX_ZERO_BYTES / pageBytes)
       const bytes = pages * (pageBytes - 4) + Math.ceil(pageBytes / 7)
       await database.execAsync(`INSERT INTO skerry_filler VALUES (zeroblob(${bytes}))`)

@@ -175,7 +175,10 @@ export class Confirmations implements SyncExtension {
     return undefined
   }
 
-  /** Finds a pushed entry, up to the newest evicted one, that lacks a file. An import brings entries back without theirs. */
+  /**
+   * Finds a pushed entry, up to the newest evicted one, that lacks a file. An import brings entries back without
+   * theirs.
+   */
   async #findWithoutFile(peer: string, newest: NamedVersion): Promise<string | undefined> {
     const { store, known, env } = this.#context
     let found: string | undefined

@@ -23,11 +23,14 @@ export class EvictedRanges {
     context.metadata.single(RECORD.evictedRanges, CUTOFFS, (cutoffs) => this.raise(cutoffs))
   }
 
-  /** Extends the ranges in memory. Returns the note to save before the entries are gone, or in the same commit. */
+  /**
+   * Extends the ranges in memory. Returns the metadata record to save before the entries are gone, or in the same
+   * commit.
+   */
   raise(cutoffs: readonly Cutoff[]): MetadataRecord {
     for (const { glob, stamp } of cutoffs)
       if (stamp > (this.#timestamps.get(glob) ?? 0n)) this.#timestamps.set(glob, stamp)
-    return this.#note
+    return this.#record
   }
 
   /** Lists the ranges in which this node's writes go over the link to a leader. */
@@ -70,7 +73,7 @@ export class EvictedRanges {
         if (!session.isInStepAt(returned.seq)) return session.ask(returned.seq)
         for (const glob of returned.globs) this.#timestamps.delete(glob)
         returned = undefined
-        store.saveNotes([this.#note]).catch(session.fail)
+        store.saveNotes([this.#record]).catch(session.fail)
         this.#send(session)
       },
     }
@@ -90,7 +93,7 @@ export class EvictedRanges {
       link.send({ kind: 'evicted-up-to', cutoffs: this.sentOn(link) })
   }
 
-  get #note(): MetadataRecord {
+  get #record(): MetadataRecord {
     return { name: RECORD.evictedRanges, value: pack(CUTOFFS.write(this.cutoffs)) }
   }
 

@@ -111,7 +111,10 @@ export class LocalEvictor implements SyncExtension {
     })
   }
 
-  /** Adds the leader to versions that were stored without one, if only one peer ever got their path. Runs before any link. */
+  /**
+   * Adds the leader to versions that were stored without one, if only one peer ever got their path. Runs before any
+   * link.
+   */
   async #inferLeaders(): Promise<void> {
     const { known } = this.#context
     for (const [name, versions] of this.#witnesses) {
@@ -281,15 +284,15 @@ export class LocalEvictor implements SyncExtension {
         ({ entry, seq }) => seq <= upTo && entry.data !== null && matches(rule.glob, entry.path),
       )
       const old = own.filter(({ entry }) => timestampOf(entry) <= cutoff)
-      const stored = old.length > 0 ? await this.#ask(pass.link, old) : []
-      if (stored === undefined || !pass.link.open) return false
-      if (stored.length > 0) await this.#remove(rule, stored, pass.link)
-      const [kept] = old.filter((each) => !stored.includes(each))
+      const confirmed = old.length > 0 ? await this.#ask(pass.link, old) : []
+      if (confirmed === undefined || !pass.link.open) return false
+      if (confirmed.length > 0) await this.#remove(rule, confirmed, pass.link)
+      const [kept] = old.filter((each) => !confirmed.includes(each))
       if (kept !== undefined) {
         const { count = 0, path = kept.entry.path } = pass.unconfirmed ?? {}
-        pass.unconfirmed = { count: count + old.length - stored.length, path }
+        pass.unconfirmed = { count: count + old.length - confirmed.length, path }
       }
-      pass.skipped += own.length - stored.length
+      pass.skipped += own.length - confirmed.length
       pass.upTo = upTo
       await env.nextSlice?.(false)
     }
@@ -303,12 +306,12 @@ export class LocalEvictor implements SyncExtension {
   ): Promise<SequencedEntry[] | undefined> {
     if (this.#context.admitted.get(link.peer!.nodeId) !== link) return undefined
     const id = ++this.#lastId
-    const held = await new Promise<readonly number[] | undefined>((settle) => {
+    const confirmed = await new Promise<readonly number[] | undefined>((settle) => {
       this.#asked = { link, id, settle }
       link.wire.send({ kind: 'confirm', id, versions: entries.map(versionOf) })
     })
     this.#asked = undefined
-    return held && entries.filter((_, at) => held.includes(at))
+    return confirmed && entries.filter((_, at) => confirmed.includes(at))
   }
 
   async #remove(rule: Rule, entries: readonly SequencedEntry[], link: Link): Promise<void> {
@@ -337,7 +340,7 @@ export class LocalEvictor implements SyncExtension {
     })
   }
 
-  /** Names a rule in notes, which take only ASCII. */
+  /** Names a rule in metadata records, which take only ASCII. */
   #nameOf({ glob }: Rule): string {
     return this.#context.env.hash(glob).slice(0, 16)
   }

@@ -60,11 +60,11 @@ interface Comparison {
  * ahead of the leader.
  *
  * A key is mirrored from a moment on at which it was empty or nothing was ahead, and only while the leader keeps its
- * epoch, which a note holds. Only then does an entry go because the leader lacks it: that is how a delete arrives whose
- * tombstone is gone. A restore, a rollback, an empty disk and lost writes all end the leader's epoch.
+ * epoch, which a metadata record holds. Only then does an entry go because the leader lacks it: that is how a delete
+ * arrives whose tombstone is gone. A restore, a rollback, an empty disk and lost writes all end the leader's epoch.
  */
 export class Mirror {
-  /** The pulled keys that have to be compared before this node is in step, though their stream resumes. */
+  /** The pulled keys that have to be compared before this node is in sync, though their stream resumes. */
   readonly due = new Set<string>()
   readonly #link: MirrorLink
   readonly #mirrored = new Set<string>()
@@ -108,7 +108,7 @@ export class Mirror {
     return page?.placed.length === 0 && page.mark === ''
   }
 
-  /** Runs a repair of a whole key or of a part, and takes note of what it has found of a pulled one. */
+  /** Runs a repair of a whole key or of a part, and records what it has found of a pulled one. */
   async during(key: string, isWhole: boolean, repair: () => Promise<void>): Promise<void> {
     if (!this.#link.sharing.follows(key)) return repair()
     const [surplus, streamed] = [new Surplus(), new Set<string>()]
@@ -128,7 +128,9 @@ export class Mirror {
     else this.due.add(key)
   }
 
-  /** Deletes or counts those of a repair's local entries that the leader lacks. What it may have lost is only counted. */
+  /**
+   * Deletes or counts those of a repair's local entries that the leader lacks. What it may have lost is only counted.
+   */
   async compared(local: readonly HashedEntry[], { lacking, wanted }: Entries): Promise<void> {
     const found = this.#comparison!
     if (lacking === undefined) found.isInconclusive = true
@@ -152,7 +154,7 @@ export class Mirror {
     await this.#writeEach(writes)
   }
 
-  /** Takes note of entries that the leader's stream brings, before they are merged. */
+  /** Records entries that the leader's stream brings, before they are merged. */
   streamed(entries: readonly Entry[]): void {
     const found = this.#comparison
     if (found === undefined) return
@@ -225,7 +227,7 @@ export class Mirror {
     // Beyond the remembered paths, this one may have been counted already.
     if (surplus.paths.size < MAX_REMEMBERED) surplus.add(path)
     if (this.#comparison?.key === key) this.#comparison.surplus.add(path)
-    // Without the note, the next link compares the key again, and so finds this version again.
+    // Without the metadata record, the next link compares the key again, and so finds this version again.
     if (this.#mirrored.has(key)) await this.#save(key, false)
   }
 
@@ -261,10 +263,10 @@ export class Mirror {
 
 /** Ends the mirror of the keys that overlap `key` for later links. {@link Mirror.recheck} does so for an open one. */
 export async function endMirrors(store: Store, key: string): Promise<void> {
-  const notes = (await mirrorRecords(store)).filter(
-    (note) => intersect(note.key, key) !== undefined,
+  const records = (await mirrorRecords(store)).filter(
+    (record) => intersect(record.key, key) !== undefined,
   )
-  if (notes.length > 0) await store.saveNotes(notes.map(({ name }) => ({ name })))
+  if (records.length > 0) await store.saveNotes(records.map(({ name }) => ({ name })))
 }
 
 async function mirrorRecords(store: Store) {

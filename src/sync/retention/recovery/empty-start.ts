@@ -13,29 +13,30 @@ type Saved = BeganEmpty & { readonly isAccepted: boolean }
 
 const CODEC = record<Saved>({ peer: text, noticedMs: count, isAccepted: flag })
 
-/** True if the note, as a backup has it, stands for an empty start that no operator has accepted. */
-export function isReported(note: Uint8Array): boolean {
-  return !CODEC.read(unpack(note), RECORD.emptyStart).isAccepted
+/** True if the metadata record, as a backup has it, stands for an empty start that no operator has accepted. */
+export function isReported(bytes: Uint8Array): boolean {
+  return !CODEC.read(unpack(bytes), RECORD.emptyStart).isAccepted
 }
 
 /**
  * Notices that a node without a leader runs on an empty or unmounted data directory. Followers send back only what they
- * share, and the node does not miss those that have not linked yet. So only an operator can say that nothing is missing.
+ * share, and the node does not miss those that have not linked yet. So only an operator can say that nothing is
+ * missing.
  */
 export class EmptyStart implements SyncExtension {
   readonly #context: SyncContext
   readonly #hasLeader: boolean
-  #noted: Saved | undefined
+  #saved: Saved | undefined
 
   constructor(context: SyncContext, hasLeader: boolean) {
     this.#context = context
     this.#hasLeader = hasLeader
-    context.metadata.single(RECORD.emptyStart, CODEC, (noted) => (this.#noted = noted))
+    context.metadata.single(RECORD.emptyStart, CODEC, (saved) => (this.#saved = saved))
   }
 
   retention(): RetentionStatus {
-    if (this.#noted?.isAccepted !== false) return {}
-    return { beganEmpty: { peer: this.#noted.peer, noticedMs: this.#noted.noticedMs } }
+    if (this.#saved?.isAccepted !== false) return {}
+    return { beganEmpty: { peer: this.#saved.peer, noticedMs: this.#saved.noticedMs } }
   }
 
   attach({ peer }: Peering): SessionExtension {
@@ -48,22 +49,24 @@ export class EmptyStart implements SyncExtension {
     if (this.#hasLeader || !store.durable || store.beganEmpty === false) return
     // A node that is back on its own disk has met the follower before.
     if (!features?.includes(FOLLOWS) || store.checkpoint(peer, HIGH_WATERMARK)) return
-    if (this.#noted !== undefined) return
+    if (this.#saved !== undefined) return
     await this.#save({ peer, noticedMs: Number(store.time() / NS_PER_MS), isAccepted: false })
     emit({ type: 'began-empty', peer })
   }
 
-  /** Accepts the data as it is, also for followers that link later. Resolves to false if there was nothing to accept. */
+  /**
+   * Accepts the data as it is, also for followers that link later. Resolves to false if there was nothing to accept.
+   */
   async acceptLosses(): Promise<boolean> {
-    if (this.#noted?.isAccepted !== false) return false
-    await this.#save({ ...this.#noted, isAccepted: true })
+    if (this.#saved?.isAccepted !== false) return false
+    await this.#save({ ...this.#saved, isAccepted: true })
     return true
   }
 
-  async #save(noted: Saved): Promise<void> {
+  async #save(saved: Saved): Promise<void> {
     await this.#context.store.saveNotes([
-      { name: RECORD.emptyStart, value: pack(CODEC.write(noted)) },
+      { name: RECORD.emptyStart, value: pack(CODEC.write(saved)) },
     ])
-    this.#noted = noted
+    this.#saved = saved
   }
 }

@@ -42,7 +42,7 @@ interface Offered {
 
 /**
  * Takes back from a follower the pulled versions that are ahead of this node's, with their timestamps, as after a
- * restore. Only this lets a follower change a pulled key. A run that is cut off can be repeated.
+ * restore. Only this lets a follower change a pulled key. A run that is interrupted can be repeated.
  */
 export class PulledEntryRecovery {
   readonly #context: SyncContext
@@ -103,7 +103,8 @@ export class PulledEntryRecovery {
     for (const entry of this.#session.intake.acceptable(entries, [key])) {
       const one = await this.#compare(entry)
       if (one === undefined) continue
-      // A follower of release 0.3.0 timestamped old versions anew when it followed a restore. Those would beat newer ones.
+      // A follower of release 0.3.0 timestamped old versions anew when it followed a restore. Those would beat newer
+      // ones.
       if (drop || !own.has(entry)) offered.push(one)
       else if (one.outcome) this.#note(entry, 'skipped')
     }
@@ -166,7 +167,9 @@ export class PulledEntryRecovery {
     return withheld
   }
 
-  /** Keeps a node that pulls the key itself, such as a region, from deleting what it recovers. It reports it instead. */
+  /**
+   * Keeps a node that pulls the key itself, such as a region, from deleting what it recovers. It reports it instead.
+   */
   async #endOwnMirrors(key: string): Promise<void> {
     const { store, admitted } = this.#context
     for (const { session } of admitted.values())

@@ -12,8 +12,8 @@ import type { Directions, Offer } from '../../protocol/sharing.ts'
  * or has a disk that lost writes. It takes them too, until its first repair is complete. An offer holds for a whole
  * link, so each change of it ends the link.
  *
- * A note holds `true` while that runs, and then the epoch that has the keys back. So a leader that is restored later,
- * and remembers an older epoch of this node, does not start it again.
+ * A metadata record holds `true` while that runs, and then the epoch that has the keys back. So a leader that is
+ * restored later, and remembers an older epoch of this node, does not start it again.
  */
 export class PushedEntryRefill implements Refill {
   readonly #usual: Offer
@@ -47,10 +47,10 @@ export class PushedEntryRefill implements Refill {
   async #begin({ store, peer }: Peering, { isSuccessor }: Resume): Promise<void> {
     if (this.#pushed.length === 0 || this.#isTaking) return
     const name = RECORD.refill + peer.nodeId
-    const note = await readMetadata(store, name)
-    const noted = note && (unpack(note) as true | string)
-    if (noted !== true) {
-      if (!isSuccessor || (noted !== undefined && isOwnEpoch(store, noted))) return
+    const record = await readMetadata(store, name)
+    const saved = record && (unpack(record) as true | string)
+    if (saved !== true) {
+      if (!isSuccessor || (saved !== undefined && isOwnEpoch(store, saved))) return
       await store.saveNotes([{ name, value: pack(true) }])
     }
     this.#isTaking = true

@@ -54,7 +54,7 @@ export class HorizonExchange {
     return this.#peerHorizons[this.#keys.indexOf(key)] ?? 0n
   }
 
-  /** Handles a peer's notice that it has purged tombstones. Notes that this node may have missed those deletes. */
+  /** Handles a peer's notice that it has purged tombstones. Records that this node may have missed those deletes. */
   raise({ key, stamp }: HorizonRaised): void {
     if (stamp > this.#peerHorizons[key]!) this.#peerHorizons[key] = stamp
     this.doubted.begin(this.#keys[key]!)

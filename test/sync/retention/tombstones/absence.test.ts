@@ -38,7 +38,7 @@ test('where the leader wins, what it deleted is gone at a node that was away, an
     await remove(office, 'prices/1', 'prices/3', 'users/1')
     await putAll(shop, 'prices/4', 'users/2')
   })
-  // Of users users decide.
+  // Under `users/*`, an operator decides.
   expect(await seen(shop)).toEqual(['prices/2', 'prices/4', 'users/1', 'users/2'])
   for (const each of [office, till]) {
     expect(await seen(each)).toEqual(['prices/2', 'prices/4', 'users/2'])
@@ -46,7 +46,7 @@ test('where the leader wins, what it deleted is gone at a node that was away, an
   expect(office.store.withheldCount).toBe(1)
 })
 
-test('where the leader wins, what was written beyond a node that was away arrives; elsewhere users decide', async () => {
+test('where the leader wins, what was written beyond a node that was away arrives; elsewhere an operator decides', async () => {
   const shops = await openShops({ leaderWins })
   const { office, shop } = shops
   const yard = new Loop()

@@ -4,7 +4,7 @@ import { LONGEST_SILENCE_MS, PING_INTERVAL_MS } from '../../../../src/sync/link/
 import { HandPeer, hello } from '../../hand.ts'
 import { Loop, loopNode, type LoopNode, put } from '../../loop.ts'
 
-/** A peer that is linked, with which the node is in step. */
+/** A peer that is linked, with which the node is in sync. */
 async function inStep(loop: Loop, node: LoopNode, nodeId: string): Promise<HandPeer> {
   const peer = new HandPeer(loop, node)
   await peer.say({ ...hello, nodeId }, { kind: 'resume', positions: [undefined] })

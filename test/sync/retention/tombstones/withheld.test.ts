@@ -102,7 +102,7 @@ test('a horizon is told once, and a lower one that comes later takes nothing bac
 test.each([
   [0, 1],
   [1, 0],
-])('a fresh write is withheld only if its peer was set back: to %d', async (seq, withheld) => {
+])('a fresh write is withheld only if its peer was rolled back: to %d', async (seq, withheld) => {
   const { loop, node, inStep, write } = await alone()
   const { epoch, run } = node.store
   const first = await inStep()
