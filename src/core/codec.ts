@@ -93,7 +93,7 @@ export function readEntry(value: unknown): Entry {
 /** Attaches any merge metadata to an entry. Copies the bytes, so that the entry holds no whole network message. */
 export function withMergeMetadata(entry: Entry, members: unknown): Entry {
   if (members === undefined) return entry
-  return Object.assign({}, entry, { members: new Uint8Array(readBytes(members, 'members')) })
+  return Object.assign({}, entry, { members: new Uint8Array(readBytes(members, 'merge metadata')) })
 }
 
 /** Validates an entry from a peer. Returns the reason if it is invalid. */
@@ -155,5 +155,5 @@ export function readCount(value: unknown, what: string): number {
 export function readTimestamp(value: unknown, what: string): bigint {
   if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value) return value
   if (typeof value === 'number' && Number.isSafeInteger(value)) return BigInt(value)
-  throw skerryError('CODEC_INVALID', `${what} should be a stamp`)
+  throw skerryError('CODEC_INVALID', `${what} should be a timestamp`)
 }

@@ -51,7 +51,7 @@ export function scanEntry(text: string): void {
 }
 
 function tooManyParts(): SkerryError {
-  const why = `it has more than ${MAX_ENVELOPE_PARTS} members and elements besides its data`
+  const why = `it has more than ${MAX_ENVELOPE_PARTS} fields and elements besides its data`
   return skerryError('REQUEST_INVALID', why)
 }
 
@@ -190,12 +190,12 @@ class JsonScan {
   }
 
   #name(): void {
-    if (++this.#fields > this.#bounds.members) this.#refuse('members', MAX_FIELDS)
+    if (++this.#fields > this.#bounds.members) this.#refuse('fields', MAX_FIELDS)
     if (this.#next() !== QUOTE) this.#fail()
     const from = this.#at + 2
     this.#string()
     const isLong = this.#at - from > MAX_NAME && this.#bounds === DATA_BOUNDS
-    if (isLong) this.#refuse('characters in the name of a member', MAX_NAME)
+    if (isLong) this.#refuse('characters in the name of a field', MAX_NAME)
     if (this.#next() !== COLON) this.#fail()
     this.#at++
   }

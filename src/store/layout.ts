@@ -187,11 +187,11 @@ export function replacedTuple({ known, own }: Replaced): Packable {
 
 export function readReplaced(value: unknown): Replaced {
   const [highest, seq, timestamp] = readTuple(value, 'replaced')
-  const known = readTimestamp(highest, 'stamp')
+  const known = readTimestamp(highest, 'timestamp')
   if (seq === undefined) return { known }
   return {
     known,
-    own: { seq: readCount(seq, 'sequence'), stamp: readTimestamp(timestamp, 'stamp') },
+    own: { seq: readCount(seq, 'sequence'), stamp: readTimestamp(timestamp, 'timestamp') },
   }
 }
 

@@ -53,13 +53,13 @@ export function unpackRangeDelete(bytes: Uint8Array): RangeDelete {
   )
   return {
     pattern: readText(pattern, 'pattern'),
-    stamp: readTimestamp(timestamp, 'stamp'),
+    stamp: readTimestamp(timestamp, 'timestamp'),
     seq: readCount(seq, 'sequence'),
     by: by === null ? undefined : readText(by, 'by'),
     ...(origin !== undefined && {
       client: {
         origin: readText(origin, 'origin'),
-        stamp: readTimestamp(clientTimestamp, 'stamp'),
+        stamp: readTimestamp(clientTimestamp, 'timestamp'),
       },
     }),
   }

@@ -140,7 +140,7 @@ test(
   async () => {
     const node = await CappedNode.start()
     const refused: [string, string][] = [
-      ['members', members(100_001)],
+      ['fields', members(100_001)],
       ['elements', `[${'1,'.repeat(500_000)}1]`],
       ['levels', '['.repeat(5_000_000)],
       ['levels', `${'['.repeat(129)}${']'.repeat(129)}`],

@@ -19,10 +19,10 @@ test('millions of parts outside the data are refused on each way in', PATIENCE, 
     expect(await node.send('POST', path, body), path).toMatchObject({ code })
   }
   const messages = [
-    [`{"id":1,"op":"get","path":{"data":${many}}}`, 'more than 50000 members'],
+    [`{"id":1,"op":"get","path":{"data":${many}}}`, 'more than 50000 fields'],
     [`{"id":1,"op":"ping","data":${many}}`, 'a report is too long'],
     [`{"id":1,"op":"applied","path":"a","data":${many}}`, 'DATA_TOO_COMPLEX'],
-    [`{"id":1,"op":"deliver","data":${many}}`, 'more than 50000 members'],
+    [`{"id":1,"op":"deliver","data":${many}}`, 'more than 50000 fields'],
     [`${'1 '.repeat(4_000_000)}1\n`, 'not valid JSON'],
   ] as const
   for (const [message, said] of messages) {

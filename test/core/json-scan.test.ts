@@ -34,9 +34,9 @@ test('a scan takes the very texts that JSON.parse takes', () => {
 })
 
 test.each([
-  ['members', 100_000, (count: number) => `{${'"a":1,'.repeat(count - 1)}"a":1}`],
+  ['fields', 100_000, (count: number) => `{${'"a":1,'.repeat(count - 1)}"a":1}`],
   ['elements', 500_000, (count: number) => `[${'1,'.repeat(count - 1)}1]`],
-  ['characters in the name of a member', 16_000, (count: number) => `{"${'n'.repeat(count)}":1}`],
+  ['characters in the name of a field', 16_000, (count: number) => `{"${'n'.repeat(count)}":1}`],
   ['levels', 128, (count: number) => `${'{"a":'.repeat(count)}1${'}'.repeat(count)}`],
 ])('data has at most so many %s: %d', (what, most, dataOf) => {
   scanData(dataOf(most))

@@ -87,7 +87,7 @@ export const clusterErrors = {
   JOB_MOVED: {
     status: 409,
     message: (key: string) =>
-      `this worker has no right to '${excerpt(key)}' any more; nothing was written, end the job`,
+      `this worker no longer owns '${excerpt(key)}'; nothing was written, end the job`,
   },
   CHECKPOINT_INVALID: {
     status: 400,

@@ -28,7 +28,7 @@ export const commandErrors = {
   IMPORT_INVALID: {
     status: 400,
     message: (line: number, why: string) =>
-      `line ${line} of the request can't be imported: ${excerpt(why)}; nothing of it was`,
+      `line ${line} of the request can't be imported: ${excerpt(why)}; nothing of the request was imported`,
   },
   IMPORT_WOULD_ERASE: {
     status: 409,
@@ -43,7 +43,7 @@ export const commandErrors = {
   IMPORT_UNORDERED: {
     status: 409,
     message: () =>
-      'this node has not merged the lines before these, so nothing of these; send them one request after the other',
+      'this node has not merged the preceding lines, so it merged none of these; send one request after the other',
   },
   BACKUP_INVALID: {
     status: 400,

@@ -9,13 +9,13 @@ export const pivotErrors = {
   PIVOT_KEYS_MISSING: {
     status: 409,
     message: (url: string) =>
-      `'${excerpt(url)}' speaks only the pivot protocol, which shares nothing but named keys; ` +
-      "give each of its keys by --key, such as --key 'stock/*'",
+      `'${excerpt(url)}' speaks only the pivot protocol, which shares only explicitly listed patterns; ` +
+      "give each of its patterns by --key, such as --key 'stock/*'",
   },
   KEY_NOT_SHARED: {
     status: 422,
     message: (path: string) =>
-      `'${excerpt(path)}' is under no key that this node shares by name; add it to 'keys'`,
+      `'${excerpt(path)}' is under no pattern that this node shares by name; add it to 'keys'`,
   },
   NODE_UNPROVEN: {
     status: 403,
@@ -26,7 +26,7 @@ export const pivotErrors = {
   KEY_HELD: {
     status: 503,
     message: (path: string) =>
-      `a Go node is being read, so news of '${excerpt(path)}' has to wait; ask again in a second`,
+      `changes to '${excerpt(path)}' are delayed while a Go node's writes are fetched; ask again in a second`,
   },
   LEADER_REFUSES: {
     status: 503,
@@ -36,11 +36,12 @@ export const pivotErrors = {
   PIVOT_CANNOT_MERGE: {
     status: 409,
     message: (path: string) =>
-      `counts and patches of '${excerpt(path)}' pass through a pivot peer as whole values, so those of two ` +
+      `counters and patches of '${excerpt(path)}' pass through a pivot peer as whole values, so those of two ` +
       'nodes overwrite each other; replace the Go leader first, or change each entry on one node only',
   },
   STORE_UNUSED: {
     status: 400,
-    message: () => "no key names this store; give it to one of 'keys' before it is attached",
+    message: () =>
+      "no shared pattern uses this store; give it to one of 'keys' before it is attached",
   },
 } as const

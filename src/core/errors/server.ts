@@ -42,19 +42,19 @@ export const serverErrors = {
   FORBIDDEN: {
     status: 403,
     message: (name: string, verb: string, pattern: string, conditional?: { field: string }) =>
-      `'${excerpt(name)}' lacks the right to '${verb}' on '${excerpt(pattern)}'; ` +
+      `'${excerpt(name)}' lacks the permission to '${verb}' on '${excerpt(pattern)}'; ` +
       (conditional?.field
         ? `the 'fields' of the permission don't include '${excerpt(conditional.field)}'; leave it out of the patch`
         : conditional
-          ? "the entry must meet the 'where' of a right before and after the write, and a right with 'fields' allows only patches of those"
+          ? "the entry must meet the 'where' of a permission before and after the write, and a permission with 'fields' allows only patches of those"
           : 'use a token that has it'),
   },
   SIGN_IN_REFUSED: {
     status: 401,
     message: (lacksList: boolean) =>
       lacksList
-        ? "this node has yet to get its people from its leader; 'skerry status' says why"
-        : 'the name or the password is wrong, or that person does not sign in at this node',
+        ? "this node has yet to get its users from its leader; 'skerry status' says why"
+        : 'the name or the password is wrong, or that user does not sign in at this node',
   },
   SIGN_IN_DELAYED: {
     status: 429,
@@ -89,7 +89,8 @@ export const serverErrors = {
   },
   USERS_UNMANAGED: {
     status: 404,
-    message: () => "this node does not manage users; use the office, which needs 'managePeople'",
+    message: () =>
+      "this node does not manage users; use the leader that has the user list, which needs 'managePeople'",
   },
   USER_NOT_FOUND: {
     status: 404,
@@ -107,7 +108,7 @@ export const serverErrors = {
   KEYS_UNAVAILABLE: {
     status: 503,
     message: (why: string) =>
-      `the keys that tokens are signed with can't be had: ${excerpt(why)}; check 'jwks', try again later`,
+      `the keys that tokens are signed with can't be fetched: ${excerpt(why)}; check 'jwks', try again later`,
   },
   HOST_REFUSED: {
     status: 403,
@@ -138,16 +139,16 @@ export const serverErrors = {
   NOT_SYNCED: {
     status: 503,
     message: () =>
-      "the node has yet to get all from its leader; 'skerry status' tells how far that is",
+      "the node has not caught up with its leader yet; 'skerry status' shows the progress",
   },
   NOT_READY: {
     status: 503,
     message: () =>
-      'the node is starting or stopping, or what keeps its entries is out of reach; try again later',
+      'the node is starting or stopping, or its store is out of reach; try again later',
   },
   INTERNAL: {
     status: 500,
-    message: () => 'an error nobody foresaw; the log of the node has it',
+    message: () => 'an unexpected error; see the log of the node',
   },
   OPTION_UNKNOWN: {
     status: 400,

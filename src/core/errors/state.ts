@@ -36,7 +36,7 @@ export const stateErrors = {
   CONDITION_MISFIT: {
     status: 400,
     message: (field: string, path: string) =>
-      `'${excerpt(field)}' of '${excerpt(path)}' has another type than the condition, so the entry would go whatever it holds; ` +
+      `'${excerpt(field)}' of '${excerpt(path)}' has another type than the condition, so the entry would be deleted whatever its value; ` +
       'nothing was deleted. Use has for an array, or compare with a value of its type',
   },
   CONDITION_FIELD_UNKNOWN: {
@@ -159,7 +159,7 @@ export const stateErrors = {
   INDEX_UNAVAILABLE: {
     status: 503,
     message: (glob: string, state: string) =>
-      `unique members of '${glob}' can't be checked while its index is '${state}'; try again, and see the status of the node`,
+      `unique fields of '${glob}' can't be checked while its index is '${state}'; try again, and see the status of the node`,
   },
   SQL_FAILED: {
     status: 400,
@@ -174,7 +174,7 @@ export const stateErrors = {
   STAMP_AHEAD: {
     status: 409,
     message: (path: string) =>
-      `the write to '${path}' is stamped further ahead than clocks may drift, since the clock of the device or of the node has jumped; connect again, and stamp it anew`,
+      `the write to '${path}' has a timestamp further ahead than clocks may drift, since the clock of the device or of the node has jumped; connect again, and give it a new timestamp`,
   },
   LIVE_MESSAGE_INVALID: {
     status: 400,

@@ -48,7 +48,7 @@ export const storeErrors = {
   STORE_UNREADABLE: {
     status: 503,
     message: (why: string) =>
-      `the disk can't be read: ${why}; the node mends what it can: try again, and look at its status`,
+      `the disk can't be read: ${why}; the node repairs what it can: try again, and look at its status`,
   },
   STORE_FAILED: {
     status: 503,

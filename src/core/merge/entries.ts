@@ -157,10 +157,10 @@ export function timestampOrigin(entry: Entry): string {
 /** Returns why a received entry's per-field merge metadata is invalid; undefined if it is valid. */
 export function mergeMetadataFault(entry: Entry): string | undefined {
   if (entry.members === undefined) return undefined
-  if (entry.members.length > MAX_MERGED_BYTES) return 'its members are too large'
+  if (entry.members.length > MAX_MERGED_BYTES) return 'its merge metadata is too large'
   try {
     if (lastWrite(versionIn(entry)).stamp > timestampOf(entry) && entry.data !== null)
-      return 'its members are newer than it is'
+      return 'its merge metadata is newer than it is'
     assertPages(pagesIn(entry))
     return undefined
   } catch (error) {

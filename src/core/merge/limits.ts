@@ -19,7 +19,7 @@ const CHANGED_FIELD_COST = 8
 /** A limit that is exceeded, as the arguments of SKERRY_DATA_TOO_COMPLEX. */
 export type Excess = readonly [what: string, limit: number]
 
-const TOO_MANY_CHANGES: Excess = ['members that changed since it was last set', MAX_CHANGED_FIELDS]
+const TOO_MANY_CHANGES: Excess = ['fields that changed since it was last set', MAX_CHANGED_FIELDS]
 const TOO_MANY_BYTES: Excess = [
   'bytes of additions since its numbers were last set',
   MAX_MERGE_METADATA_BYTES,

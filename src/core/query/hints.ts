@@ -161,7 +161,7 @@ function typeHint({ field, operator, operands }: Clause, { ranks }: Seen): strin
   if (isTime) return 'holds nanoseconds; for a date use since or before'
   if (wantsArray) return `holds ${held}, not arrays; use eq or contains`
   if (ranks.has(rankOf(COMPOSITE)))
-    return `holds ${held}; use has for an element, or a dot for a member`
+    return `holds ${held}; use has for an element, or a dot for a nested field`
   return `holds ${held}, not ${typesOf(wanted)}`
 }
 

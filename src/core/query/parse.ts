@@ -62,7 +62,7 @@ export function parseExact(name: string, json: string, refuse: Refuse): unknown 
     refuse(name, json, 'it is no JSON')
   }
   const parse = (text: string, depth: number): unknown => {
-    if (depth > MAX_DEPTH) refuse(name, json, 'name a nested member with dots, as address.city')
+    if (depth > MAX_DEPTH) refuse(name, json, 'name a nested field with dots, as address.city')
     if (text[0] === '[') return elementsIn(text).map((part) => parse(part, depth + 1))
     if (text[0] !== '{') return keyOfJson(text)
     return Object.fromEntries([...fieldsIn(text)].map(([at, part]) => [at, parse(part, depth + 1)]))

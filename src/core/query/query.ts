@@ -169,7 +169,7 @@ function textsOf(clauses: Conjunction): string[] {
 
 export function assertField(name: string, field: unknown, refuse: Refuse): void {
   if (field === undefined || isField(field)) return
-  refuse(name, field, 'name a member of the data, such as price, address.city or "Art.-Nr."')
+  refuse(name, field, 'name a field of the data, such as price, address.city or "Art.-Nr."')
 }
 
 function assertOptions(options: QueryOptions, refuse: Refuse): void {
@@ -213,7 +213,7 @@ function collationIn({ collate, orderBy }: QueryOptions, refuse: Refuse): TextOr
 }
 
 function conditionsOf(where: unknown, refuse: Refuse, makeTest: MakeTest) {
-  if (!isRecord(where)) refuse('where', where, 'use an object with conditions by member')
+  if (!isRecord(where)) refuse('where', where, 'use an object with conditions by field')
   const { $or: given, ...others } = where
   // With anything but a list, `$or` names a field of the data.
   if (!Array.isArray(given))
@@ -250,7 +250,7 @@ function clauseOf(
   const name = `where.${field}`
   if (!Object.hasOwn(OPERATORS, word)) {
     if (field === '$or') refuse(name, word, 'give it a list of branches')
-    refuse(name, word, `use ${Object.keys(OPERATORS).join(', ')}; or a dot for a nested member`)
+    refuse(name, word, `use ${Object.keys(OPERATORS).join(', ')}; or a dot for a nested field`)
   }
   const operator = word as keyof Operators
   const { takes, takesList } = OPERATORS[operator]

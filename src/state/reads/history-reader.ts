@@ -214,7 +214,7 @@ export class HistoryReader {
   /** Returns the timestamp up to which the additions of a path were cleared; 0 if they never were. */
   async #clearedAt(path: string): Promise<bigint> {
     const [record] = (await this.#store.notes?.(this.#noteOf(path))) ?? []
-    return record === undefined ? 0n : readTimestamp(unpack(record.value), 'stamp')
+    return record === undefined ? 0n : readTimestamp(unpack(record.value), 'timestamp')
   }
 
   #noteOf(path: string): string {

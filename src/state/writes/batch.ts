@@ -79,7 +79,7 @@ export class BatchLimits {
       last = { characters, members, read }
       assertWithin(this.#read, MAX_PASSES * this.#limit, 'characters')
       assertWithin(this.#written, this.#limit, 'characters')
-      assertWithin(this.#mergedFields, MAX_MERGED_FIELDS, 'members')
+      assertWithin(this.#mergedFields, MAX_MERGED_FIELDS, 'fields')
       assertWithin(merges, MAX_MERGES_OF_PATH, 'versions of one entry')
     }
   }

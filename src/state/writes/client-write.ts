@@ -81,7 +81,7 @@ export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
       writes.push(placed(readWrite(splitFields(part))))
     }
     if (place === undefined || place.span[1] !== writes.at(-1)?.stamp) {
-      invalid('a batch has an outbox, and the stamp of its last write')
+      invalid('a batch has an outbox, and the timestamp of its last write')
     }
     items.push(writes)
   }
@@ -110,7 +110,7 @@ function placeIn(fields: ReadonlyMap<string, string>): Delivery['place'] {
   const outbox: unknown = JSON.parse(fields.get('outbox')!)
   if (typeof outbox !== 'string' || !CLIENT_ID.test(outbox)) invalid('an outbox has 32 hex digits')
   const span = [timestampIn(fields, 'after'), timestampIn(fields, 'stamp')] as const
-  if (span[0] >= span[1]) invalid("'after' lies below the stamp")
+  if (span[0] >= span[1]) invalid("'after' must be less than 'stamp'")
   return { outbox: CLIENT_ORIGIN + outbox, span }
 }
 

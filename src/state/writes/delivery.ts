@@ -244,7 +244,7 @@ function assertClient(client: string, writes: readonly ClientWrite[]): void {
   let last = 0n
   for (const { stamp } of writes) {
     if (stamp <= last || stamp > MAX_TIMESTAMP) {
-      throw skerryError('REQUEST_INVALID', 'the stamps of a delivery must grow, within 63 bits')
+      throw skerryError('REQUEST_INVALID', 'the timestamps of a delivery must grow, within 63 bits')
     }
     last = stamp
   }

@@ -17,7 +17,7 @@ import { changedPointersIn } from './operations.ts'
 const MAX_TOP_FIELDS = 10_000
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
-const TOO_MANY_FIELDS: Excess = ['members to merge or add to', MAX_TOP_FIELDS]
+const TOO_MANY_FIELDS: Excess = ['fields to merge or add to', MAX_TOP_FIELDS]
 /**
  * The fields that one patch changes. Beyond a limit, the patch is refused if the entry has counts, and otherwise
  * writes the entry whole.

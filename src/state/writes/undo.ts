@@ -174,7 +174,7 @@ function takenBack(
   })
   const set = differences.filter(({ key }) => !isWrite(ofChange!.setBy(key!), ofBase!.setBy(key!)))
   if (set.length === 0 && differences.length > 0)
-    refuse('it only added to counts, so add the opposite instead')
+    refuse('it only added to counters, so add the opposite instead')
   const { whole } = versionIn(change)
   const isFromPeer = (whole.author.via ?? whole.author.origin) !== nodeId
   const [values, amounts] = [new FieldTree(current.data), new FieldTree('{}')]
@@ -189,7 +189,7 @@ function takenBack(
     // A peer sends only its latest version, so the count may differ by additions that never were in this history.
     if (isCount && isFromPeer && isWrite(ofChange!.setBy(key), whole))
       refuse(
-        `another node wrote it whole, and may have added to '${dotted(key)}' just before, so undo it there or patch what is wrong`,
+        `another node replaced it, and may have added to '${dotted(key)}' just before, so undo it there or patch what is wrong`,
         true,
       )
     if (

@@ -60,7 +60,7 @@ export class FormerCounters {
     const { name, id } = slotOf(field, this.#hash)
     const [record] = (await this.#store.notes?.(name)) ?? []
     const [noted, timestamp] = record ? readTuple(unpack(record.value), 'counter') : []
-    return noted === id ? readTimestamp(timestamp, 'stamp') : -1n
+    return noted === id ? readTimestamp(timestamp, 'timestamp') : -1n
   }
 }
 

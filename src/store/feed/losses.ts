@@ -66,7 +66,7 @@ export class Losses {
 
 function readLoss(loss: unknown): [bigint, boolean] {
   const [timestamp, partly] = readTuple(loss, 'loss')
-  return [readTimestamp(timestamp, 'stamp'), partly === true]
+  return [readTimestamp(timestamp, 'timestamp'), partly === true]
 }
 
 /** Returns the timestamp that a write is known by. All writes of a batch have that of the last. */

@@ -60,10 +60,10 @@ export function unpackIndex(packed: Uint8Array): HistoryIndex {
     first: readCount(first, 'place'),
     next: readCount(next, 'place'),
     bytes: readCount(bytes, 'bytes'),
-    gone: readTimestamp(gone, 'stamp'),
+    gone: readTimestamp(gone, 'timestamp'),
     seen: readTuple(seen, 'writes').map((write) => {
       const [origin, timestamp] = readTuple(write, 'write')
-      return [readText(origin, 'origin'), readTimestamp(timestamp, 'stamp')]
+      return [readText(origin, 'origin'), readTimestamp(timestamp, 'timestamp')]
     }),
   }
 }

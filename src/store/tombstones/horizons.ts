@@ -79,5 +79,5 @@ function highest(one: Horizon, other = one): Horizon {
 
 export function unpackHorizon(key: string, value: Uint8Array): Horizon {
   const [timestamp, seq] = readTuple(unpack(value), 'horizon')
-  return { key, stamp: readTimestamp(timestamp, 'stamp'), seq: readCount(seq, 'sequence') }
+  return { key, stamp: readTimestamp(timestamp, 'timestamp'), seq: readCount(seq, 'sequence') }
 }

@@ -119,7 +119,7 @@ test.each<[Packable[], string | undefined]>([
   [[['w'], 21, tally(5, 1)], 'an age'],
   [[[], 10], 'an author'],
   [[['no id'], 10], 'an author'],
-  [[['w'], 10, ['n', 0, null]], 'a member'],
+  [[['w'], 10, ['n', 0, null]], 'a field'],
   [[['w'], 10, ['n', 0, [0, 0], '{']], 'not valid JSON'],
   [[['w'], 10, tally(5, 1, 5, 0)], 'the order of steps'],
   [[['w'], 10, tally(5, 'x')], 'an amount'],

@@ -140,7 +140,7 @@ test('a key with a store of its own is kept in step, and not served to clients',
   await becomes(async () => (await auth.read('users/2'))?.data, '2')
   expect(written).toEqual(expect.arrayContaining(['users/1', 'users/2']))
   expect((await fetch(`${node.url}/users/1`)).status).toBe(404)
-  expect(() => node.pivot.attach(leader.store)).toThrow('no key names this store')
+  expect(() => node.pivot.attach(leader.store)).toThrow('no shared pattern uses this store')
 })
 
 test('keys with a store of their own travel beside a native link', async () => {

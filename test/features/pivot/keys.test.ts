@@ -29,7 +29,7 @@ describe('keys that go one way under a Go leader', () => {
     await leader.delete('prices/b')
     await shows(node, { 'prices/b': undefined, 'prices/own': '"shop"' })
     expect((await deleteAsGo(node, 'prices/a')).status).toBe(403)
-    await expect(node.pivot.delete('prices/a', nowNs(), '')).rejects.toThrow('under no key')
+    await expect(node.pivot.delete('prices/a', nowNs(), '')).rejects.toThrow('under no pattern')
 
     const onlyHere = () =>
       followed(node.pivot)

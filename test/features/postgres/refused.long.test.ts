@@ -37,7 +37,7 @@ test('any server of a store shows, dismisses and withdraws a report of refused w
   expect(third.status().refusedWrites.count).toBe(1)
   const dismissAs = (user: string) =>
     run(['refused', '--dismiss-user', 'ada', '--url', third.url], { SKERRY_TOKEN: tokenOf(user) })
-  expect((await dismissAs('ada')).stderr).toContain('lacks the right')
+  expect((await dismissAs('ada')).stderr).toContain('lacks the permission')
   expect((await dismissAs('boss')).stdout).toContain('Dismissed 1 report')
   await expect.poll(countAt(first)).toBe(0)
 

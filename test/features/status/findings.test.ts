@@ -63,7 +63,7 @@ test(
       '--token',
       tokenOf('monitor'),
     ])
-    expect(monitored.stdout).toContain('lacks a right at a peer')
+    expect(monitored.stdout).toContain('lacks a permission at a peer')
     expect(monitored.stdout).not.toContain('sales/secret')
     expect(await ask(office, 'retire', 'shop')).toMatchObject({ code: 1 })
     await shop.state.delete('sales/secret')

@@ -110,7 +110,7 @@ export class FieldReader {
     const write = {
       stamp: this.stamp(age),
       author: this.author(author),
-      knew: readTimestamp(knew, 'stamp'),
+      knew: readTimestamp(knew, 'timestamp'),
     }
     return isStocktake === true ? ({ isStocktake, ...write } as const) : write
   }
@@ -168,5 +168,5 @@ export function readJson(value: unknown): string {
 }
 
 export function invalid(part: string): never {
-  throw skerryError('CODEC_INVALID', `${part} in the members of an entry is not valid`)
+  throw skerryError('CODEC_INVALID', `${part} in the merge metadata of an entry is not valid`)
 }

@@ -57,12 +57,12 @@ export function withoutPages(entry: Entry): Entry {
 export function unpackMergeMetadata(entry: Entry): Version {
   const { created, data } = entry
   const head = withoutPages(entry).members!.subarray(4)
-  const [authors, age, hidden, ...tuples] = readTuple(unpack(head), 'members')
+  const [authors, age, hidden, ...tuples] = readTuple(unpack(head), 'merge metadata')
   const reader = new FieldReader(timestampOf(entry), authors)
   const fields = new Map<string, Field>()
   for (const tuple of tuples) {
-    const [key, assignment, added, doubt] = readTuple(tuple, 'member')
-    if (!assignment && !added) invalid('a member')
+    const [key, assignment, added, doubt] = readTuple(tuple, 'field')
+    if (!assignment && !added) invalid('a field')
     fields.set(readKey(key), {
       assignment: reader.write(assignment),
       added: reader.write(added),

@@ -109,7 +109,7 @@ export function idRangesIn(pages: Pages): IdRange[] {
   const [, bytes] = readTuple(unpack(bodyAt(pages, 0)), 'tallies')
   return readTuple(unpack(readBytes(bytes, 'id ranges')), 'id ranges').map((tuple) => {
     const [source, sender, serial, voided, first, last] = readTuple(tuple, 'range')
-    const timestamp = (value: unknown) => checkedTimestamp(readTimestamp(value, 'stamp'))
+    const timestamp = (value: unknown) => checkedTimestamp(readTimestamp(value, 'timestamp'))
     return {
       source: readText(source, 'source'),
       sender: readText(sender, 'sender'),

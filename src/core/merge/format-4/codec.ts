@@ -30,15 +30,15 @@ export const NESTED = { origin: 'merged.nested' }
 export function unpackFormat4(entry: Entry): Version {
   const { created, data } = entry
   // Pass a view, since the decoder adds a property to its input.
-  const [authors, age, ...tuples] = readTuple(unpack(entry.members!.subarray()), 'members')
+  const [authors, age, ...tuples] = readTuple(unpack(entry.members!.subarray()), 'merge metadata')
   const reader = new FieldReader(timestampOf(entry), authors, entry)
   const fields = new Map<string, Field>()
   const hidden = new FieldTree('{}')
   const tallies = tuples.flatMap((tuple) => {
-    const [name, , assigned, value = null, ...rest] = readTuple(tuple, 'member')
+    const [name, , assigned, value = null, ...rest] = readTuple(tuple, 'field')
     const key = readKey(name)
     const own = rest.map((each) => reader.tally(key, each))
-    if (!assigned && own.length === 0) invalid('a member')
+    if (!assigned && own.length === 0) invalid('a field')
     fields.set(key, { assignment: reader.write(assigned), added: lastAddition(own) })
     if (value !== null) hidden.set(key, readJson(value))
     if (own.length > 0) hidden.add(key, sumOf(own.flatMap(({ steps }) => steps)))

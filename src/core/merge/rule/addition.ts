@@ -24,7 +24,7 @@ export function amountsIn(amounts: string): Edit {
     if (depth > MAX_FIELD_DEPTH) invalid(`add reaches at most ${MAX_FIELD_DEPTH} levels deep`)
     const edit = new Map<string, Edit | bigint>()
     for (const [name, text] of fieldsIn(object, room + 1)) {
-      if (room-- === 0) invalid(`add takes at most ${MAX_AMOUNTS} members`)
+      if (room-- === 0) invalid(`add takes at most ${MAX_AMOUNTS} fields`)
       const inner = jsonKind(text) === 'object' ? read(text, depth + 1) : undefined
       const amount = inner?.size ? inner : boundedAmountOf(text)
       edit.set(name, amount ?? invalid(`the amount for '${name}' is not ${A_NUMBER}`))
@@ -51,10 +51,10 @@ function added(object: string, amounts: Edit): string {
     const value = isEmpty(values.get(name)) ? undefined : values.get(name)
     if (typeof amount === 'bigint') {
       if (boundedAmountOf(value ?? '0') === undefined)
-        invalid(`the member '${name}' is not ${A_NUMBER}`)
+        invalid(`the field '${name}' is not ${A_NUMBER}`)
       values.set(name, plus(value, amount))
     } else {
-      if (jsonKind(value ?? '{}') !== 'object') invalid(`the member '${name}' is not an object`)
+      if (jsonKind(value ?? '{}') !== 'object') invalid(`the field '${name}' is not an object`)
       values.set(name, added(value ?? '{}', amount!))
     }
   }
@@ -65,7 +65,7 @@ function added(object: string, amounts: Edit): string {
 function assertNotDotted(name: string, values: ReadonlyMap<string, string>): void {
   const outer = values.get(name.split('.', 1)[0]!)
   if (outer !== undefined && jsonKind(outer) !== 'number')
-    invalid(`'${name}' would be a new member; nest the amount, as in {"sizes":{"m":-1}}`)
+    invalid(`'${name}' would be a new field; nest the amount, as in {"sizes":{"m":-1}}`)
 }
 
 function invalid(why: string): never {
