@@ -39,12 +39,15 @@ export function differencesOf(before: string, after: string): Difference[] {
   return found
 }
 
-/** Lists the keys of an entry's counts: the fields that were added to since they were last set. */
+/** Lists the keys of an entry's counters: the fields that were added to since they were last set. */
 export function countsOf(entry: Entry | undefined): string[] {
   return entry?.members === undefined || entry.data === null ? [] : countedKeys(versionIn(entry))
 }
 
-/** Lists the keys of the numbers in the value of a field, or of a whole entry. Any of them may be a counter at some node. */
+/**
+ * Lists the keys of the numbers in the value of a field, or of a whole entry. Any of them may be a counter at some
+ * node.
+ */
 export function numbersIn(value: string | undefined, key?: string, depth = 0): string[] {
   if (!isObject(value)) return key !== undefined && /^[-\d]/.test(value ?? '') ? [key] : []
   if (depth === MAX_FIELD_DEPTH) return []

@@ -28,10 +28,14 @@ export const SVG = 'image/svg+xml'
 const MIN_PIECE_BYTES = 4 * 1024
 export const MAX_PIECE_BYTES = 512 * 1024
 
-/** The time for which one piece should occupy the line. An entry waits that long behind it, and a cut loses that much. */
+/**
+ * The time for which one piece should occupy the line. An entry waits that long behind it, and a cut loses that much.
+ */
 const PIECE_MS = { least: 500, most: 1000 }
 
-/** The size and the round trips that a piece should amount to within that time, so that headers and answers cost little. */
+/**
+ * The size and the round trips that a piece should amount to within that time, so that headers and answers cost little.
+ */
 const WORTHWHILE = { bytes: 32 * 1024, roundTrips: 5 }
 
 const REFERENCE = /"\$file"\s*:\s*"([0-9a-f]{64})"/g

@@ -69,8 +69,8 @@ export function isPassingStatus(status: number): boolean {
 export const PERMISSIONS_CHANGED = 'its rights have changed'
 
 /**
- * True for the answer by which a node ends a waiting request once its caller's permissions change. The token may still be
- * good, and the next request tells.
+ * True for the answer by which a node ends a waiting request once its caller's permissions change. The token may still
+ * be good, and the next request tells.
  */
 export function isPermissionsChange(status: number, message: string): boolean {
   return status === 401 && message.includes(PERMISSIONS_CHANGED)

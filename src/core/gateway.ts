@@ -1,6 +1,6 @@
 /**
- * True for the statuses by which a proxy reports that it could not get the node's answer. Besides 502 to 504, some answer
- * 500, and CDNs 520 to 530. Ask only for an answer that is not the node's own.
+ * True for the statuses by which a proxy reports that it could not get the node's answer. Besides 502 to 504, some
+ * answer 500, and CDNs 520 to 530. Ask only for an answer that is not the node's own.
  */
 export function isGatewayFailure(status: number): boolean {
   return [500, 502, 503, 504].includes(status) || (status >= 520 && status <= 530)

@@ -164,7 +164,9 @@ function printOf({ path, created, updated, data }: Visible): number {
   return finished(high, HIGH_FACTOR) * 0x1_0000 + (finished(low, LOW_FACTOR) >>> 16)
 }
 
-/** Adds a character to a hash of 32 bits. Browsers offer SHA-256 only by a promise for each text, and only over HTTPS. */
+/**
+ * Adds a character to a hash of 32 bits. Browsers offer SHA-256 only by a promise for each text, and only over HTTPS.
+ */
 function mixed(hash: number, code: number, factor: number): number {
   const product = Math.imul(hash ^ code, factor)
   return product ^ (product >>> 15)

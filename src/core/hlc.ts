@@ -31,7 +31,9 @@ export class HybridClock {
     this.#maxDrift = BigInt(maxClockDriftMs) * NS_PER_MS
   }
 
-  /** The highest timestamp issued or observed so far. The store keeps it, so that timestamps still rise after a restart. */
+  /**
+   * The highest timestamp issued or observed so far. The store keeps it, so that timestamps still rise after a restart.
+   */
   get mark(): bigint {
     return this.#last
   }

@@ -15,7 +15,9 @@ export class LeaseWatch {
   readonly #maxGapMs: number
   #seen: { readonly state: string; readonly atMs: number; readonly silentMs: number } | undefined
 
-  /** @param maxGapMs the most that the time between two looks counts, where what delays a look also delays the holder */
+  /**
+   * @param maxGapMs the most that the time between two looks counts, where what delays a look also delays the holder
+   */
   constructor(periodMs: number, maxGapMs = Infinity) {
     this.#periodMs = periodMs
     this.#maxGapMs = maxGapMs

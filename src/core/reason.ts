@@ -1,6 +1,6 @@
 /**
- * Says why an outgoing request or connection failed. The error's own message often does not: `fetch` and an abort give the
- * reason as `cause`, and a host with several addresses gives one for each in `errors`.
+ * Says why an outgoing request or connection failed. The error's own message often does not: `fetch` and an abort give
+ * the reason as `cause`, and a host with several addresses gives one for each in `errors`.
  */
 export function reasonOf(error: unknown): string {
   const { name, message, cause, errors } = Object(error) as Partial<AggregateError>

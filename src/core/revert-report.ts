@@ -6,13 +6,18 @@ export interface RevertedPath {
   readonly outcome: 'restored' | 'undeleted' | 'deleted' | 'left' | 'refused'
   /** The fields whose values have changed. */
   readonly fields: readonly string[]
-  /** The numbers that were written back or removed. A counter among them lacks the additions that the mistake has overtaken. */
+  /**
+   * The numbers that were written back or removed. A counter among them lacks the additions that the mistake has
+   * overtaken.
+   */
   readonly numbers: readonly string[]
   /** The counters that are known to have had such additions. */
   readonly uncertain: readonly string[]
   /** `stamped-now`: the delete is so old that peers may have purged it, so the entry is written as a new change. */
   readonly caveats: readonly (Caveat | 'stamped-now')[]
-  /** Up to ten peers whose earlier writes the mistake may have replaced before they reached this node. Absent if none. */
+  /**
+   * Up to ten peers whose earlier writes the mistake may have replaced before they reached this node. Absent if none.
+   */
   readonly offlinePeers?: readonly string[]
   /** Why the write was refused. */
   readonly error?: string
@@ -65,6 +70,6 @@ export interface PeerWriters {
 export interface UnseenPeers {
   /** Those from which this node has yet to recover, after a known loss of data. */
   readonly unrecovered: readonly string[]
-  /** The others that have not confirmed that they are in step. */
+  /** The others that have not confirmed that they are in sync. */
   readonly unconfirmed: readonly string[]
 }

@@ -28,7 +28,10 @@ export interface SessionToken {
   readonly expiresMs: number
 }
 
-/** Reads the token of a sign-in; undefined for any other. Nodes sign with a shared key, which identity providers never do. */
+/**
+ * Reads the token of a sign-in; undefined for any other. Nodes sign with a shared key, which identity providers never
+ * do.
+ */
 export function sessionToken(token = ''): SessionToken | undefined {
   try {
     const [header, claims] = token.split('.', 2).map(decoded) as [{ alg?: string }, SessionClaims]

@@ -43,7 +43,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     return this.#watched.value as V | undefined
   }
 
-  /** True while the value is in step with the node; false while it may be stale. */
+  /** True while the value is in sync with the node; false while it may be stale. */
   get live(): boolean {
     return this.#watched.live
   }

@@ -23,11 +23,17 @@ export interface HttpCall {
   readonly method: string
   readonly body?: string | Uint8Array | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
-  /** Connection pools, or `false` for a connection of its own. Default: Node's global agents, unless those may use a proxy. */
+  /**
+   * Connection pools, or `false` for a connection of its own. Default: Node's global agents, unless those may use a
+   * proxy.
+   */
   readonly agents?: Agents | false | undefined
   readonly tls?: SecureContextOptions | undefined
   readonly reach?: Reach | undefined
-  /** True to use the proxy of the environment, if that is turned on. With `reach`, no proxy is used: it would resolve the name. */
+  /**
+   * True to use the proxy of the environment, if that is turned on. With `reach`, no proxy is used: it would resolve
+   * the name.
+   */
   readonly mayProxy?: boolean
   /** Ends the request, and the reading of its answer. */
   readonly signal?: AbortSignal | undefined

@@ -1,5 +1,5 @@
-// The web proxy of a company, as `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` name it. Like Node itself, Skerry uses it only
-// on request, and then for the whole process.
+// The web proxy of a company, as `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` name it. Like Node itself, Skerry uses it
+// only on request, and then for the whole process.
 import type { Agent } from 'node:http'
 import { BlockList, isIP } from 'node:net'
 import { getProxyForUrl } from 'proxy-from-env'
@@ -12,7 +12,9 @@ const TUNNEL_TIMEOUT_MS = 10_000
 
 const LOOPBACK = /^(localhost|.+\.localhost|127(\.\d+){3}|\[::1\])$/
 
-/** Matches credentials with a character that ends a URL's host. A part of them would be taken for the proxy's address. */
+/**
+ * Matches credentials with a character that ends a URL's host. A part of them would be taken for the proxy's address.
+ */
 const UNENCODED_CREDENTIALS = /:\/\/.*[#/?\\].*@/
 
 /** The connection pools, by kind and address of the proxy. */
@@ -61,7 +63,9 @@ function proxyFor({ protocol, host, hostname }: URL): string | undefined {
   return Object.values(process.env).includes(proxy) ? proxy : proxy.replace(/^https:/, 'http:')
 }
 
-/** True if `NO_PROXY` has an IP address in a form that Node accepts, but the library does not: bare IPv6, or a range. */
+/**
+ * True if `NO_PROXY` has an IP address in a form that Node accepts, but the library does not: bare IPv6, or a range.
+ */
 function isExemptAddress(hostname: string): boolean {
   const address = hostname.replace(/^\[|\]$/g, '')
   const version = isIP(address)

@@ -22,7 +22,7 @@ export interface SecondaryIndexes {
     selection: { readonly last: Position | undefined },
     visitor: (entry: Entry) => void,
   ): Promise<boolean>
-  /** Visits the entries that may match a query, for a count. `members` names the fields that `visitor` reads. */
+  /** Visits the entries that may match a query, for a count. `fieldNames` lists the fields that `visitor` reads. */
   each(
     glob: string,
     query: Query,

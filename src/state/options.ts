@@ -15,7 +15,10 @@ export interface StateOptions {
   readonly indexes?: SecondaryIndexes | undefined
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
-  /** The memory limit in characters for all subscribed data together, and for one read through `readList`. Default: no limit. */
+  /**
+   * The memory limit in characters for all subscribed data together, and for one read through `readList`. Default: no
+   * limit.
+   */
   readonly maxWatchedCharacters?: number
   /** The limit on the overhead of all watches, in bytes. Watched entries don't count. Default: no limit. */
   readonly maxWatchBytes?: number

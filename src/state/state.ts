@@ -355,7 +355,9 @@ export class State extends Queries {
     )
   }
 
-  /** Performs a restore or an undo, and resolves once it is durable on this node. Also names the counts that it set back. */
+  /**
+   * Performs a restore or an undo, and resolves once it is durable on this node. Also lists the counters that it reset.
+   */
   async revert(
     reversion: Reversion,
     options: CommitOptions = {},
@@ -375,7 +377,7 @@ export class State extends Queries {
     return { ...done, ...(done.isRepeat ? { counts: [] } : named) }
   }
 
-  /** Finds the writes of a restore or an undo, and the counts that they would set back. Writes nothing. */
+  /** Finds the writes of a restore or an undo, and the counters that they would reset. Writes nothing. */
   async planRevert({
     how,
     path,
@@ -393,7 +395,7 @@ export class State extends Queries {
     return { writes: [{ op: 'set', path, data }], counts: await this.countsSetBack(path, data) }
   }
 
-  /** Names the counts of an entry to which a `set` of this data would give another value. */
+  /** Lists the counters of an entry to which a `set` of this data would give another value. */
   async countsSetBack(path: string, data: string): Promise<string[]> {
     const stored = await this.parts.store.read(path)
     return stored?.members === undefined ? [] : countsSetBack(stored, await this.get(path), data)

@@ -278,7 +278,7 @@ export class ValueState {
 
   /**
    * Restores an earlier version of an entry by writing its data again. As for any write, filters, schema, conditions
-   * and commit levels apply. It sets counts back too; {@link ValueState.undo} does not.
+   * and commit levels apply. It restores counters too; {@link ValueState.undo} does not.
    * @returns the entry as written
    * @throws SKERRY_VERSION_UNKNOWN if the version is not kept, or hidden; SKERRY_VERSION_DELETED if it is a delete
    * @throws what {@link ValueState.history} and {@link ValueState.set} throw

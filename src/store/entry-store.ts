@@ -63,8 +63,8 @@ export interface Write {
   /** True if a write filter may change the amounts, so that the first use of the key may show others. */
   readonly isFiltered?: boolean | undefined
   /**
-   * Makes this write stand for its whole request, in which it precedes the others and stores nothing. If its idempotency
-   * key was used with this digest of the request before, none of the writes is made.
+   * Makes this write stand for its whole request, in which it precedes the others and stores nothing. If its
+   * idempotency key was used with this digest of the request before, none of the writes is made.
    */
   readonly requestDigest?: string | undefined
   /** True if that request is a batch whose pushes and additions carry its key, which another batch's may have too. */
@@ -134,7 +134,9 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare' | 'caller' | 'e
   readonly lost?: Decide
   /** Returns true to settle the write as overruled, and leave the path and its history as they are. */
   readonly isVoid?: ((stored: Entry | undefined) => boolean) | undefined
-  /** Judges the stored entry unless the write is a repeat, also if it loses or waits. Returns undefined to refuse it. */
+  /**
+   * Judges the stored entry unless the write is a repeat, also if it loses or waits. Returns undefined to refuse it.
+   */
   readonly authorize?: Decide | undefined
   /** Judges the entry that results from merging this write. Returns undefined to leave the stored one. */
   readonly admit?: Decide | undefined
@@ -308,7 +310,9 @@ export interface EntryStore {
   changesAfter(seq: number, limit: number): Promise<FeedPage>
   /** Takes a timestamp that no write of this store gets. Only local stores offer this. */
   nextStamp?(): bigint
-  /** How far in the future new writes are dated, if that is beyond the allowed drift; else 0. Only local stores tell. */
+  /**
+   * How far in the future new writes are dated, if that is beyond the allowed drift; else 0. Only local stores tell.
+   */
   readonly stampsAheadMs?: number
   /** Wall time in nanoseconds, corrected by the clocks of other nodes. */
   time(): bigint

@@ -53,7 +53,9 @@ export interface HistoryStore {
   historyBreaks?(): (path: string) => readonly HistoryBreak[]
   /** All deletions that the store remembers, in no particular order. A large delete by glob adds its own by degrees. */
   deletions?(): AsyncIterable<readonly Deletion[]>
-  /** Waits until `deletions` has those of all deletes so far. Resolves to false if their tombstones can't be written. */
+  /**
+   * Waits until `deletions` has those of all deletes so far. Resolves to false if their tombstones can't be written.
+   */
   settleDeletes?(): Promise<boolean>
   /** Clears the history of a path or glob; resolves to the number of paths. */
   clearHistory?(pattern: string): Promise<number>

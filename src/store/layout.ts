@@ -46,14 +46,20 @@ export const KIND = {
 /** The key prefixes of secondary indexes, for engines that don't build their own. `index-keys.ts` has their layout. */
 export const INDEX_KIND = { hash: 'h', creation: 'i', deferred: 'a', tombstone: 't' } as const
 
-/** The format of a store's records. Stores with a higher one are refused. Formats 1 to 3 used LevelDB, and 4 had no ledgers. */
+/**
+ * The format of a store's records. Stores with a higher one are refused. Formats 1 to 3 used LevelDB, and 4 had no
+ * ledgers.
+ */
 export const FORMAT = 5
 
 export const FORMAT_KEY = 'mformat'
 export const IDENTITY_KEY = 'midentity'
 export const CLOCK_KEY = 'mclock'
 
-/** The key of the label on a server's copy of a store in PostgreSQL. It lies behind all others, so no scan or backup meets it. */
+/**
+ * The key of the label on a server's copy of a store in PostgreSQL. It lies behind all others, so no scan or backup
+ * meets it.
+ */
 export const COPY_LABEL_KEY = '\x7fpostgres'
 
 /** Matches paths that need no escaping in a storage key: printable ASCII without `~`, the escape character. */

@@ -9,7 +9,7 @@ export interface StoreNode {
   readonly nodeId?: string
   /** A peer's entry stays hidden while its timestamp is more than this far in the future. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
-  /** How long each addition to a count keeps its own time. Default 30 days. */
+  /** How long each addition to a counter keeps its own time. Default 30 days. */
   readonly tombstoneTtlMs?: number
   /** Selects the paths whose earlier versions are kept, and how many. Default: no history. */
   readonly history?: HistoryPolicy

@@ -65,7 +65,7 @@ export interface MergeSource {
    * of these paths deletes it again, without operator review.
    */
   readonly deleted?: ReadonlySet<string>
-  /** True if the entries come from anti-entropy repair. They never release versions held back for an operator. */
+  /** True if the entries come from anti-entropy repair. They never release versions withheld for an operator. */
   readonly repair?: boolean
   /** The entries that the peer may have evicted. A version that would replace one of them is withheld. */
   readonly evicted?: readonly EvictedRange[]
@@ -221,7 +221,7 @@ export interface ReplicationStore {
   /** The number of peers' versions that wait for an operator's decision, since they might resurrect deleted entries. */
   readonly withheldCount: number
   /**
-   * Applies an operator's decision on versions that were held back because they might resurrect deleted entries.
+   * Applies an operator's decision on versions that were withheld because they might resurrect deleted entries.
    * `release` accepts them. `drop` deletes them on all nodes, without affecting newer writes. May take several commits.
    * @returns the number of versions released or dropped
    */
@@ -261,7 +261,7 @@ export interface CollectionRule {
   readonly stays?: (path: string) => Promise<boolean>
   /** The replicated paths and globs. For each one, the store records how far its tombstones have been purged. */
   readonly keys: readonly string[]
-  /** True if other nodes may hold copies of the entries. Only then are the timestamps of purged tombstones noted. */
+  /** True if other nodes may hold copies of the entries. Only then are the timestamps of purged tombstones recorded. */
   readonly linked: boolean
 }
 

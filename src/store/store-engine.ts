@@ -73,7 +73,9 @@ export interface Sharing {
   readonly inTurn: <T>(task: () => Promise<T>) => Promise<T>
   /** Resolves once the follower has every commit that was acknowledged before the call. */
   readonly catchUp: () => Promise<void>
-  /** Tells whether this server runs the links: at once, and on each change. Each new leader begins a run of the feed. */
+  /**
+   * Tells whether this server runs the links: at once, and on each change. Each new leader begins a run of the feed.
+   */
   readonly lead: (listener: (leads: boolean) => void) => () => void
   attach(follower: Follower): void
 }

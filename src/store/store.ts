@@ -17,7 +17,7 @@ export interface MetadataRecord {
   readonly value?: Uint8Array
 }
 
-/** Notes that are committed together with a write. */
+/** Metadata records that are committed together with a write. */
 export interface Annotation {
   readonly notes: readonly MetadataRecord[]
   /** Called once they are durable. */
@@ -69,8 +69,9 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   /** Saves metadata records atomically; the last of each name wins. A shared store needs its lease, or `by`. */
   saveNotes(records: readonly MetadataRecord[], by?: 'any server'): Promise<void>
   /**
-   * Removes these versions and their history from this store alone, without tombstones, and saves the notes with that.
-   * Skips those that were replaced meanwhile. Resolves to the number of removed entries. Absent on Redis.
+   * Removes these versions and their history from this store alone, without tombstones, and saves the metadata records
+   * in the same commit. Skips those that were replaced meanwhile. Resolves to the number of removed entries. Absent on
+   * Redis.
    */
   evict?(versions: readonly SequencedEntry[], records: readonly MetadataRecord[]): Promise<number>
   /** Sets the one annotator of the store. */

@@ -68,7 +68,9 @@ const SCENARIOS: Record<string, (scene: Scene) => Promise<void>> = {
   },
 }
 
-/** Registers the tests that the storage of an offline client must pass. They can't show that it survives a power cut. */
+/**
+ * Registers the tests that the storage of an offline client must pass. They can't show that it survives a power cut.
+ */
 export function deviceStorageSuite({ test, storage }: DeviceStorageSuiteOptions): void {
   for (const [at, [name, scenario]] of Object.entries(SCENARIOS).entries()) {
     test(name, async () => {

@@ -181,24 +181,27 @@ function keyTests(scenario: Scenario, releasedKeys: boolean): void {
     assert.deepEqual(changed, [true, false, true, false])
   })
 
-  scenario('checkpoints, if offered, need the right and go with their key', async (registry) => {
-    assert.equal(typeof registry.checkpoint, typeof registry.saveCheckpoint)
-    if (!registry.checkpoint || !registry.saveCheckpoint) return
-    await lead(registry)
-    await registry.commit(joining(a, 0))
-    await registry.addKeys(new Map([[1, ['k']]]))
-    for (const session of ['s1', 's2']) await registry.openSession(session, 'a')
-    const right = granted(await registry.claim('s1', 1, [1]))[0]!
-    const late = { key: 'k', text: '2' }
-    assert.equal(await registry.saveCheckpoint('s1', right, { key: 'k', text: '1' }), 'done')
-    assert.equal(await registry.saveCheckpoint('s1', { slot: 1, epoch: 0 }, late), 'moved')
-    assert.equal(await registry.saveCheckpoint('s2', right, late), 'moved')
-    assert.equal(await registry.saveCheckpoint('s3', right, late), 'unknown')
-    assert.equal(await registry.checkpoint('k'), '1')
-    await registry.removeKeys(new Map([[1, ['k']]]))
-    if (releasedKeys) assert.equal(await registry.saveCheckpoint('s1', right, late), 'moved')
-    assert.equal(await registry.checkpoint('k'), undefined)
-  })
+  scenario(
+    'checkpoints, if offered, need ownership and are removed with their key',
+    async (registry) => {
+      assert.equal(typeof registry.checkpoint, typeof registry.saveCheckpoint)
+      if (!registry.checkpoint || !registry.saveCheckpoint) return
+      await lead(registry)
+      await registry.commit(joining(a, 0))
+      await registry.addKeys(new Map([[1, ['k']]]))
+      for (const session of ['s1', 's2']) await registry.openSession(session, 'a')
+      const right = granted(await registry.claim('s1', 1, [1]))[0]!
+      const late = { key: 'k', text: '2' }
+      assert.equal(await registry.saveCheckpoint('s1', right, { key: 'k', text: '1' }), 'done')
+      assert.equal(await registry.saveCheckpoint('s1', { slot: 1, epoch: 0 }, late), 'moved')
+      assert.equal(await registry.saveCheckpoint('s2', right, late), 'moved')
+      assert.equal(await registry.saveCheckpoint('s3', right, late), 'unknown')
+      assert.equal(await registry.checkpoint('k'), '1')
+      await registry.removeKeys(new Map([[1, ['k']]]))
+      if (releasedKeys) assert.equal(await registry.saveCheckpoint('s1', right, late), 'moved')
+      assert.equal(await registry.checkpoint('k'), undefined)
+    },
+  )
 }
 
 function rightTests(scenario: Scenario): void {

@@ -217,7 +217,7 @@ test.for([
       await inStep(peer, node)
       const [here, there] = await Promise.all([node, peer].map((one) => one.send('GET', 'small/7')))
       expect(here).toEqual({ ...there, status: 200 })
-      // Only a peer that is in step reads all its entries for an audit.
+      // Only a peer that is in sync reads all its entries for an audit.
       expect(await node.status('GET', `_skerry/audit?node=${id}`)).toBe(200)
       await peer.kill()
     }

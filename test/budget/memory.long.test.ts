@@ -65,7 +65,7 @@ const PARTS: Record<string, Way> = {
   },
   'a pivot write': (node, path) =>
     post(node, `_pivot/pivot/${path}`, `{"created":${timestamp()},"data":${SHORT}${BLANK}}`),
-  'a patch that keeps one member': async (node, path) => {
+  'a patch that keeps one field': async (node, path) => {
     await post(node, path, ENTRY)
     const patch = '[{"op":"move","from":"/kept","path":""}]'
     expect(await node.status('PATCH', path, patch, 'application/json-patch+json')).toBe(200)

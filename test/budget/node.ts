@@ -15,7 +15,9 @@ import { PATIENT_EVENTS } from '../server/running.ts'
 /** The options of tests at the limits, which a busy machine makes slow. */
 export const PATIENCE = { timeout: 300_000 }
 
-/** The options of a node that keeps events alone. On a busy machine, one at the limits outlasts the default timeouts. */
+/**
+ * The options of a node that keeps events alone. On a busy machine, one at the limits outlasts the default timeouts.
+ */
 export const WITH_EVENTS = {
   cluster: { name: 'c' },
   events: PATIENT_EVENTS,

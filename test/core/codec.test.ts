@@ -173,7 +173,7 @@ describe('a field', () => {
       ['bytes', readBytes, [null, 1, [], 'a', undefined]],
       ['count', readCount, [-1, 1.5, NaN, Infinity, 2 ** 53, -1n, 2n ** 53n, '1', null, undefined]],
       [
-        'stamp',
+        'timestamp',
         readTimestamp,
         [1.5, NaN, 2 ** 53, 2n ** 63n, -(2n ** 63n) - 1n, '1', null, undefined],
       ],
@@ -238,7 +238,7 @@ function plain(value: unknown): unknown {
   return Object.is(value, -0) ? 0 : value
 }
 
-describe('the author and fields of an entry', () => {
+describe('the author and merge metadata of an entry', () => {
   const plainEntry: Entry = { path: 'a', created: 1n, updated: 0n, origin: 'n', data: '1' }
 
   test.each<Partial<Entry>>([

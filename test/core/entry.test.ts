@@ -34,7 +34,7 @@ describe('the order of versions', () => {
   const base: Entry = { path: 'a', created: 5n, updated: 0n, origin: 'n', data: '1' }
 
   test.each<[string, Partial<Entry>, Partial<Entry>]>([
-    ['stamp', { created: 9n }, { created: 8n, updated: 7n, data: null, origin: 'z' }],
+    ['timestamp', { created: 9n }, { created: 8n, updated: 7n, data: null, origin: 'z' }],
     ['the newer of both times', { updated: 6n }, { created: 5n, updated: 0n }],
     ['then a tombstone', { data: null, origin: '' }, { data: '1', origin: 'z' }],
     ['then the origin', { origin: 'b' }, { origin: 'a' }],

@@ -5,7 +5,7 @@ import { resolveClusterOptions } from '../../src/cluster/options.ts'
 import type { Env } from '../../src/core/env.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
-test('a worker whose machine slept for longer than its lease has no permission left when it wakes up', async () => {
+test('a worker whose machine slept for longer than its lease owns no work when it wakes up', async () => {
   const virtual = new VirtualEnv(1)
   let sleptMs = 0
   const env: Env = {

@@ -26,7 +26,7 @@ class Machine {
   create: typeof createServer
   data = scratchDir()
   server!: Server
-  /** True once it has lost its disk. A device follows a node that has gone back. */
+  /** True once it has lost its disk. A device follows a node that was rolled back. */
   hasGoneBack = false
 
   constructor(id: string, create = createServer) {
@@ -97,7 +97,7 @@ class Fleet {
       else if (kind === 'carry' && isAllNew) await carry(this.#machines[n % 4]!, at)
       else if (kind === 'tablet' && isAllNew && !at.hasGoneBack) await this.#visit(at, n)
       else if (kind === 'crates' && isAllNew && n % 2 === 0) {
-        await this.#note({ op: 'add', path: PATH, data: { left: -n } })
+        await this.#record({ op: 'add', path: PATH, data: { left: -n } })
         await at.server.state.add(PATH, { crates: -n })
       } else if (kind === 'till' || (kind === 'crates' && isAllNew)) {
         const deliver = await this.#sellOffline(n, kind === 'till' ? 'left' : 'crates')
@@ -111,13 +111,13 @@ class Fleet {
   }
 
   async write({ server }: Machine, op: 'set' | 'patch' | 'add', data: Data): Promise<void> {
-    await this.#note({ op, path: PATH, data })
+    await this.#record({ op, path: PATH, data })
     await server.state[op](PATH, data as never)
   }
 
   /** Sells single pieces, a hundred at once. */
   async rush({ server }: Machine, pieces: number): Promise<void> {
-    await this.#note({ op: 'add', path: PATH, data: { left: -pieces } })
+    await this.#record({ op: 'add', path: PATH, data: { left: -pieces } })
     const sale = { op: 'add', path: PATH, data: { left: -1 } } as const
     for (let sold = 0; sold < pieces; sold += 100)
       await server.state.batch(Array<typeof sale>(100).fill(sale))
@@ -136,7 +136,7 @@ class Fleet {
         ['add', { visits: 1 }],
         ['patch', { note: n }],
       ] as const) {
-        await this.#note({ op, path: PATH, data })
+        await this.#record({ op, path: PATH, data })
         await tablet[op](PATH, data)
       }
       await tablet.sync.caughtUp()
@@ -146,7 +146,7 @@ class Fleet {
   }
 
   async #sellWithKey(at: Machine, n: number): Promise<void> {
-    await this.#note({ op: 'add', path: PATH, data: { left: -n } })
+    await this.#record({ op: 'add', path: PATH, data: { left: -n } })
     const headers = {
       'content-type': 'application/add+json',
       'idempotency-key': `${this.#keyed.length}`,
@@ -159,7 +159,7 @@ class Fleet {
   }
 
   async #sellOffline(n: number, name: string) {
-    const stamp = await this.#note({ op: 'add', path: PATH, data: { left: -n } })
+    const stamp = await this.#record({ op: 'add', path: PATH, data: { left: -n } })
     const till = `${this.#sales.length}`.padStart(32, '0')
     const sale = { kind: 'add', path: PATH, data: `{"${name}":${-n}}`, stamp } as const
     this.#sales.push(({ server }) => server.state.text.deliver(till, [sale]))
@@ -167,7 +167,7 @@ class Fleet {
   }
 
   /** Applies a write to the model, and resolves to a time that is later than all writes before, by all clocks. */
-  async #note(command: Write): Promise<bigint> {
+  async #record(command: Write): Promise<bigint> {
     this.#model = outcomesOf(this.#model, { command } as Call)[0]!.state
     const times = () => this.#machines.map(({ server }) => server.store.time())
     const later = times().reduce((a, b) => (a > b ? a : b)) + 1_000_000n
@@ -216,7 +216,7 @@ async function open(old?: 'office' | 'south', commit: 'af1b43ed' | 'd35538e8' = 
 const seeds = Array.from({ length: RUNS }, (_, run) => SEED + run)
 
 test.each(seeds)(
-  'counts are right to the piece through an upgrade, an import and a restore, seed %i',
+  'counters stay exact through an upgrade, an import and a restore, seed %i',
   { timeout: 300_000 },
   async (seed) => {
     const days = fc.sample(steps, { seed, numRuns: 5, unbiased: true })

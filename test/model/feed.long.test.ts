@@ -118,7 +118,7 @@ test.each(Array.from({ length: RUNS }, (_, run) => SEED + run))(
     const followers = [...GLOBS, '*/*'].map((glob) => new Follower(glob))
     onTestFinished(async () => void (await Promise.all(followers.map((each) => each.stop()))))
 
-    /** Fills a new directory with what the office held at the last backup. */
+    /** Fills a new directory with what the office stored at the last backup. */
     let restore: ((into: string) => Promise<unknown>) | undefined
     const pass = async (hours: number) => {
       for (const follower of followers) follower.hoursBehind += hours + 0.1

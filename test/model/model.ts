@@ -96,7 +96,9 @@ export function pushedPath(data: Data): string {
   return `log/${String(data['id'])}`
 }
 
-/** Deletes rows. An entry that somebody else creates while the delete runs may stay; with `where`, a changed one too. */
+/**
+ * Deletes rows. An entry that somebody else creates while the delete runs may stay; with `where`, a changed one too.
+ */
 export function deletions(state: State, rows: readonly Row[], call: Call): Outcome[] {
   let states = [state]
   for (const [path] of rows) {

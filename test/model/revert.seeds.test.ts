@@ -8,8 +8,9 @@ import type { WriteRequest } from '../../src/state/writes/writing.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { shop, type Shop } from '../core/merge/shop.ts'
 
-// Three nodes write, and now and then hand each other their versions. Somebody makes mistakes among these writes, and the
-// office reverts them. The result must be that of a plain map which gets all other writes in the order of their times.
+// Three nodes write, and now and then hand each other their versions. Somebody makes mistakes among these writes, and
+// the office reverts them. The result must be that of a plain map which gets all other writes in the order of their
+// times.
 
 const FIRST_SEED = Number(process.env['MODEL_SEED'] ?? 1)
 const RUNS = Number(process.env['REVERT_RUNS'] ?? 20)
@@ -144,8 +145,8 @@ const FORMS = { add: 'add', patch: 'merge-patch' }
 const ALL = ['add', 'add', 'add', 'add', 'patch', 'patch', 'patch', 'set', 'delete'] as const
 
 /**
- * Lists the right writes that a later mistake has overtaken, and of which the office's history can have no trace: they
- * were not delivered, or the mistake wrote the same value, so that they lost nothing.
+ * Lists the correct writes that a later mistake has overtaken, and of which the office's history can have no trace:
+ * they were not delivered, or the mistake wrote the same value, so that they lost nothing.
  */
 function overtaken(writes: readonly Made[], office: Shop): Made[] {
   const arrival = ({ arrivals }: Made) => arrivals.get(office) ?? Infinity
@@ -195,7 +196,7 @@ async function revert(
   return report
 }
 
-/** Puts periods in a random order. If no permission write lies between them, one over all may replace the last. */
+/** Puts periods in a random order. If no correct write lies between them, one over all may replace the last. */
 function inAnyOrder(fleet: Fleet, periods: readonly Mistake[], mayJoin: boolean): Mistake[] {
   const rest = [...periods]
   const order = periods.map(() => rest.splice(Math.floor(fleet.random() * rest.length), 1)[0]!)

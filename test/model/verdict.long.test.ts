@@ -12,8 +12,8 @@ import { run } from '../cli/in-process.ts'
 import { runningNode } from '../server/running.ts'
 
 // An office, two shops and a back room sell, take photos and meet faults. Whenever `skerry status` at the office says
-// that all is well and in step, all lines are held, and the data is compared. An operator who then follows the findings
-// must get that verdict back.
+// that all is well and in sync, all connections are paused, and the data is compared. An operator who then follows the
+// findings must get that verdict back.
 
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)
 const RUNS = Number(process.env['MODEL_RUNS'] ?? 1)

@@ -9,7 +9,7 @@ import { Caller, tokenFileOf } from './caller.ts'
 import { COUNTED, FOUND, QUERIES, waysThatTell } from './reading.ts'
 import { DATA, OTHERS, PATH, WAYS, type Writing } from './writing.ts'
 
-// Each way to the data either enforces the conditions of a permission, or takes a conditional permission for none.
+// Each way to the data either enforces the conditions of a permission, or treats a conditional permission as none.
 
 const postgres = withPostgres()
 
@@ -171,7 +171,7 @@ describe.each(['SQLite', 'PostgreSQL'])('on %s', (engine) => {
     expect(await changes(null)).toEqual(await changes('{"count":0}'))
   })
 
-  test('the routes of operators and peers take a conditional permission for none', async () => {
+  test('the routes of operators and peers treat a conditional permission as no permission', async () => {
     const node = await office()
     const routes = [...node.routes.keys].filter(
       (route) => !/^GET |files$/.test(route) && OTHERS.some((other) => other.test(route)),

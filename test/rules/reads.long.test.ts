@@ -5,9 +5,13 @@ import { withhold } from '../server/withheld.ts'
 import { Caller, tokenFileOf } from './caller.ts'
 import { COUNTED, FOUND, QUERIES, waysThatTell } from './reading.ts'
 
-// Each way to read asks for the permission and the filters. The ways come from the routes, pages and messages of the node.
+// Each way to read asks for the permission and the filters. The ways come from the routes, pages and messages of the
+// node.
 
-/** Stands in data and paths that no request names. Counts and times of changes tell of entries too; the count of withheld versions is status. */
+/**
+ * Stands in data and paths that no request names. Counts and times of changes tell of entries too; the count of
+ * withheld versions is status.
+ */
 const LEAK = /CLASSIFIED|^(1\n\{"result":)?\{"(count|lastEntry)":[1-9](?!.*withheld)/
 
 const NEWS = { verbs: ['read'], paths: ['news/*'] }

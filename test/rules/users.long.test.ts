@@ -12,8 +12,8 @@ import {
 } from '../features/users/fleet.ts'
 import { Caller } from './caller.ts'
 
-// On each route, socket and message, the token of a user counts like a token of the file with the same permissions at its
-// own node, and like an unknown one anywhere else. test/server/tokens/matrix.test.ts says what those may do.
+// On each route, socket and message, the token of a user counts like a token of the file with the same permissions at
+// its own node, and like an unknown one anywhere else. test/server/tokens/matrix.test.ts says what those may do.
 
 const SOCKETS = ['/', '/sales/*', '/wages/*', '/_skerry/live', '/pivot/status']
 const PATHS = ['sales/1', 'wages/1']

@@ -16,7 +16,7 @@ test.each<[string, string, object[]]>([
   ['1,000 writes in batches', 'ok', [batch(999), batch(1)]],
   ['1,001 writes in batches', 'LIVE_MESSAGE_INVALID', [batch(999), batch(2)]],
   ['a batch without an outbox', 'LIVE_MESSAGE_INVALID', [batch(1, { outbox: undefined })]],
-  ['a batch with a stamp of its own', 'LIVE_MESSAGE_INVALID', [batch(1, { stamp: 2 })]],
+  ['a batch with a timestamp of its own', 'LIVE_MESSAGE_INVALID', [batch(1, { stamp: 2 })]],
   ['a batch without a list', 'LIVE_MESSAGE_INVALID', [batch(1, { data: {} })]],
 ])('a delivery with %s ends as %s', async (_, outcome, items) => {
   expect(await outcomeOf(() => readDelivery(JSON.stringify(items)))).toBe(outcome)

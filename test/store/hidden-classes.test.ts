@@ -46,7 +46,7 @@ test('the objects of many entries share their hidden classes', async () => {
     'written entries': written.map(({ entry }) => entry),
     records: read,
     'read entries': read.map(({ entry }) => entry),
-    'replaced stamps': read.map(({ replaced }) => replaced),
+    'replaced timestamps': read.map(({ replaced }) => replaced),
     'unpacked entries': unpacked.map(({ entry }) => entry),
   }
   const scattered = Object.entries(kinds).filter(([, objects]) => classesOf(objects) > MAX_CLASSES)

@@ -35,7 +35,7 @@ function scene() {
   return { env, engine, repair, damage: new Damage({ env, engine, held: engine, repair }) }
 }
 
-test('records that are found damaged within 100 ms are mended together, and each only once', async () => {
+test('records that are found damaged within 100 ms are repaired together, and each only once', async () => {
   const { env, engine, repair, damage } = scene()
   const told = vi.fn()
   damage.watch(told)
@@ -55,7 +55,7 @@ test('records that are found damaged within 100 ms are mended together, and each
   expect([damage.keys, env.timers]).toEqual([['nlate'], 0])
 })
 
-test('a loss is mended once, and one that is found meanwhile is mended after it', async () => {
+test('a loss is repaired once, and one that is found meanwhile is repaired after it', async () => {
   const { env, engine, repair, damage } = scene()
   const [first, second] = [lossOf(), lossOf()]
   engine.loss = first

@@ -111,7 +111,7 @@ test('a salvage drops rows with a damaged key, and the hidden versions of those 
   ])
 })
 
-test('a salvage that was cut off between its renames is finished by the next start', async () => {
+test('a salvage that was interrupted between its renames is finished by the next start', async () => {
   const dir = await directory()
   const first = await opened(dir)
   await write(first.engine, stored('kept', 1))

@@ -113,7 +113,7 @@ describe('a flipped bit', () => {
         engine.get('mclock'),
         engine.get('long'),
       ]
-      // What can't be read is mended while it runs.
+      // Unreadable records are repaired while the node runs.
       const found = await read().catch(async () => {
         await expect.poll(() => losses.length).toBe(1)
         await expect.poll(() => engine.trouble).toBeUndefined()

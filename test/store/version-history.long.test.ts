@@ -100,7 +100,7 @@ describe('merges', () => {
     expect(await present(store, 'a')).toBe('1')
   })
 
-  test('versions that were held here, or that their writer replaced, are no news when they come late', async () => {
+  test('versions that were stored here, or that their writer replaced, are no news when they come late', async () => {
     const store = await open({ a: 2 })
     const theirs = [1, 2, 3, 4].map((n) => version('a', n, `${n}`))
     await store.merge(theirs.slice(3), { peer: 'there' })

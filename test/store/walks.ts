@@ -14,7 +14,7 @@ interface StoreEnginePlace extends EnginePlace {
   open(): Promise<StoreEngine>
 }
 
-/** Everything that an engine is to return, by going through all that is held. */
+/** Everything that an engine is to return, by going through all that is stored. */
 function expected(model: ReadonlyMap<string, StoredVersion>, walk: Walk): StoredVersion[] {
   const all = [...model.values()]
   const sorted = <Key extends string | number | bigint>(

@@ -193,7 +193,7 @@ test('each request may load a limited amount: evictions are skipped, and only a 
   expect(await merge(store, ...paths.map((path) => version(path, 9, null)))).toBe(2)
 })
 
-test('a withheld version with fields is released as a merged one, not as a write of this node', async () => {
+test('a withheld version with merge metadata is released as a merged one, not as a write of this node', async () => {
   const [one, other] = [await scene(), await scene()]
   const entry = { ...(await other.write(increment)), path: 'b' }
   await one.store.raiseHorizons([{ key: '*', stamp: timestampAt(9) }])

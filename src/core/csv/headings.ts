@@ -17,7 +17,9 @@ export interface ExportedVersion {
   readonly checksums?: string | undefined
 }
 
-/** Formats a timestamp in ISO form with nanoseconds, and checksums. The prefix keeps a spreadsheet from reading a date. */
+/**
+ * Formats a timestamp in ISO form with nanoseconds, and checksums. The prefix keeps a spreadsheet from reading a date.
+ */
 export function versionCell(timestamp: bigint, checksums: string): string {
   const fraction = String(timestamp % 1_000_000n).padStart(6, '0')
   return `at ${new Date(Number(timestamp / 1_000_000n)).toISOString().slice(0, -1)}${fraction}Z ${checksums}`

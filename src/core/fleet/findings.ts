@@ -78,7 +78,9 @@ export interface Finding {
   /** The remedy. If it can lose data, it names the condition under which it is right. */
   readonly advice: string
   readonly command?: string | undefined
-  /** The label of the dashboard's button. It ends in `…` if the user will be asked to confirm. Default: `What to do`. */
+  /**
+   * The label of the dashboard's button. It ends in `…` if the user will be asked to confirm. Default: `What to do`.
+   */
   readonly action?: string | undefined
   /** The paths that the texts name. A caller who may not read them all gets only the summary of the kind. */
   readonly paths?: readonly string[] | undefined

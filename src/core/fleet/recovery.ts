@@ -30,6 +30,8 @@ export interface RecoveryReport {
   readonly changes: readonly { readonly path: string; readonly outcome: RecoveryOutcome }[]
   /** The paths of entries that refer to a file which neither node has. */
   readonly missingFiles: readonly string[]
-  /** The dropped paths with a counter. A drop acts as a stocktake, so earlier additions that arrive later don't count. */
+  /**
+   * The dropped paths with a counter. A drop acts as a stocktake, so earlier additions that arrive later don't count.
+   */
   readonly resetCounters: readonly string[]
 }

@@ -26,7 +26,7 @@ export function keyedRowsIn(offered: Entry, stored: Entry | undefined): Addition
 
 /**
  * Settles the rows of a peer's version whose keys this node has seen in other rows. The later use must not count. If
- * that is the known one and its row is gone, it may have folded, and then the count is in doubt.
+ * that is the known one and its row is gone, it may have folded, and then the counter is uncertain.
  */
 export function withoutRetries(
   offered: Entry,

@@ -12,11 +12,12 @@ import type { Ledger } from './rule/ledger.ts'
 import { isObject } from './rule/tree.ts'
 import { lastWrite, type Field } from './rule/writes.ts'
 
-// An entry with fields is an ordinary version too: it has the data that readers see, a timestamp above all that went into
-// that, and an origin made of the checksum of its fields. So digests, ETags and peers that know only whole versions need
-// no rule of their own. Such a peer drops the fields; the origin tells its flat copy from a whole write.
+// An entry with merge metadata is an ordinary version too: it has the data that readers see, a timestamp above all that
+// went into that, and an origin made of the checksum of its metadata. So digests, ETags and peers that know only whole
+// versions need no rule of their own. Such a peer drops the metadata; the origin tells its flat copy from a whole
+// write.
 
-/** The most bytes of fields after a merge. A larger one leaves a flat copy. */
+/** The most bytes of merge metadata after a merge. A larger one leaves a flat copy. */
 export const MAX_MERGED_BYTES = 4 * 1024 * 1024
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
@@ -35,9 +36,9 @@ export function versionIn(entry: Entry): Version {
 }
 
 /**
- * Builds the entry that stores a version. Its timestamp is that of the last write, or `least` if that is higher. A tombstone
- * gets `least`: its additions must not turn it into a later delete for peers that drop them.
- * @param salt tells entries apart whose fields are equal
+ * Builds the entry that stores a version. Its timestamp is that of the last write, or `least` if that is higher. A
+ * tombstone gets `least`: its additions must not turn it into a later delete for peers that drop them.
+ * @param salt tells entries apart whose merge metadata is equal
  */
 export function mergedEntry(path: string, version: Version, least: bigint, salt = 0): Entry {
   const { instead } = version.whole

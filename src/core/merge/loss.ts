@@ -19,7 +19,9 @@ import {
 
 /** Describes the data that an entry's version lost when it was merged with a concurrent write. */
 export interface Loss {
-  /** The top-level fields in which values were overwritten in the merge; omitted if the whole version was overwritten. */
+  /**
+   * The top-level fields in which values were overwritten in the merge; omitted if the whole version was overwritten.
+   */
   readonly members?: readonly string[]
 }
 
@@ -46,8 +48,8 @@ export function losesHiddenEdits(entry: Entry, result: Entry): boolean {
 }
 
 /**
- * True if a patch in `result` has replaced an addition or a revert that this node may not have seen. That is no conflict,
- * but a revert of the patch needs them.
+ * True if a patch in `result` has replaced an addition or a revert that this node may not have seen. That is no
+ * conflict, but a revert of the patch needs them.
  * @param history reads the latest versions in the path's history
  */
 export function losesUnseenWrites(
@@ -124,7 +126,9 @@ function outermost(keys: readonly string[]): string[] {
   return [...new Set(keys.map((key) => namesOf(key)[0]!))]
 }
 
-/** Lists the counts that `after` sets amid summed additions, of any node or of some. They may lack later additions. */
+/**
+ * Lists the counters that `after` sets amid summed additions, of any node or of some. They may lack later additions.
+ */
 export function inexactAfter(
   before: Version,
   after: Version,
@@ -139,8 +143,8 @@ export function inexactAfter(
 }
 
 /**
- * Lists the counts that a stale read-modify-write has probably written back, and so erased additions of this node. They
- * have the same value in both whole writes. If all fields do, the write counts as a deliberate reset.
+ * Lists the counters that a stale read-modify-write has probably written back, and so erased additions of this node.
+ * They have the same value in both whole writes. If all fields do, the write counts as a deliberate reset.
  */
 function writtenBack(
   before: Version,

@@ -128,7 +128,7 @@ class Planning {
       this.#breaks.some((each) => each.kind === 'off' && this.#hasMistakeIn(each))
     )
       replaced = this.#leave('no-earlier-version') ?? []
-    this.#noteOthers(replaced)
+    this.#recordOthers(replaced)
     const crossed = replaced.length > 0 ? this.#timeline.uncertain : []
     return {
       restoration: replaced.length > 0 ? { whole, fields } : undefined,
@@ -213,8 +213,8 @@ class Planning {
     })
   }
 
-  /** Notes what the history can't vouch for, and the writes of that time that stay. */
-  #noteOthers(replaced: readonly Timestamped[]): void {
+  /** Records what the history can't vouch for, and the writes of that time that stay. */
+  #recordOthers(replaced: readonly Timestamped[]): void {
     const current = this.#current
     const isRight = (write: Timestamped) => !this.#isMistake(write) && !isRevert(write)
     // A revert copies an earlier whole write, which may be one of the period.

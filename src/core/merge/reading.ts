@@ -6,7 +6,7 @@ import { amountsOf, authorOf } from './rule/ledger.ts'
 import { dotted, FieldTree, namesOf } from './rule/tree.ts'
 import { isWrite, lastWrite, newestOf, type Timestamped } from './rule/writes.ts'
 
-// Answers questions about the fields of an entry, for history and status.
+// Answers questions about the merge metadata of an entry, for history and status.
 
 /**
  * Returns the last write of an entry; with a name, the last one that has set that top-level field or a part of it.
@@ -41,7 +41,7 @@ export function returnedWrite(
   return newestOf(own.filter(({ stamp }) => !had.has(stamp)))
 }
 
-/** Names the counts that may lack an addition, or have one twice. */
+/** Lists the counters that may lack an addition, or have one twice. */
 export function doubtfulCounts(entry: Entry): string[] {
   const { fields, pages } = versionIn(entry)
   const inexact = new Set(talliesIn(pages).flatMap((each) => (each.isInexact ? each.field : [])))
@@ -50,7 +50,9 @@ export function doubtfulCounts(entry: Entry): string[] {
   )
 }
 
-/** Returns the newest whole write or assignment of an entry that `before` lacks; undefined if only additions are new. */
+/**
+ * Returns the newest whole write or assignment of an entry that `before` lacks; undefined if only additions are new.
+ */
 export function newEditIn(entry: Entry, before: Entry): Timestamped | undefined {
   const [{ whole, fields }, old] = [versionIn(entry), versionIn(before)]
   const assignments = [...fields].map(([key, { assignment }]) =>

@@ -6,8 +6,8 @@ import { isObject } from './rule/tree.ts'
 import { withoutAdditions } from './rule/version.ts'
 import { isCounter, type Field, revertOf, type Timestamped } from './rule/writes.ts'
 
-// A revert takes the place of a mistaken write in the order of writes: it has the same timestamp, and an origin that sorts
-// just after. So the ordinary merge keeps all later writes, even one that is 1 ns later or has not arrived yet.
+// A revert takes the place of a mistaken write in the order of writes: it has the same timestamp, and an origin that
+// sorts just after. So the ordinary merge keeps all later writes, even one that is 1 ns later or has not arrived yet.
 
 /** The values that replace mistaken writes. `over` is the write that each replaces. */
 export interface Restoration {

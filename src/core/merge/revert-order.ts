@@ -57,7 +57,9 @@ export function planRevert(
   }
 }
 
-/** Works out again this node's revert of the mistake, with its lasting doubts. Undefined unless the revert still stands. */
+/**
+ * Works out again this node's revert of the mistake, with its lasting doubts. Undefined unless the revert still stands.
+ */
 function standingPlan(
   history: PathHistory,
   writes: PathWrites,

@@ -160,7 +160,9 @@ export class Timeline {
       this.uncertain.add(key)
   }
 
-  /** Picks the version of a period that has the most additions. Concurrent ones can't be merged without their ledgers. */
+  /**
+   * Picks the version of a period that has the most additions. Concurrent ones can't be merged without their ledgers.
+   */
   #fullest({ views }: Period, key: string): View {
     const counted = views.filter((view) => addedAt(view, key) > 0n)
     const last = counted.findLast(({ isOverruled }) => !isOverruled)

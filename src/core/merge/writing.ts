@@ -159,7 +159,8 @@ export class EntryWriter {
     const names = [author.origin, write.outbox]
     const folded = amounts ? idRangesAround(idRangesIn(version.pages), names, write.stamp) : []
     const elsewhere = folded.filter(({ source }) => source !== editor.source)
-    // A client delivers in order, so another node has settled this addition. Only at the ends is it sure to have counted.
+    // A client delivers in order, so another node has settled this addition. Only at the ends is it sure to have
+    // counted.
     const range = elsewhere.find(({ sender }) => sender === author.origin)
     if (range) return [[range.first, range.last].includes(write.stamp) ? 'known' : 'overruled']
     if (amounts && this.#entry.data === null && write.isMissing) {
@@ -195,7 +196,7 @@ export class EntryWriter {
     const joined = joinEntries(this.#entry, earlier, hash)
     const version = versionIn(joined)
     const assigned = latestWithin(version, ({ assignment }) => assignment?.stamp ?? 0n)
-    // Spare a count that differs only by additions: setting it in the future would erase those of other nodes.
+    // Spare a counter that differs only by additions: setting it in the future would erase those of other nodes.
     const set = changesOf(version, data, new Map()).set.filter(
       (key) =>
         clock.isAhead(assigned.get(key) ?? 0n) || clock.isAhead(lastAssignment(version, key).stamp),
@@ -210,8 +211,8 @@ export class EntryWriter {
   }
 
   /**
-   * A filter sees the counts of now, but what it assigns has the timestamp of a late write, and later additions go on top.
-   * So that none counts twice, ask the filter again what it makes of such counts as they were then.
+   * A filter sees the current counters, but what it assigns has the timestamp of a late write, and later additions go
+   * on top. So that none counts twice, ask the filter again what it makes of such counts as they were then.
    * @returns undefined if it refuses that
    */
   #asOfItsTime(version: Version, changes: Changes, write: ClientWrite): Changes | undefined {
@@ -254,7 +255,7 @@ export class EntryWriter {
     return [isOverwrittenIn(winner, entry) ? 'partly' : 'written', winner]
   }
 
-  /** True for a stocktake from behind the horizon that would leave its count in doubt for good. */
+  /** True for a stocktake from behind the horizon that would leave its counter uncertain for good. */
   #isTooLate(before: Version, after: Version, timestamp: bigint): boolean {
     return timestamp < this.#node.horizon && inexactAfter(before, after).length > 0
   }
@@ -326,7 +327,7 @@ function isOverwrittenIn(merged: Entry, { data }: Entry): boolean {
 
 /**
  * Corrects the timestamps of an entry's JSON fields after a clock error. Those above `floor` are shifted, so that the
- * newest becomes `stamp`. Returns undefined if the fields have no timestamps of their own.
+ * newest becomes `timestamp`. Returns undefined if the fields have no timestamps of their own.
  */
 export function restampedMergeMetadata(
   entry: Entry,

@@ -7,7 +7,7 @@ import { type Clause, isEquality, type Query } from './query.ts'
 import { folded, momentOf } from './texts.ts'
 import { keysInArrays } from './fields.ts'
 
-/** The number of a field's texts that are kept to judge their form. Types are noted of all values. */
+/** The number of a field's texts that are kept to judge their form. Types are recorded for all values. */
 const MAX_TEXTS = 100
 
 /** Names the types of values, by `rankOf`. */
@@ -43,15 +43,15 @@ export class Hints {
     this.#fields = new Map(this.#fieldNames.map((field) => [canonical(field), field]))
   }
 
-  /** Notes an entry that was searched, whether it matches or not. */
+  /** Records an entry that was searched, whether it matches or not. */
   see(fields: Fields): void {
     for (const [field, fieldName] of this.#fields) {
-      this.#note(field, fields(fieldName, this.#fieldNames))
-      for (const key of keysInArrays(fields, fieldName) ?? []) this.#note(field, key)
+      this.#record(field, fields(fieldName, this.#fieldNames))
+      for (const key of keysInArrays(fields, fieldName) ?? []) this.#record(field, key)
     }
   }
 
-  /** Notes examples of the values that an index has skipped. A lookup that found its value needs none. */
+  /** Records examples of the values that an index has skipped. A lookup that found its value needs none. */
   sample(examplesOf: (field: string) => readonly Key[]): void {
     const lookups = this.#seen.size > 0 ? this.#query.clauses.filter(isEquality) : []
     for (const field of this.#query.members) {
@@ -60,7 +60,7 @@ export class Hints {
       const examples = examplesOf(field)
       // An index does not show the values inside arrays.
       if (isNested(field) && examples.includes(COMPOSITE)) continue
-      for (const key of examples) this.#note(canonical(field), key)
+      for (const key of examples) this.#record(canonical(field), key)
     }
   }
 
@@ -75,7 +75,7 @@ export class Hints {
     })
   }
 
-  #note(field: string, key: Key): void {
+  #record(field: string, key: Key): void {
     let seen = this.#seen.get(field)
     if (!seen) this.#seen.set(field, (seen = { ranks: new Set(), texts: [], hasNumerals: false }))
     seen.ranks.add(rankOf(key))
@@ -169,7 +169,7 @@ function typesOf(ranks: readonly number[]): string {
   return TYPES.filter((type, rank) => type !== '' && ranks.includes(rank)).join(' and ')
 }
 
-/** Finds texts that a user would sort otherwise than their character codes do. */
+/** Finds texts whose natural order differs from the order of their character codes. */
 function orderHint({ texts, ranks, hasNumerals }: Seen): string | undefined {
   const sorted = [...texts].sort()
   const differs = (read: (text: string) => Key): boolean =>

@@ -41,7 +41,10 @@ export interface WholeValue {
   readonly extremes: readonly Key[]
   /** The earliest and the latest of the elements that are times. */
   readonly period: readonly Key[]
-  /** The text, or the texts among the elements with a line each, as `contains` compares them. Undefined if there is none. */
+  /**
+   * The text, or the texts among the elements with a line each, as `contains` compares them. Undefined if there is
+   * none.
+   */
   readonly folded: string | undefined
 }
 

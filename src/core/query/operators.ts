@@ -192,7 +192,9 @@ export function testOf(
   }
 }
 
-/** Makes the test of a permission's condition. There, `ne` and `notIn` also fail for an array with an excluded element. */
+/**
+ * Makes the test of a permission's condition. There, `ne` and `notIn` also fail for an array with an excluded element.
+ */
 export const permissionTestOf: typeof testOf = (operator, operands, field, terms) => {
   const holds = testOf(operator, operands, field, terms)
   if (!OPERATORS[operator].isNegative) return holds

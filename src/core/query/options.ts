@@ -88,7 +88,9 @@ export interface MatchOptions<T = unknown> {
 export interface ListOptions<T = unknown> extends MatchOptions<T> {
   /** Sorts by this field, then by path. Default: by the time of creation. */
   readonly orderBy?: Field<T> | undefined
-  /** Sorts the texts of `orderBy` as a language does, such as `de`, or as moments by `time`. Default: by character code. */
+  /**
+   * Sorts the texts of `orderBy` as a language does, such as `de`, or as moments by `time`. Default: by character code.
+   */
   readonly collate?: string | undefined
   /** The sort direction. Default: `asc` if `orderBy` is set; otherwise `desc`, which lists the newest first. */
   readonly order?: 'asc' | 'desc' | undefined

@@ -25,7 +25,9 @@ export type QueryOptions = Omit<ListOptions, 'after'> & {
   readonly after?: Position | undefined
   /** Only entries that match one of these paths and globs. A node sets it for `readable`. Default all. */
   readonly within?: readonly string[] | undefined
-  /** Only entries that one of these accepts as they are stored. A node sets it for conditional permissions. Default all. */
+  /**
+   * Only entries that one of these accepts as they are stored. A node sets it for conditional permissions. Default all.
+   */
   readonly anyOf?: readonly Query[] | undefined
 }
 
@@ -150,7 +152,7 @@ export class Query {
   }
 }
 
-/** @param members those to read in one pass over the data */
+/** @param fieldNames the fields to read in one pass over the data */
 export function allHold(
   clauses: Conjunction,
   fields: Fields,

@@ -34,7 +34,10 @@ const MARKS_END = 0x20000
 /** The result of {@link isMark} for each code point that was met: 1 for true, and -1 for false. */
 let marks: Int8Array | undefined
 
-/** Removes case and accents, and makes quotes straight and each space plain. Marks that make another letter, as in Japanese or Hindi, stay. */
+/**
+ * Removes case and accents, and makes quotes straight and each space plain. Marks that make another letter, as in
+ * Japanese or Hindi, stay.
+ */
 export function folded(text: string): string {
   const lower = text.toLowerCase()
   if (!/[^ -~]/.test(lower)) return lower
@@ -68,7 +71,9 @@ function withShortRuns(text: string): string {
   return result + text.slice(from)
 }
 
-/** True if normalising sorts the character before U+0345, the last of all marks. Not every phone's engine has `\p{M}`. */
+/**
+ * True if normalising sorts the character before U+0345, the last of all marks. Not every phone's engine has `\p{M}`.
+ */
 function isMark(point: number): boolean {
   if (point >= MARKS_END) return false
   marks ??= new Int8Array(MARKS_END)

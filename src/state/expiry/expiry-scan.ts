@@ -27,7 +27,7 @@ export class ExpiryScan implements ExpiryQueue {
   }
 
   changed(_path: string, after: Entry | undefined): void {
-    this.#noteExpiry(after && expiryOf(after, this.#retention))
+    this.#recordExpiry(after && expiryOf(after, this.#retention))
   }
 
   async due(now: bigint) {
@@ -43,14 +43,14 @@ export class ExpiryScan implements ExpiryQueue {
     this.#isCutOff = false
     await this.#visit((entry) => {
       const expiry = expiryOf(entry, this.#retention)
-      if (expiry === undefined || expiry > now) this.#noteExpiry(expiry)
+      if (expiry === undefined || expiry > now) this.#recordExpiry(expiry)
       else if (collected.length === MAX_COLLECTED) this.#isCutOff = true
       else collected.push({ path: entry.path, stamp: timestampOf(entry) })
     })
     this.#collected = collected
   }
 
-  #noteExpiry(expiry: bigint | undefined): void {
+  #recordExpiry(expiry: bigint | undefined): void {
     if (expiry !== undefined && expiry <= (this.soonest ?? expiry)) this.soonest = expiry
   }
 }

@@ -131,7 +131,7 @@ export class ChangeFeed {
     this.#assertWhole(pattern, from)
     const { found, upTo, more } = await this.#scan(pattern, from.seq, limit)
     const deferred = await this.#deferredAmong(found.map(({ entry }) => entry))
-    // A server that is cut off from its shared store may be replacing its copy. This throws the reason.
+    // A server that is disconnected from its shared store may be replacing its copy. This throws the reason.
     if (this.#store.available === false) await this.#store.catchUp?.()
     // Check again, since tombstones may have been purged during the scan.
     this.#assertWhole(pattern, from)

@@ -39,7 +39,7 @@ export class ReloadNeeded extends Error {}
 export interface Contents {
   /** The approximate length of the watched data as JSON text, in characters. */
   readonly characters: number
-  /** The length of the entries that are held, but not shown. Default 0. */
+  /** The length of the entries that are in memory, but not shown. Default 0. */
   readonly spareCharacters?: number
   /** The memory that the shown entries take, in characters. Default: their length. */
   readonly heldCharacters?: number

@@ -72,7 +72,10 @@ export class Live {
   readonly #budget: WatchBudget
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
-  /** The live views that may lag behind a commit: kept ones, those with a query or a read filter, and globs beyond the limit. */
+  /**
+   * The live views that may lag behind a commit: kept ones, those with a query or a read filter, and globs beyond the
+   * limit.
+   */
   readonly #byQuery = new Map<string, View>()
   /** The direct views: those of `#byPath` and `#byGlob`. They are updated before a write is answered. */
   readonly #direct = new Patterns<View>()

@@ -11,7 +11,10 @@ import {
 import { Patterns } from '../../core/patterns.ts'
 import type { View } from './view.ts'
 
-/** A lookup table for live queries with `field = value` or `field has value` on one glob. Maps each value to its queries. */
+/**
+ * A lookup table for live queries with `field = value` or `field has value` on one glob. Maps each value to its
+ * queries.
+ */
 interface Table {
   readonly pattern: string
   /** A condition of the kind that the queries have; undefined for the queries without such a condition. */

@@ -70,7 +70,7 @@ export interface MemberChange extends Author {
   readonly origin: string
 }
 
-/** An addition to a count. */
+/** An addition to a counter. */
 export interface Addition extends Omit<MemberChange, 'change'> {
   /** The amount, as the JSON text of a number. */
   readonly amount: string
@@ -94,7 +94,8 @@ const VERSION = /^[0-9a-f]{24}$/
 
 /**
  * Reads earlier versions of paths, through the read filters. A node also keeps some of the past for its own needs: the
- * last version of a pulled key, and the additions of a count. Only an admin sees that where no history was asked for.
+ * last version of a pulled pattern, and the additions of a counter. Only an admin sees that where no history was asked
+ * for.
  */
 export class HistoryReader {
   readonly #store: StateOptions['store']
@@ -199,13 +200,16 @@ export class HistoryReader {
     return count
   }
 
-  /** Hides the additions and removed fields so far. They stay in their entries, since a late stocktake is counted by them. */
+  /**
+   * Hides the additions and removed fields so far. They stay in their entries, since a late stocktake is counted by
+   * them.
+   */
   async #clearAdditions(pattern: string): Promise<void> {
     const records: MetadataRecord[] = []
     const save = () => this.#store.saveNotes?.(records.splice(0), 'any server')
     await this.#store.visit(pattern, (entry) => {
       if (this.#isMerged(entry))
-        records.push({ name: this.#noteOf(entry.path), value: pack(timestampOf(entry)) })
+        records.push({ name: this.#recordNameOf(entry.path), value: pack(timestampOf(entry)) })
       return records.length === RECORDS_AT_ONCE ? save() : undefined
     })
     if (records.length > 0) await save()
@@ -213,11 +217,11 @@ export class HistoryReader {
 
   /** Returns the timestamp up to which the additions of a path were cleared; 0 if they never were. */
   async #clearedAt(path: string): Promise<bigint> {
-    const [record] = (await this.#store.notes?.(this.#noteOf(path))) ?? []
+    const [record] = (await this.#store.notes?.(this.#recordNameOf(path))) ?? []
     return record === undefined ? 0n : readTimestamp(unpack(record.value), 'timestamp')
   }
 
-  #noteOf(path: string): string {
+  #recordNameOf(path: string): string {
     return RECORD.additionsCleared + this.#hash(path)
   }
 
@@ -225,7 +229,10 @@ export class HistoryReader {
     return (this.#stored.get(shown) ?? shown).members !== undefined
   }
 
-  /** Leaves out of a version what was added or removed up to a timestamp. If its writer may have added, names only the node. */
+  /**
+   * Leaves out of a version what was added or removed up to a timestamp. If its writer may have added, names only the
+   * node.
+   */
   #unnamed(version: PathVersion, upTo: bigint): PathVersion {
     const { entry, members: all = [], ...rest } = version
     if (upTo === 0n) return version

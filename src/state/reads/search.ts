@@ -151,7 +151,9 @@ export class Search {
     return 'index'
   }
 
-  /** Visits the entries of a range of creation times, up to the first that `isPast`. Returns false if no index has them. */
+  /**
+   * Visits the entries of a range of creation times, up to the first that `isPast`. Returns false if no index has them.
+   */
   async #byCreation(
     glob: string,
     query: Query,

@@ -12,7 +12,7 @@ import type { Rule, RuleMatcher } from './rule.ts'
 /** The hash of the stored data of each filtered entry from a pivot peer. Its version id is made of that hash. */
 export const storedHashes = new WeakMap<object, string>()
 
-/** Applies the caller's conditional permissions and the user's read filters to the reads of one path or glob. */
+/** Applies the caller's conditional permissions and the configured read filters to the reads of one path or glob. */
 export class ReadFilter {
   readonly #pattern: string
   readonly #read: RuleMatcher
@@ -43,7 +43,9 @@ export class ReadFilter {
     this.comparesEntries = reads.comparesEntries
   }
 
-  /** True if the caller may not read this stored entry. No filter sees it, since a failure or a choice would tell of it. */
+  /**
+   * True if the caller may not read this stored entry. No filter sees it, since a failure or a choice would tell of it.
+   */
   isForeign(entry: Entry): boolean {
     return this.#query?.permits(entry, fieldsOf(entry)) === false
   }
@@ -66,7 +68,7 @@ export class ReadFilter {
   }
 
   /**
-   * Applies the user's read filters to one entry. Returns undefined if they hide it.
+   * Applies the configured read filters to one entry. Returns undefined if they hide it.
    * @param reread fetches the entry again when its turn comes, so that a queued read holds no large entry in memory
    */
   single(

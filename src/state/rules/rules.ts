@@ -166,7 +166,9 @@ export class Rules {
     )
   }
 
-  /** Returns the user's read filters for a path or glob; undefined if none overlaps it, and the query has no `anyOf`. */
+  /**
+   * Returns the user's read filters for a path or glob; undefined if none overlaps it, and the query has no `anyOf`.
+   */
   reader(pattern: string, query?: Query): ReadFilter | undefined {
     const [read, readList] = [this.#of('read'), this.#of('readList')]
     const isScoped = query?.options.anyOf !== undefined

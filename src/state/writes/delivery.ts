@@ -38,7 +38,9 @@ interface Prepared {
   readonly failure: () => SkerryError | undefined
 }
 
-/** Applies the writes of an offline client in order, and returns the outcome of each item and the paths that got data. */
+/**
+ * Applies the writes of an offline client in order, and returns the outcome of each item and the paths that got data.
+ */
 export async function deliver(
   { store, env, uniqueness, planner }: DeliveryParts,
   { client, caller }: { client: string; caller: string | undefined },
@@ -159,8 +161,8 @@ async function deliverAtomically(
 }
 
 /**
- * Applies a batch without the additions whose entry a write filter or a schema has yet to see. Those wait on the client,
- * which retries them or the batch: so each write is settled by itself.
+ * Applies a batch without the additions whose entry a write filter or a schema has yet to see. Those wait on the
+ * client, which retries them or the batch: so each write is settled by itself.
  */
 async function deliverAround(
   store: Pick<EntryStore, 'deliver'>,

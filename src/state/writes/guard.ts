@@ -28,8 +28,8 @@ interface Asked {
 export const readableErrors = new WeakSet<object>()
 
 /**
- * Enforces conditional permissions on one write, inside its commit. One permission must hold on the stored entry and on the
- * result. A missing entry is refused like one that no permission covers.
+ * Enforces conditional permissions on one write, inside its commit. One permission must hold on the stored entry and on
+ * the result. A missing entry is refused like one that no permission covers.
  */
 export class WriteGuard {
   readonly #asked: Asked
@@ -39,7 +39,9 @@ export class WriteGuard {
   /** Those of them that hold on the entry that was last checked. */
   #holding: readonly ConditionalPermission[] = []
 
-  /** Returns undefined if no conditional permission bears on the write. Its route has then checked all that is needed. */
+  /**
+   * Returns undefined if no conditional permission bears on the write. Its route has then checked all that is needed.
+   */
   static of(asked: Asked): WriteGuard | undefined {
     const { op, path, by } = asked
     if (by?.conditions === undefined) return undefined
@@ -58,7 +60,9 @@ export class WriteGuard {
     this.#permissions = permissions
   }
 
-  /** Answers a repeated write as if its entry were missing, if conditional permissions now hide that from the writer. */
+  /**
+   * Answers a repeated write as if its entry were missing, if conditional permissions now hide that from the writer.
+   */
   static redacted(written: Written, by: Caller | undefined): Written {
     const { entry, isRetry } = written
     const guard = isRetry && entry && WriteGuard.of({ op: 'set', path: entry.path, by })

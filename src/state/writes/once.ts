@@ -5,7 +5,7 @@ import type { Write, Written } from '../../store/store.ts'
 import type { CommitOptions, Performed } from './commitment.ts'
 import { isGlobDelete, type Plan, type WriteRequest, type WriteResult } from './writing.ts'
 
-// An idempotency key works in two ways. The store notes it for the whole request, and skips a repeat. Pushes and
+// An idempotency key works in two ways. The store records it for the whole request, and skips a repeat. Pushes and
 // additions also carry it in their path and their ledger row, so they count once at other nodes too.
 
 /** The result of a single delete that the store has replaced by a range delete. */
@@ -89,7 +89,9 @@ function digestOf(request: WriteRequest, hash: Hash): string {
   return hash(exactJson(Object.fromEntries(given)) + ('data' in request ? request.data : ''))
 }
 
-/** Lists a result for each write of a plan, though the store may have replaced the deletes of a glob by a range delete. */
+/**
+ * Lists a result for each write of a plan, though the store may have replaced the deletes of a glob by a range delete.
+ */
 function alignedWith(
   plan: Plan<unknown>,
   writes: readonly Write[],

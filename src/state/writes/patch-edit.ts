@@ -19,7 +19,7 @@ const MAX_CHARACTERS = 4 * 1024 * 1024
 
 const TOO_MANY_FIELDS: Excess = ['fields to merge or add to', MAX_TOP_FIELDS]
 /**
- * The fields that one patch changes. Beyond a limit, the patch is refused if the entry has counts, and otherwise
+ * The fields that one patch changes. Beyond a limit, the patch is refused if the entry has counters, and otherwise
  * writes the entry whole.
  */
 export class PatchEdit {

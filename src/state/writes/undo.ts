@@ -24,7 +24,7 @@ import { MAX_OPERATIONS } from './operations.ts'
 import type { Condition } from './version.ts'
 import type { WriteRequest } from './writing.ts'
 
-/** Names the counts of an entry to which a write of `data` would give another value, as far as `shown` has them. */
+/** Lists the counters of an entry to which a write of `data` would give another value, as far as `shown` has them. */
 export function countsSetBack(
   stored: Entry | undefined,
   shown: Entry | undefined,
@@ -105,7 +105,8 @@ export async function undoing(
     resets.length > 0 && isTooMany
       ? setWhole(withResets(now, resets))
       : patchOf(path, resets, condition)
-  // Nothing in the entry shows that the amounts were added already, so the key keeps anybody's second undo from adding them again.
+  // Nothing in the entry shows that the amounts were added already, so the key keeps anybody's second undo from adding
+  // them again.
   if (amounts !== '{}')
     writes.push({
       ...patch,
@@ -158,7 +159,7 @@ async function versionsAround(sought: string, history: AsyncIterable<PathVersion
   return { current, change, base: undefined, hasGap }
 }
 
-/** Decides for each changed field how it gets its earlier value: by a JSON Patch, or for a count by an addition. */
+/** Decides for each changed field how it gets its earlier value: by a JSON Patch, or for a counter by an addition. */
 function takenBack(
   differences: readonly Difference[],
   [base, change, current]: readonly [Entry, Entry, Entry],
@@ -186,7 +187,7 @@ function takenBack(
       refuse(`it both set and added to '${dotted(key)}', so set that anew`, true)
     const [from, to] = [after, before].map((text) => text && amountOf(text))
     const isCount = ofBase!.counts.has(key) || ofCurrent!.counts.has(key)
-    // A peer sends only its latest version, so the count may differ by additions that never were in this history.
+    // A peer sends only its latest version, so the counter may differ by additions that never were in this history.
     if (isCount && isFromPeer && isWrite(ofChange!.setBy(key), whole))
       refuse(
         `another node replaced it, and may have added to '${dotted(key)}' just before, so undo it there or patch what is wrong`,

@@ -53,7 +53,7 @@ export class Versions {
     throw skerryError('PRECONDITION_FAILED', path, stored && this.of(stored))
   }
 
-  /** True if the stored entry `stored` has one of the given version ids. The id `*` matches any existing entry. */
+  /** True if the stored entry has one of the given version ids. The id `*` matches any existing entry. */
   names(versions: string | readonly string[], stored: Entry | undefined): boolean {
     if (stored === undefined) return false
     if (versions === '*') return true

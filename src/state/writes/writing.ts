@@ -42,7 +42,10 @@ interface Authored {
   readonly by?: Writer | undefined
 }
 
-/** The most entries of a glob that is deleted one by one: by `where`, in a batch, for an offline client, or with a commit level. */
+/**
+ * The most entries of a glob that is deleted one by one: by `where`, in a batch, for an offline client, or with a
+ * commit level.
+ */
 const MAX_LISTED_DELETES = 100_000
 
 /** The bytes of merge metadata that count as one character that a batch rewrites. They are only copied. */
@@ -68,7 +71,7 @@ export type WriteRequest = Authored &
         readonly op: 'set'
         readonly path: string
         readonly data: string
-        /** Leaves an entry alone that has this data already, so that its counts are not reset. */
+        /** Leaves an entry alone that has this data already, so that its counters are not reset. */
         readonly skipsUnchanged?: boolean
       } & Condition)
     | {

@@ -3,7 +3,7 @@ import type { Engine } from '../engine.ts'
 import { metadataKey, recordsAt } from '../layout.ts'
 import { RECORD } from '../records.ts'
 
-/** The prefix of the notes in which `features/files/ledger.ts` records what a node knows of files. */
+/** The prefix of the metadata records in which `features/files/ledger.ts` stores what a node knows of files. */
 const FACTS = metadataKey(RECORD.files)
 const READ_FACTS = /^(attachment|claim|wanted)\//
 
@@ -36,7 +36,7 @@ export class AttachedFiles {
     else if (loss === 'known') this.#lost.push([file!, path!])
   }
 
-  /** Takes note of a file that is there, with the SHA-256 of its bytes. */
+  /** Records a file that exists, with the SHA-256 of its bytes. */
   found(file: string, hash: string): void {
     this.#isWhole.set(file, hash === file)
   }

@@ -101,7 +101,7 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
 }
 
 /**
- * Estimates the right timestamp of a write whose real time is unknown, by subtracting the clock's error.
+ * Estimates the correct timestamp of a write whose real time is unknown, by subtracting the clock's error.
  * Undefined if the clock is not fast, or if the estimate is still too far in the future.
  */
 function likelyTimestamp(

@@ -27,7 +27,10 @@ export class WriteTimes {
   readonly #env: Env
   readonly #clock: HybridClock
   #samples: ClockSample[] = []
-  /** The samples whose wall clock was furthest behind and furthest ahead of the uptime. If any is wrong, one of these is. */
+  /**
+   * The samples whose wall clock was furthest behind and furthest ahead of the uptime. If any is wrong, one of these
+   * is.
+   */
   #extremes: ClockSample[] = []
   /** The clocks at the last correction, which the timestamps of all writes with discarded samples follow. */
   #corrected: ClockSample | undefined

@@ -89,7 +89,7 @@ export function deliveredEntry(
     return plain
   const { clock, nodeId } = context
   const { setBack = 0n, place } = delivery
-  // This node's clock was fast, and has been set right. A write of just now is later than all that it dated then.
+  // This node's clock was fast, and has been corrected. A write of just now is later than all that it dated then.
   const isOld = setBack === 0n && clock.isBeyondDrift(clock.time() - hand.stamp)
   if (!clock.isAhead(timestampOf(stored.entry)) || isOld) return plain
   const minted = hand.stamp + setBack
@@ -132,8 +132,8 @@ function mergedAt(
 }
 
 /**
- * Makes the entry that beats `earlier`, a future-dated version of this node that `stored` has replaced. Returns undefined
- * if merging that version undoes no assignment.
+ * Makes the entry that beats `earlier`, a future-dated version of this node that `stored` has replaced. Returns
+ * undefined if merging that version undoes no assignment.
  */
 export function reassertedEntry(
   stored: StoredVersion,

@@ -7,8 +7,9 @@ import { RECORD } from '../records.ts'
 import { horizonAt, idOf } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
 
-// A full ledger folds rows that are not behind the horizon yet. The node that accepted them keeps them beside the entry,
-// for a stocktake that may still arrive. Each fold is a note that never changes, and one more note lists them.
+// A full ledger folds rows that are not behind the horizon yet. The node that accepted them keeps them beside the
+// entry, for a stocktake that may still arrive. Each fold is an immutable metadata record, and one more record lists
+// them.
 
 const LIST_KEY = metadataKey(RECORD.folds)
 
@@ -63,14 +64,14 @@ async function* foldsOf(path: string, unsaved: readonly EntryChange[], context: 
   const id = idOf(path, context)
   for (const [number] of (await readList(context)).filter((each) => each[1] === id).reverse()) {
     if (context.slice.isOver) await context.slice.next()
-    const note = await context.note(keyOf(number))
-    if (note !== undefined) yield readBytes(unpack(note), 'fold')
+    const record = await context.note(keyOf(number))
+    if (record !== undefined) yield readBytes(unpack(record), 'fold')
   }
 }
 
 async function readList(context: GroupContext): Promise<Listed[]> {
-  const note = await context.note(LIST_KEY)
-  return (note ? readTuple(unpack(note), 'folds') : []).map((each) => {
+  const record = await context.note(LIST_KEY)
+  return (record ? readTuple(unpack(record), 'folds') : []).map((each) => {
     const [number, path, bytes, time] = readTuple(each, 'fold')
     return [
       readCount(number, 'number'),

@@ -7,8 +7,8 @@ import { RECORD } from '../records.ts'
 import type { Change, Store } from '../store.ts'
 
 // A write of a whole entry leaves no trace of its counters, but an import must not undo a stocktake that was made so.
-// Each node therefore notes such fields, once for all entries of a folder. The notes are the slots of a hash table in
-// which a collision overwrites, so they need no reading in a commit and no sweep.
+// Each node therefore records such fields, once for all entries of a folder. These metadata records are the slots of a
+// hash table in which a collision overwrites, so they need no reading in a commit and no sweep.
 
 /** The hex digits of a slot's number, for 65,536 slots. */
 const SLOT_DIGITS = 4
@@ -17,8 +17,8 @@ const SLOT_DIGITS = 4
 const MAX_NOTED_PER_COMMIT = 1000
 
 /**
- * Returns the operations that note the counters which the changes of a commit have overwritten whole.
- * @param now the clock's highest timestamp. That of a write which arrives late would set a note back.
+ * Returns the operations that record the counters which the changes of a commit have overwritten whole.
+ * @param now the clock's highest timestamp. A late write's own timestamp could lower the recorded one.
  */
 export function formerCounterOps(changes: readonly Change[], now: bigint, hash: Hash): EngineOp[] {
   const fields = new Set<string>()
@@ -38,7 +38,7 @@ export function formerCounterOps(changes: readonly Change[], now: bigint, hash: 
   return Array.from(slots, ([key, value]) => ({ key, value }))
 }
 
-/** Reads the notes of former counters, each only once. Make one for each request. */
+/** Reads the metadata records of former counters, each only once. Make one for each request. */
 export class FormerCounters {
   readonly #store: Partial<Pick<Store, 'notes'>>
   readonly #hash: Hash

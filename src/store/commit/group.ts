@@ -203,7 +203,9 @@ export class Group extends Staging {
     return { ...left(stored), changed: true, isRetry: true }
   }
 
-  /** Applies a push unless its entry has been here. A repeat is answered as a change, so it waits for its commit level. */
+  /**
+   * Applies a push unless its entry has been here. A repeat is answered as a change, so it waits for its commit level.
+   */
   #pushOnce(write: Write): Written {
     const path = write.path as string
     const stored = this.held(path)
@@ -389,7 +391,7 @@ export class Group extends Staging {
 
   #take(entry: Entry, from: string, stored: StoredVersion | undefined): void {
     const timestamp = timestampOf(entry)
-    // Fields are not deferred: one fast clock would hide the changes of all other nodes.
+    // Merged versions are not deferred: one fast clock would hide the changes of all other nodes.
     if (this.#context.clock.isAhead(timestamp) && !entry.overrules && entry.members === undefined) {
       this.#put(entry, from, stored, visible(stored) ?? null)
     } else {
@@ -398,7 +400,9 @@ export class Group extends Staging {
     }
   }
 
-  /** Garbage-collects the path's tombstone with sequence number `seq`. False if it was replaced or removed meanwhile. */
+  /**
+   * Garbage-collects the path's tombstone with sequence number `seq`. False if it was replaced or removed meanwhile.
+   */
   collect(path: string, seq: number): boolean {
     const stored = this.#remove(path, seq)
     if (stored && this.#context.archive)
@@ -406,7 +410,9 @@ export class Group extends Staging {
     return stored !== undefined
   }
 
-  /** Removes the path's entry with sequence number `seq`, and leaves no tombstone. False if it was replaced meanwhile. */
+  /**
+   * Removes the path's entry with sequence number `seq`, and leaves no tombstone. False if it was replaced meanwhile.
+   */
   evict(path: string, seq: number): boolean {
     const stored = this.#remove(path, seq)
     if (stored === undefined) return false
@@ -477,7 +483,7 @@ export class Group extends Staging {
   }
 
   /**
-   * Records that a peer's version `entry` lost a conflict against the stored version `held`. A later clock correction
+   * Records that a peer's version `entry` lost a conflict against the stored version. A later clock correction
    * must then keep the winner's timestamp above the loser's, so that the outcome stays the same.
    */
   #raiseFloor(entry: Entry, stored: StoredVersion): void {

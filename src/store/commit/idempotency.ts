@@ -17,15 +17,17 @@ import type { GroupContext } from './group-context.ts'
 import type { Staging } from './staging.ts'
 
 // A stocktake, a whole write or a full ledger ends the row of an addition, but its idempotency key has to last. So each
-// node notes the keys that it has seen, beside the entries. The notes are buckets of a hash table. A bucket drops its old
-// keys whenever it gets a new one, so nothing has to sweep them.
+// node records the keys that it has seen, beside the entries. These metadata records are buckets of a hash table. A
+// bucket drops its old keys whenever it gets a new one, so nothing has to sweep them.
 
 const BUCKETS = 16_384n
 const MAX_USES = 256
 
 /** The first use of a key. */
 interface Use extends KeyedAddition {
-  /** The checksum of the amounts. Other nodes than the accepting one lack it, since a stocktake may have cut the row. */
+  /**
+   * The checksum of the amounts. Other nodes than the accepting one lack it, since a stocktake may have cut the row.
+   */
   readonly checksum?: number
   /** What a whole request has done, if its repeat can't tell that from the entries. */
   readonly outcome?: readonly number[] | undefined
@@ -63,7 +65,7 @@ export class IdempotencyKeys {
   }
 
   /**
-   * Returns the first use of a whole request's key. If this is the first, notes the key.
+   * Returns the first use of a whole request's key. If this is the first, records the key.
    * @throws SKERRY_IDEMPOTENCY_KEY_REUSED if that was another request
    */
   async earlierUse(write: Write): Promise<Pick<Use, 'outcome'> | undefined> {
@@ -76,7 +78,7 @@ export class IdempotencyKeys {
     return use
   }
 
-  /** Notes that the pushes and additions of a batch have used its key, whatever their paths. */
+  /** Records that the pushes and additions of a batch have used its key, whatever their paths. */
   async noteBatch(opening: Write): Promise<void> {
     const id = await this.#batchId(opening)
     this.#keep({ id, serial: this.#context.clock.time() })
@@ -103,7 +105,7 @@ export class IdempotencyKeys {
     return this.#useOf(id) !== undefined && !durable.some((use) => use.id === id)
   }
 
-  /** Notes the key of the local write that made `entry`. */
+  /** Records the key of the local write that made `entry`. */
   note(write: Write, entry: Entry): void {
     const id = keyId(write, this.#context)
     // There is no row if a filter has taken the amounts out.
@@ -111,7 +113,7 @@ export class IdempotencyKeys {
     this.#keep({ id, serial, checksum: this.#checksumOf(write, entry) })
   }
 
-  /** Notes the keys in a peer's version. Returns it without the effect of those that had another use. */
+  /** Records the keys in a peer's version. Returns it without the effect of those that had another use. */
   async screen(offered: Entry, stored: Entry | undefined): Promise<Entry> {
     const horizon = this.#horizon
     const rows = keyedRowsIn(offered, stored).filter(({ serial }) => serial >= horizon)

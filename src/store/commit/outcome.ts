@@ -45,7 +45,7 @@ export function versionOf(
   return withAuthor({ path, created: seen?.created ?? stamp, updated, origin, data }, hand)
 }
 
-/** Builds the result of a write that left the stored record `stored` unchanged. */
+/** Builds the result of a write that left the stored record unchanged. */
 export function left(stored: StoredVersion | undefined): Written {
   return { entry: stored?.entry, changed: false, seq: stored?.seq ?? 0 }
 }

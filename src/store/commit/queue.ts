@@ -124,7 +124,9 @@ export class CommitQueue {
     this.#draining = undefined
   }
 
-  /** Runs requests until the group is full, rejects each that throws, and commits. Resolves to true if some are left. */
+  /**
+   * Runs requests until the group is full, rejects each that throws, and commits. Resolves to true if some are left.
+   */
   async #runGroup(): Promise<boolean> {
     const group = this.#target.begin()
     const offered = this.#waiting.take(MAX_GROUP)

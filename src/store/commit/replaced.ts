@@ -34,7 +34,9 @@ export function replacing(
   return withKnown(replaced, higher(known, timestamp))
 }
 
-/** Notes that a peer's version is older than a purged tombstone of its path. The next local write must exceed both. */
+/**
+ * Records that a peer's version is older than a purged tombstone of its path. The next local write must exceed both.
+ */
 function lagging(
   entry: Entry,
   old: StoredVersion | undefined,
@@ -50,8 +52,9 @@ export function ceilingOf({ entry, replaced }: StoredVersion): bigint {
 }
 
 /**
- * Records the timestamp of a conflict's loser (`beaten`) as a lower bound for the local winner (`stored`). A later clock
- * correction then can't move the winner before the loser. Returns the winner's new metadata, or undefined if unchanged.
+ * Records the timestamp of a conflict's loser (`beaten`) as a lower bound for the local winner (`stored`). A later
+ * clock correction then can't move the winner before the loser. Returns the winner's new metadata, or undefined if
+ * unchanged.
  */
 export function overruling(
   beaten: Entry,

@@ -1,6 +1,7 @@
 import { crc32OfAscii } from '../../core/crc32.ts'
 
-// Frames of backups, and records of earlier releases, begin with the CRC-32 of key and value, as a MessagePack extension:
+// Frames of backups, and records of earlier releases, begin with the CRC-32 of key and value, as a MessagePack
+// extension:
 //
 //   d6 69 <CRC-32, big-endian> <the value as it was packed>
 //

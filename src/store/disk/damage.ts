@@ -92,7 +92,7 @@ export class Damage implements DamageHealth {
   }
 
   /**
-   * Distinguishes a corrupt record from a missing one. `held` is the result of reading `path`.
+   * Distinguishes a corrupt record from a missing one. `stored` is the result of reading `path`.
    * @throws SKERRY_ENTRY_DAMAGED if the read found nothing and the record is known to be corrupt
    */
   assertWhole(path: string, stored: StoredVersion | undefined): void {

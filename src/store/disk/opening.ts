@@ -24,14 +24,14 @@ export async function openStore(
   if (nodeId !== undefined && !NODE_ID.test(nodeId)) {
     throw skerryError('OPTION_INVALID', 'id', nodeId, 'use 1 to 64 of A-Z a-z 0-9 _ . -')
   }
-  const notes = [FORMAT_KEY, IDENTITY_KEY, CLOCK_KEY].map((key) => engine.get(key))
-  const [format, stored, time] = notes
-  const missing = notes.filter((note) => note === undefined).length
+  const records = [FORMAT_KEY, IDENTITY_KEY, CLOCK_KEY].map((key) => engine.get(key))
+  const [format, stored, time] = records
+  const missing = records.filter((record) => record === undefined).length
   // The first start writes all three, so a missing one means damage.
-  const isForgetful = missing > 0 && missing < notes.length
+  const isForgetful = missing > 0 && missing < records.length
   let mayLackAny = isForgetful
   engine.watchLoss?.(({ isOfAnyAge }) => (mayLackAny ||= isOfAnyAge))
-  if (missing === notes.length && !mayLackAny && (await recordsAt(engine, '', 1)).length > 0) {
+  if (missing === records.length && !mayLackAny && (await recordsAt(engine, '', 1)).length > 0) {
     throw skerryError('CODEC_INVALID', 'what lies there is not a store')
   }
   const found = format === undefined ? FORMAT : readCount(unpack(format), 'format')

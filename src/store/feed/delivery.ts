@@ -90,7 +90,7 @@ export async function deliver(
   return delivered
 }
 
-/** Lists the keys of the notes that {@link deliver} may read. */
+/** Lists the keys of the metadata records that {@link deliver} may read. */
 export function metadataKeysOf(origin: string, deliveries: readonly Delivery[]): string[] {
   const outboxes = outboxesOf(deliveries)
   return [

@@ -7,7 +7,9 @@ import type { Delivered, Delivery } from '../store.ts'
 
 type Outcome = Delivered['outcome']
 
-/** The most losses that are kept of an outbox. A client stores each answer, of up to 100 writes, before it sends more. */
+/**
+ * The most losses that are kept of an outbox. A client stores each answer, of up to 100 writes, before it sends more.
+ */
 const MAX_LOSSES = 1000
 
 /**

@@ -3,10 +3,12 @@ import { NS_PER_MS } from '../../core/env.ts'
 import { RECORD } from '../records.ts'
 import type { Store } from '../store.ts'
 
-/** The number of times that the sequence number is noted while a tombstone waits: hourly for a day. */
+/** The number of times that the sequence number is recorded while a tombstone waits: hourly for a day. */
 const STEPS = 24
 
-/** The share of `tombstoneTtlMs` that a tombstone may wait. The rest allows for a step, and for the collector's rounds. */
+/**
+ * The share of `tombstoneTtlMs` that a tombstone may wait. The rest allows for a step, and for the collector's rounds.
+ */
 const TTL_SHARE = 0.9
 
 /** Says that all changes up to `seq` had arrived by `timeMs`. */

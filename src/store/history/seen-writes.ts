@@ -1,8 +1,8 @@
 import { type Entry, timestampOf } from '../../core/entry.ts'
 import { isMergedOrigin } from '../../core/merge/merge.ts'
 
-// Detects losing versions that this node has received before. A node's timestamps only rise, so the newest covers all its
-// earlier writes. Writes of pivot peers have no origin, and are remembered individually.
+// Detects losing versions that this node has received before. A node's timestamps only rise, so the newest covers all
+// its earlier writes. Writes of pivot peers have no origin, and are remembered individually.
 
 export type Seen = readonly [origin: string, stamp: bigint]
 

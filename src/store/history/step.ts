@@ -79,8 +79,8 @@ export class Step {
   }
 
   /**
-   * True if additions have made a version, and additions replace it. Sales would push all edits out of a history, so only
-   * the last version of such a run is kept. The ledger lists the single ones.
+   * True if additions have made a version, and additions replace it. Sales would push all edits out of a history, so
+   * only the last version of such a run is kept. The ledger lists the single ones.
    */
   #isAmidAdditions({ first, next }: HistoryIndex, entry: Entry, by: Entry): boolean {
     const onlyAdds = (later: Entry, earlier: Entry) =>

@@ -6,7 +6,7 @@ import { RANGE_DELETE_KEY } from '../layout.ts'
 import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.ts'
 import { isVersionStep, type StoreStep } from '../store-engine.ts'
 
-/** A commit of another server of this store, read back from its steps. Its fields mean what those of a group do. */
+/** A commit of another server of this store, read back from its steps. Its properties match those of a group. */
 export class ForeignCommit {
   readonly records = new Map<string, StoredVersion>()
   readonly collected = new Map<string, StoredVersion>()

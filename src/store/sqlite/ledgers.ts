@@ -7,9 +7,9 @@ import { escapePath } from '../layout.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import type { Connection } from './driver.ts'
 
-// An addition changes only the end of its entry's ledger. So the full pages of a long ledger lie apart from their entry,
-// cut into chunks in the table `records`, and a commit writes only the chunks that differ. The entry's row has the rest
-// of the ledger, and the length and checksum of the chunks.
+// An addition changes only the end of its entry's ledger. So the full pages of a long ledger lie apart from their
+// entry, cut into chunks in the table `records`, and a commit writes only the chunks that differ. The entry's row has
+// the rest of the ledger, and the length and checksum of the chunks.
 
 /** A chunk and its key fill one page of SQLite. */
 const CHUNK_BYTES = 1920
@@ -31,7 +31,10 @@ function chunked(entry: Entry | undefined): Uint8Array {
   return pages.subarray(0, full - (full % CHUNK_BYTES))
 }
 
-/** Returns what a row stores of an entry's fields: the bytes outside of chunks, and `[length, checksum]` of those. */
+/**
+ * Returns what a row stores of an entry's merge metadata: the bytes outside of chunks, and `[length, checksum]` of
+ * those.
+ */
 export function withoutChunks(entry: Entry): [members: Packable, chunks: Packable] {
   const { members = null } = entry
   const apart = chunked(entry)

@@ -2,8 +2,8 @@ import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs'
 import type { Row, Value } from './driver.ts'
 import { PAGE_BYTES } from './schema.ts'
 
-// Reads the rows of a database without SQLite, which gives up on much of a file where little is damaged. The format is the
-// one of https://sqlite.org/fileformat2.html: all numbers are big-endian.
+// Reads the rows of a database without SQLite, which gives up on much of a file where little is damaged. The format is
+// the one of https://sqlite.org/fileformat2.html: all numbers are big-endian.
 
 const LOG_HEAD_BYTES = 32
 const FRAME_HEAD_BYTES = 24

@@ -29,7 +29,10 @@ export function vacuumTarget(
     : resolve(name)
 }
 
-/** Copies a database without its secret notes: password hashes and signing keys. An empty target keeps its mode. */
+/**
+ * Copies a database without its secret metadata records: password hashes and signing keys. An empty target keeps its
+ * mode.
+ */
 export function writeReportCopy(
   source: Database,
   target: string,

@@ -79,7 +79,7 @@ function moreOf({ entry, visibleEntry, replaced }: StoredVersion): Uint8Array | 
   const shown = visibleEntry ?? entry
   const overrules = shown.overrules === true
   const author = authorTuple(entry)
-  // A version with fields is never deferred.
+  // A version with merge metadata is never deferred.
   const [members, chunks] = withoutChunks(shown)
   if (state === NEWEST && !overrules && (replaced ?? author ?? members) === null) return null
   const tuple: Packable[] = [
@@ -98,7 +98,9 @@ function moreOf({ entry, visibleEntry, replaced }: StoredVersion): Uint8Array | 
 type DeferredRow = [bigint, bigint, string, string | null, bigint]
 type VersionRow = [string, bigint, bigint, string, Value, bigint, string, Uint8Array | null]
 
-/** Decodes a SQLite row with the columns {@link VERSION_COLUMNS} into a path's record; undefined if a checksum fails. */
+/**
+ * Decodes a SQLite row with the columns {@link VERSION_COLUMNS} into a path's record; undefined if a checksum fails.
+ */
 export function storedVersionOf(row: Row, connection: Connection): StoredVersion | undefined {
   const [path, created, updated, origin, stored, seq, source, more] = row as VersionRow
   const { 8: sum, 9: id } = row

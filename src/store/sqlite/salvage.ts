@@ -28,7 +28,8 @@ const COPIED: Record<string, (row: Row) => boolean> = {
 
 /**
  * Replaces a damaged database by a new one with all its readable rows. The database must be closed.
- * @throws SKERRY_DATA_DIR_DAMAGED if no row is readable; an error if reads fail only at times. Nothing is replaced then.
+ * @throws SKERRY_DATA_DIR_DAMAGED if no row is readable; an error if reads fail only at times. Nothing is replaced
+ * then.
  */
 export async function salvage(dir: string): Promise<void> {
   const made = join(dir, UNFINISHED)

@@ -39,8 +39,9 @@ export function parentOf(path: string): string {
   return `rtrim(${path}, replace(${path}, '/', ''))`
 }
 
-// `versions` has a row for each path, with the visible version. Where nothing is visible, `data` is NULL and `created` is
-// inverted to a negative number, so lists by creation skip the row. A deferred version lies in `deferred` under the same id.
+// `versions` has a row for each path, with the visible version. Where nothing is visible, `data` is NULL and `created`
+// is inverted to a negative number, so lists by creation skip the row. A deferred version lies in `deferred` under the
+// same id.
 //
 // `changes` is the feed. A row is outdated once its version has another `seq`, and is swept later with its neighbours:
 // an index on `seq` would write one more page for each overwritten entry.

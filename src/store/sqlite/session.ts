@@ -35,7 +35,7 @@ const WAITING_BYTES = 8 * LOG_BYTES
 const SHRINK_PAGES = 500
 const SHRINK_ROUNDS = 16
 
-/** SQL that counts a write and notes its id. It fails on purpose if another process has changed the counter. */
+/** SQL that counts a write and records its id. It fails on purpose if another process has changed the counter. */
 const COUNT = 'UPDATE progress SET writes = iif(writes = ?, writes + 1, NULL), probes = ?'
 /** SQL that changes a page, and keeps the id of the last write readable. */
 const PROBE = 'UPDATE progress SET probes = ~probes'

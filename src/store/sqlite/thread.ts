@@ -3,7 +3,8 @@ import type { ReportData, WriterData } from './calls.ts'
 import { driverName } from './driver.ts'
 
 /**
- * Starts a thread with the SQLite library of the main thread. Two libraries in one process would drop each other's locks.
+ * Starts a thread with the SQLite library of the main thread. Two libraries in one process would drop each other's
+ * locks.
  * @param program the text of a program in `threads/`
  */
 export function startThread(program: string, data: WriterData | ReportData): Worker {

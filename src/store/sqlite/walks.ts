@@ -147,7 +147,9 @@ function* inDepth(
     : inBatches(connection, `${range} AND path < ?`, [depth, from, to])
 }
 
-/** Returns the first text above all that begin with `prefix`, in the order of code points; undefined if there is none. */
+/**
+ * Returns the first text above all that begin with `prefix`, in the order of code points; undefined if there is none.
+ */
 function textAfterAll(prefix: string): string | undefined {
   const [, head, last] = /^(.*)([^\u{10FFFF}])/su.exec(prefix) ?? []
   if (last === undefined) return undefined

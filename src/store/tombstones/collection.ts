@@ -71,7 +71,8 @@ export class Collection {
         if (seq > (rule.keptAfter ?? Infinity)) return due
         const { path } = entry
         const stamp = timestampOf(entry)
-        // Stop here, or each round would read all retained tombstones. Later ones that have expired wait a little longer.
+        // Stop here, or each round would read all retained tombstones. Later ones that have expired wait a little
+        // longer.
         if (stamp > rule.expired && seq >= retainedFrom) return due
         if (stamp > rule.expired && !this.#isAcknowledged(path, seq, rule)) continue
         if (isWaiting(entry) && isWaiting(entry, rule.expired)) continue

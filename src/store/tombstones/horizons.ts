@@ -62,7 +62,7 @@ export class Horizons {
     this.#list = undefined
   }
 
-  /** Notes in memory how far tombstones are purged, once that is committed. Lower values are ignored. */
+  /** Records in memory how far tombstones are purged, once that is committed. Lower values are ignored. */
   set(horizons: readonly Horizon[]): void {
     for (const horizon of horizons) {
       if (!this.#horizons.has(horizon.key)) this.#keys.add({ pattern: horizon.key })

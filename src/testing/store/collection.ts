@@ -158,8 +158,11 @@ function remembering(test: Test): void {
   })
 
   for (const [name, data] of [
-    ['a write on an older delete is stamped above the one that was collected before', null],
-    ['a write on what came late is stamped above the delete that was collected before', '"late"'],
+    ['a write on an older delete is timestamped above the one that was collected before', null],
+    [
+      'a write on what came late is timestamped above the delete that was collected before',
+      '"late"',
+    ],
   ] as const) {
     test(name, async (scene) => {
       const place = await scene.place()
@@ -237,7 +240,7 @@ function remembering(test: Test): void {
     assert.equal(store.withheldCount, 1)
   })
 
-  test('where no other node can hold what was deleted, no timestamp is noted', async (scene) => {
+  test('where no other node can hold what was deleted, no timestamp is recorded', async (scene) => {
     const store = await scene.store()
     await merge(store, version('a', 20, null))
     await store.collect({ ...waitingFor(), linked: false })
@@ -300,7 +303,7 @@ function withholding(test: Test): void {
     assert.equal(store.withheldCount, 0)
   })
 
-  test('where something is held the newest wins, as ever', async (scene) => {
+  test('the newest version still wins at a path that has a stored one', async (scene) => {
     const store = await forgetful(await scene.store())
     await merge(store, version('users/2', 5, '"held"'))
     await offer(store, 'users/2', 10, '"newer"')
@@ -371,7 +374,7 @@ function deciding(test: Test): void {
     assert.deepEqual([await dataAt(store, 'users/1'), store.withheldCount], ['"old"', 0])
   })
 
-  test('an older delete that is held does not let in what may undo a forgotten one', async (scene) => {
+  test('an older stored delete does not admit a version that may undo a purged delete', async (scene) => {
     const store = await forgetful(await scene.store())
     await merge(store, version('users/1', 5, null))
     await offer(store, 'users/1', 10, '"old"')

@@ -97,7 +97,7 @@ function positions(test: Test): void {
     assert.equal(store.knows({ ...old, seq: 4 }), false, 'the old run ended at 3')
   })
 
-  test('a copy from before does not know what the original did since: it was rewound', async (scene) => {
+  test('a copy from before does not know what the original did since: it was rolled back', async (scene) => {
     const place = await scene.place()
     const first = await scene.store({ place })
     await store3(first)
@@ -275,7 +275,7 @@ function checkpoint(store: Store, peer: string, key: string, seq: number): Check
 }
 
 function notes(test: Test): void {
-  test('notes are kept with the store, by name', async (scene) => {
+  test('metadata records are kept with the store, by name', async (scene) => {
     const place = await scene.place()
     const store = await scene.store({ place })
     const bytes = (text: string) => new TextEncoder().encode(text)

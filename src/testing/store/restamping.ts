@@ -112,7 +112,7 @@ function restamping(test: Test): void {
     assert.ok(timestampOf(entry!) <= scene.env.now() + 60_000n * NS_PER_MS)
   })
 
-  test('a node whose clock was right timestamps nothing anew', async (scene) => {
+  test('a node whose clock was correct restamps nothing', async (scene) => {
     const store = await scene.store()
     await set(store, 'a', '1')
     await merge(store, version('b', HOUR_MS, '1'))
@@ -252,7 +252,7 @@ function outliving(test: Test): void {
     ['delete', null],
     ['write', '"newer"'],
   ] as const) {
-    test(`what a ${what} had replaced before it was stamped anew does not come back from a peer`, async (scene) => {
+    test(`what a ${what} had replaced before it was restamped does not come back from a peer`, async (scene) => {
       const [store, old] = await restamped(scene, data)
       const other = await scene.store({ nodeId: 'other' })
       await merge(other, old)

@@ -21,7 +21,7 @@ export async function inStep(nodes: readonly Server[], data: object): Promise<vo
   await expect.poll(shown).toEqual([1, ...nodes.map(() => data)])
 }
 
-/** Two shops that have the lamp of their office, and are cut off from it. */
+/** Two shops that have the lamp of their office, and are disconnected from it. */
 export async function cutOff(office: Server, options: ServerOptions = {}, lamp: object = LAMP) {
   const cutter = await Cutter.open(Number(new URL(office.url).port))
   const shop = (id: string) =>

@@ -16,7 +16,7 @@ async function sell(at: Shop, times: number): Promise<void> {
   for (let n = 0; n < times; n++) await at.add(SALE)
 }
 
-/** Resolves to the count, or to `doubt` if a user is told not to trust it. */
+/** Resolves to the counter's value, or to `doubt` if a user is told not to trust it. */
 async function shown(at: Shop) {
   return doubtfulCounts(await at.entry()).includes('left') ? 'doubt' : at.left()
 }
@@ -102,7 +102,7 @@ describe('a second delivery of a folded sale', () => {
   })
 
   test.each([false, true])(
-    'puts the count in doubt at a node that is apart; folded there too: %s',
+    'makes the counter uncertain at a node that is apart; folded there too: %s',
     async (isBusy) => {
       const { a, b, env, sales } = await delivered()
       await new Till().deliver(b, sales.slice(2))
@@ -123,7 +123,7 @@ describe('a second delivery of a folded sale', () => {
     expect(await settled(a, b)).toBe(6)
   })
 
-  test('puts the count in doubt after more tills than a ledger names', async () => {
+  test('makes the counter uncertain after more tills than a ledger names', async () => {
     const { a, b, env, sales } = await delivered()
     const sale = { kind: 'add', path: PATH, data: SALE, stamp: env.now() } as const
     for (let n = 0; n < 130; n++) await a.state.deliver(`${n}`.padStart(32, '0'), [sale])
@@ -143,7 +143,7 @@ test('a backup has the idempotency keys and the folded rows', async () => {
   })
 })
 
-test('a retry that one node took back, and the other has folded, puts the count in doubt', async () => {
+test('a retry that one node took back, and the other has folded, makes the counter uncertain', async () => {
   const { a, b, env } = await twoShops('{"left":10}')
   await a.addOnce('k', SALE)
   await a.patch('{"left":5}')
@@ -156,7 +156,7 @@ test('a retry that one node took back, and the other has folded, puts the count 
   expect(await settled(a, b)).toBe('doubt')
 })
 
-describe('a sale under a key at a shop that is cut off while another folds its own', () => {
+describe('a sale under a key at a shop that is offline while another folds its own', () => {
   async function apart(order: readonly ('a' | 'b')[], keys: { a: string; b: string }) {
     const shops = await twoShops('{"left":10}')
     for (const name of order) {

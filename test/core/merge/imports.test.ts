@@ -25,7 +25,7 @@ async function apart() {
   return { office, shop, file, importAt: ({ url }: Server) => run(['import', file, '--url', url]) }
 }
 
-test('an export merges with the sales of a shop that is cut off, as a link would', async () => {
+test('an export merges with the sales of a shop that is offline, as a link would', async () => {
   const { office, shop, importAt } = await apart()
   for (const changed of [1, 0])
     expect((await importAt(shop)).stderr).toBe(`1 entry imported, ${changed} of them new\n`)
@@ -53,7 +53,7 @@ test.each([
   expect([code, await dataAt(shop)]).toEqual([1, { cents: 100, left: 90 }])
 })
 
-test('a line whose record of fields is damaged is refused', async () => {
+test('a line whose merge metadata is damaged is refused', async () => {
   const { shop, file, importAt } = await apart()
   writeFileSync(file, readFileSync(file, 'utf8').replace(/.{8}(?=","data")/, ''))
   expect((await importAt(shop)).stderr).toMatch(/IMPORT_INVALID.*'members' is damaged/)

@@ -12,7 +12,8 @@ import {
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { PATH, type Shop, shop, Till } from './shop.ts'
 
-// Random histories of four stores and a client that wanders between them. Time stands still, so that timestamps collide.
+// Random histories of four stores and a client that wanders between them. Time stands still, so that timestamps
+// collide.
 
 const RUNS = Number(process.env['MERGE_RUNS'] ?? 20)
 const NODES = ['n0', 'n1', 'n2', 'n3']
@@ -132,7 +133,10 @@ function law(title: string, check: (history: Awaited<ReturnType<typeof played>>)
 
 const joined = (a: Entry, b: Entry): Entry => joinEntries(a, b, hash)
 
-/** Data and fields, without the entry's own timestamp and the node that took a client's write: both depend on the way. */
+/**
+ * Data and merge metadata, without the entry's own timestamp and the node that took a client's write: both depend on
+ * the way.
+ */
 function contents(entry: Entry): unknown {
   const { whole, fields, pages } = versionIn(entry)
   const timestamps = Array.from(fields, ([key, { assignment, added }]) => [
@@ -155,7 +159,7 @@ function* triples(ever: readonly Entry[]): Generator<[Entry, Entry, Entry]> {
     yield [a, all[(7 * i + 3) % all.length]!, all.at(-1 - (i >> 1))!]
 }
 
-law('merging members is idempotent, commutative and associative', ({ ever }) => {
+law('merging fields is idempotent, commutative and associative', ({ ever }) => {
   for (const [a, b, c] of triples(ever)) {
     const both = joined(a, b)
     for (const again of [a, b, { ...both }]) expect(joined(both, again)).toBe(both)
@@ -196,7 +200,7 @@ law(
 )
 
 law(
-  'a ring comes to rest in one version, though one of its nodes drops members',
+  'a ring comes to rest in one version, though one of its nodes drops merge metadata',
   async ({ shops }) => {
     const flat = ({ members: _, via: _via, ...entry }: Entry): Entry => entry
     let stored = await Promise.all(shops.map((each) => each.entry()))

@@ -68,7 +68,7 @@ test('full tallies refuse additions until their numbers are set', async () => {
   expect((await a.add(ones)).data).toMatch(/:2\}$/)
 })
 
-test('without the option and without counts, a patch beyond the limits writes whole', async () => {
+test('without the option and without counters, a patch beyond the limits writes whole', async () => {
   const { a } = await twoShops(wide(10_001), { merge: [] })
   expect((await a.patch(SALE)).origin).toBe('a')
 })
@@ -93,7 +93,7 @@ test('a patch with too many leaves sets its outermost fields, and erases no sale
   expect(JSON.parse((await meet(a, b))!)).toMatchObject({ left: -1, in: { m1024: 1 } })
 })
 
-test('a shop that is cut off and adds to many fields erases no addition of another', async () => {
+test('a shop that is offline and adds to many fields erases no addition of another', async () => {
   const { a, b, env } = await twoShops('{}')
   await b.add(SALE)
   // Long amounts fill the record in few additions.

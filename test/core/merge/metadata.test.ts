@@ -240,7 +240,7 @@ test.each([
   )
 })
 
-test('a version with more than 4 MiB of fields keeps its data as a flat copy', () => {
+test('a version with more than 4 MiB of merge metadata keeps its data as a flat copy', () => {
   const { members, data } = changed(BASE, 'x', 20n, { ['n'.repeat(4 * 1024 * 1024)]: '7' })
   expect([members, data!.slice(-3)]).toEqual([undefined, ':7}'])
 })

@@ -79,7 +79,7 @@ describe.each(FIRST_RELEASES)('release %s', (name) => {
     await expect.poll(() => lost).toEqual([['left']])
   })
 
-  test('a patch made there while cut off may lose to a later sale, which counts either way', async () => {
+  test('a patch made there while offline may lose to a later sale, which counts either way', async () => {
     const office = await runningNode({ merge })
     const cutter = await Cutter.open(Number(new URL(office.url).port))
     const old = await released(name, { leader: `http://${cutter.host}` })

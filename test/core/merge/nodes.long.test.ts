@@ -160,7 +160,7 @@ test('a node that is restored from its backup counts on, and gets back what it a
 test('an office and a shop that are both put back by hand keep the sales that another node has', async () => {
   const data = await directory()
   const elsewhere = await runningNode()
-  /** Runs both nodes on a data directory, and sells one lamp once they are in step. */
+  /** Runs both nodes on a data directory, and sells one lamp once they are in sync. */
   const sellOne = async (at: string, left: number) => {
     const office = await runningNode({ memory: false, data: `${at}/office` })
     const shop = await runningNode({ memory: false, data: `${at}/shop`, leader: office.url })

@@ -41,7 +41,7 @@ test.each(['add', 'patch'] as const)(
   },
 )
 
-test('a node that is in step does not send forgotten removals back', async () => {
+test('a node that is in sync does not send forgotten removals back', async () => {
   const { a, b } = await twoShops('{"hours":{}}')
   for (let round = 0; round < ROUNDS; round++) {
     await roll(a, 'add', round, round + 1)

@@ -27,14 +27,14 @@ const lamp = (changes: object): string =>
 
 test.each<[string, Act, Act, string | undefined, unknown[]]>([
   [
-    'two members',
+    'two fields',
     patch('{"price":25}'),
     patch('{"shelf":"B2"}'),
     lamp({ price: 25, shelf: 'B2' }),
     [],
   ],
   [
-    'one member',
+    'one field',
     patch('{"price":25,"shelf":"B2"}'),
     patch('{"price":30}'),
     lamp({ price: 30, shelf: 'B2' }),
@@ -121,7 +121,7 @@ test.each([
   expect(await meet(a, b)).toBe(`{"in":${inner}}`)
 })
 
-test('without the option, a new price after a stocktake erases no sale of a shop that is cut off', async () => {
+test('without the option, a new price after a stocktake erases no sale of a shop that is offline', async () => {
   const { a, b, env } = await twoShops(LAMP, { merge: [] })
   await sell(a)
   await b.take(await a.patch('{"left":50}'))
@@ -159,7 +159,7 @@ test.each([
   },
 )
 
-test('a count that an earlier release has left at null gets its sum back', async () => {
+test('a counter that an earlier release has left at null gets its sum back', async () => {
   const { a, b, env } = await twoShops('{"left":null}')
   const left = { ...(await a.add('{"left":5}')), data: '{"left":null}' }
   const fresh = await shop('fresh', env)
@@ -205,8 +205,8 @@ test.each([
   expect(sizes[1]! - sizes[0]!).toBeLessThanOrEqual(52)
 })
 
-describe('a count at the office', () => {
-  test('has exactly the later sales of a shop on top, which is cut off for 100 of them', async () => {
+describe('a stocktake at the office', () => {
+  test('has exactly the later sales of a shop on top, which is offline for 100 of them', async () => {
     const { a, b, env } = await twoShops(LAMP)
     for (let sale = 0; sale < 100; sale++) {
       if (sale === 40) await a.patch('{"left":500}')
@@ -313,7 +313,7 @@ test('a change of a field does not bring back an entry whose delete is forgotten
   expect([office.data(), office.store.withheldCount]).toEqual([undefined, 1])
 })
 
-test('damaged fields are refused, or merge without an error', async () => {
+test('damaged merge metadata is refused, or merges without an error', async () => {
   const { a, b } = await twoShops(LAMP)
   await a.patch('{"price":25}')
   await sell(b)
@@ -356,7 +356,7 @@ describe('additions of an offline client', () => {
     expect(await meet(a, b)).toBe('{"left":500}')
   })
 
-  test('are overruled by a later count, but not by later changes of others', async () => {
+  test('are overruled by a later stocktake, but not by later changes of others', async () => {
     const { a, env } = await twoShops(LAMP)
     const writes = [...sales(env.now() - 5n, 1), ...sales(env.now() + 5n, 1)]
     await recount(a)
@@ -372,7 +372,7 @@ describe('additions of an offline client', () => {
     expect(await new Till().deliver(fresh, sales(env.now(), 2))).toEqual(['written', 'written'])
     const rule = { waitFor: [], keys: ['**'], linked: false, expired: env.now() - 1n }
     expect([await fresh.store.collect(rule), fresh.data()]).toEqual([0, undefined])
-    // A peer without fields takes it for a delete, which must lose.
+    // A peer without merge metadata takes it for a delete, which must lose.
     expect(timestampOf(await fresh.entry())).toBeLessThan(timestampOf(await a.entry()))
     expect(await meet(a, fresh)).toBe(lamp({ left: 8 }))
   })

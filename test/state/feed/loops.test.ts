@@ -101,7 +101,7 @@ test('client.follow outlasts a cut, and gets what was written meanwhile', async 
   expect((await next).value).toMatchObject({ path: 'a/1', data: 1 })
 })
 
-test('client.follow sends its token, and throws if the token is unknown or lacks the right', async () => {
+test('client.follow sends its token, and throws if the token is unknown or lacks the permission', async () => {
   const tokenFile = await tokenFileOf({ ada: [{ verbs: ['read'], paths: ['a/*'] }] })
   const { url } = await runningNode({ tokenFile })
   const read = (name: string, glob: string) =>

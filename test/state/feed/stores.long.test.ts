@@ -76,7 +76,7 @@ describe('on PostgreSQL', () => {
     await expect.poll(async () => brief((await ask(node, 'a/*')).changes)).toEqual(['a/1=0'])
   })
 
-  test('a purge by a server of d35538e8, which notes none, gives 410', async () => {
+  test('a purge by a server of d35538e8, which records no purges, gives 410', async () => {
     const name = newName()
     const store = (await releasedPostgres()).postgresStore(postgres.url, {
       name,

@@ -8,20 +8,20 @@ import type { Version } from './paged.ts'
 
 // `Entry.members` holds what merging needs besides the data that readers see:
 //
-//   fields   0xc1, length of the head (3 bytes), head, pages of the ledger
+//   metadata  0xc1, length of the head (3 bytes), head, pages of the ledger
 //   head      [authors, age of the whole write, object or null, field…]; the first author made the whole write
-//   field    [key, assignment or null, last addition?, age of a doubt?]
+//   field     [key, assignment or null, last addition?, age of a doubt?]
 //
 // The object is left out where it is the data.
 
-/** A byte that MessagePack never uses, and so the fields of format 4 never begin with. */
+/** MessagePack never uses this byte, so the merge metadata of format 4 never begins with it. */
 const MARK = 0xc1
 
 export function isFormat4({ members }: Entry): boolean {
   return members !== undefined && members[0] !== MARK
 }
 
-/** Encodes all of a version but its data and its pages. Times are relative to `stamp`. */
+/** Encodes all of a version but its data and its pages. Times are relative to `timestamp`. */
 export function packHead({ whole, fields, object }: Version, timestamp: bigint): Uint8Array {
   const writer = new FieldWriter(timestamp)
   // A delete or a revert keeps the name of its author, also after a join with later changes.
@@ -38,7 +38,7 @@ export function packHead({ whole, fields, object }: Version, timestamp: bigint):
   return concatenated([Uint8Array.of(MARK, head.length >> 16, head.length >> 8, head.length), head])
 }
 
-/** Returns the pages at the end of an entry's fields. */
+/** Returns the pages at the end of an entry's merge metadata. */
 export function pagesIn({ members }: Entry): Pages {
   if (members?.[0] !== MARK) return NO_PAGES
   return members.subarray(4 + ((members[1]! << 16) | (members[2]! << 8) | members[3]!))
@@ -51,7 +51,7 @@ export function withoutPages(entry: Entry): Entry {
 }
 
 /**
- * Decodes the fields of an entry, but not its pages.
+ * Decodes the merge metadata of an entry, but not its pages.
  * @throws SKERRY_CODEC_INVALID, SKERRY_JSON_INVALID, SyntaxError
  */
 export function unpackMergeMetadata(entry: Entry): Version {

@@ -16,9 +16,9 @@ import {
   talliesIn,
 } from './pages.ts'
 
-// Runs the rule on versions whose ledger is encoded. There is one shortcut: pages that a step can't change stay encoded.
-// The rule does not see their rows, and so takes their amounts for a part of the assigned value. That gives the same
-// result, as `test/core/merge/encoding.test.ts` shows.
+// Runs the rule on versions whose ledger is encoded. There is one shortcut: pages that a step can't change stay
+// encoded. The rule does not see their rows, and so takes their amounts for a part of the assigned value. That gives
+// the same result, as `test/core/merge/encoding.test.ts` shows.
 
 /** A version as an entry stores it. */
 export interface Version extends Omit<PlainVersion, 'ledger'> {
@@ -45,7 +45,7 @@ export function paged({ whole, fields, ledger, object }: PlainVersion, before = 
   return { whole, fields, pages: pagesOf(ledger, before), object }
 }
 
-/** Adds the sums to counts that show null. A node of format 5 leaves null so, though it keeps the rows. */
+/** Adds the sums to counters that show null. A node of format 5 leaves null so, though it keeps the rows. */
 export function withNullsCounted(version: Version): Version {
   if (version.pages.length === 0 || !version.object.includes('null')) return version
   const tree = new FieldTree(version.object)
@@ -71,7 +71,7 @@ export function joinPaged(a: Version, b: Version): Version {
 }
 
 /**
- * Applies a write, and folds a full ledger. Unless the write sets a count, only the last page changes.
+ * Applies a write, and folds a full ledger. Unless the write sets a counter, only the last page changes.
  * @param horizon the time before which rows may fold
  */
 export function applyPaged(

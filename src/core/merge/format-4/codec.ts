@@ -9,22 +9,22 @@ import { isObject, keyOf, FieldTree, valuesOf, wayTo } from '../rule/tree.ts'
 import { withoutAdditions } from '../rule/version.ts'
 import { latestWithin, type Field, newestOf } from '../rule/writes.ts'
 
-// Converts from and to the fields of data format 4, which has neither rows nor nested fields:
+// Converts from and to the merge metadata of data format 4, which has neither rows nor nested fields:
 //
-//   fields   [authors, age of the whole write, field…]
-//   field    [name, place in the data, assignment or null, value without additions?, tally…]
+//   metadata  [authors, age of the whole write, field…]
+//   field     [name, place in the data, assignment or null, value without additions?, tally…]
 //
 // Its nodes get the rows of each source as a tally, and nested changes as an assignment of the outermost field. Those
 // are copies, and must not replace their originals when they come back, nor after their node is upgraded.
 
-/** The bytes of fields from which a node of format 4 keeps few steps, and those that it refuses. */
+/** The bytes of merge metadata from which a node of format 4 keeps few steps, and those that it refuses. */
 const BYTES = { crowded: 64 * 1024, most: 1024 * 1024 }
 
 /** The author of an assignment that stands for nested changes. */
 export const NESTED = { origin: 'merged.nested' }
 
 /**
- * Decodes fields of format 4.
+ * Decodes merge metadata of format 4.
  * @throws SKERRY_CODEC_INVALID, SKERRY_JSON_INVALID, SyntaxError
  */
 export function unpackFormat4(entry: Entry): Version {

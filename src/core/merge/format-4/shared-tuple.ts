@@ -17,7 +17,7 @@ interface Fold {
 }
 
 /**
- * Encodes entries for a store that servers of format 4 may share. They find fields of their format in the usual
+ * Encodes entries for a store that servers of format 4 may share. They find merge metadata of their format in the usual
  * field. The original ones follow in a field that they ignore, and drop when they write the entry.
  */
 export class SharedTuples {

@@ -1,4 +1,4 @@
-// Counts are added in decimal and without rounding, so that the order of additions does not matter.
+// Counters are added in decimal and without rounding, so that the order of additions does not matter.
 
 /** The most digits of a counter's value, both before and after the decimal point. */
 export const AMOUNT_DIGITS = 30

@@ -106,7 +106,9 @@ export function isSame(a: string | undefined, b: string | undefined, data = ''):
   return data.length > MAX_PARSED_CHARACTERS ? isSameInOrder(a, b) : isSameJson(a, b)
 }
 
-/** Returns the timestamp that a write must exceed to be the latest. An addition need not be later than other additions. */
+/**
+ * Returns the timestamp that a write must exceed to be the latest. An addition need not be later than other additions.
+ */
 export function floorFor(version: Writes, { set, added }: Omit<Changes, 'object'>): bigint {
   const latest = set.length > 0 ? latestWithin(version) : undefined
   return [

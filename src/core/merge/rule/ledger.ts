@@ -14,8 +14,8 @@ import {
 } from './tally.ts'
 
 // The ledger of an entry has a row for each addition, and ledgers merge by union. A row is known by its source and
-// serial number. Its timestamp only says whether it came after an assignment. Old rows fold into one tally for each source,
-// so a row that arrives late still counts, and one that was folded does not count again.
+// serial number. Its timestamp only says whether it came after an assignment. Old rows fold into one tally for each
+// source, so a row that arrives late still counts, and one that was folded does not count again.
 
 /** One addition. Its parts are texts, since pages store each text once and most rows are only passed on. */
 export interface AdditionRow {
@@ -116,7 +116,10 @@ export function union(a: Ledger, b: Ledger, floorOf: (field: string) => bigint):
   return { tallies: [...tallies.values()], rows }
 }
 
-/** Sorts rows and keeps each once. An addition that another source has too stays with amounts of 0, so that all learn of it. */
+/**
+ * Sorts rows and keeps each once. An addition that another source has too stays with amounts of 0, so that all learn of
+ * it.
+ */
 function withoutRepeats(all: AdditionRow[]): AdditionRow[] {
   // Of two copies the earlier timestamp wins, since it comes from correcting a fast clock.
   all.sort(

@@ -3,7 +3,8 @@ import { FieldTree } from './tree.ts'
 import { lastChange, type Field, type Timestamped, type Writes } from './writes.ts'
 
 // A version records each removed field, so that an older write does not bring it back. Where names come and go, those
-// records would grow for ever. So a version keeps the newest ones, and works out the others when it meets an old version.
+// records would grow for ever. So a version keeps the newest ones, and works out the others when it meets an old
+// version.
 
 /** The most removals that a version keeps. One with a long key counts several times. */
 export const KEPT_REMOVALS = 1024

@@ -56,7 +56,10 @@ export function above(tally: Tally, floor: bigint): Tally | undefined {
   return steps.length === 0 ? undefined : { ...tally, steps, isInexact: tally.isSummed }
 }
 
-/** True if `a` is the newer copy. Of equal serials the earlier timestamp wins, since it comes from correcting a fast clock. */
+/**
+ * True if `a` is the newer copy. Of equal serials the earlier timestamp wins, since it comes from correcting a fast
+ * clock.
+ */
 export function isLaterCopy(a: Tally, b: Tally): boolean {
   if (a.serial !== b.serial) return a.serial > b.serial
   return lastTimestamp(a) === lastTimestamp(b)

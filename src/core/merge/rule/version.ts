@@ -29,8 +29,8 @@ import {
   type Writes,
 } from './writes.ts'
 
-// The rule: `apply` a write, `join` two versions, `fold` old rows. A version shows what would be there if all writes had
-// been made in one place, in the order of their timestamps. `../README.md` works through an example.
+// The rule: `apply` a write, `join` two versions, `fold` old rows. A version shows what would be there if all writes
+// had been made in one place, in the order of their timestamps. `../README.md` works through an example.
 
 export interface PlainVersion extends Writes {
   /** The additions that are later than the last assignment of their field. */
@@ -77,7 +77,7 @@ export function apply(
     whole: stored.whole,
     fields: new Map([...fields].sort(([a], [b]) => compare(a, b))),
   }
-  // Spell all counts in one way, as 2.5 and not 2.50, whatever a filter made of them.
+  // Spell all counters in one way, as 2.5 and not 2.50, whatever a filter made of them.
   for (const key of countedKeys(writes)) tree.add(key, 0n)
   const row = { source, serial, stamp, id, writer: writerField(author), ...amountFields(added) }
   const ledger = added.length > 0 ? appended(version.ledger, row) : version.ledger
@@ -149,7 +149,9 @@ function joinLedgers(a: Ledger, b: Ledger, writes: Writes): Ledger {
   return { idRanges, tallies, rows }
 }
 
-/** True if `joined` has nothing that `ledger` lacked. A union keeps the very rows and tallies that it does not change. */
+/**
+ * True if `joined` has nothing that `ledger` lacked. A union keeps the very rows and tallies that it does not change.
+ */
 function isSameLedger(ledger: Ledger, joined: Ledger): boolean {
   const areSame = <T>(a: readonly T[], b: readonly T[]) =>
     a.length === b.length && a.every((each, at) => each === b[at])

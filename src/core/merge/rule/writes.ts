@@ -56,7 +56,7 @@ export function joinWrites(a: Writes, b: Writes): Writes {
   return { whole, fields }
 }
 
-/** Marks the counts in which an addition with this timestamp may be twice. */
+/** Marks the counters that may include an addition with this timestamp twice. */
 export function inDoubt<T extends Writes>(writes: T, timestamp: bigint): T {
   if (timestamp === 0n) return writes
   const fields = new Map(writes.fields)
