@@ -185,7 +185,8 @@ function checkedToken(token: string | undefined): string | undefined {
   const trimmed = token?.trim() ?? ''
   if (trimmed === '') return undefined
   if (/^[\x21-\x7e]+$/.test(trimmed)) return trimmed
-  const why = 'it has a blank or a sign that no token has; see what --token or SKERRY_TOKEN holds'
+  const why =
+    'it has a space or another character that no token has; see what --token or SKERRY_TOKEN holds'
   throw skerryError('OPTION_INVALID', '--token', '…', why)
 }
 

@@ -61,7 +61,7 @@ export function Access({ held, refusal, changed }: AccessProps) {
 
 /** Explains why a token is needed or was refused, and what to do next. */
 function whyOf(held: boolean, refusal = ''): readonly [what: string, next: string] {
-  if (refusal === '') return ['Sign in.', 'What you may see and do goes by who you are.']
+  if (refusal === '') return ['Sign in.', 'Your permissions decide what you can see and do.']
   if (!held) {
     return ['This node asks who you are.', 'Whoever runs it can give you a password or a token.']
   }

@@ -184,7 +184,7 @@ function Title({ name }: { name: string | undefined }) {
 }
 
 function Freshness({ loaded: { error, loadedMs } }: { loaded: Loaded<PolledStatus> }) {
-  const state = useFleet().cutOffFrom.length > 0 ? 'cut off,' : 'live,'
+  const state = useFleet().cutOffFrom.length > 0 ? 'offline,' : 'live,'
   if (loadedMs === undefined) return <p class="fresh" />
   return (
     <p class="fresh quiet">

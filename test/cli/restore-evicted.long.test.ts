@@ -91,7 +91,7 @@ test('the restore of a leader warns of followers on 0.3.0 without a terminal too
   await office.saysSoon(ALL_IS_WELL)
   const { stdout, stderr } = await restore()
   expect(JSON.parse(stdout)).toMatchObject({ event: 'restored' })
-  expect(stderr).toContain('go back to this backup once it starts')
+  expect(stderr).toContain('rolled back to this backup once it starts')
 })
 
 test('recover --done is refused after an import of one glob of two, and says what it can not check', async () => {

@@ -96,7 +96,7 @@ test("an invited user sets a password, and works at a disconnected shop past the
   await manager.button('Manage Zoë').click()
   await manager.button('Remove…').click()
   await manager.button('Remove').click()
-  await page.getByRole('list', { name: 'Shops' }).getByText('lacks a change').waitFor()
+  await page.getByRole('list', { name: 'Nodes' }).getByText('lacks a change').waitFor()
 })
 
 test("a manager edits, unlocks and invites a user, and does not overwrite a colleague's change", async (context) => {

@@ -34,7 +34,7 @@ const LACKS =
   'A backup has no token file, secrets, certificates or configuration. Keep copies of these apart from it.'
 
 const OLD_FOLLOWERS =
-  'Nodes of version 0.3.0 that pull keys from it go back to this backup once it starts. If you have such nodes, run skerry export --key at one of them now, and import that here afterwards.'
+  'Nodes of version 0.3.0 that pull from it are rolled back to this backup once it starts. If you have such nodes, run skerry export --key at one of them now, and import that here afterwards.'
 
 export function addBackup(program: Command): void {
   addRemoteFlags(program.command('backup'))

@@ -33,14 +33,14 @@ interface InviteFlags extends UserFlags {
   readonly revokePassword?: true
 }
 
-const NAME = ['<name>', 'the name with which the person signs in'] as const
+const NAME = ['<name>', 'the name with which the user signs in'] as const
 const ROLE = ['--role <name>', 'a role of the file; again for more', collect] as const
 const AT = ['--at <place>', 'where the user signs in, such as north/*; again for more'] as const
 const STDIN = ['--password-stdin', 'read the password from stdin, instead of asking'] as const
 const UPGRADE = ['--upgrade-file', 'confirm that no node on 0.3.0 reads the token file'] as const
 
 export function addUserCommands(program: Command): void {
-  const user = program.command('person').description('manage the people of a token file')
+  const user = program.command('person').description('manage the users of a token file')
   fileCommand(user, 'add', 'add a user; without --at, for the node that reads the file')
     .argument(...NAME)
     .requiredOption(...ROLE)
@@ -141,7 +141,7 @@ function newIdNote({ id }: UserRecord): string {
 
 async function unlock(name: string, flags: UpgradeFlags): Promise<void> {
   await edit(flags, name, (accounts, user) => accounts.unlock(user))
-  writeErr(`Changed in ${flags.tokenFile}. At a shop on 0.3.0, only a new password unlocks.\n`)
+  writeErr(`Changed in ${flags.tokenFile}. At a node on 0.3.0, only a new password unlocks.\n`)
 }
 
 async function accept(given: string, { tokenFile }: FileFlags): Promise<void> {
@@ -180,7 +180,7 @@ async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
     accounts.remove(user)
     return accounts.file.tokens?.find((each) => [user.name, user.id].includes(each.name))
   })
-  writeErr(`Removed from ${tokenFile}. 'skerry status' names shops that lack this.\n`)
+  writeErr(`Removed from ${tokenFile}. 'skerry status' lists the nodes that lack this change.\n`)
   if (token !== undefined)
     writeErr(`'${token.name}' also has a token, which stays; see 'skerry token remove'.\n`)
 }
@@ -215,6 +215,6 @@ function edit<T>(
 function named(accounts: Accounts, name: string, tokenFile: string): UserRecord {
   const user = accounts.named(name)
   if (user !== undefined) return user
-  const why = `it has no person '${name}'; 'skerry person list' shows the names`
+  const why = `it has no user '${name}'; 'skerry person list' shows the names`
   throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
 }

@@ -96,7 +96,7 @@ function pathLines(report: RecoveryReport): string[] {
 function summaryOf(report: RecoveryReport, isDryRun = false): string {
   const { from, keys, counts } = report
   if (keys.length === 0)
-    return `${from} pulls no keys from this node, so there is nothing to recover.`
+    return `${from} pulls no patterns from this node, so there is nothing to recover.`
   if (totalOf(report) === 0)
     return `${from} has no entries of ${listed(keys)} that are ahead of this node.`
   const found = RECOVERY_OUTCOMES.filter((outcome) => counts[outcome] > 0)

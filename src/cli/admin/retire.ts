@@ -67,7 +67,7 @@ async function retire(node: string, flags: RetireFlags): Promise<void> {
 function reasonOf({ state, onlyHere }: Audit): string {
   if (state === 'away') return 'is not linked, so it is not known what only it has'
   if (state === 'outdated') return 'runs a version before 0.3.0, which can’t tell what only it has'
-  if (state === 'behind') return 'is not in step yet'
+  if (state === 'behind') return 'is not in sync yet'
   const parts = onlyHere.map(({ what, path }) =>
     path === undefined ? what : `${what} (as at ${path})`,
   )
@@ -78,5 +78,5 @@ function reasonOf({ state, onlyHere }: Audit): string {
 function remedyOf({ state, onlyHere }: Audit): string | undefined {
   if (state === 'outdated') return 'Upgrade it first.'
   if (onlyHere.length === 0 || onlyHere.some(({ stays }) => !stays)) return undefined
-  return 'Waiting does not help. Mend what skerry status says of it. What it does not share, move with a backup, or delete if you don’t need it.'
+  return 'Waiting does not help. Fix the problems that skerry status reports for it. Move its unshared entries with a backup, or delete them if you don’t need them.'
 }

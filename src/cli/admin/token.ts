@@ -42,7 +42,7 @@ export function addToken(program: Command): void {
     .option('--role <name>', 'allow what this role of the file allows', collect)
     .option('--node <id>', 'allow the node of this id to link', collect)
     .option('--place <place>', 'where that node is, such as north/depot; it gets the users there')
-    .option('--at <place>', 'let it count at these places instead of here', collect)
+    .option('--at <place>', 'make it valid at these places instead of here', collect)
     .option('--expires <time>', 'its end, such as 2027-01-31')
     .action(add)
   fileCommand(token, 'list', 'list the tokens, with their places, expiry and permissions').action(
@@ -63,7 +63,12 @@ async function add(name: string, flags: TokenFlags): Promise<void> {
   )
   if (nodes !== undefined) permissions.push({ verbs: ['admin'], paths: ['link'] })
   if (permissions.length === 0 && roles === undefined) {
-    throw skerryError('OPTION_INVALID', 'name', name, "give it a right, such as --read 'prices/*'")
+    throw skerryError(
+      'OPTION_INVALID',
+      'name',
+      name,
+      "give it a permission, such as --read 'prices/*'",
+    )
   }
   if (expires !== undefined && Date.parse(momentIn(expires) ?? '') <= Date.now()) {
     const why = 'that has passed already; a date alone means the start of that day'
@@ -89,7 +94,7 @@ async function list({ tokenFile }: FileFlags): Promise<void> {
     const { name, at = ['here'], place = '-', expires = 'never' } = token
     return [name, at.join(), place, expires, permissionsText(token)]
   })
-  const lines = table([['NAME', 'AT', 'PLACE', 'EXPIRES', 'RIGHTS'], ...rows])
+  const lines = table([['NAME', 'AT', 'PLACE', 'EXPIRES', 'PERMISSIONS'], ...rows])
   writeOut(`${lines.join('\n')}\n`)
 }
 

@@ -139,7 +139,7 @@ function keyHeader({ idempotencyKey: key }: WriteFlags): Record<string, string> 
     'OPTION_INVALID',
     '--idempotency-key',
     key,
-    'use 1 to 255 ASCII signs, without blanks',
+    'use 1 to 255 ASCII characters, without spaces',
   )
 }
 

@@ -42,7 +42,7 @@ const CONFLICTS = [
 export function addHistory(program: Command): void {
   addRemoteFlags(program.command('history'))
     .description(
-      'show what a path held before, newest first; undo a change, or write a version again',
+      'show the earlier versions of a path, newest first; undo a change, or write a version again',
     )
     .argument(
       '[path]',

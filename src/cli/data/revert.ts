@@ -50,18 +50,20 @@ const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
     "reverts at different nodes don't add up, and one can bring back the mistake of another; check the entry, and revert all its mistakes at one node",
   'history-gap':
     "this node was restored, so the values are those of the backup, and may be outdated; compare with 'skerry history' at another node, best before you revert",
-  'author-unknown': 'the history does not say who wrote it whole; try without --by',
+  'author-unknown': 'the history does not say who replaced the entry; try without --by',
   'similar-author':
-    "a write stays whose author is spelled differently from --by; 'skerry history' shows how",
+    "a write was not reverted because its author is spelled differently from --by; 'skerry history' shows the spelling",
   'created-elsewhere':
-    'another node or a device created it, which counts as real; if not, use --by or revert it there',
+    'another node or a device created it, so it is assumed to be intended; if it is a mistake, use --by or revert it there',
   'created-and-edited': 'it was created in this period and edited since; delete it if it is wrong',
-  'created-and-deleted': 'it was created and deleted in this period; for it, give a later --since',
+  'created-and-deleted':
+    'it was created and deleted in this period; to bring it back, give a --since between its creation and its delete',
   'written-again': 'a later write has replaced the change, and stays; check that it is right',
   'made-elsewhere':
     'another node made the change, and its edits just before may be missing here; its own history is exact',
   'offline-edit-lost': 'an earlier edit of a device lost to the change; see skerry history',
-  'stamped-now': 'the delete is too old to revert in its place, so edits from elsewhere are lost',
+  'stamped-now':
+    'the delete is too old to revert at its original timestamp, so edits from elsewhere are lost',
 }
 
 export function addRevert(program: Command): void {
@@ -129,7 +131,7 @@ function warnOfUnseen({ unrecovered, unconfirmed, until }: Report, since: string
     )
   if (unconfirmed.length > 0)
     writeErr(
-      `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in step. If these entries were changed there, or a node has gone back to a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
+      `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in sync. If these entries were changed there, or a node was restored from a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
     )
 }
 
@@ -213,7 +215,7 @@ function pathLines(report: RevertedPath): string[] {
     ...(error === undefined ? [] : [error]),
     ...caveats.map((caveat) => CAVEATS[caveat]),
     ...uncertain.map(
-      (name) => `additions to the counter ${name} crossed the change; check its value`,
+      (name) => `additions to the counter ${name} were concurrent with the change; check its value`,
     ),
   ]
   if (offlinePeers)
@@ -232,7 +234,7 @@ function warningsOf(paths: readonly RevertedPath[]): string[] {
     isRestored &&
       'Edits that a disconnected node or device made before the mistake may stay overwritten.',
     numbers.length > 0 &&
-      `So may its additions from before the mistake. Check the counters among these numbers: ${naming(numbers)}.`,
+      `Additions that a disconnected node or device made before the mistake may be lost. Check the counters among these numbers: ${naming(numbers)}.`,
     deleted > 0 &&
       `Edits of the ${count(deleted, 'deleted entry', 'deleted entries')} that have not reached this node yet are lost.`,
   ].filter((line) => line !== false)

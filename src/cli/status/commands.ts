@@ -168,7 +168,7 @@ function linkRow(link: SyncStatus['links'][number], status: NodeStatus): string[
 function owedFacts(peer: string, { fleet = [], unconfirmed = [] }: NodeStatus): string[] {
   const { onlyHere = [] } = fleet.find(({ id }) => id === peer) ?? {}
   if (onlyHere.length > 0) return [`only there: ${listed(onlyHere.map(({ what }) => what))}`]
-  return unconfirmed.includes(peer) ? ['not in step yet'] : []
+  return unconfirmed.includes(peer) ? ['not in sync yet'] : []
 }
 
 function withheldFact(versions: number): string {

@@ -16,12 +16,12 @@ export function userRows({ people }: NodeStatus, nowMs = Date.now()): string[][]
   const oldest = followers.toSorted((a, b) => (a.asOfMs ?? 0) - (b.asOfMs ?? 0)).slice(0, MAX_ROWS)
   const more = followers.length - oldest.length
   return [
-    ['people', `${counted(count, 'person', 'people')} here${from}`],
+    ['users', `${counted(count, 'user')} here${from}`],
     ...oldest.map(({ node, place = 'no place', asOfMs, linked, outdated }) => {
       const current = linked && !outdated && list?.current !== false
       const lacks = outdated ? ', and lacks a change' : ''
-      return ['people', `${node} at ${place}, ${ageOf({ asOfMs, current })}${lacks}`]
+      return ['users', `${node} at ${place}, ${ageOf({ asOfMs, current })}${lacks}`]
     }),
-    ...(more > 0 ? [['people', `and ${more} more; see --json`]] : []),
+    ...(more > 0 ? [['users', `and ${more} more; see --json`]] : []),
   ]
 }

@@ -39,7 +39,7 @@ export function Overtaken(props: OvertakenProps) {
   return (
     <section class="overtaken" role="alert">
       <h3>{headlineOf(props)}</h3>
-      {mine === undefined && <p>Yours is no JSON yet: mend it to compare the two.</p>}
+      {mine === undefined && <p>Yours is not valid JSON: fix it to compare the two.</p>}
       {needsChoice && <p>Choose a value for each field that you both changed.</p>}
       {found && (
         <Differences {...{ differences, choices }} choose={needsChoice ? choose : undefined} />

@@ -42,7 +42,7 @@ export function UserFields({ user, list }: { user: User | undefined; list: UserL
               checked={isAtShops}
               onChange={() => setAtShops(true)}
             />
-            Shops
+            Other nodes
           </label>
           <label class="user-choice">
             <input
@@ -52,7 +52,7 @@ export function UserFields({ user, list }: { user: User | undefined; list: UserL
               checked={!isAtShops}
               onChange={() => setAtShops(false)}
             />
-            The office
+            This node
           </label>
         </div>
         {isAtShops && (
@@ -62,7 +62,8 @@ export function UserFields({ user, list }: { user: User | undefined; list: UserL
         )}
         {!isAtShops && at.length > 0 && (
           <p class="hint user-warning">
-            This revokes their password, because shops have stored it. Invite them again afterwards.
+            This revokes their password, because other nodes have stored it. Invite them again
+            afterwards.
           </p>
         )}
       </fieldset>
@@ -77,7 +78,7 @@ export function UserFields({ user, list }: { user: User | undefined; list: UserL
 }
 
 function placeLabel(pattern: string): string {
-  return pattern === EVERYTHING ? 'every shop' : pattern.replace(/^(.*)\/\*$/, 'all in $1')
+  return pattern === EVERYTHING ? 'every place' : pattern.replace(/^(.*)\/\*$/, 'all in $1')
 }
 
 interface CheckboxesProps {

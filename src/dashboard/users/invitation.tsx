@@ -37,7 +37,7 @@ export function InvitationDialog({
       {location.protocol !== 'https:' && (
         <p class="hint user-warning">
           {isSecureContext
-            ? 'This address works only on this computer. For other devices, replace it with the office’s address.'
+            ? 'This address works only on this computer. For other devices, replace it with this node’s network address.'
             : 'This address is not HTTPS, so others on the network could read the password.'}
         </p>
       )}

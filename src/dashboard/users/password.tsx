@@ -78,7 +78,7 @@ function WithoutLink({ session }: { session: Session }) {
         Continue
       </button>
       <button type="button" class="plain link" onClick={() => setKnowsPassword(true)}>
-        I sign in at the office and know my password
+        I sign in at this node and know my password
       </button>
     </form>
   )
@@ -139,10 +139,10 @@ function Confirmation({ account: { name, at } }: { account: OwnAccount }) {
       <h1>Your password is set</h1>
       <p>
         Sign in as <strong>{name}</strong>{' '}
-        {at.length > 0 ? 'where you work' : <a href={NODE_URL}>at the office</a>}.
+        {at.length > 0 ? 'where you work' : <a href={NODE_URL}>at this node</a>}.
       </p>
       {at.length > 0 && (
-        <p class="quiet">A shop that is offline right now accepts it once it has reconnected.</p>
+        <p class="quiet">A node that is offline right now accepts it once it has reconnected.</p>
       )}
     </section>
   )

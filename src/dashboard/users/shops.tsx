@@ -18,13 +18,13 @@ export function Shops({ shops, verdict }: { shops: readonly Shop[]; verdict: Ver
   if (shops.length + reports.length === 0) return null
   const sorted = [...shops].sort((a, b) => STATES[a.state].rank - STATES[b.state].rank)
   return (
-    <Panel title="Shops">
+    <Panel title="Nodes">
       {reports.map(({ node, says }) => (
         <p key={`${node} ${says}`} class="banner warn">
           {node} {visible(says)}
         </p>
       ))}
-      <ul class="user-shops" aria-label="Shops">
+      <ul class="user-shops" aria-label="Nodes">
         {sorted.map(({ node, place, state, asOfMs, fault }) => (
           <li key={node}>
             <span>
@@ -39,7 +39,7 @@ export function Shops({ shops, verdict }: { shops: readonly Shop[]; verdict: Ver
         ))}
       </ul>
       <p class="quiet hint">
-        A disconnected shop gets changes when it reconnects. Until then, it still admits removed
+        A disconnected node gets changes when it reconnects. Until then, it still admits removed
         users.
       </p>
     </Panel>

@@ -101,9 +101,9 @@ function UserRow({ user, onOpen }: { user: User; onOpen: () => void }) {
       </th>
       <td>{roles.join(', ')}</td>
       <td>
-        {at.length === 0 ? 'the office' : at.includes('**') ? 'every shop' : <Keys keys={at} />}
+        {at.length === 0 ? 'this node' : at.includes('**') ? 'every place' : <Keys keys={at} />}
         {unknownPlaces.length > 0 && (
-          <div class="hint user-warning">No shop is at {unknownPlaces.join(', ')}</div>
+          <div class="hint user-warning">No node is at {unknownPlaces.join(', ')}</div>
         )}
       </td>
       <td>

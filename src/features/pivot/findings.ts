@@ -13,7 +13,7 @@ export function diagnosePivot(node: string, status: PivotStatus): Diagnosis {
   if (cannotMerge.length > 0) {
     findings.push({
       ...{ kind: 'cannot-merge', urgency: 'now', node },
-      says: `can’t pass counts and patches of ${listed(cannotMerge.map(({ key }) => key))} through its pivot peers: ${cannotMerge[0]!.code}.`,
+      says: `can’t pass counters and patches of ${listed(cannotMerge.map(({ key }) => key))} through its pivot peers: ${cannotMerge[0]!.code}.`,
       advice:
         'Those of two nodes overwrite each other. Replace the Go leader first, or change each entry on one node only.',
     })

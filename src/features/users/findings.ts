@@ -29,8 +29,8 @@ function ownList(
   const had = asOfMs === undefined ? 'none' : `one that is ${spanOf(nowMs - asOfMs, 1)} old`
   return {
     ...{ kind: 'people', urgency: 'now', node },
-    says: fault ? `gets no people: ${fault}.` : 'has yet to get its people from its leader.',
-    advice: `It needs a link with its leader for a list of people, and has ${had}.`,
+    says: fault ? `gets no users: ${fault}.` : 'has yet to get its users from its leader.',
+    advice: `It needs a link with its leader for a list of users, and has ${had}.`,
   }
 }
 
@@ -38,18 +38,18 @@ function staleList({ node, asOfMs }: FollowerList, nowMs: number): Finding {
   const age = asOfMs === undefined ? '' : `: its list is ${spanOf(nowMs - asOfMs, 1)} old`
   return {
     ...{ kind: 'people', urgency: 'now', node },
-    says: `lacks a change of its people${age}.`,
+    says: `lacks a change of its users${age}.`,
     advice:
-      'Who was removed still gets in there, and who was added does not, until it links again. If that matters, tell the shop.',
+      'Until it links again, removed users can still sign in there, and new users can’t. If that matters, tell the staff there.',
   }
 }
 
 function oldRelease({ node }: FollowerList): Finding {
   return {
     ...{ kind: 'people', urgency: 'now', node },
-    says: "gets no right with 'where' or 'fields', since it runs release 0.3.0.",
+    says: "gets no permission with 'where' or 'fields', since it runs release 0.3.0.",
     advice:
-      'Its people, and those of the nodes below it, have only their other rights. Upgrade it.',
+      'Its users, and those of the nodes below it, have only their other permissions. Upgrade it.',
   }
 }
 
@@ -66,7 +66,7 @@ function lockedOut(node: string, names: readonly string[]): Finding {
     ...{ kind: 'people', urgency: 'later', node },
     says: `has locked out ${listed(names)} after too many wrong passwords.`,
     advice:
-      'Somebody may be guessing: the log has the addresses. Unlock the user at the office, or give them a new password.',
+      'Somebody may be guessing: the log has the addresses. Unlock the user at the node with the token file, or give them a new password.',
   }
 }
 
@@ -81,7 +81,7 @@ function otherFile(node: string): Finding {
 function outdatedFile(node: string, revision: number): Finding {
   return {
     ...{ kind: 'people', urgency: 'now', node },
-    says: 'has a token file that is older than its last change, so it admits no users and sends none to shops.',
+    says: 'has a token file that is older than its last change, so it admits no users and sends none to its followers.',
     // Not a `command`, since those are completed with the node's address.
     advice:
       'Put the newest file back; servers of one store must share its directory. If that file is lost, repeat the ' +

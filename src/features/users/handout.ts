@@ -16,9 +16,9 @@ const MAX_FAULT_CHARACTERS = 300
 const DIGEST_CHARACTERS = 64
 
 export const NO_LIST =
-  'the leader has no people to hand out: it lacks a current token file, or its own list'
+  'the leader has no users to hand out: it lacks a current token file, or its own list'
 const NO_PLACE = "the token of the link has no 'place', so it gets nobody"
-const TOO_LARGE = 'the list is too long for one place; give its people narrower places'
+const TOO_LARGE = 'the list is too long for one place; give its users narrower places'
 
 export interface HandoutHost {
   /** What this node hands out; undefined if it has no list. Its followers then keep theirs. */

@@ -13,7 +13,7 @@ export const users: Plugin = {
         'OPTION_INVALID',
         'managePeople',
         true,
-        'set it at the office, not at a follower',
+        'set it at the leader, not at a follower',
       )
     if (options.managePeople && options.tokenFile === undefined)
       throw skerryError('OPTION_INVALID', 'managePeople', true, "name the 'tokenFile' too")

@@ -15,7 +15,7 @@ export interface ReceiverHost {
   readonly failed: (error: unknown) => void
 }
 
-const OLD_LEADER = 'the leader runs a release that hands out no people; upgrade it'
+const OLD_LEADER = 'the leader runs a release that hands out no users; upgrade it'
 const PLAIN_LINK = 'the link to the leader is not encrypted; use https:// or a cluster secret'
 
 /** A follower's side of the links: asks its leader, and nobody else, for its users. */
@@ -52,7 +52,7 @@ export class Receiver implements SyncExtension {
 
   async receive(link: Link, message: FeatureMessage): Promise<void> {
     if (message.kind !== 'people') return
-    if (link !== this.#link) throw skerryError('LINK_PROTOCOL', 'it was not asked for people')
+    if (link !== this.#link) throw skerryError('LINK_PROTOCOL', 'it was not asked for users')
     this.#isCurrent = false
     const failure = await this.#take(message).catch((error: unknown) => {
       this.#host.failed(error)

@@ -149,5 +149,5 @@ test('a node logs that it could not count its unshared entries', async () => {
   )
   await node.listen()
   await turnEnd()
-  expect(lines).toContainEqual(['warn', containing('outside of the shared keys'), { err }])
+  expect(lines).toContainEqual(['warn', containing('outside of the shared patterns'), { err }])
 })

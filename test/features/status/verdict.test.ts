@@ -281,7 +281,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
     ],
   ],
   [
-    'entries that no shared key covers',
+    'entries that no shared pattern covers',
     status([report('office', [])], {
       unshared: [
         { below: 'sale', count: 2, path: 'sale/1', nearest: 'sales/*' },
@@ -289,7 +289,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
       ],
     }),
     [
-      'now unshared:  2 entries below sale stay on this node: no shared key covers sale/1. [See which]',
+      'now unshared:  2 entries below sale stay on this node: no shared pattern covers sale/1. [See which]',
     ],
   ],
   [
@@ -335,7 +335,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
       },
     }),
     [
-      'now cannot-merge: office can’t pass counts and patches of stock/* through its pivot peers: SKERRY_PIVOT_CANNOT_MERGE. [What to do]',
+      'now cannot-merge: office can’t pass counters and patches of stock/* through its pivot peers: SKERRY_PIVOT_CANNOT_MERGE. [What to do]',
       'later withheld: office withholds 5 entries that its Go leader has deleted or lost. [What to do]',
     ],
   ],
@@ -366,7 +366,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
   [
     'a count in doubt',
     withSync({}, { inDoubt: [{ path: 'stock/nails', member: 'left' }] }),
-    ['later in-doubt:  1 count is in doubt, as in stock/nails. [What to do]'],
+    ['later in-doubt:  1 counter is uncertain, as in stock/nails. [What to do]'],
   ],
   [
     'a cluster that can not be joined',

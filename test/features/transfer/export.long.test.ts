@@ -153,12 +153,14 @@ test('an import works where nothing can be written beside the file', async () =>
   mkdirSync(`${file}.imported.next`)
   const { code, stderr } = await run(['import', file, '--url', to.url])
   // A slow import tries to save its bookmark, and warns before.
-  expect(stderr).toMatch(/^(if cut off, .*\n)?2001 entries imported, 2001 of them new\n$/)
+  expect(stderr).toMatch(/^(if interrupted, .*\n)?2001 entries imported, 2001 of them new\n$/)
   expect(code).toBe(0)
   // Only who has to repeat it needs to know.
   appendFileSync(file, '{}\n')
   const broken = await run(['import', file, '--url', to.url])
-  expect(broken.stderr).toMatch(/^if cut off, it begins anew: EISDIR.*\nSKERRY_IMPORT_INVALID/)
+  expect(broken.stderr).toMatch(
+    /^if interrupted, the import starts over: EISDIR.*\nSKERRY_IMPORT_INVALID/,
+  )
 })
 
 test('an import goes to a node that takes only short requests', async () => {

@@ -65,7 +65,7 @@ test.each<[file: string, text: string, options: Partial<RecordOptions>, found: s
     '2 a/1 {"n":1.5,"b":true}; 3 a/* {"n":2}',
   ],
   ['a.csv', '$path,b:json\nx/1,tea', {}, /^line 2 .*'b' holds JSON/],
-  ['a.csv', '$path,b,$data\nx/1,tea,7', {}, /^line 2 .*\$data and members/],
+  ['a.csv', '$path,b,$data\nx/1,tea,7', {}, /^line 2 .*\$data and other fields/],
   ['a.csv', entry('"path":"x/1"').slice(1, -1), {}, '1 a/1 7'],
   ['a.txt', 'x/1\t7\nx/1\t(nothing)', {}, /skerry list or watch/],
   ['a.ndjson', '{"path":"x/1","deleted":true}', {}, /skerry watch/],

@@ -102,7 +102,7 @@ test('a table in a code page is read, and the page is named', async () => {
   const western = Buffer.from('id;city\r\n1;Z\xfcrich \x80\r\n', 'latin1')
   const guessed = await read('a.csv', western)
   expect(guessed.records).toEqual({ 1: '{"id":"1","city":"Zürich €"}' })
-  expect(guessed.said).toMatch(/read as windows-1252; --encoding names another page/)
+  expect(guessed.said).toMatch(/read as windows-1252; --encoding selects another encoding/)
   const central = Buffer.from('id;city\n1;\xa3\xf3d\x9f\n', 'latin1')
   const named = await read('a.csv', central, '--encoding', 'windows-1250')
   expect(named.records).toEqual({ 1: '{"id":"1","city":"Łódź"}' })

@@ -97,7 +97,7 @@ test('an unfit file or flag is refused, and writes nothing', async () => {
     [PRICES, ['--update'], '"price" of \'articles/1\' would become a text; say --number price'],
     ['id,hidden\n2,true\n', ['--update'], 'say --boolean hidden'],
     ['id,hidden\n2,perhaps\n', ['--boolean', 'hidden'], "'perhaps' in 'hidden' is no truth value"],
-    [PRICES, ['--update', '--stocktake', 'stock'], 'no record has this member'],
+    [PRICES, ['--update', '--stocktake', 'stock'], 'no record has this field'],
     ['sku,name\n1,Pot\n', ['--update'], 'name the column by --id'],
     ['id,name\n4.00638E+12,Pot\n', ['--update'], 'a spreadsheet has rounded the id'],
     ['id,Name,name\n1,Pot,Pan\n', ['--update'], '"Name" would be a new field beside "name"'],
@@ -132,9 +132,9 @@ test('an import that replaces says what it takes away, and asks on a terminal', 
   for (const { stderr } of [await run([...args, '--dry-run']), await runAnswering('', args)]) {
     expect(stderr).toContain('adds 1 entry, changes 2 and leaves 0')
     expect(stderr).toContain(
-      'removes the members "name" in 2 entries, "left" in 2 entries, "sizes" in 1 entry',
+      'removes the fields "name" in 2 entries, "left" in 2 entries, "sizes" in 1 entry',
     )
-    expect(stderr).toContain('sets back the count "left" in 1 entry')
+    expect(stderr).toContain('sets back the counter "left" in 1 entry')
   }
   expect(await held()).toEqual([LAMP, MUG])
   expect((await runAnswering('yes', args)).code).toBe(0)

@@ -80,8 +80,8 @@ test('a cut-off shop lets users in, also after a restart, until their removal ar
     .poll(atOffice)
     .toMatchObject([{ outdated: true, asOfMs: expect.any(Number) as number }])
   const { stdout } = await run(['status', '--url', office.url], { SKERRY_TOKEN: watcher.token })
-  expect(stdout).toMatch(/^now +depot lacks a change of its people: its list is \d+ \w+ old/m)
-  expect(stdout).toMatch(/^people +depot at north\/depot, list is \d.* old, and lacks a change$/m)
+  expect(stdout).toMatch(/^now +depot lacks a change of its users: its list is \d+ \w+ old/m)
+  expect(stdout).toMatch(/^users +depot at north\/depot, list is \d.* old, and lacks a change$/m)
   const shop = await runningNode(options)
   expect(shop.status().people).toMatchObject({
     count: 2,
@@ -156,7 +156,7 @@ test('a shop keeps its list if its leader starts without a token file, and says 
   const port = Number(new URL(office.url).port)
   await office.close()
   await runningNode({ id: 'office', port })
-  await expect.poll(() => shop.status().people!.list!.fault).toContain('has no people to hand out')
+  await expect.poll(() => shop.status().people!.list!.fault).toContain('has no users to hand out')
   expect(await admitted(shop, ['ada'])).toEqual(['ada'])
 })
 

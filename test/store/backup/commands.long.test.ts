@@ -253,7 +253,9 @@ test('on a terminal, backup and restore answer in words and show their progress'
   const made = await onTerminal('restore', backup, '--data', restored)
   expect(made.stdout).toMatch(/^Restored \d+ records of node 'shop' to /)
   // The export is of no use after the start, so it is advised first.
-  expect(made.stdout).toMatch(/0\.3\.0 that pull keys from it go back .* export .*\nStart the node/)
+  expect(made.stdout).toMatch(
+    /0\.3\.0 that pull from it are rolled back .* export .*\nStart the node/,
+  )
   expect(made.stderr).toMatch(/\d+\/[1-9]\d* records restored/)
   const asJson = await onTerminal('restore', backup, '--data', scratchDir(), '--json')
   expect(JSON.parse(asJson.stdout)).toMatchObject({ event: 'restored', node: 'shop' })

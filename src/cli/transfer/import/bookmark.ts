@@ -68,7 +68,8 @@ export class Bookmark {
       await writeFile(next, `${JSON.stringify(this.#state)}\n`)
       await rename(next, this.#file)
     } catch (error) {
-      if (!this.#hasWarned) writeErr(`if cut off, it begins anew: ${messageOf(error)}\n`)
+      if (!this.#hasWarned)
+        writeErr(`if interrupted, the import starts over: ${messageOf(error)}\n`)
       this.#hasWarned = true
     }
   }

@@ -44,7 +44,9 @@ export async function contentsOf(
   }
   const { text, page } = textIn(bytes, file, reading.encoding)
   if (page !== undefined) {
-    reading.note(`the file is no UTF-8 and was read as ${page}; --encoding names another page`)
+    reading.note(
+      `the file is no UTF-8 and was read as ${page}; --encoding selects another encoding`,
+    )
   }
   if (text.trim() === '') throw lineFault(file, 1, 'the file is empty')
   if (isJson(text, file)) {

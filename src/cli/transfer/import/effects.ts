@@ -91,10 +91,13 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
     for (const names of counts)
       if (touched.some((outer) => isWithin(names, outer))) setBack.add(names)
   }
-  const losses = [...removed.told('removes the member'), ...setBack.told('sets back the count')]
+  const losses = [...removed.told('removes the field'), ...setBack.told('sets back the counter')]
   if ([...compared.values()].some(({ removesHidden }) => removesHidden))
     losses.push('it removes the fields that a read filter hides, unless the file has them')
-  const advice = losses.length > 0 ? ['with --update, other members and all counts would stay'] : []
+  const advice =
+    losses.length > 0
+      ? ['with --update, other fields and all additions to counters would stay']
+      : []
   losses.push(...conflicts.warnings, ...formatsIn(formats))
   return {
     writes,
@@ -217,7 +220,7 @@ export function updating(
     ...staleCounts
       .told('overwrites the count')
       .map((text) => `${text} changed since the export; ${recount}`),
-    ...removed.told('removes the member'),
+    ...removed.told('removes the field'),
     ...hidden
       .told('may overwrite the field')
       .map((text) => `${text}, where a read filter hides values`),
@@ -228,7 +231,7 @@ export function updating(
     fields: fields.lines,
     sentences: [
       totals(records, compared, writes.filter(({ patched }) => patched).length),
-      ...set.told('takes stock of the count'),
+      ...set.told('resets the counter'),
       ...spared.told('leaves alone the count').map((text) => `${text}; --stocktake would set that`),
       ...damageIn(damaged),
       ...(writes.length > 0 ? missingChecksumsIn(records, compared) : []),
@@ -305,7 +308,7 @@ function stocktakeIn(name: string, records: readonly PathRecord[]): Names {
     if (column !== undefined) return [column]
     if (tree.get(keyAt(name.split('.'))!) !== undefined) return name.split('.')
   }
-  throw skerryError('OPTION_INVALID', '--stocktake', name, 'no record has this member')
+  throw skerryError('OPTION_INVALID', '--stocktake', name, 'no record has this field')
 }
 
 /** Refuses the stocktake of a dotted heading that would add a field of that name, and leave the nested one alone. */

@@ -34,7 +34,7 @@ export function jsonRows(text: string, file: string): Row[] {
   if (isEntry(fields)) return [rowOf(text, 1)]
   return fieldRows(text).map((row) => {
     if (jsonKind(row.data) === 'object') return row
-    const advice = "put a single record into [ ]; with --into '*' members may be collections"
+    const advice = "put a single record into [ ]; with --into '*' fields may be collections"
     throw lineFault(file, row.line, `'${row.key}' is no record; ${advice}`)
   })
 }

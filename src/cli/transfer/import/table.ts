@@ -103,7 +103,8 @@ function exportedRows(
   const updatedAt = headings.indexOf(UPDATED_HEADING)
   return rows.map(({ line, data: fields, empty }, at) => {
     const { [pathAt]: path, [dataAt]: whole, [updatedAt]: updated } = records[at]!.cells
-    if (whole && fields !== '{}') throw lineFault(file, line, `it has ${DATA_HEADING} and members`)
+    if (whole && fields !== '{}')
+      throw lineFault(file, line, `it has ${DATA_HEADING} and other fields`)
     const data = whole ? jsonIn(whole, DATA_HEADING, line, file) : fields
     return { line, data, empty, ...versionInCell(updated), ...(path && exportedFrom(path)) }
   })

@@ -69,7 +69,7 @@ export async function appFeature({ options, env, store }: NodeContext): Promise<
 export function diagnoseApp(node: string, problem: string | undefined): Diagnosis {
   if (problem === undefined) return {}
   const says = `can’t update its app: ${problem}`
-  const advice = 'Browsers keep their last version until the folder is mended.'
+  const advice = 'Browsers keep their last version until the folder is fixed.'
   return { findings: [{ kind: 'app', urgency: 'later', node, says, advice }] }
 }
 

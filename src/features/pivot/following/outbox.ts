@@ -347,9 +347,9 @@ export function isRefusal(error: unknown): error is SkerryError {
 const HIDDEN = 200
 
 const HIDDEN_REASON =
-  'the leader has it and shows it to nobody: its stamp is ahead of the clock there, or it may undo a forgotten ' +
+  'the leader has it and shows it to nobody: its timestamp is ahead of the clock there, or it may undo a forgotten ' +
   'delete; see `skerry withheld` there'
 
-const PULLED_REASON = 'the leader lacks it, and its key is pulled, so it stays on this node'
+const PULLED_REASON = 'the leader lacks it, and its pattern is pulled, so it stays on this node'
 
-const AHEAD_REASON = 'its stamp is too far ahead; it goes out when its time has come'
+const AHEAD_REASON = 'its timestamp is too far ahead; it goes out when its time has come'

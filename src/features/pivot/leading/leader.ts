@@ -298,7 +298,7 @@ export class Leader {
 }
 
 const BARRED =
-  'who registered it may write none of the shared keys, so it is not called; register it with the rights to do so'
+  'the user who registered it may write none of the shared patterns, so it is not called; register it with write permission'
 
 function isSame(a: readonly PivotKey[] | undefined, b: readonly PivotKey[]): boolean {
   return a?.length === b.length && a.every((key, at) => key === b[at])

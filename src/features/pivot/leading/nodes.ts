@@ -65,7 +65,7 @@ const IDLE_CHECK_FACTOR = 10
 const MAX_IDLE_CHECK_MS = 30_000
 
 const NEVER_POLLS =
-  'it answers the call and never asks for news: it may lack the rights to read here, follow another leader, or have ' +
+  'it answers the call and never asks for news: it may lack permission to read here, follow another leader, or have ' +
   'no way to this address'
 
 /** The clock skew allowed for when the leader checks whether a follower made a write during a change notification. */

@@ -25,7 +25,7 @@ export const operations: Record<string, Operation> = {
     errors: [422],
   },
   'GET /_pivot/pivot/*': {
-    summary: 'The entries of a key, what is new of them, or one of them.',
+    summary: 'The entries of a shared pattern, their latest changes, or one entry.',
     answers: {
       200: { anyOf: [ref('Entry'), listOf(ref('Entry')), ref('PivotNews')] },
       500: 'text/plain',

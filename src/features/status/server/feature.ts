@@ -20,7 +20,7 @@ export async function statusFeature({ store, options }: NodeContext): Promise<Bu
   const doubts = new UncertainCounters(store, logger)
   await doubts
     .load()
-    .catch((err: unknown) => logger.warn({ err }, 'the counts in doubt were not read'))
+    .catch((err: unknown) => logger.warn({ err }, 'the uncertain counters could not be read'))
   const unwatch = store.watch((commit) => {
     belowZero.follow(commit)
     doubts.follow(commit)
@@ -50,7 +50,7 @@ export async function statusFeature({ store, options }: NodeContext): Promise<Bu
     }),
     start() {
       unshared.start((error) => {
-        logger.warn({ err: error }, 'entries outside of the shared keys were not counted')
+        logger.warn({ err: error }, 'entries outside of the shared patterns were not counted')
       })
     },
     stop() {

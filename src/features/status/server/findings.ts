@@ -21,7 +21,7 @@ function doubts(counts: readonly UncertainCounter[]): Finding[] {
   return [
     {
       ...{ kind: 'in-doubt', urgency: 'later', paths, command: 'skerry status --json' },
-      says: `${counted(counts.length, 'count is', 'counts are')} in doubt, as in ${listed(paths)}.`,
+      says: `${counted(counts.length, 'counter is', 'counters are')} uncertain, as in ${listed(paths)}.`,
       advice: 'Take stock, and write what you counted.',
     },
   ]
@@ -32,7 +32,7 @@ function typo({ below, count, path, nearest }: UnsharedEntries): Finding[] {
   return [
     {
       ...{ kind: 'unshared', urgency: 'now', action: 'See which', paths: [path] },
-      says: `${counted(count, 'entry', 'entries')} below ${below} ${count === 1 ? 'stays' : 'stay'} on this node: no shared key covers ${path}.`,
+      says: `${counted(count, 'entry', 'entries')} below ${below} ${count === 1 ? 'stays' : 'stay'} on this node: no shared pattern covers ${path}.`,
       advice: `Was ${nearest} meant? Write them there, and correct what wrote them.`,
       command: `skerry list '${below}/*'`,
     },

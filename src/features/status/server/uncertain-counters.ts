@@ -50,7 +50,9 @@ export class UncertainCounters {
         [{ name: RECORD.uncertainCounters, value: pack([...this.#named.keys()]) }],
         'any server',
       )
-      .catch((err: unknown) => this.#logger.warn({ err }, 'the counts in doubt were not noted'))
+      .catch((err: unknown) =>
+        this.#logger.warn({ err }, 'the uncertain counters could not be recorded'),
+      )
   }
 
   /** Returns true if the entry has come into doubt, or out of it. */
@@ -58,11 +60,11 @@ export class UncertainCounters {
     const members = entry?.members ? doubtfulCounts(entry) : []
     const wasNamed = this.#named.delete(path)
     if (members.length === 0) {
-      if (wasNamed) this.#logger.info({ path }, 'a count is no longer in doubt')
+      if (wasNamed) this.#logger.info({ path }, 'a counter is no longer uncertain')
       return wasNamed
     }
     if (!wasNamed)
-      this.#logger.warn({ path, members }, 'a count is in doubt; take stock if that lasts')
+      this.#logger.warn({ path, members }, 'a counter is uncertain; take stock if that lasts')
     this.#named.set(
       path,
       members.map((field) => ({ path, member: field })),

@@ -65,7 +65,7 @@ export class Lists {
   }
 
   readonly failed = (err: unknown): void =>
-    this.#context.options.logger?.warn({ err }, 'what is kept of people was not read or saved')
+    this.#context.options.logger?.warn({ err }, 'the stored user list could not be read or saved')
 
   async load(): Promise<void> {
     await Promise.all([this.#stored?.load(), this.revision.sync()])
@@ -116,7 +116,7 @@ export class Lists {
     const travels = [...people, ...tokens].some(({ at }) => at !== undefined)
     this.#fileDigest = travels || people.length > 0 ? env.hash(JSON.stringify(file)) : ''
     if (travels && options.peopleFromLeader) {
-      const why = "this node passes on the people of its leader, so records with 'at' count nowhere"
+      const why = "this node passes on the users of its leader, so records with 'at' count nowhere"
       options.logger?.warn({ file: options.tokenFile }, why)
     }
     if (file.revision !== undefined) this.revision.sync().catch(this.failed)

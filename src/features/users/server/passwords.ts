@@ -41,7 +41,7 @@ export class Passwords {
     const { address } = request
     this.#allowedGuess(request)
     if (this.#checks.waiting >= MAX_WAITING || !this.#waiting.take(address))
-      throw delayed(request, 'many people are signing in', BUSY_SECONDS)
+      throw delayed(request, 'many users are signing in', BUSY_SECONDS)
     const leave = await this.#checks.take(address, 1)
     try {
       if (request.isAbandoned()) throw skerryError('REQUEST_INVALID', 'its client has gone')

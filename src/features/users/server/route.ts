@@ -22,7 +22,7 @@ const ISSUED_TOKEN = {
 
 export const operations: NonNullable<BuiltInFeature['operations']> = {
   'POST /_skerry/sign-in': {
-    summary: 'Gives a token for this node to the person with this `name` and `password`.',
+    summary: 'Gives a token for this node to the user with this `name` and `password`.',
     body: JSON_BODY,
     answers: { 200: ISSUED_TOKEN },
     errors: [401, 404, 408, 413, 415, 423, 429, 503],

@@ -27,13 +27,13 @@ export class Ranking {
   readonly #kept: number
 
   /**
-   * @param sort `path`, `changed` or `data.MEMBER`; a `-` before it reverses the order
+   * @param sort `path`, `changed` or `data.FIELD`; a `-` before it reverses the order
    * @throws SKERRY_RANGE_INVALID
    */
   constructor(sort: string, { page, limit }: Search) {
     const [known, minus, column, field] = SORT.exec(sort) ?? []
     if (known === undefined) {
-      throw skerryError('RANGE_INVALID', 'sort', sort, 'use path, changed or data.MEMBER')
+      throw skerryError('RANGE_INVALID', 'sort', sort, 'use path, changed or data.FIELD')
     }
     this.needsValues = field !== undefined
     this.#kept = page * limit

@@ -69,7 +69,7 @@ const CONDITIONAL = { headers: ['If-Match'], errors: [...ERRORS, 412] }
 
 export const adminOperations: Readonly<Record<string, Operation>> = {
   'GET /_skerry/people': {
-    summary: `Lists up to ${PAGE_SIZE} users, and which shops have the latest change.`,
+    summary: `Lists up to ${PAGE_SIZE} users, and which nodes have the latest change.`,
     query: ['search', 'offset'],
     answers: {
       200: object({
