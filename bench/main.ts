@@ -1,4 +1,6 @@
-/** `npm run bench` runs the short set, `bench/table.ts`; with `-- NAME` it runs `bench/NAME.ts`, one question a file. */
+/**
+ * `npm run bench` runs the short set, `bench/table.ts`; with `-- NAME` it runs `bench/NAME.ts`, one question a file.
+ */
 import { readdirSync } from 'node:fs'
 
 const questions = readdirSync(new URL('.', import.meta.url))

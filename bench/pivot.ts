@@ -1,6 +1,6 @@
 /**
  * How long until a node shows what was written on its leader, with 0 to 100,000 entries in the key; how many bytes
- * does that cost between the two; and how long does a node take to catch up with 1,000 writes it was cut off from?
+ * does that cost between the two; and how long does a node take to catch up with 1,000 writes that it missed?
  * By the native link, by `/_pivot` alone, and between real Go pivot servers where they can be built. Everything is in
  * memory, each server has a process of its own, and the pairs take turns.
  */

@@ -1,6 +1,6 @@
 /**
- * Servers that do the least that a question asks for. They have no paths, conditions, versions, permissions or feeds. So they
- * show how much room a node has below a goal.
+ * Servers that do the least that a question asks for. They have no paths, conditions, versions, permissions or feeds.
+ * So they show how much room a node has below a goal.
  */
 import { fdatasync, openSync, writeSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'

@@ -23,7 +23,10 @@ export async function writeRates(
   return new Map([...rates].map(([name, of]) => [name, median(of)]))
 }
 
-/** Writes each path once. That warms up the compiler, and leaves a slower writer no more paths to create than a faster one. */
+/**
+ * Writes each path once. That warms up the compiler, and leaves a slower writer no more paths to create than a faster
+ * one.
+ */
 async function fill(write: WriteOne): Promise<void> {
   let next = 0
   const writer = async (): Promise<void> => {

@@ -11,8 +11,8 @@ const LOOK_MS = 5
 const PROGRAM = fileURLToPath(import.meta.url)
 
 /**
- * Holds processes to a share of one core each, by stopping and continuing them (Linux). That needs no permissions on control
- * groups. It runs in a process of its own, since a busy caller would be late.
+ * Holds processes to a share of one core each, by stopping and continuing them (Linux). That needs no permissions on
+ * control groups. It runs in a process of its own, since a busy caller would be late.
  * @returns a function that lets them run freely again
  */
 export function throttle(share: number, pids: readonly number[]): () => Promise<unknown> {

@@ -19,8 +19,8 @@ const tokenOf = (name: string) => `${name}-0123456789abcdef`
 const carerOf = (n: number) => `carer${n % USERS}`
 
 /**
- * Measures the node's processor time for a patch, while each user watches their own entries under a conditional permission.
- * Beside it stands the same patch in a glob that nobody watches.
+ * Measures the node's processor time for a patch, while each user watches their own entries under a row-level
+ * permission. Beside it stands the same patch in a glob that nobody watches.
  */
 export async function* rowPermissions(data: DataSet): AsyncGenerator<Row> {
   const [entries, tokenFile] = [data.entries * SHARE, join(data.dir, 'carers.json')]

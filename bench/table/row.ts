@@ -17,7 +17,7 @@ export interface Row {
   /** The comparison that the row belongs to, which has a table of its own. Default: the table of the node. */
   readonly section?: 'till' | 'couchdb' | 'events'
   readonly question: string
-  /** Entries that the node held or that the work was about, if the answer may depend on it. */
+  /** Entries that the node stored or that the work was about, if the answer may depend on it. */
   readonly entries?: number
   readonly ours: number
   readonly unit: string

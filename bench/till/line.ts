@@ -8,7 +8,9 @@ import { createGzip } from 'node:zlib'
 const HOST = '127.0.0.1'
 const PAGE = '<meta charset=utf-8><link rel=icon href=data:,><script src=/till.js></script>'
 
-/** Serves a till's page, and passes all else to its server while the line is up. It compresses the answers over HTTP. */
+/**
+ * Serves a till's page, and passes all else to its server while the line is up. It compresses the answers over HTTP.
+ */
 export async function openLine(port: number, script: string) {
   const sockets = new Set<Socket>()
   let isUp = false

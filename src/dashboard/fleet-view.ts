@@ -13,8 +13,8 @@ export interface FleetView {
   /** The nodes that are or were linked directly with this one. */
   readonly peers: readonly FleetNode[]
   /**
-   * The nodes that the "cut off" banner names: any unreachable leaders. Without those, an isolated node names all its
-   * lost peers.
+   * The nodes that the "Disconnected" banner names: any unreachable leaders. Without those, an isolated node names all
+   * its lost peers.
    */
   readonly cutOffFrom: readonly FleetNode[]
   /** The lists of users of this node and its followers. */

@@ -52,7 +52,9 @@ function isUsable(element: Element): boolean {
   return element.getClientRects().length > 0 && !element.matches(':disabled')
 }
 
-/** Focuses what is left around the trail. In a list that is the next row, but not its button: Enter must not act twice. */
+/**
+ * Focuses what is left around the trail. In a list that is the next row, but not its button: Enter must not act twice.
+ */
 function focusNear(trail: readonly Step[]): void {
   const at = trail.findIndex(([element]) => isUsable(element) && element.childElementCount > 0)
   if (at < 1) return

@@ -119,7 +119,7 @@ export function cut(text: string, characters: number): string {
   return text.length > characters ? `${visible(text.slice(0, characters))}…` : visible(text)
 }
 
-/** A database entry held without rounding: its timestamps are bigints, and its data is unparsed JSON text. */
+/** A database entry without rounding: its timestamps are bigints, and its data is unparsed JSON text. */
 export interface ExactEntry {
   readonly created: bigint
   readonly updated: bigint

@@ -12,8 +12,8 @@ import { run } from './in-process.ts'
 const PASSED = 5000
 
 /**
- * A proxy that speaks HTTP/1.0 to the node: nothing tells it how long an answer is, so it passes on what came as if it were
- * all.
+ * A proxy that speaks HTTP/1.0 to the node: nothing tells it how long an answer is, so it passes on what came as if it
+ * were all.
  */
 async function cuttingProxy(node: string): Promise<string> {
   const proxy = createServer(({ method, url, headers }, answer) => {

@@ -7,7 +7,10 @@ export interface Frame {
   readonly durationMs: number
 }
 
-/** Joins PNG files of one size and colour type into an endless loop: https://www.w3.org/TR/png-3/#apng-frame-based-animation */
+/**
+ * Joins PNG files of one size and colour type into an endless loop:
+ * https://www.w3.org/TR/png-3/#apng-frame-based-animation
+ */
 export function animatedPng(frames: readonly Frame[]): Buffer {
   const first = frames[0]!.png
   const header = dataOf(first, 'IHDR')

@@ -289,7 +289,7 @@ test('in Chromium: schemas are shown, and what one refuses is said', async (cont
   await expect.poll(() => dashboard.value.innerText()).toContain('"user": "ada"')
 })
 
-test('in Chromium: what a path held before is shown exactly, and can be restored', async (context) => {
+test('in Chromium: an earlier version of a path is shown exactly, and can be restored', async (context) => {
   const visitor = await Visitor.open(context)
   const { url } = await serve('--memory', '--history=docs/*=10')
   await write(url, 'docs/a', '{"n":9007199254740993}')

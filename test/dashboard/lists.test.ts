@@ -289,7 +289,7 @@ test('a peer that is away is shown with the version of the moment it left, for u
   })
 })
 
-test('the page of the node has its identity and progress, and that of permissions their expiry', async () => {
+test('the node view has its identity and progress, and the permissions view has their expiry', async () => {
   const node = await runningNode()
   const { id, url, epoch, run, seq } = node.status()
   expect(await page(node, 'info')).toEqual({

@@ -60,11 +60,14 @@ test.each([
   ['{"a":[1]}', '{"a":[1,2]}', '{"a":[0,1]}', 'a'],
   ['1', '2', '{"a":3}', ''],
   [undefined, '{"a":2}', '{"a":3}', 'a'],
-])('what was changed twice is for people to decide: %s, %s, %s', (before, theirs, mine, name) => {
-  const { differences, both } = compare(before, theirs, mine)
-  expect(both).toBeUndefined()
-  expect(differences.map((one) => one.name)).toEqual([name])
-})
+])(
+  'the user decides on a field that both sides changed: %s, %s, %s',
+  (before, theirs, mine, name) => {
+    const { differences, both } = compare(before, theirs, mine)
+    expect(both).toBeUndefined()
+    expect(differences.map((one) => one.name)).toEqual([name])
+  },
+)
 
 test.each([
   ['{"a":1,"b":null}', '{"a":1.50,"b":null}', '{"a":1.50}'],

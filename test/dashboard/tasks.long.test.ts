@@ -11,7 +11,10 @@ const MAX_CLICKS = 3
 
 const OPTIONS = { history: { '**': 10 } }
 
-/** A fleet after a night with an outage, a conflict and a restart. Shop 3 is cut off, and 700 customers are deleted. */
+/**
+ * A fleet after a night with an outage, a conflict and a restart. Shop 3 is disconnected, and 700 customers are
+ * deleted.
+ */
 async function officeMorning(): Promise<Shops> {
   const shops = new Shops(builtNode, 10 * HOUR_MS)
   const { state } = await shops.open('office', OPTIONS)

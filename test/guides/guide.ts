@@ -19,7 +19,9 @@ export const GUIDES = [
   ...['docs/coming-from/json-server.md', 'docs/coming-from/pouchdb.md'],
 ]
 
-/** The guides that start several nodes, workers or browsers. They take longest, so they have a test file of their own. */
+/**
+ * The guides that start several nodes, workers or browsers. They take longest, so they have a test file of their own.
+ */
 export const FLEET_GUIDES = ['checklist', 'device-fleet', 'event-log', 'two-tills', 'workers'].map(
   (name) => `docs/guides/${name}.md`,
 )

@@ -14,7 +14,7 @@ import { releasedBuild } from '../released/builds.ts'
 import { Line } from './line.ts'
 import { prometheus, redisWithSentinels } from './services.ts'
 
-// Plays an operator's day in about five minutes, and prints its log and alerts for a user to read: `npm run day`.
+// Plays an operator's day in about five minutes, and prints its log and alerts for review: `npm run day`.
 
 const PATIENCE = { timeout: 180_000, interval: 500 }
 

@@ -182,18 +182,21 @@ async function restore(dir: string, flags: RestoreFlags): Promise<void> {
     'Never run its old data directory beside it: both would claim to be the same node.',
   ])
   // Over ssh or in a container, an operator often has no terminal.
-  if (isForUser(flags)) return
+  if (isForTerminal(flags)) return
   if (lacking > 0) writeErr(`${gaps}\n`)
   if (hasFollowers) writeErr(`${OLD_FOLLOWERS}\n`)
 }
 
-function isForUser({ json }: AnswerFlags): boolean {
+function isForTerminal({ json }: AnswerFlags): boolean {
   return process.stdout.isTTY && json !== true
 }
 
-/** Answers a user in words, and a script with one line of JSON. */
+/** Prints sentences for a terminal, or one line of JSON for a script. */
 function answer(flags: AnswerFlags, facts: object, words: readonly string[]): void {
-  writeOut(`${isForUser(flags) ? words.join('\n') : JSON.stringify(facts)}\n`, !isForUser(flags))
+  writeOut(
+    `${isForTerminal(flags) ? words.join('\n') : JSON.stringify(facts)}\n`,
+    !isForTerminal(flags),
+  )
 }
 
 function contentsOf({ records, node }: BackupManifest): string {

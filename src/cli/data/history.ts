@@ -130,7 +130,7 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
     await print(['', ...table([['added', 'to', 'written', 'by'], ...additions])].join('\n'))
 }
 
-/** Names the counts that a restore sets back; empty if there are none. */
+/** Names the counters that a restore sets back; empty if there are none. */
 function countsIn(answer: string): string {
   const { counts = [] } = JSON.parse(answer) as { counts?: string[] }
   return counts.length === 0

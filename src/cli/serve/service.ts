@@ -23,7 +23,7 @@ export async function serve(settings: Settings): Promise<void> {
   const inPod = process.env['KUBERNETES_SERVICE_HOST'] !== undefined
   const { drainMs = inPod ? POD_DRAIN_MS : 0 } = settings
   const stop = stopRequest().then((reason) => {
-    // Load balancers stop a node by SIGTERM, users by Ctrl-C.
+    // Load balancers stop a node by SIGTERM, operators by Ctrl-C.
     const drain = reason === 'SIGTERM' ? drainMs : 0
     logger.info({ reason, drainMs: drain }, 'stopping')
     setTimeout(() => giveUp(logger), drain + STOP_LIMIT_MS).unref()

@@ -27,7 +27,7 @@ interface Conflict {
   /** True if only some JSON fields were in conflict. Winner and loser then show only those fields. */
   readonly partial: boolean
   readonly restorable: boolean
-  /** The counts that a restore would set back. */
+  /** The counters that a restore would set back. */
   readonly counts?: readonly string[]
 }
 

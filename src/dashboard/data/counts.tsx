@@ -12,7 +12,7 @@ export function nameOf({ names }: Count): string {
   return visible(names.join('.'))
 }
 
-/** Marks a count that is below 0 or in doubt. */
+/** Marks a counter that is below 0 or uncertain. */
 export function CountMarks({ count, name = '' }: { count: Count; name?: string }) {
   return (
     <>
@@ -29,14 +29,14 @@ interface CountNoticesProps {
   readonly counts: readonly Count[]
 }
 
-/** Says what is wrong with the counts of an entry, and what to do. */
+/** Says what is wrong with the counters of an entry, and what to do. */
 export function CountNotices({ session, path, entry, counts }: CountNoticesProps) {
   const mayWrite = usePermissions().may('write', path)
   return (
     <>
       {counts.filter(needsAttention).map((count) => {
         const value = fieldAt(compact(entry.data), count.names)
-        // The editor sends only what differs, so it can't take stock of a number that was right.
+        // The editor sends only what differs, so it can't reset a counter to the value that it already has.
         const confirm = async (): Promise<void> => {
           const body = withField('{}', count.names, value)
           await patch(session, path, { type: MERGE_PATCH, body, version: entry.version })

@@ -99,7 +99,7 @@ export function Editor(props: EditorProps) {
 }
 
 /**
- * Compares an edit with what is stored now. Additions to counts that the edit leaves alone are no reason to ask.
+ * Compares an edit with what is stored now. Additions to counters that the edit leaves alone are no reason to ask.
  * @param text undefined while the edit is no JSON
  */
 function standingOf(

@@ -17,7 +17,7 @@ export function fieldsAt(session: Session, path: string): Promise<EntryFields> {
 }
 
 /**
- * Loads the counts and the schema of a path; undefined until the node has answered. If it refuses, as for a path that
+ * Loads the counters and the schema of a path; undefined until the node has answered. If it refuses, as for a path that
  * is half typed, the form does without them: the node checks each write anyway.
  * @param path empty to load nothing
  * @param version loads again when this changes

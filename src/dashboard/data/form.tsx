@@ -23,7 +23,7 @@ const NEW = {
 } as const
 type NewKind = keyof typeof NEW
 
-/** What the form of an existing entry needs for its counts. */
+/** What the form of an existing entry needs for its counters. */
 export interface StoredEntry {
   /** The data as it is now, without white space. */
   readonly data: string
@@ -44,7 +44,7 @@ interface FieldsProps extends Omit<InputProps, 'id'> {
   readonly schema: Schema
 }
 
-/** A field for each field of an object or item of a list. Those that are not edited keep their exact text. */
+/** An input for each field of an object or item of a list. Unedited values keep their exact text. */
 export function Fields({ isList = false, ...props }: FieldsProps & { isList?: boolean }) {
   const { shared, names, schema, value, changed } = props
   const parts = partsOf(value, isList)

@@ -17,7 +17,7 @@ export interface HistoryProps {
   readonly loadOlder: () => void
   readonly undo: (version: string) => Promise<void>
   readonly restore: (version: string) => Promise<void>
-  /** Finds the counts that the restore of a version would set back. */
+  /** Finds the counters that the restore of a version would set back. */
   readonly counts: (version: string) => Promise<readonly string[]>
 }
 

@@ -9,7 +9,7 @@ export interface Line extends Previewed {
   readonly path: string
   /** The time of the last change; undefined if the entry was deleted. */
   readonly changedMs?: number
-  /** The counts that are below 0 or in doubt. */
+  /** The counters that are below 0 or uncertain. */
   readonly counts?: readonly Count[]
   /** The error code if the entry can't be read. */
   readonly error?: string

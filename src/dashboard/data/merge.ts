@@ -166,11 +166,11 @@ export function withField(
 }
 
 /**
- * Brings the counts that an edit has left alone up to date, so that saving it undoes no sale.
+ * Brings the counters that an edit has left alone up to date, so that saving it undoes no sale.
  * @param texts the entry when the edit began, as it is stored now, and as edited
  * @param counts the way to each count
- * @param stocktakes the counts that were typed. They keep their value in `mine`, whatever was sold meanwhile.
- * @returns `before` and `mine` with the stored values of those counts
+ * @param stocktakes the counters that were typed. They keep their value in `mine`, whatever was sold meanwhile.
+ * @returns `before` and `mine` with the stored values of those counters
  */
 export function withCurrentCounts(
   texts: Record<'before' | 'theirs' | 'mine', string>,

@@ -10,7 +10,7 @@ export interface RestoreProps {
   readonly label: string
   readonly title?: 'Restore' | 'Undo'
   readonly restore: () => Promise<void>
-  /** Finds the counts that the restore would set back. If there are any, the user is asked first. */
+  /** Finds the counters that the restore would set back. If there are any, the user is asked first. */
   readonly counts?: () => Promise<readonly string[]>
 }
 
@@ -88,7 +88,7 @@ export async function undoVersion(session: Session, path: string, version: strin
   await revert(session, encodePath(path), { undo: version })
 }
 
-/** Asks which counts the restore of a version would set back. */
+/** Asks which counters the restore of a version would set back. */
 export async function countsSetBack(
   session: Session,
   path: string,

@@ -17,7 +17,7 @@ const JSON_PATCH = 'application/json-patch+json'
 
 /**
  * Saves an edit of an object as a patch. Writing the whole entry would drop the fields that a filter hides, and be a
- * stocktake of all its counts.
+ * stocktake of all its counters.
  * @throws RequestError
  */
 export async function saveChanges(
@@ -35,8 +35,8 @@ export async function saveChanges(
 }
 
 /**
- * Saves an edit as {@link saveChanges} does, but also if additions to counts arrive meanwhile.
- * @param edit.stocktakes the counts to set even if they have that value already
+ * Saves an edit as {@link saveChanges} does, but also if additions to counters arrive meanwhile.
+ * @param edit.stocktakes the counters to set even if they have that value already
  * @throws RequestError
  */
 export async function saveEdit(
@@ -54,7 +54,7 @@ export async function saveEdit(
     if (!isOvertaken(error)) throw error
   }
   const counts = await countsChanged(session, path, stored)
-  // The next sale would end any version again. So test just the fields that the edit changes, and no count.
+  // The next addition would outdate any version again. So test only the edited fields, and no counter.
   const set = counts?.filter(
     (names) => isInBoth(names) && fieldAt(stored, names) !== fieldAt(after, names),
   )
@@ -71,7 +71,7 @@ function without(data: string, fields: readonly (readonly string[])[]): string {
   return fields.reduce((rest, names) => withField(rest, names, undefined), data)
 }
 
-/** Lists the counts of an entry if only they have changed since it held `data`; else returns undefined. */
+/** Lists the counters of an entry if nothing else differs from `data`; else returns undefined. */
 async function countsChanged(session: Session, path: string, data: string) {
   const entry = await entryAt(session, path)
   if (entry === null) return undefined

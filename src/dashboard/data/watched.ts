@@ -12,7 +12,7 @@ export interface WatchedEntry {
   readonly entry: VersionedEntry | null | undefined
   /** True while changes arrive over the socket. */
   readonly live: boolean
-  /** True if the node reports that it lags behind its leader or is cut off from it. */
+  /** True if the node reports that it lags behind its leader or is disconnected from it. */
   readonly isBehindLeader: boolean
   readonly error: RequestError | undefined
 }
@@ -29,12 +29,12 @@ export function useWatchedEntry(
   session: Session,
   path: string,
 ): WatchedEntry & { readonly reload: () => void } {
-  const [stored, setHeld] = useState<WatchedEntry>(UNKNOWN)
+  const [stored, setStored] = useState<WatchedEntry>(UNKNOWN)
   const [follower, setFollower] = useState<Follower>()
   useEffect(() => {
-    setHeld(UNKNOWN)
+    setStored(UNKNOWN)
     const made = new Follower(session, path, (changes) =>
-      setHeld((last) => ({ ...last, ...changes })),
+      setStored((last) => ({ ...last, ...changes })),
     )
     setFollower(made)
     return () => made.close()

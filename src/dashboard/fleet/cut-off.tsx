@@ -4,7 +4,7 @@ import { usePermissions } from '../permissions.ts'
 import { dayAndTime } from '../time.ts'
 import { useFleet } from '../fleet-view.ts'
 
-/** A banner that warns when this node is cut off, so its data may differ from that of the others. */
+/** A banner that warns when this node is disconnected, so its data may differ from that of the others. */
 export function CutOff() {
   const { cutOffFrom, peers } = useFleet()
   const mayRead = usePermissions().mayAny('read')

@@ -6,7 +6,7 @@ import type { User, UserList } from '../../features/users/admin-api.ts'
 export function fieldsIn(form: FormData): Pick<User, 'name' | 'roles' | 'at'> {
   const [roles, at] = [form.getAll('roles') as string[], form.getAll('at') as string[]]
   if (roles.length === 0) throw new Error('Choose at least one role.')
-  // No place would mean the office.
+  // Without a place, the user would sign in at this node.
   if (form.get('site') === 'shops' && at.length === 0) throw new Error('Choose at least one place.')
   return { name: (form.get('name') as string).trim(), roles, at }
 }

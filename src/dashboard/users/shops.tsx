@@ -12,7 +12,7 @@ const STATES = {
   indirect: { tone: 'neutral', label: 'through its region', rank: 3 },
 } as const
 
-/** Shows which shops have the latest change, and what other nodes report, such as a locked user. */
+/** Shows which followers have the latest change, and what other nodes report, such as a locked user. */
 export function Shops({ shops, verdict }: { shops: readonly Shop[]; verdict: Verdict }) {
   const reports = verdict.items.filter(({ kind, from }) => kind === 'people' && from !== undefined)
   if (shops.length + reports.length === 0) return null
@@ -46,7 +46,7 @@ export function Shops({ shops, verdict }: { shops: readonly Shop[]; verdict: Ver
   )
 }
 
-/** A summary for narrow screens, on which the shops come after all users. */
+/** A summary for narrow screens, on which the followers come after all users. */
 export function LaggingShops({ shops }: { shops: readonly Shop[] }) {
   const names = shops.filter(({ state }) => state === 'outdated').map(({ node }) => node)
   if (names.length === 0) return null

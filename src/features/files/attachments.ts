@@ -10,7 +10,7 @@ import { damagedName, type Fact, queriesOf } from './ledger.ts'
 /** The most references of one writer that wait for their files. */
 const MAX_CLAIMS = 20_000
 
-/** The most paths that a claim names in place of its writer's conditional permissions. */
+/** The most paths that a claim names in place of its writer's row-level permissions. */
 const MAX_SOURCES = 100
 
 /**
@@ -24,7 +24,9 @@ export class Attachments {
     this.#context = context
   }
 
-  /** Resolves to the size of a file that is attached to the path, and is here with that size; otherwise to undefined. */
+  /**
+   * Resolves to the size of a file that is attached to the path, and is here with that size; otherwise to undefined.
+   */
   async sizeAt(path: string, file: string): Promise<number | undefined> {
     const { ledger, volume } = this.#context
     const attachment = await ledger.get({ kind: 'attachment', file, path })
@@ -117,7 +119,9 @@ export class Attachments {
     })
   }
 
-  /** Decides the claims on these files. Those that stay open go to the leader and to equal peers, which may have them. */
+  /**
+   * Decides the claims on these files. Those that stay open go to the leader and to equal peers, which may have them.
+   */
   settle(files: readonly string[]): Promise<void> {
     const { ledger, goesUp } = this.#context
     return ledger.inShortTurns(files, async (file) => {
@@ -156,7 +160,9 @@ export class Attachments {
     return facts
   }
 
-  /** Remembers which references a read filter showed before they left an entry, since they may have moved to another. */
+  /**
+   * Remembers which references a read filter showed before they left an entry, since they may have moved to another.
+   */
   async replaced(before: Entry, after: Entry | undefined): Promise<void> {
     const { ledger, shownIn } = this.#context
     const staying = new Set(filesIn(after?.data))
@@ -173,7 +179,7 @@ export class Attachments {
   }
 
   /**
-   * Notes that files are to be fetched, unless they are here.
+   * Records that files are to be fetched, unless they are here.
    * @param asked the id of a follower that is asked too. Default: the node that sent the entry.
    */
   want(
@@ -286,7 +292,10 @@ export async function sourcesOf(context: FileContext, claim: Fact): Promise<read
   return [...reads, ...[...left, ...current].slice(0, MAX_SOURCES)]
 }
 
-/** Notes the references that a conditional reader takes out of an entry, which then no longer shows that permission. */
+/**
+ * Records the references that a user with a row-level permission removes from an entry, since the entry then no longer
+ * proves that the user may read those files.
+ */
 function removalsOf(bearer: Bearer, before: Entry | undefined, files: readonly string[]): Fact[] {
   if (before === undefined || files.length === 0) return []
   const isReadable = queriesOf(bearer.scopes).some((one) => one.accepts(before, fieldsOf(before)))

@@ -23,8 +23,8 @@ export interface ExchangeContext extends FileContext {
 }
 
 /**
- * The files of one link. A peer may fetch those of the shared paths that it may read, whichever way their entries go. It
- * may send those of the entries that it sends, and those that it was asked for.
+ * The files of one link. A peer may fetch those of the shared paths that it may read, whichever way their entries go.
+ * It may send those of the entries that it sends, and those that it was asked for.
  */
 export class Exchange {
   readonly courier: Courier

@@ -12,7 +12,7 @@ import type { MetadataRecord, Store } from '../../store/store.ts'
  * - `partial`: `owner` has begun to send it
  * - `upload`: `owner` has sent all of it
  * - `claim`: `owner`, who may read `reads`, has written a reference to it at `path`
- * - `removal`: `owner` has taken a reference to it out of `path`, which a conditional permission let `owner` read
+ * - `removal`: `owner` has taken a reference to it out of `path`, which a row-level permission let `owner` read
  * - `attachment`: it may be read through `path`
  * - `owed`: the leader lacks this attachment, or with an `owner` this claim
  * - `wanted`: it is to be fetched for `path`
@@ -25,7 +25,7 @@ export interface Fact {
   readonly path?: string
   readonly owner?: string
   readonly reads?: readonly string[]
-  /** For `claim`: the paths and conditions of the conditional permissions by which `owner` may read. */
+  /** For `claim`: the paths and conditions of the row-level permissions by which `owner` may read. */
   readonly scopes?: readonly Pick<QueryOptions, 'within' | 'where'>[] | undefined
   /** The size of the whole file. For `partial`, the bytes that had arrived at the last collection. */
   readonly size?: number
@@ -62,13 +62,13 @@ export function damagedName(file: string): string {
 /** The kinds that stand for unfinished work. Only these are in memory too. */
 const OPEN: readonly Kind[] = ['claim', 'owed', 'wanted']
 
-/** A note that changes with each save. A store without it has never seen a file. */
+/** A metadata record that changes with each save. A store without it has never seen a file. */
 const REVISION = `${RECORD.files}revision`
 
 /** The time after which a long job lets uploads and downloads have a turn. */
 const TURN_MS = 20
 
-/** The facts about files, kept as notes of the store. So they are in its commits and backups. */
+/** The facts about files, kept as metadata records of the store. So they are in its commits and backups. */
 export class Ledger {
   /** Lines up the steps that read facts and then change them. */
   readonly inTurn = serial()

@@ -50,7 +50,8 @@ export class Losses {
       const isBack = isOwn || returnedWrite(store.nodeId, entry, before) !== undefined
       // A peer's whole write leaves no trace of this node, so a restored store suspects all that it had to compare.
       const isRefill = store.beganEmpty === false && this.#peers.isComparing(from)
-      // Without a loss, a leader's entries with this node's name are those that a new machine fetches. It has their files.
+      // Without a loss, a leader's entries with this node's name are those that a new machine fetches. It has their
+      // files.
       const isSuspect = this.#peers.isLeader(from)
         ? isBack && hasLoss
         : isBack || hasLoss || isRefill

@@ -146,7 +146,9 @@ export class Uploads {
   }
 }
 
-/** Takes a file that the disk can't read for a damaged one. Any other failure, as of a database, says nothing about it. */
+/**
+ * Takes a file that the disk can't read for a damaged one. Any other failure, as of a database, says nothing about it.
+ */
 function asDamage(error: Error & { code?: string }): undefined {
   if (error.code === 'EIO') return undefined
   throw error

@@ -137,7 +137,7 @@ export class Index {
   }
 
   /**
-   * Tells if an entry has `key` in its field `member`.
+   * Tells if an entry has `key` in `field`.
    * @param counts a filter on the paths of those entries
    */
   isHeld(field: string, key: Key, counts: (path: string) => boolean): boolean {

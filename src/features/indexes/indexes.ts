@@ -139,7 +139,7 @@ export class Indexes implements SecondaryIndexes {
       : undefined
   }
 
-  /** Picks the best index for a glob: the one that includes the most of the JSON fields in `members`. */
+  /** Picks the best index for a glob: the one that includes the most of `fields`. */
   #best(glob: string, fields: readonly string[]): Index | undefined {
     const score = ({ rows }: Index): number => fields.filter((field) => rows.has(field)).length
     return this.#all

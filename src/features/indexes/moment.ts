@@ -6,7 +6,9 @@ import { caughtUp } from '../../state/reads/search.ts'
 import { MAX_HELD_CHARACTERS } from '../../state/reads/selection.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
 
-/** Reads the entries of a glob as they were at its creation. It keeps what later commits replace, until it is closed. */
+/**
+ * Reads the entries of a glob as they were at its creation. It keeps what later commits replace, until it is closed.
+ */
 export class Moment {
   readonly close: () => void
   readonly #store: EntryStore

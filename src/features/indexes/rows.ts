@@ -60,7 +60,7 @@ interface Walk {
   readonly spans: readonly Span[]
   readonly isDescending?: boolean
   readonly after?: Position | undefined
-  /** True to return all indexed fields of each row; false to return only the field named by `member`. */
+  /** True to return all indexed fields of each row; false to return only `field`. */
   readonly needsAllKeys?: boolean
 }
 
@@ -139,7 +139,7 @@ export class Rows {
   }
 
   /**
-   * Lists the paths of the entries whose field `member` equals `key`.
+   * Lists the paths of the entries whose `field` equals `key`.
    * @param counts a filter on the paths, which must not use the index. Default: none.
    */
   holders(field: string, key: Key, limit: number, counts?: (path: string) => boolean): string[] {

@@ -306,7 +306,8 @@ export class Pivot {
 
   /**
    * Handles `GET /pivot/{…}`, by which a follower fetches the entries under a replicated path or glob.
-   * @returns the entries as JSON text, or its part not passed to `send`; undefined if the request names a single entry and that entry does not exist
+   * @returns the entries as JSON text, or its part not passed to `send`; undefined if the request names a single entry
+   *   and that entry does not exist
    * @throws SKERRY_KEY_NOT_SHARED
    */
   async read(
@@ -358,8 +359,8 @@ export class Pivot {
     const stored = await target.key.store.newest(path)
     const isKnown = caller.isSkerry || (stored !== undefined && isSameWrite(stored, entry))
     if (data === entry.data && isKnown) return this.#receiver.post(target, entry)
-    // Timestamp above the posted version, so that the sender pulls it. A Go node pulls only above its own newest timestamp,
-    // and would otherwise miss recent writes of others.
+    // Timestamp above the posted version, so that the sender pulls it. A Go node pulls only above its own newest
+    // timestamp, and would otherwise miss recent writes of others.
     return this.#receiver.post(target, { ...entry, data, updated: timestampOf(entry) + 1n })
   }
 

@@ -8,7 +8,7 @@ import { RECORD } from '../../store/records.ts'
 import type { Change, Store } from '../../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
 
-/** A key with counts or merged fields that a peer takes as whole values. */
+/** A shared pattern with counters or merged fields that a peer takes as whole values. */
 export interface MergeWarning {
   readonly key: string
   readonly code: string
@@ -23,7 +23,7 @@ export interface UnmergedParts {
   warn(error: unknown): void
 }
 
-/** Warns of counts and merges under keys that travel by the pivot protocol, which carries only whole values. */
+/** Warns of counters and merges under patterns that travel by the pivot protocol, which carries only whole values. */
 export class Unmerged {
   readonly #parts: UnmergedParts
   /** The first path of each key that got such a write. */
@@ -41,7 +41,7 @@ export class Unmerged {
     }
   }
 
-  /** Notes such writes even while no peer is known, since one may be away. */
+  /** Records such writes even while no peer is known, since one may be away. */
   follow(store: Store, changes: readonly Change[]): void {
     for (const key of this.#parts.keys) {
       if (key.store !== store || this.#paths.has(key)) continue
@@ -69,7 +69,7 @@ export class Unmerged {
     }
   }
 
-  /** Names only keys, since whoever reads the status may have no permission to their paths. */
+  /** Names only patterns, since whoever reads the status may have no permission to their paths. */
   get warnings(): MergeWarning[] {
     const keys = [...this.#paths.keys()].filter((key) => this.#parts.hasPivotPeer(key))
     return keys.map(({ path: key }) => {

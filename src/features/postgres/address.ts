@@ -79,7 +79,8 @@ export interface Address extends Readonly<Partial<Record<Name, string>>> {
 }
 
 /**
- * Reads an address as libpq does, and so `psql`. The driver's own parser takes one host, and ignores what it does not know.
+ * Reads an address as libpq does, and so `psql`. The driver's own parser takes one host, and ignores what it does not
+ * know.
  * @throws SKERRY_OPTION_INVALID, which names `option`, for anything that Skerry would not honour
  */
 export function parseAddress(url: string, option: string): Address {

@@ -12,7 +12,9 @@ const CONNECTIONS = 3
 /** The errors of a process that creates a schema, table or function at the same time as another. */
 const DUPLICATE = ['23505', '42P06', '42P07', '42710', '42723']
 
-/** An SQL expression that makes the transaction wait for the disk and for synchronous replicas, whatever the default. */
+/**
+ * An SQL expression that makes the transaction wait for the disk and for synchronous replicas, whatever the default.
+ */
 export const DURABLY = `set_config('synchronous_commit',
   CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END, true)`
 
@@ -21,7 +23,10 @@ export interface Queryable {
   query<Row>(text: string, parameters?: unknown[]): Promise<Row[]>
 }
 
-/** A PostgreSQL, wherever its primary is. Nothing is kept in a session, so a pooler in transaction mode may stand between. */
+/**
+ * A PostgreSQL, wherever its primary is. Nothing is kept in a session, so a pooler in transaction mode may stand
+ * between.
+ */
 export class Database implements Queryable {
   readonly #pool: Pool
 
@@ -48,7 +53,8 @@ export class Database implements Queryable {
   }
 
   /**
-   * Runs `definitions` as one transaction, unless the schema `skerry` has `relation`. Then no permission to create is needed.
+   * Runs `definitions` as one transaction, unless the schema `skerry` has `relation`. Then no permission to create is
+   * needed.
    * @param isFirstUse false if this process has used the schema before. If it is gone now, somebody is about to
    * restore it, and a schema in its place would fail that restore.
    */

@@ -42,8 +42,8 @@ export function lacksTls(error: unknown): boolean {
 }
 
 /**
- * The driver offers channel binding, but can't insist on it. So this watches the login, and ends any other kind. Without
- * these events, every login that must be bound would fail.
+ * The driver offers channel binding, but can't insist on it. So this watches the login, and ends any other kind.
+ * Without these events, every login that must be bound would fail.
  */
 async function logIn(client: Client, mustBind: boolean): Promise<void> {
   const { connection } = client

@@ -9,7 +9,9 @@ const GOODBYE_MS = 1000
 /** A connection that is in use. */
 export interface Taken {
   readonly client: Client
-  /** Call it once. A `broken` connection is closed. With a `lost` one all idle ones are, since each would time out too. */
+  /**
+   * Call it once. A `broken` connection is closed. With a `lost` one all idle ones are, since each would time out too.
+   */
   release(state: 'sound' | 'broken' | 'lost'): void
 }
 

@@ -11,7 +11,7 @@ export const MAX_ERROR_CHARACTERS = 300
 /** The largest time that a JavaScript `Date` can hold. */
 const MAX_TIME_MS = 8.64e15
 
-/** A version of a setting: the `id` that nodes compare, and a `name` for people. */
+/** A version of a setting: the `id` that nodes compare, and a `name` for display. */
 export interface SettingVersion {
   readonly id: string
   readonly name: string

@@ -19,7 +19,9 @@ const ids = new WeakMap<Entry, string>()
 /** Caches the field `version` of each setting, since finding it may scan all the data. */
 const labels = new WeakMap<Entry, string>()
 
-/** Returns the id of a setting's version. It covers the data, since a merge of fields may leave the timestamp as it is. */
+/**
+ * Returns the id of a setting's version. It covers the data, since a merge of fields may leave the timestamp as it is.
+ */
 export function versionIdOf(entry: Entry, hash: Hash): string {
   if (ids.has(entry)) return ids.get(entry)!
   ids.set(entry, hash(`${timestampOf(entry)} ${entry.data}`).slice(0, 16))

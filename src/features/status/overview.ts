@@ -95,7 +95,7 @@ export interface FleetNode {
   readonly findings?: readonly Finding[] | undefined
   /** What the node says it has yet to hand on. */
   readonly onlyHere?: readonly OnlyHere[] | undefined
-  /** True if the node was asked just now, and did not confirm that it is in step. */
+  /** True if the node was asked just now, and did not confirm that it is in sync. */
   readonly isUnconfirmed?: boolean | undefined
 }
 

@@ -16,7 +16,7 @@ declare module '../../server/health/health.ts' {
     readonly overruled: readonly OverruledVersion[]
     /** The counters that have dropped below 0 since the node started. Covers only the latest 20 affected entries. */
     readonly belowZero: readonly NegativeCount[]
-    /** The counts that may be wrong. Covers the latest 100 entries. */
+    /** The counters that may be wrong. Covers the latest 100 entries. */
     readonly inDoubt: readonly UncertainCounter[]
     /** The entries that stay on this node only, because their paths match no replicated path or glob. */
     readonly unshared: readonly UnsharedEntries[]

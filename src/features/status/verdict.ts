@@ -68,8 +68,8 @@ interface Context {
 }
 
 /**
- * Lists what the linked nodes report, and each problem once: both ends of a link see its troubles, and all nodes with an
- * entry see what is wrong with that.
+ * Lists what the linked nodes report, and each problem once: both ends of a link see its troubles, and all nodes with
+ * an entry see what is wrong with that.
  */
 function reportedItems(nodes: readonly FleetNode[]): Item[] {
   const items: Item[] = []
@@ -259,7 +259,7 @@ function nodesBehind(id: string, nodes: readonly FleetNode[]): number {
   return next.reduce((sum, node) => sum + 1 + nodesBehind(node.id, nodes), 0)
 }
 
-/** Reports that this node is probably the one cut off, if it knows at least three other nodes and reaches none. */
+/** Reports that this node is probably the one disconnected, if it knows at least three other nodes and reaches none. */
 function cutOffItem({ overview: { nodes, nowMs }, moment }: Context): Item | undefined {
   const [self, ...others] = nodes.filter(({ replacedBy, isStranger }) => !replacedBy && !isStranger)
   if (others.length < 3 || others.some(({ state }) => state === 'linked')) return undefined

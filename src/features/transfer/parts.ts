@@ -13,7 +13,7 @@ export const PART_ENTRIES = 2000
 /** The pause between two checks of a shared store for abandoned imports. */
 export const WATCH_MS = 30_000
 
-/** The parts of one request, by the names of their notes. */
+/** The parts of one request, by the names of their metadata records. */
 type Parts = Map<string, readonly Entry[]>
 
 /** An unfinished import. Some or all of its parts are on disk. */
@@ -27,7 +27,7 @@ interface Saved {
 
 /**
  * Merges the requests of imports, all or none. A long request takes several commits, since all writes wait for each.
- * Its parts are first saved as notes, so that the node can finish it after a crash or a failure of the disk.
+ * Its parts are first saved as metadata records, so that the node can finish it after a crash or a failure of the disk.
  */
 export class Imports {
   readonly #store: Store
@@ -114,7 +114,9 @@ export class Imports {
     this.#later(WATCH_MS, () => void check().then((found) => this.#watch(found), failed))
   }
 
-  /** Saves the parts, with the commit record last. A shared store gets them in one commit, so it has no undecided ones. */
+  /**
+   * Saves the parts, with the commit record last. A shared store gets them in one commit, so it has no undecided ones.
+   */
   async #decide(parts: Parts): Promise<void> {
     const records: MetadataRecord[] = []
     await new TimeSlice(this.#env).each([...parts].reverse(), async ([name, part]) => {

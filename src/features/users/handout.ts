@@ -40,7 +40,7 @@ export interface FollowerList {
   readonly asOfMs: number | undefined
   /** True if its users or their permissions have changed since. */
   readonly outdated: boolean
-  /** Set if it gets its users without their conditional permissions, since its release does not know those. */
+  /** Set if it gets its users without their row-level permissions, since its release does not know those. */
   readonly lacksRights?: true
   /** Set if it does not get the users whose id differs from their name, for the same reason. */
   readonly lacksPeople?: true

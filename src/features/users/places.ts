@@ -14,7 +14,7 @@ interface Placed {
 /** The node that gets a part. */
 export interface Recipient {
   readonly place: string | undefined
-  /** True for a release that would refuse a whole list with a conditional permission, and go on with its old one. */
+  /** True for a release that would refuse a whole list with a row-level permission, and go on with its old one. */
   readonly lacksConditions?: boolean | undefined
   /** True for a release that would do the same with a user's `id` or `unlocks`. */
   readonly lacksIds?: boolean | undefined

@@ -2,7 +2,8 @@ import { pack, readText, unpack } from '../../core/codec.ts'
 import { readMetadata } from '../../store/reading.ts'
 import type { MetadataRecord, Store } from '../../store/store.ts'
 
-// Users are kept in notes of the store, not in entries, so that no read, feed, export or peer can reach them.
+// Users are kept in metadata records of the store, not in entries, so that no read, feed, export or peer can reach
+// them.
 
 export function recordOf(name: string, value: unknown): MetadataRecord {
   return { name, value: pack(JSON.stringify(value)) }
@@ -13,7 +14,7 @@ export async function readRecord<T>(store: Store, name: string): Promise<T | und
   return value && valueIn<T>(value)
 }
 
-/** Reads the notes whose names begin with `prefix`, by the rest of their names. */
+/** Reads the metadata records whose names begin with `prefix`, by the rest of their names. */
 export async function readRecords<T>(store: Store, prefix: string): Promise<Map<string, T>> {
   const records = await store.notes(prefix)
   return new Map(records.map(({ name, value }) => [name.slice(prefix.length), valueIn<T>(value)]))

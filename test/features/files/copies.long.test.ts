@@ -83,11 +83,15 @@ test.each([
   ['office', 'visits/b'],
   ['office', 'inbox/1'],
   ['shop', 'visits/b'],
-])('at the %s, a copy to %s is confirmed while the right lasts', PATIENT, async (place, path) => {
-  const { office, node, file, device } = await copied(place, path)
-  await filesOf(await device.visit(node)).toEqual(DONE)
-  expect([await outcome(office, path, file, 'boss'), findings(office)]).toEqual(['whole', []])
-})
+])(
+  'at the %s, a copy to %s is confirmed while the permission lasts',
+  PATIENT,
+  async (place, path) => {
+    const { office, node, file, device } = await copied(place, path)
+    await filesOf(await device.visit(node)).toEqual(DONE)
+    expect([await outcome(office, path, file, 'boss'), findings(office)]).toEqual(['whole', []])
+  },
+)
 
 test.each(['puts the file', 'removes the reference'])(
   'both reports end when the writer %s',

@@ -167,7 +167,9 @@ test.each(['office', 'shop'])(
   },
 )
 
-/** Cal keeps two entries, and may read the one with the photo until `revoke` restarts the node without that permission. */
+/**
+ * Cal keeps two entries, and may read the one with the photo until `revoke` restarts the node without that permission.
+ */
 async function beforeRevoking(right: string) {
   const data = scratchDir()
   const start = async (cal: object[]) => onDisk({ data, tokenFile: await tokenFileOf({ cal }) })

@@ -144,7 +144,7 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
   }
 }
 
-/** A store with only the fields that the released port requires. */
+/** A store with only the members that the released port requires. */
 function minimal(store: Store): Store {
   const optional = ['readNow', 'creations', 'deleteAll', 'disk', 'pages', 'keepsOrder']
   const visit: Store['visit'] = (pattern, visitor) => store.visit(pattern, visitor)

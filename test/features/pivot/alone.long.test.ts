@@ -121,7 +121,7 @@ test('mixed leaders: each key goes to its own leader, a local one to none', asyn
   expect(await two.store.read('c/1')).toBeUndefined()
 })
 
-test('a key with a store of its own is kept in step, and not served to clients', async () => {
+test('a key with a store of its own is kept in sync, and not served to clients', async () => {
   const auth = await LocalStore.open(new MemoryEngine(), machineEnv)
   onTestFinished(() => auth.close())
   const leader = await runningNode(ALONE)

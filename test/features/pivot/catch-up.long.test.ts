@@ -6,7 +6,7 @@ import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { becomes, shows } from '../../server/shown.ts'
 
-// By /_pivot alone between Skerry nodes: what a node that was cut off costs, once it is back.
+// By /_pivot alone between Skerry nodes: what a node that was disconnected costs, once it is back.
 
 const LIMIT_MS = 60_000
 const ALONE = { keys: ['rows/*'], nativeLink: false, nodeCheckIntervalMs: 50 } as const

@@ -100,7 +100,7 @@ test('beforeRead: a read does not wait, and brings the node to look for news', a
   await becomes(async () => (await own.read('users/1'))?.data, '1')
 })
 
-test('syncCallback: a store that is watched by other means is kept in step, too', async () => {
+test('syncCallback: a store that is watched by other means is kept in sync, too', async () => {
   const leader = await runningNode(QUIET)
   const own = await memoryStore()
   const node = await createServer({

@@ -46,7 +46,7 @@ for (const { transport, ...choice } of TRANSPORTS) {
 }
 
 function losses(choice: TransportChoice): void {
-  test('deleted by a pull: both create while cut off, the leader last; a read on the node deletes nothing', async () => {
+  test('deleted by a pull: both create while disconnected, the leader last; a read on the node deletes nothing', async () => {
     const fleet = await withUser(choice)
     const [node] = fleet.nodes as [Member]
     await node.cut()
@@ -188,7 +188,7 @@ function orders(choice: TransportChoice): void {
     await allShow(fleet, { 'users/u1': '"anew"' })
   })
 
-  test('deletes undone: a node deletes while cut off, the leader edits another path: the deleted one stays away', async () => {
+  test('deletes undone: a node deletes while disconnected, the leader edits another path: the deleted one stays away', async () => {
     const fleet = await withUser(choice, 2)
     const [node] = fleet.nodes as [Member]
     await put(fleet.leader, 'users/u2', '2')

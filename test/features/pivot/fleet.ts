@@ -98,7 +98,7 @@ export class Fleet {
     this.leader = new Member('leader', this.#options('leader', server), envOf(clock))
   }
 
-  /** A leader with nodes, in step as far as there is anything to be in step with. */
+  /** A leader with followers that have synced any initial data. */
   static async start(choice: TransportChoice, members: readonly MemberOptions[]): Promise<Fleet> {
     const [leader, ...nodes] = members
     const fleet = new Fleet(choice, leader)

@@ -65,7 +65,7 @@ test('a node under their leader: creates, edits, deletes and a single key travel
   await shows(node, { settings: undefined })
 })
 
-test('deleted by a pull, deleted by a sync, no catch-up without a read: both create while cut off; after healing both have everything, without a read', async () => {
+test('deleted by a pull, deleted by a sync, no catch-up without a read: both create while disconnected; after healing both have everything, without a read', async () => {
   const { leader, node } = await leaderAndNode()
   await leader.set('users/u1', '1')
   await shows(node, { 'users/u1': '1' })

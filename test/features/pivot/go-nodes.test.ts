@@ -55,7 +55,7 @@ test.each(['its registered address', '0.0.0.0:8800', undefined])(
   },
 )
 
-test('a Go node whose last act was a delete, while it was cut off, finds what it lacks', async () => {
+test('a Go node whose last act was a delete, while it was disconnected, finds what it lacks', async () => {
   const leader = await leaderWith()
   await leader.state.text.set('users/a', '1')
   const time = BigInt(Date.now() + 3000) * 1_000_000n
@@ -83,7 +83,7 @@ test('nobody at the address of a Go node is told news before that node was read;
   await becomes(() => leader.pivot.status.nodes[0]?.reason.includes('ECONNREFUSED'))
   expect((await activity(leader)).status).toBe(503)
   await becomes(async () => (await activity(leader)).status, 200)
-  // It created something while it was cut off, the leader wrote later, and somebody reads it at once.
+  // It created something while it was disconnected, the leader wrote later, and somebody reads it at once.
   await node.set('users/mine', '"mine"')
   await leader.state.text.set('users/theirs', '"theirs"')
   await node.listen()

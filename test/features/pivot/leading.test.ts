@@ -52,7 +52,7 @@ test('entries whose paths a Go node can’t take are left out of its lists and c
   await shows(leader, { 'users/zoë': '2' })
 })
 
-test('deleted by a pull, deleted by a sync, no catch-up without a read: what a node wrote while it was cut off is collected before it fetches, without a read', async () => {
+test('deleted by a pull, deleted by a sync, no catch-up without a read: what a node wrote while it was disconnected is collected before it fetches, without a read', async () => {
   const { leader, node } = await leaderAndNode()
   await leader.state.text.set('users/u1', '1')
   await holds(node, { 'users/u1': '1' })

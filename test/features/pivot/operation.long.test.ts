@@ -98,7 +98,7 @@ function availability(choice: TransportChoice): void {
     expect(Math.min(...costs)).toBeLessThan(20_000)
   })
 
-  test('no catch-up without a read: a node cut off during a write has it after healing, without a read or another write', async () => {
+  test('no catch-up without a read: a node disconnected during a write has it after healing, without a read or another write', async () => {
     const { fleet, node } = await pair(choice)
     await node.cut()
     await put(fleet.leader, 'users/u2', '2')
@@ -143,7 +143,7 @@ function availability(choice: TransportChoice): void {
     await shows(again, all)
   })
 
-  test('endless retries: nodes in step change nothing, and fail at nothing, however often they look', async () => {
+  test('endless retries: nodes in sync change nothing, and fail at nothing, however often they look', async () => {
     const { fleet, node } = await pair(choice)
     const { pivot, store } = fleet.leader.server
     const checked = () => pivot.status.nodes[0]?.lastCheck ?? 0n
@@ -198,7 +198,7 @@ function perimeter(choice: TransportChoice): void {
     await shows(stranger, { 'users/u1': '"forged"' })
   })
 
-  test('ignored globs: a key with several globs is kept in step', async () => {
+  test('ignored globs: a key with several globs is kept in sync', async () => {
     const keys = ['users/*/posts/*']
     const { nativeLink } = choice
     const leader = await runningNode({ keys, nativeLink })

@@ -87,7 +87,7 @@ test('a Go leader that was away for longer than tombstones live brings nothing b
   await holds(leader, { 'users/u1': undefined, 'users/u2': '"new"' })
 })
 
-/** A Skerry leader by this protocol alone and its node, cut off before the leader forgot a delete. */
+/** A Skerry leader by this protocol alone and its node, disconnected before the leader forgot a delete. */
 async function leaderThatForgot(member: MemberOptions = {}) {
   const fleet = await Fleet.start({ nativeLink: false }, [{}, member])
   const [node] = fleet.nodes as [Member]

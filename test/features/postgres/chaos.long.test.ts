@@ -16,7 +16,7 @@ const CLUSTER = { slots: 32, leaseMs: 2000, heartbeatIntervalMs: 400, heartbeatT
 const JOBS = Array.from({ length: 12 }, (_, n) => `job-${n}`)
 const PATIENT = { timeout: 90_000, interval: 100 }
 
-/** A worker had the permission to a job at some moment from `from` to `to`, by the monotonic clock of the machine. */
+/** A worker owned a job at some moment from `from` to `to`, by the monotonic clock of the machine. */
 interface Work {
   readonly key: string
   readonly epoch: number
@@ -76,7 +76,7 @@ async function leadersOf(members: readonly Member[]): Promise<Member[]> {
   return members.filter((_, at) => answers[at] === '200')
 }
 
-/** Finds work under a permission that another process shares, or that a newer permission had already replaced. */
+/** Finds work under a claim that another process shares, or that a newer claim had already replaced. */
 function secondOwners(work: readonly Work[]): Work[] {
   const firsts = new Map<string, Work>()
   for (const one of work.toReversed()) firsts.set(`${one.key} ${one.epoch}`, one)

@@ -143,7 +143,7 @@ export class Deployment {
       .replaceAll('/etc/haproxy', here)
       .replace(/File": "/g, `File": "${here}/`)
       .replace('"data": "', `"data": "${here}/${machine}-`)
-      // An account may have no permission to so many sockets, and a killed PostgreSQL would leave its shared memory behind.
+      // An account may not be allowed so many sockets, and a killed PostgreSQL would leave its shared memory behind.
       .replace('maxconn 20000', 'maxconn 200')
       .replace(/^( *)unix_socket_directories/m, '$1dynamic_shared_memory_type: mmap\n$&')
     return this.#write(`${machine}-${name}`, text)

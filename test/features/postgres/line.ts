@@ -57,7 +57,7 @@ export class Line {
 
   /** Holds back the answer to the next statement with `last`, on a connection that has carried `first`. */
   holdAnswer(first: string, last = first): Promise<Held> {
-    return new Promise((stored) => (this.#delay = { first, last, held: stored }))
+    return new Promise((held) => (this.#delay = { first, last, held }))
   }
 
   #accept(near: Socket): void {

@@ -152,7 +152,7 @@ test('store and registry warn of their address once each, also without a logger'
   expect(warn.mock.calls).toEqual([warning, warning, warning])
 })
 
-test('after a restart of the database, rights are registered again before any is granted', async () => {
+test('after a restart of the database, slots are registered again before any is granted', async () => {
   const { registry, head, right, warn } = await working(newName(), postgres.server.url)
   await postgres.server.kill()
   await expect(registry.head()).rejects.toMatchObject({ code: 'SKERRY_REGISTRY_UNAVAILABLE' })

@@ -343,9 +343,9 @@ describe('a broken line', () => {
     const [name, line] = [newName(), await Line.to(postgres.url)]
     const b = await serverOn(postgres.url, { name, logBytes: 1 })
     const a = await serverOn(line.url, { name })
-    const stored = line.holdAnswer('p/1', 'COMMIT\0')
+    const held = line.holdAnswer('p/1', 'COMMIT\0')
     const answer = answerOf(a, 'p/1', '1')
-    const commit = await stored
+    const commit = await held
     await b.state.set('p/2', 2)
     await expect
       .poll(() => sql(postgres.url, `SELECT FROM skerry.commits WHERE store = '${name}'`))

@@ -12,7 +12,7 @@ beforeEach((context) => {
   if (why) context.skip(why)
 })
 
-test('a conditional permission follows a reassignment at another server', async () => {
+test('a row-level permission follows a reassignment at another server', async () => {
   const redis = await RedisServer.start()
   onTestFinished(() => redis.stop())
   const tokenFile = await tokenFileOf({

@@ -174,7 +174,7 @@ describe('on Redis', () => {
     return opened
   }
 
-  test('a checkpoint needs the current permission, and leaves with its key', async () => {
+  test('a checkpoint needs the current claim on its slot, and leaves with its key', async () => {
     const opened = await registry()
     const { run, leadership } = await opened.head()
     await opened.endRecovery(leadership.term, run)

@@ -18,7 +18,7 @@ async function snapshot(): Promise<() => Promise<unknown>> {
       .exec()
 }
 
-test('a write that finds Redis set back starts an epoch, and the lost changes return without a report', async () => {
+test('a write that finds Redis rolled back starts an epoch, and the lost changes return without a report', async () => {
   const { store, server, commits } = await open()
   await set(store, 'a', '1')
   const setBack = await snapshot()

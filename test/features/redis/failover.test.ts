@@ -124,11 +124,9 @@ test('a checkpoint waits until its worker has registered its slot again', async 
 
   let saving: Promise<unknown> | undefined
   const reassert = registry.reassert.bind(registry)
-  vi.spyOn(registry, 'reassert').mockImplementation(async (session, permissions) => {
-    const kept = await reassert(session, permissions)
-    const pending = keys.find((key) =>
-      permissions.every(({ slot }) => slot !== slotOf(key, slots)),
-    )!
+  vi.spyOn(registry, 'reassert').mockImplementation(async (session, claims) => {
+    const kept = await reassert(session, claims)
+    const pending = keys.find((key) => claims.every(({ slot }) => slot !== slotOf(key, slots)))!
     const { checkpoint } = jobs.get(pending)!
     saving ??= checkpoint.set(7).then(() => checkpoint.get(), String)
     return kept

@@ -15,7 +15,7 @@ test('status --json prints what the node answers', async () => {
   expect(JSON.parse(stdout)).toMatchObject({ id: 'reef', ready: true, durable: false })
 })
 
-test('status tells users of the node, its links and the addresses it can not reach', async () => {
+test('status describes the node, its links and the addresses it can not reach', async () => {
   const leader = await runningNode({ id: 'leader' })
   const flags = ['--id=reef', `--leader=${leader.url}`, '--peer=http://127.0.0.1:9']
   const { url } = await serve('--memory', ...flags)

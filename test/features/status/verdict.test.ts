@@ -501,7 +501,7 @@ test.each([
   expect(verdict.tally).toBe('1 of 2 nodes is in step, 1 not known.')
 })
 
-test('a node is not in step while it has something alone, or has not confirmed', () => {
+test('a node is not in sync while it has something alone, or has not confirmed', () => {
   const given = [
     office({}, { onlyHere: [{ what: '1 file' }] }),
     { ...office({}), unconfirmed: ['ayr'] },

@@ -101,7 +101,7 @@ test('an import that a bad line ended names the line, keeps what came before, an
   )
   expect(JSON.parse(await listOf(to.url))).toHaveLength(2000)
 
-  // Whoever mends the file changes it: all of it is merged again, and that changes nothing twice.
+  // Whoever fixes the file changes it: all of it is merged again, and that changes nothing twice.
   writeFileSync(file, whole)
   const mended = await run(['import', file, '--url', to.url])
   expect(mended.stderr).toBe('2500 entries imported, 500 of them new\n')
@@ -109,7 +109,7 @@ test('an import that a bad line ended names the line, keeps what came before, an
   expect(readdirSync(join(file, '..'))).toEqual(['all.ndjson'])
 })
 
-test('an import that was cut off goes on with the first line that is not acknowledged', async () => {
+test('an interrupted import goes on with the first line that is not acknowledged', async () => {
   const [from, to] = [await runningNode(), await runningNode()]
   await countries(from.url, 2500)
   const file = join(scratchDir(), 'all.ndjson')
@@ -126,7 +126,7 @@ test('an import that was cut off goes on with the first line that is not acknowl
   expect(JSON.parse(await listOf(to.url))).toHaveLength(2000)
 })
 
-test('an import that was cut off begins anew for other keys, and for a node that has lost its data', async () => {
+test('an interrupted import begins anew for other keys, and for a node that has lost its data', async () => {
   const [from, port] = [await runningNode(), await freePort()]
   const url = `http://127.0.0.1:${port}`
   const file = join(scratchDir(), 'all.ndjson')

@@ -116,7 +116,7 @@ test('a client of several nodes shows each its own token, from signIn or from it
   })
 })
 
-test('a token function that answers after a sign-in does not bring the user before back', async () => {
+test('a token function that answers after a sign-in does not bring the previous user back', async () => {
   const { office } = await officeWith({ people: users })
   const { token } = await signIn(office.url, as('ada'))
   let answer!: (token: string) => void

@@ -32,7 +32,7 @@ test('person list shows roles and places without hashes, and with --at whose has
   expect((await skerry('person list --at north')).stdout).toMatch(/HAS\nada .*\n$/)
 })
 
-test('person change and remove touch only that person', async () => {
+test('person change and remove touch only that user', async () => {
   const { skerry, content } = await opened()
   await skerry('person change Ada --role reader')
   await skerry('person remove sam')

@@ -40,7 +40,7 @@ async function linked({ isPrivate = true, isValid = true } = {}) {
 test('an unchanged list is not sent again on the next link, and ages only while there is none', async () => {
   const { loop, handout, receiver, stored, lists, pass } = await linked()
   loop.cut()
-  // The silence of a dead line is noticed within this time, and does not count as being in step.
+  // The silence of a dead line is noticed within this time, and does not count as being in sync.
   await pass(45)
   const [cutMs, shownMs] = [stored.asOfMs!, handout.followers[0]!.asOfMs!]
   expect(Math.abs(shownMs - cutMs)).toBeLessThan(2000)

@@ -25,7 +25,7 @@ async function oldNode(options: object, commit: 'd35538e8' | '26987e77' = 'd3553
   return node
 }
 
-test('a shop of the last release stays in step with an office that has users, and gets none', async () => {
+test('a shop of the last release stays in sync with an office that has users, and gets none', async () => {
   const users = [await account('ada', '**')]
   const { office } = await officeWith({
     people: users,
@@ -38,7 +38,7 @@ test('a shop of the last release stays in step with an office that has users, an
   expect(office.status().people?.followers ?? []).toEqual([])
 })
 
-test('a shop that takes users stays in step with an office of the last release, and says why it has none', async () => {
+test('a shop that takes users stays in sync with an office of the last release, and says why it has none', async () => {
   const { path: tokenFile } = await tokenFileWith({
     roles: undefined,
     tokens: [linkToken('depot')],
@@ -50,7 +50,7 @@ test('a shop that takes users stays in step with an office of the last release, 
   expect(shop.status().people!.list!.fault).toContain('upgrade it')
 })
 
-test('a shop of 0.3.0 gets no conditional permission, and still hears of removed users', async () => {
+test('a shop of 0.3.0 gets no row-level permission, and still hears of removed users', async () => {
   const [ada, eve] = [await account('ada', '**'), await account('eve', '**')]
   const own = [{ verbs: ['read'], paths: ['sales/*'], where: { by: '{sub}' } }] as const
   const links = [linkToken('old', 'north/old'), linkToken('new', 'north/new')]

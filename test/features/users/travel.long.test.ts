@@ -64,7 +64,7 @@ test('each node gets just the users and tokens of its place, and a region passes
   expect(await Promise.all(nodes.map((node) => statusWith(node, token)))).toEqual([401, 401, 200])
 })
 
-test('a cut-off shop lets users in, also after a restart, until their removal arrives', async () => {
+test('a disconnected shop lets users in, also after a restart, until their removal arrives', async () => {
   const watcher = { name: 'watcher', token: tokenOf('watcher'), roles: ['operator'] }
   const { office, change } = await officeWith({ people: users, tokens: [depot, watcher] })
   const first = await shopOf(office, 'depot', { memory: false, data: await directory() })

@@ -2,11 +2,13 @@ import { skerryError } from '../../../core/errors.ts'
 import type { ColumnType } from '../../../core/csv/headings.ts'
 
 export interface Fields {
-  /** The columns to import, in order. The suffixes `:number` and `:boolean` give a type. Default: all columns, as text. */
+  /**
+   * The columns to import, in order. The suffixes `:number` and `:boolean` give a type. Default: all columns, as text.
+   */
   readonly columns?: readonly string[] | undefined
   readonly number?: readonly string[] | undefined
   readonly boolean?: readonly string[] | undefined
-  /** The counts that an update sets. A column of text among them is read as numbers. */
+  /** The counters that an update sets. A column of text among them is read as numbers. */
   readonly stocktake?: readonly string[] | undefined
 }
 

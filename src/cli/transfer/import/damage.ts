@@ -49,7 +49,9 @@ export function isDamaged(stored: string, cell: string, isExported: boolean): bo
   )
 }
 
-/** True if a text is reformatted, or becomes a date or time in another format. That may be damage, or the user's intent. */
+/**
+ * True if a text is reformatted, or becomes a date or time in another format. That may be damage, or the user's intent.
+ */
 export function isNewFormat(stored: string, cell: string): boolean {
   if (isReformatted(stored, cell)) return true
   const formatOf = (text: string) => text.replace(/\d{4}/g, 'Y').replace(/\d+|[AP]M/g, '0')

@@ -114,9 +114,9 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
 }
 
 /**
- * Finds the patches of the fields that differ. A column is a count if it is one in any entry, since others may
+ * Finds the patches of the fields that differ. A column is a counter if it is one in any entry, since others may
  * not have had an addition yet.
- * @param stocktake the dotted names of the counts to set
+ * @param stocktake the dotted names of the counters to set
  * @throws SKERRY_FILE_INVALID if a cell would turn a value into text, SKERRY_OPTION_INVALID for an unknown stocktake
  *   or an export that is out of date
  */
@@ -134,7 +134,7 @@ export function updating(
   const taken = stocktake.map((name) => stocktakeIn(name, records))
   for (const names of taken) assertNotNested(names, compared)
   const isTaken = (names: Names) => taken.some((outer) => isWithin(names, outer))
-  // These are no counts here yet, but a shop that is cut off may have sold.
+  // These fields are not counters here yet, but a disconnected node may have added to them.
   const unsold = taken.filter((names) => !counts.some((each) => keyAt(each) === keyAt(names)))
   const [spared, removed, set] = [new Fields(), new Fields(), new Fields()]
   const conflicts = new Conflicts()

@@ -86,7 +86,10 @@ function rowOf(text: string, line: number): Row {
   }
 }
 
-/** Gives the latest time that a timestamp may stand for. A script that has edited the file may have rounded it to a double. */
+/**
+ * Gives the latest time that a timestamp may stand for. A script that has edited the file may have rounded it to a
+ * double.
+ */
 function unrounded(timestamp: bigint | undefined): bigint | undefined {
   return timestamp !== undefined && String(Number(timestamp)) === String(timestamp)
     ? timestamp + ROUNDING_NS

@@ -38,7 +38,8 @@ interface ImportOptions extends Omit<RecordOptions, 'note'> {
 
 /**
  * Imports the records of a user's file. Says first what that does, and asks on a terminal if it takes something away.
- * @throws SKERRY_FILE_INVALID, SKERRY_NOT_CONFIRMED before any write; or the node's refusal, with the count already written
+ * @throws SKERRY_FILE_INVALID, SKERRY_NOT_CONFIRMED before any write; or the node's refusal, with the count already
+ *   written
  */
 export async function importRecords(
   file: string,

@@ -51,7 +51,7 @@ export function assertMayUpload(
 
 /**
  * Finds a reference in an entry or its history, as the read filters show them. Without `file`, the entry's first. A
- * conditional permission gives no history.
+ * row-level permission gives no history.
  */
 export async function referenceAt(
   state: State,

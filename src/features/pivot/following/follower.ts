@@ -286,7 +286,7 @@ export class Follower {
     return [...keys.filter((key) => peers.isLinked(key)).map(({ path }) => path), ...inexpressible]
   }
 
-  /** Notes which of these changes the leader had received before a write began to wait for them. */
+  /** Records which of these changes the leader had received before a write began to wait for them. */
   async confirmEarlier(changes: ReadonlyMap<string, number>): Promise<void> {
     const { peers, receipts } = this.#options
     const leader = peerName(this.url)

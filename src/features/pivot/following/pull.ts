@@ -221,7 +221,9 @@ export class Puller {
     this.#resend([...overruled, ...lacked])
   }
 
-  /** True if the leader knows of no change under a key that had some. Even a delete of all its entries leaves a time. */
+  /**
+   * True if the leader knows of no change under a key that had some. Even a delete of all its entries leaves a time.
+   */
   async #hasLostAnotherKey(): Promise<boolean> {
     for (const other of this.#options.siblings()) {
       const { key, remote } = other.#options

@@ -84,7 +84,7 @@ export class RemovedEntries {
     return found
   }
 
-  /** True if this follower deleted `path`, at version `stamp`, only because the leader did not have the entry. */
+  /** True if this follower deleted `path`, at version `timestamp`, only because the leader did not have the entry. */
   async wasRemoved(path: string, timestamp: bigint): Promise<boolean> {
     const copy = await this.#copyAt(path)
     return copy !== undefined && timestampOf(copy) === timestamp

@@ -27,8 +27,8 @@ export interface NodeHealth {
    */
   readonly lag: readonly KeyLag[]
   /**
-   * The paths and globs not replicated with this follower. The user who registered the follower has no permission to write
-   * them.
+   * The paths and globs not replicated with this follower. The user who registered the follower has no permission to
+   * write them.
    */
   readonly barredKeys: readonly string[]
 }

@@ -5,7 +5,7 @@ interface Awaited {
   readonly upTo: Map<string, number>
 }
 
-/** Notes which peers have the paths whose writes wait for a commit level. Other paths cost nothing. */
+/** Records which peers have the paths whose writes wait for a commit level. Other paths cost nothing. */
 export class Receipts {
   readonly #awaited = new Map<string, Awaited>()
   readonly #advanced = new Set<string>()
@@ -16,7 +16,7 @@ export class Receipts {
     return [...this.#awaited.keys()]
   }
 
-  /** Begins to note these paths, and returns a function that ends it. */
+  /** Starts tracking these paths, and returns a function that stops it. */
   await(paths: readonly string[]): () => void {
     for (const path of paths) {
       const awaited = this.#awaited.get(path) ?? { writes: 0, upTo: new Map<string, number>() }
@@ -29,7 +29,7 @@ export class Receipts {
     }
   }
 
-  /** Notes that a peer has a version. {@link announce} tells of it. */
+  /** Records that a peer has a version. {@link announce} tells of it. */
   note(peer: string, path: string, seq: number): void {
     const upTo = this.#awaited.get(path)?.upTo
     if (upTo === undefined || seq <= (upTo.get(peer) ?? -1)) return

@@ -144,8 +144,8 @@ async function withRoom<T>(
 }
 
 /**
- * Returns the Fastify options for a route that requires the permissions in `access`. The route skips the node's standard
- * authentication, since `PivotGate` also admits peers by IP address.
+ * Returns the Fastify options for a route that requires the permissions in `access`. The route skips the node's
+ * standard authentication, since `PivotGate` also admits peers by IP address.
  */
 function asks(access: Access) {
   return { config: { open: true, access } }

@@ -3,8 +3,8 @@ import { type PostgresStoreOptions, resolveSettings } from '../store/options.ts'
 import { warnOfAddress } from './warnings.ts'
 
 /**
- * Describes a store on the PostgreSQL at `url`, for {@link createServer} to open. Servers that share it act as one node.
- * Each serves reads, writes and subscriptions, and one at a time runs the links with other nodes.
+ * Describes a store on the PostgreSQL at `url`, for {@link createServer} to open. Servers that share it act as one
+ * node. Each serves reads, writes and subscriptions, and one at a time runs the links with other nodes.
  * @param url `postgres://[user:password@]host[:port]/database`; the `PG*` variables fill in what it leaves out
  * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN
  * @throws when it is opened: SKERRY_POSTGRES_UNAVAILABLE, SKERRY_POSTGRES_UNFIT, SKERRY_POSTGRES_OTHER_STORE

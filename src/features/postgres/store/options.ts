@@ -18,7 +18,9 @@ export interface PostgresStoreOptions {
   readonly replace?: boolean | undefined
   /** How long a silent server keeps the links, or holds up the commits of others. Default 3,000 ms. */
   readonly leaseMs?: number | undefined
-  /** The longest wait for a connection or a statement. It must exceed `leaseMs`. Default: 2,000 ms more, at least 5,000. */
+  /**
+   * The longest wait for a connection or a statement. It must exceed `leaseMs`. Default: 2,000 ms more, at least 5,000.
+   */
   readonly timeoutMs?: number | undefined
   /** The length of the log of commits. A server that falls further behind copies the store anew. Default 256 MiB. */
   readonly logBytes?: number | undefined

@@ -15,7 +15,7 @@ export class Astray extends Error {
   override readonly message = 'the copy of this server is being rebuilt'
 }
 
-/** Keeps a server's copy in step with the database. Its methods run one at a time. */
+/** Keeps a server's copy in sync with the database. Its methods run one at a time. */
 export class Replica {
   follower: Follower | undefined
   /** Tells that the database has lost commits which the copy had. Whoever acts on it clears it. */

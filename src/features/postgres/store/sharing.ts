@@ -164,7 +164,8 @@ export class PostgresSharing implements Sharing {
     if (this.#closing.signal.aborted) return
     this.#closing.abort()
     await Promise.all([this.#polling.stop(), this.#renewing.stop(), this.#beating])
-    // Leave a copy that is up to date, and a free lease. If that fails, the next start catches up and the lease expires.
+    // Leave a copy that is up to date, and a free lease. If that fails, the next start catches up and the lease
+    // expires.
     if (!this.trouble) await Promise.allSettled([this.#head()])
     const leads = this.#lease.term !== undefined
     this.#lease.forget()
@@ -210,7 +211,9 @@ export class PostgresSharing implements Sharing {
     })
   }
 
-  /** Reads the store's row, and brings the copy at least that far. Callers share the next query, never a running one. */
+  /**
+   * Reads the store's row, and brings the copy at least that far. Callers share the next query, never a running one.
+   */
   #head(): Promise<Head> {
     return (this.#nextHead ??= this.#asking(async () => {
       this.#nextHead = undefined

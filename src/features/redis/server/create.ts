@@ -6,7 +6,8 @@ import { type RedisStoreOptions, resolveRedisOptions } from '../store/options.ts
 /**
  * Describes a store on the Redis or Valkey at `url`, for {@link createServer} to open. Servers that share it act as one
  * node. Each serves reads, writes and subscriptions, and one at a time replicates with other nodes.
- * @param url `redis://[user:password@]host:port[/database]`, `redis+sentinel://…` or `redis+cluster://…`; `rediss` for TLS
+ * @param url `redis://[user:password@]host:port[/database]`, `redis+sentinel://…` or `redis+cluster://…`; `rediss` for
+ *   TLS
  * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN
  * @throws when it is opened: SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_NOT_DURABLE
  * @example

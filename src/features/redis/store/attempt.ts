@@ -55,7 +55,7 @@ export interface Attempt {
   readonly accepted: readonly Accepted[]
   readonly clock: GroupClock
   readonly readSet: ReadonlyMap<string, StoredVersion | undefined>
-  /** The notes that the group has read while it ran. */
+  /** The metadata records that the group has read while it ran. */
   readonly notes: ReadonlyMap<string, Buffer | undefined>
   readonly provisional: number
   readonly gcRevision: number

@@ -4,8 +4,8 @@ import { type Client, connect, isRefusal } from '../connection.ts'
 const IDLE_MS = 30_000
 
 /**
- * A second connection to Redis, for long commands and replies. On the first one, each small command would wait for their
- * transfer. It is opened on demand, so a store of small entries never has it.
+ * A second connection to Redis, for long commands and replies. On the first one, each small command would wait for
+ * their transfer. It is opened on demand, so a store of small entries never has it.
  */
 export class BulkConnection {
   readonly #make: () => Client

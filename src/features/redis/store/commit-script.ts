@@ -30,7 +30,7 @@ local function eachList(at, last, operations)
 end
 `
 
-/** Lua functions that validate a commit's read set: its records and its metadata records (notes). */
+/** Lua functions that validate a commit's read set: its records and its metadata records. */
 const CHECKS = `
 local conflicts, areNotesStale = { 'conflict' }, false
 local function conflict(path)

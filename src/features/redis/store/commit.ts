@@ -27,7 +27,7 @@ export interface Commit {
   readonly ops: readonly EngineOp[]
   /** The records that the commit's writes have read. Redis rejects the commit if any of them has changed since. */
   readonly readSet: ReadonlyMap<string, StoredVersion | undefined>
-  /** The metadata records (notes) in the read set. Redis rejects the commit if any of them has changed. */
+  /** The metadata records in the read set. Redis rejects the commit if any of them has changed. */
   readonly notes: readonly (readonly [key: string, value: Buffer | undefined])[]
   /**
    * The latest sequence number known when this commit was prepared. The commit's changes are numbered from here. If

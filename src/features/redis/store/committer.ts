@@ -91,7 +91,7 @@ export class Committer {
   }
 
   /**
-   * Notes that pub/sub has announced the commit in flight, in case Redis's reply is lost. Returns false if the
+   * Records that pub/sub has announced the commit in flight, in case Redis's reply is lost. Returns false if the
    * announcement is about an earlier commit.
    */
   notified(commit: number, reached: Reached): boolean {
@@ -225,7 +225,7 @@ export class Committer {
 
   /**
    * Reloads cached metadata after Redis rejected a commit as stale. Returns the requests to retry.
-   * @param what the change feed's id, the metadata on purged tombstones, or the notes of the requests
+   * @param what the change feed's id, the metadata on purged tombstones, or the metadata records of the requests
    */
   async #reload(requests: readonly Request[], what: 'epoch' | 'gc' | 'notes'): Promise<Request[]> {
     try {

@@ -1,6 +1,6 @@
 import type { Keyspace } from './keyspace.ts'
 
-/** Caches the metadata records (notes) of one request, by storage key. They tell which writes are duplicates. */
+/** Caches the metadata records of one request, by storage key. They tell which writes are duplicates. */
 export class MetadataCache {
   readonly #keyspace: Keyspace
   readonly #values: Map<string, Buffer | undefined>

@@ -129,7 +129,7 @@ function rolloutRoutes(
   readBodiesAsJson(app)
   const reading = (request: FastifyRequest): Demand[] => [['read', pathOf(request)]]
   const changing = (request: FastifyRequest): Demand[] => [...OPERATORS, ['write', pathOf(request)]]
-  // A rollout shows a setting's path, its member `version`, and errors that may quote it.
+  // A rollout shows a setting's path, its field `version`, and errors that may quote it.
   const watching = (request: FastifyRequest): Demand[] =>
     pathOf(request) === APP_PATH ? [...MONITORS] : [...MONITORS, ...reading(request)]
   const monitors = { config: { access: MONITORS } }

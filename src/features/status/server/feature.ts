@@ -11,7 +11,10 @@ import { Overruled } from './overruled.ts'
 import { diagnoseRegion } from './region.ts'
 import { Unshared } from './unshared.ts'
 
-/** Adds data problems to the node's status: writes that lost a conflict, counts below 0 or in doubt, and unreplicated entries. */
+/**
+ * Adds data problems to the node's status: writes that lost a conflict, counters below 0 or uncertain, and unreplicated
+ * entries.
+ */
 export async function statusFeature({ store, options }: NodeContext): Promise<BuiltInFeature> {
   const { keys, logger = silent } = options
   const overruled = new Overruled()

@@ -6,7 +6,7 @@ import type { UnsharedEntries } from './unshared.ts'
 /** The most paths that a finding names. */
 const MAX_NAMED = 3
 
-/** Reports counts that are in doubt, and entries that stay on this node through what looks like a typo. */
+/** Reports counters that are uncertain, and entries that stay on this node through what looks like a typo. */
 export function diagnoseData(
   inDoubt: readonly UncertainCounter[],
   unshared: readonly UnsharedEntries[],
@@ -16,7 +16,7 @@ export function diagnoseData(
 
 function doubts(counts: readonly UncertainCounter[]): Finding[] {
   if (counts.length === 0) return []
-  // Sorted, so that all nodes with these counts say the same, and the verdict says it once.
+  // Sorted, so that all nodes with these counters say the same, and the verdict says it once.
   const paths = [...new Set(counts.map(({ path }) => path))].sort().slice(0, MAX_NAMED)
   return [
     {

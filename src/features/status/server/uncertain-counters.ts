@@ -14,7 +14,7 @@ export interface UncertainCounter {
   readonly member: string
 }
 
-/** Reports the counts that are in doubt. */
+/** Reports the counters that are uncertain. */
 export class UncertainCounters {
   readonly #store: Store
   readonly #logger: Logger

@@ -3,8 +3,8 @@ import { compareVersions, type Entry, type Hash } from '../../../core/entry.ts'
 import { isMergedOrigin, mergeMetadataFault } from '../../../core/merge/merge.ts'
 import type { Store } from '../../../store/store.ts'
 
-// An export can carry the record of each entry's patches and additions, as `"members":"CHECKSUM.BASE64"`. An import then
-// merges as a link does. A line without it is a flat copy, which can only replace an entry whole.
+// An export can carry the record of each entry's patches and additions, as `"members":"CHECKSUM.BASE64"`. An import
+// then merges as a link does. A line without it is a flat copy, which can only replace an entry whole.
 
 /** The record holds only for the data and times that it was exported with. */
 function checksumOf({ created, updated, origin, data }: Entry): string {
@@ -18,8 +18,8 @@ export function mergeMetadataJson(entry: Entry): string {
 }
 
 /**
- * Gives an imported entry its fields. One whose line was edited stays a flat copy.
- * @throws TypeError if they are damaged
+ * Attaches the exported merge metadata to an imported entry. An entry whose line was edited stays a flat copy.
+ * @throws TypeError if the metadata is damaged
  */
 export function withExportedMergeMetadata(entry: Entry, text: string | undefined): Entry {
   const [checksum, base64 = ''] = text?.split('.') ?? []

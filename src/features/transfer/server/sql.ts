@@ -7,8 +7,8 @@ import { assertOneStatement } from '../../../store/sqlite/report.ts'
 import { vacuumTarget, writeReportCopy } from '../../../store/sqlite/report-copy.ts'
 
 /**
- * Runs one SQL statement on the database of a running or stopped node, read-only and on one snapshot. Permissions and read
- * filters don't apply. It holds up the event loop, so a program with a node calls `server.sql` instead.
+ * Runs one SQL statement on the database of a running or stopped node, read-only and on one snapshot. Permissions and
+ * read filters don't apply. It holds up the event loop, so a program with a node calls `server.sql` instead.
  * @param data a data directory, or a database file
  * @returns the names of the columns, then each row; integers are bigints
  * @throws SKERRY_FILE_FAILED, SKERRY_SQL_FAILED

@@ -16,7 +16,7 @@ const REFUSING: SyncExtension = {
 
 const unavailable = () => Promise.reject(skerryError('SIGN_IN_UNAVAILABLE'))
 
-/** Tells those who sign in at a node without tokens, or ask it for people, that it has none. */
+/** At a node without tokens, answers sign-ins and requests for the user list: the node has no users. */
 export const withoutUsers: BuiltInFeature = {
   name: 'people',
   operations: { ...operations, ...adminOperations },

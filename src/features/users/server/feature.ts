@@ -32,7 +32,8 @@ export async function usersFeature(context: NodeContext): Promise<BuiltInFeature
         checkPassword: (credentials, reply) => passwords.check(signInRequest(credentials, reply)),
       })
     : undefined
-  // A damaged note must not keep the node from starting: the leader sends the list again, and users sign in again.
+  // A damaged metadata record must not keep the node from starting: the leader sends the list again, and users sign in
+  // again.
   await Promise.all([lists, signer, guesses].map((part) => part.load().catch(failed)))
   lists.authentication.extend({
     listed: (token) => people.principalOf(token),

@@ -20,10 +20,10 @@ import { Revision } from './revision.ts'
 /** The interval at which the ages of lists are saved. After a crash, they look older by this much at most. */
 const SAVE_INTERVAL_MS = 600_000
 
-/** The interval at which the servers of a shared store read the notes of the one that has the links. */
+/** The interval at which the servers of a shared store read the metadata records of the one that runs the links. */
 const POLL_INTERVAL_MS = 1000
 
-/** Keeps the users of a node in step with its leader, its followers, and the other servers of its store. */
+/** Keeps the users of a node in sync with its leader, its followers, and the other servers of its store. */
 export class Lists {
   readonly authentication: Authentication
   readonly people: UserDirectory
@@ -145,7 +145,7 @@ export class Lists {
     await this.revision.sync()
   }
 
-  /** Shared stores don't announce notes, so each server reads them. */
+  /** Shared stores don't announce changed metadata records, so each server reads them. */
   async #poll(): Promise<void> {
     const { store } = this.#context
     const differs =

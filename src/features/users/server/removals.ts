@@ -17,7 +17,7 @@ interface KnownIds {
   readonly current: readonly string[]
   /** Oldest first. */
   readonly removed: readonly string[]
-  /** True once `removed` includes the authors of the entries that are older than this note. */
+  /** True once `removed` includes the authors of the entries that are older than this metadata record. */
   readonly hasAuthors?: boolean
 }
 
@@ -63,7 +63,7 @@ export class Removals {
       if ((await this.#known()).hasAuthors) return
       const authors = await this.#authors()
       if (this.#isStopped) return
-      // Another server of the store may have changed the note meanwhile.
+      // Another server of the store may have changed the metadata record meanwhile.
       const { current, removed } = await this.#known()
       for (const id of [...current, ...removed, ...tokenNames]) authors.delete(id)
       await this.#save({ current, removed: [...authors, ...removed], hasAuthors: true })

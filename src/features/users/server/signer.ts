@@ -143,7 +143,7 @@ export class Signer {
     // A lowered maximum also shortens the sessions that have begun.
     const expiresMs = Math.min(statedMs, this.#endOf(signedInMs))
     if (expiresMs <= nowMs) throw expired()
-    // A token from a clock that was a year fast would last for that year, once the clock is set right.
+    // A token from a clock that was a year fast would last for that year, once the clock is corrected.
     const isFromFuture = () => issuedMs - this.#nowMs() > CLOCK_SKEW_MS
     if (isFromFuture())
       throw skerryError(

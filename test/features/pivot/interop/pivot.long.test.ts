@@ -157,7 +157,7 @@ function scenarios(kind: Kind, { pairOf, leads }: (typeof ROLES)[number]): void 
     await bothHold(pair, { settings: undefined })
   })
 
-  test('what both sides wrote and deleted while cut off comes into step', async () => {
+  test('what both sides wrote and deleted while disconnected converges', async () => {
     const pair = await pairOf(kind)
     const { ours, peer, gates } = pair
     for (const n of [1, 2, 3, 4, 5]) await set(ours, `users/u${n}`, { n })
@@ -175,7 +175,7 @@ function scenarios(kind: Kind, { pairOf, leads }: (typeof ROLES)[number]): void 
     for (const gate of gates) await gate.heal()
     // Whoever reads on a Go node has it fetch, and delete what its leader has not taken over yet.
     await expect.poll(() => oursAt(ours, 'users/new2'), LIMIT).toEqual({ by: 'peer' })
-    // What a Go node deleted while it was cut off can't be told from what it never had.
+    // What a Go node deleted while it was disconnected can't be told from what it never had.
     const undone = kind.version !== undefined && !leads
     await bothHold(pair, {
       ...{ 'users/u1': { by: 'ours' }, 'users/u2': { by: 'peer' }, 'users/u3': undefined },

@@ -20,7 +20,7 @@ const MAX_GROUPS = 200
 /** Limit on the total size of the values read for one page; later rows show only their path. */
 const MAX_READ_CHARACTERS = 16 * 1024 * 1024
 
-/** Limit on the counts that a row marks. */
+/** Limit on the counters that a row marks. */
 const MAX_MARKED_COUNTS = 3
 
 /** Returns one page of search results for the dashboard, and the number of entries per first path segment. */
@@ -75,7 +75,7 @@ async function scan(
 
 interface Line extends Partial<ReturnType<typeof previewOf>> {
   readonly changedMs?: number
-  /** The counts that are below 0 or in doubt, if there are any. */
+  /** The counters that are below 0 or uncertain, if there are any. */
   readonly counts?: readonly Count[]
   readonly error?: string
   readonly unread?: boolean

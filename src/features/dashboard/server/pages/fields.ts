@@ -14,7 +14,7 @@ import type { Inspector } from '../inspector.ts'
 import type { PagesSource } from './source.ts'
 
 /**
- * Describes the fields at a path for a form: which are counts, and for a writer the schema that they must fit.
+ * Describes the fields at a path for a form: which are counters, and for a writer the schema that they must fit.
  * A glob such as `users/*` stands for an entry that is yet to be pushed.
  */
 export async function fieldsPage(
@@ -33,7 +33,7 @@ export async function fieldsPage(
   }
 }
 
-/** Lists the counts of an entry. Under a read filter it lists none, since the filter may hide them. */
+/** Lists the counters of an entry. Under a read filter it lists none, since the filter may hide them. */
 export function countsIn(entry: Entry, inspector: Inspector): Count[] {
   if (entry.members === undefined || entry.data === null) return []
   if (inspector.isFiltered(entry.path)) return []

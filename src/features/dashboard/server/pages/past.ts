@@ -114,7 +114,7 @@ async function shownConflict(
   }
 }
 
-/** Returns the JSON object `data` with only the fields named in `members`, or whole if `members` is undefined. */
+/** Returns the JSON object `data` with only the fields named in `fields`, or whole if `fields` is undefined. */
 function only(fields: readonly string[] | undefined, data: string | null): string | null {
   if (fields === undefined || data === null) return data
   const names = new Set(fields)

@@ -1,4 +1,7 @@
-/** The peer of the tests in `test/features/pivot/interop` that is Skerry itself, by the pivot protocol alone. Takes what `go/main.go` does. */
+/**
+ * The peer of the tests in `test/features/pivot/interop` that is Skerry itself, by the pivot protocol alone. Takes what
+ * `go/main.go` does.
+ */
 import { parseArgs } from 'node:util'
 import { createServer } from '../../../../../src/index.ts'
 
