@@ -76,7 +76,7 @@ function statusLines(status: NodeStatus): string[] {
         return ['below 0', `${path}: ${JSON.stringify(member)} is ${value}`]
       }),
       ...(status.inDoubt ?? []).map(({ path, member }) => {
-        return ['in doubt', `${path}: ${JSON.stringify(member)} may be wrong; take stock`]
+        return ['uncertain', `${path}: ${JSON.stringify(member)} may be wrong; take stock`]
       }),
       ...relocationRows(sync),
       ...userRows(status),
