@@ -2,9 +2,8 @@ import { fstatSync, ftruncateSync, writeSync } from 'node:fs'
 import type { Writable } from 'node:stream'
 
 /**
- * Makes a stream that leads to a file fail if a write does not fit. Node's stdout ignores that the system took only a
- * part, so a command would end well on a full disk. The part is removed again, or the next run would append to half a
- * line.
+ * Makes a stream to a file fail on a partial write. Node's stdout ignores partial writes, so a command would succeed on
+ * a full disk. The partial output is removed, or the next run would append to half a line.
  */
 export function writeCompletely(stream: Writable & { readonly fd: number }): void {
   const { fd } = stream

@@ -142,7 +142,7 @@ export class Remote {
   #errorOf(answer: ReadAnswer): SkerryError {
     const said = codeIn(answer.text)
     if (said === undefined) return foreignError(this.url, answer)
-    // A node without the feature takes its routes for invalid data paths.
+    // A node without the feature treats the feature's routes as invalid data paths.
     if (this.#feature && said.code.startsWith('SKERRY_PATH_'))
       return this.#feature.missing(this.url)
     return refused(said.code, answer.status, said.message)

@@ -268,8 +268,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Keeps the members over a restart of this process, so that it can give them back to a registry that has lost them.
-   * Call it before the cluster starts.
+   * Persists the member list across restarts, so that this process can restore it to a registry that has lost it. Call
+   * this before the cluster starts.
    * @param saved what `save` was last called with
    * @param save called with each state of the registry, the first included; must not throw
    */

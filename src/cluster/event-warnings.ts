@@ -1,4 +1,4 @@
-/** Says what `leave` and `drain` don't do for a member that keeps events. */
+/** Warnings about the limits of `leave` and `drain` for a member that stores events. */
 export const EVENT_WARNINGS = {
   leave: (id: string) =>
     `events that only ${id} has are no longer read. Keep its disk until 'skerry events repair' exits with 0. ` +

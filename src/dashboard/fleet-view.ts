@@ -12,10 +12,7 @@ export interface FleetView {
   readonly nodes: readonly FleetNode[]
   /** The nodes that are or were linked directly with this one. */
   readonly peers: readonly FleetNode[]
-  /**
-   * The nodes that the "Disconnected" banner names: any unreachable leaders. Without those, an isolated node names all
-   * its lost peers.
-   */
+  /** The nodes in the "Disconnected" banner: any unreachable leaders, or else all lost peers of an isolated node. */
   readonly cutOffFrom: readonly FleetNode[]
   /** The lists of users of this node and its followers. */
   readonly people?: Status['people']

@@ -5,9 +5,9 @@ import { useEffect, useRef } from 'preact/hooks'
 type Step = readonly [element: HTMLElement, index: number]
 
 /**
- * Keeps the focus nearby when its element goes, as the row of a restored entry does. A browser would drop it, and
+ * Keeps the focus nearby when its element is removed, such as the row of a restored entry. A browser would drop it, and
  * somebody with a keyboard or a screen reader would start again at the top of the page.
- * @returns the `ref` for the element within which that holds
+ * @returns the `ref` for the element within which the focus is kept
  */
 export function useKeptFocus(): RefObject<HTMLElement | null> {
   const root = useRef<HTMLElement>(null)
@@ -53,7 +53,7 @@ function isUsable(element: Element): boolean {
 }
 
 /**
- * Focuses what is left around the trail. In a list that is the next row, but not its button: Enter must not act twice.
+ * Focuses the nearest remaining ancestor. In a list, focuses the next row, not its button: Enter must not act twice.
  */
 function focusNear(trail: readonly Step[]): void {
   const at = trail.findIndex(([element]) => isUsable(element) && element.childElementCount > 0)

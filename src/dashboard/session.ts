@@ -50,7 +50,7 @@ export class Session {
   }
 
   /**
-   * Renews the token of a sign-in until the session is closed. The client does that, so this starts it.
+   * Starts the client, which renews the signed-in user's token until the session is closed.
    * @param signedOut called after the page has had no input for the lifetime of a token
    */
   keepAlive(signedOut: () => void): void {

@@ -234,7 +234,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#conditions.check(ids)
   }
 
-  /** Brings what {@link status} says of the peers up to date. Waits at most `withinMs` for their answers. */
+  /** Refreshes the peer states that {@link status} reports. Waits at most `withinMs` for the peers' answers. */
   askPeers(withinMs: number): Promise<void> {
     return this.#conditions.askAll(withinMs)
   }
@@ -410,7 +410,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Hands this node's events and hints to its peers, and verifies that they have them. From its start the node takes
+   * Hands this node's events and hints to its peers, and verifies that they have them. From its start the node accepts
    * no puts or replicas, also after a restart. Once it resolves, remove the node from its peers. After a failure or a
    * restart, call it again.
    * @throws SKERRY_EVENTS_DECOMMISSION_REFUSED if fewer than `replicationFactor` peers would stay, or one is down
@@ -420,7 +420,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return (await this.#openDecommission()).run(options)
   }
 
-  /** Ends a decommission, so that this node takes puts and replicas again. */
+  /** Ends a decommission, so that this node accepts puts and replicas again. */
   async cancelDecommission(): Promise<void> {
     await (await this.#openDecommission()).cancel()
   }

@@ -13,7 +13,7 @@ export interface EventMember {
   readonly status: 'alive' | 'suspect' | 'dead'
   /** True from a graceful shutdown until the member returns. */
   readonly stopped?: boolean
-  /** Grows with each join. Of several members at one address, the one with the highest is taken to be there. */
+  /** Grows with each join. Of several members at one address, the one with the highest value counts as current. */
   readonly incarnation?: number
 }
 

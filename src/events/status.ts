@@ -42,7 +42,7 @@ export interface CoordinatorStatus {
   readonly uncheckedPeers?: readonly string[]
   /** True from the removal of a peer until its replicas have been replaced, and while a sweep copies events here. */
   readonly restoring?: boolean
-  /** True once a decommission of this node has begun. It then takes neither puts nor replicas. */
+  /** True once a decommission of this node has begun. It then accepts neither puts nor replicas. */
   readonly leaving?: boolean
   /** Ids of the peers that are known to be leaving; absent if there are none. */
   readonly leavingPeers?: readonly string[]

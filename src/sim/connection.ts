@@ -200,7 +200,7 @@ class End implements Channel {
     const { process } = this
     if (this.#isPoweredOff) return
     if (this.#closed || !process.alive) {
-      // Nobody holds this end any more: the machine answers with a reset.
+      // No process owns this end any more: the machine answers with a reset.
       this.#transmit(0, () => this.#peer.#end('connection reset'), 0)
       return
     }

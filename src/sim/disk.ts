@@ -18,7 +18,7 @@ export interface DiskOptions {
   readonly scanMs: readonly [low: number, high: number]
   /** The maximum number of records that a scan of the simulated disk returns in one chunk. */
   readonly chunk: number
-  /** True makes some entries count as long, so that their commits go in stages and are overtaken. Default false. */
+  /** True makes some entries count as long, so that their commits run in stages and are overtaken. Default false. */
   readonly hasLong?: boolean
   /**
    * Maximum number of recent writes that a simulated power cut can lose. A copy of the disk is kept for each of them,

@@ -18,7 +18,7 @@ const SALES_PER_DAY = 3
  */
 const AWAKE_MS = 660_000
 
-/** An answer of the office may be this long on its way, while the office loses the entry. */
+/** The longest transit time of the office's confirmation. The office may lose the entry in that time. */
 const IN_FLIGHT_MS = 2000
 
 const LONGEST_OUTAGE_DAYS = 10
@@ -26,7 +26,7 @@ const LONGEST_OUTAGE_DAYS = 10
 export interface EvictionPlan {
   readonly days?: number
   readonly ageDays?: number
-  /** False leaves only outages and restarts, so that the shops' data must stay flat. Default true. */
+  /** False leaves only outages and restarts, so that the shops' data must not keep growing. Default true. */
   readonly hasMishaps?: boolean
   /** Lets a test inject a defect. */
   readonly open?: NonNullable<NodePlan['open']>
@@ -39,7 +39,7 @@ class Eviction {
   readonly #office: SeasonMachine
   readonly #shops: readonly SeasonMachine[]
   readonly #sales: string[] = []
-  /** The sales that have left their shop. */
+  /** The sales that their shop has evicted. */
   readonly #evicted = new Set<string>()
   /** The day on which each sale last reached the office. */
   readonly #arrivals = new Map<string, number>()
@@ -171,7 +171,7 @@ class Eviction {
     }
   }
 
-  /** A sale stays for its age and an outage before and after that. Nothing else may grow with the sales. */
+  /** Checks that a shop's storage is bounded: a sale is kept for the eviction age, plus outages before and after. */
   #checkFlat({ name, disk }: SeasonMachine): void {
     const contents = disk.copy()
     const notes = contents.items('', '\x7f').reduce((sum, [, { length }]) => sum + length, 0)
@@ -181,7 +181,7 @@ class Eviction {
       this.#world.fail('eviction', `${name} stores ${length} records and ${notes} bytes of notes`)
   }
 
-  /** The office has each sale or has deleted it, or else reports the loss. It reports none without one. */
+  /** Checks that the office has each sale or its tombstone, or else reports the loss. It must report no false loss. */
   #checkOffice(): void {
     const office = this.#office
     const lost = this.#sales.filter((path) => office.disk.record(path) === undefined)
@@ -194,7 +194,7 @@ class Eviction {
       this.#world.fail('eviction', 'the office reports a loss, but has had none')
   }
 
-  /** In the end, a shop keeps only what the office has deleted, and reports that. */
+  /** Checks that a shop finally keeps only the sales that the office has deleted, and reports them. */
   #checkEmptied(shop: SeasonMachine): void {
     const kept = shop.disk.copy().all.flatMap(({ entry }) => (entry.data ? entry.path : []))
     const evictable = kept.find((path) => this.#office.disk.shown(path) !== undefined)

@@ -203,7 +203,7 @@ async function beginApart({ cluster, office, shops }: Chain): Promise<void> {
     const paths = Array.from({ length: PATHS }, (_, n) => `prices/${n}`)
     node.write(paths.map((path) => ({ path, decide: () => `"${node.name}"` })))
     await world.run(100)
-    // Configuring one-way replication counts as the operator's decision to give up the shops' prices.
+    // Configuring one-way replication counts as the operator's decision to discard the shops' prices.
     for (const path of paths) history.decided(path)
   }
   for (const shop of shops) cluster.isolate(shop, false)

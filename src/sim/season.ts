@@ -13,7 +13,7 @@ import type { World } from './world.ts'
 
 const PATH = 'stock/lamp'
 
-/** The counters that stocktakes set. They spare `left`, or they would hide an earlier miscount. */
+/** The counters that stocktakes set. `left` is never reset, since that would hide an earlier miscount. */
 const COLOURS = ['red', 'green', 'blue'] as const
 
 const WEEKS = 13
@@ -86,7 +86,7 @@ class Season {
     return [this.#office, ...this.#shops, ...this.#backRooms]
   }
 
-  /** The machines that know single additions. The manual makes an exception of stocktakes and repeats at others. */
+  /** The machines that track single additions. The manual's promises on resets and retries don't cover the others. */
   get #current(): SeasonMachine[] {
     return this.#machines.filter(({ release }) => release === undefined)
   }
@@ -196,7 +196,7 @@ class Season {
     }
   }
 
-  /** Starts a shop from a flat copy, as an import does, or an upgrade from a release without counts. */
+  /** Starts a shop from a flat copy, as an import does, or an upgrade from a release without counters. */
   async #import(shop: SeasonMachine): Promise<void> {
     const flat = flatCopy(this.#office.disk.shown(PATH)!)
     shop.stop()

@@ -36,12 +36,12 @@ export class LinkProxy {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`
   }
 
-  /** Connections refused since the link was cut. */
+  /** Connections refused since the last disconnect. */
   get refused(): number {
     return this.#refused
   }
 
-  /** Cuts the link, and returns the number of dropped connections. */
+  /** Disconnects the link, and returns the number of dropped connections. */
   cut(): number {
     this.#cut = true
     this.#refused = 0

@@ -94,7 +94,7 @@ async function enroll(id: string, given: EnrollFlags): Promise<void> {
   )
 }
 
-/** Only token files have placeholders, so a configuration would take them literally. The id is the token's name too. */
+/** Replaces placeholders by the node id, which is also the token's name. A configuration would read them literally. */
 function withPlaceholdersFilled(flags: EnrollFlags, id: string): EnrollFlags {
   const filled = { ...flags }
   for (const name of ['pullKey', 'pushKey', 'key', 'evict'] as const)
@@ -116,7 +116,7 @@ async function checkedConfig(id: string, flags: EnrollFlags) {
   return config
 }
 
-/** A follower reads its pushed keys too, since a new machine gets them back. */
+/** A follower may also read its pushed patterns, so that a replacement machine can fetch those entries. */
 function permissionsOf({ pullKey = [], pushKey = [], key = [] }: EnrollFlags): Permission[] {
   const permissions: Permission[] = [
     { verbs: ['read'], paths: pullKey },

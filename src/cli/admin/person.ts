@@ -89,7 +89,7 @@ export function addUserCommands(program: Command): void {
 async function add(name: string, flags: UserFlags): Promise<void> {
   const { tokenFile, id, role: roles = [], at } = flags
   const record = { name, id, roles, at, password: await newHash(flags) }
-  // Scripts for 0.3.0 add a removed name again, so this command only warns.
+  // Reusing a removed user's name only warns, since scripts written for 0.3.0 rely on it.
   const { person, warning } = await changeAccounts(
     { tokenFile, upgradeFile: true },
     (accounts) => ({

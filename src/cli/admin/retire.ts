@@ -74,7 +74,7 @@ function reasonOf({ state, onlyHere }: Audit): string {
   return `has the only copy of ${listed(parts, Infinity)}`
 }
 
-/** Says what to do if waiting does not help. */
+/** Returns advice for the operator, if waiting does not help. */
 function remedyOf({ state, onlyHere }: Audit): string | undefined {
   if (state === 'outdated') return 'Upgrade it first.'
   if (onlyHere.length === 0 || onlyHere.some(({ stays }) => !stays)) return undefined

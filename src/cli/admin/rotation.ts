@@ -5,12 +5,12 @@ import { LOCK } from '../../store/sqlite/files.ts'
 
 const NAME = /^skerry-\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z$/
 
-/** What became of the older backups beside a new one. */
+/** The result of removing old backups after a new backup. */
 export interface Rotation {
   readonly removed: readonly string[]
   /** The backups of another node, or from before a restore. Only an operator removes these. */
   readonly spared: readonly string[]
-  /** The reason why none was removed, if the new one is no replacement for them. */
+  /** The reason why no backup was removed, if the new backup can't replace the old ones. */
   readonly keptBecause?: string
 }
 
@@ -27,7 +27,7 @@ export async function datedFolders(parent: string): Promise<string[]> {
     .sort()
 }
 
-/** Removes the oldest dated backups under `parent`, so that `keep` of them stay, among them the new one `name`. */
+/** Removes the oldest dated backups under `parent`, and keeps `keep` of them, including the new backup `name`. */
 export async function rotate(
   parent: string,
   { name, manifest, hasLoss }: { name: string; manifest: BackupManifest; hasLoss?: boolean },
@@ -42,7 +42,7 @@ export async function rotate(
   }
   const keptBecause = hasLoss ? 'the disk has lost records' : faultOf(manifest)
   if (keptBecause !== undefined) return { removed: [], spared, keptBecause }
-  // Later ones stay, or two simultaneous runs would remove each other's backup.
+  // Keep later backups, or two simultaneous runs would remove each other's backup.
   const older = own.filter((other) => other < name)
   const removed = older.slice(0, Math.max(0, older.length + 1 - keep))
   for (const old of removed) await remove(join(parent, old))
@@ -54,7 +54,7 @@ function faultOf({ damaged, faultyFiles, beganEmpty }: BackupManifest): string |
   return (damaged ?? faultyFiles) ? 'the new one lacks damaged records or files' : undefined
 }
 
-/** Reads what a folder's manifest says; nothing if it has none, as while another backup is being written. */
+/** Reads a folder's manifest. The result is empty without one, as while another backup is being written. */
 async function manifestIn(folder: string): Promise<Partial<BackupManifest>> {
   try {
     return { ...(JSON.parse(await readFile(join(folder, MANIFEST_FILE), 'utf8')) as object) }

@@ -9,7 +9,7 @@ import type { TokenFile } from '../../server/tokens/schema.ts'
 import { fileFailure } from '../file.ts'
 import { writeErr } from '../output.ts'
 
-// What the commands `token`, `person` and `enroll` share.
+// Helpers shared by the commands `token`, `person` and `enroll`.
 
 export interface FileFlags {
   readonly tokenFile: string
@@ -58,7 +58,7 @@ export async function readTokenFile(file: string): Promise<TokenFile> {
 }
 
 /**
- * Changes a token file, or creates it. It stays as it was if it has a mistake before or after the change.
+ * Edits or creates a token file. Writes nothing if the file is invalid before or after the change.
  * @returns its content before the change
  */
 export function editTokenFile(
@@ -100,7 +100,7 @@ export async function changeAccounts<T>(
   return result
 }
 
-/** A command can't tell which release reads the file, so the operator has to say. */
+/** A command can't detect which release reads the file, so the operator must confirm the upgrade. */
 const UPGRADE_ADVICE =
   'a rename, an unlock or the name of a former user needs release 0.4.0. A node on 0.3.0 would ignore this ' +
   'change and all later ones, removals too. If no such node reads this file, repeat the command with --upgrade-file'
@@ -110,7 +110,7 @@ function isUpgraded({ people = [], revision }: TokenFile): boolean {
   return revision !== undefined || people.some(({ id, unlocks }) => (id ?? unlocks) !== undefined)
 }
 
-/** Warns of patterns of `--at` that match no node. That is no error, since the node may be enrolled later. */
+/** Warns of patterns of `--at` that match no node. That is not an error, since the node may be enrolled later. */
 export function placeWarning({ tokens }: TokenFile, at: readonly string[] = []): string {
   const places = placesOf(tokens)
   const unknown = unmatched(at, places)

@@ -25,7 +25,7 @@ export async function whileLocked<T>(folder: string, write: () => Promise<T>): P
   }
 }
 
-/** Removes the folders of interrupted runs under `parent`. Returns the dated folders without a manifest that stay. */
+/** Removes the folders of interrupted runs under `parent`. Returns the remaining dated folders that lack a manifest. */
 export async function removeInterrupted(parent: string): Promise<string[]> {
   const staying: string[] = []
   for (const name of existsSync(parent) ? await datedFolders(parent) : []) {

@@ -55,7 +55,7 @@ export async function printChanges(
   writeErr(
     `${deleted ? 'The node lists no delete' : 'Nothing was written'}${writer && ` by ${writer}`}${when}.\n`,
   )
-  // A node knows neither removed users, nor those of other places.
+  // The id can't be validated: a node knows neither removed users, nor the users of other places.
   if (by !== undefined) writeErr("--by takes a user's id, which a rename does not change.\n")
 }
 

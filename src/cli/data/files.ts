@@ -34,7 +34,7 @@ interface Flags extends RemoteFlags {
 
 export function addFile(program: Command): void {
   const group = program.command('file').description('put or get a file that an entry refers to')
-  // A reader that closes the pipe, as `head` does, is no failure.
+  // A reader that closes the pipe, as `head` does, is not an error.
   const failing = (file: string) => (error: NodeJS.ErrnoException) =>
     Promise.reject(error.code === 'EPIPE' ? error : fileFailure(file, error))
   addRemoteFlags(group.command('put'))

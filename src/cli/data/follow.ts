@@ -58,7 +58,7 @@ async function follow(glob: string, flags: FollowFlags): Promise<void> {
         if (!(error instanceof SkerryError)) throw error
         if (once || !isPassing(error)) throw explained(error, file)
         if (failures === 0) writeErr(`${error.message}; waiting for it\n`)
-        // It fails only by the signal, which ends the loop.
+        // The sleep rejects only on abort, which ends the loop.
         await sleep(retryDelayMs(failures), undefined, { signal }).catch(() => undefined)
       }
     }

@@ -122,7 +122,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
     process.exitCode = 1
 }
 
-/** Names the period, since the same flags would later take back the work in between too. */
+/** Warns of writes that the revert may have missed. Prints a fixed period, so that a rerun reverts no later work. */
 function warnOfUnseen({ unrecovered, unconfirmed, until }: Report, since: string): void {
   const again = `revert again with --since ${since} --until ${new Date(until).toISOString()}`
   if (unrecovered.length > 0)

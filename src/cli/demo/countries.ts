@@ -9,7 +9,7 @@ export interface Country {
   readonly data: Readonly<Record<string, unknown>>
 }
 
-/** Every nth country is left out of the initial data, to be added while the link is cut. */
+/** Every nth country is left out of the initial data, to be added while the link is down. */
 const HELD_BACK_EACH = 21
 
 const all: readonly Country[] = (Object.keys(countries) as TCountryCode[]).sort().map(country)

@@ -97,7 +97,7 @@ function statusLines(status: NodeStatus): string[] {
   ]
 }
 
-/** Says how old a backup may be without reviving deleted entries. Older nodes don't tell. */
+/** Shows how old a backup may be without reviving deleted entries. Older nodes don't report this. */
 function deleteRows({ collection }: SyncStatus): string[][] {
   const keptSinceMs = collection?.keptSinceMs
   if (keptSinceMs === undefined) return []
@@ -164,7 +164,7 @@ function linkRow(link: SyncStatus['links'][number], status: NodeStatus): string[
   ]
 }
 
-/** Says what a peer has yet to hand on. */
+/** Describes the data that a peer has not replicated yet. */
 function owedFacts(peer: string, { fleet = [], unconfirmed = [] }: NodeStatus): string[] {
   const { onlyHere = [] } = fleet.find(({ id }) => id === peer) ?? {}
   if (onlyHere.length > 0) return [`only there: ${listed(onlyHere.map(({ what }) => what))}`]

@@ -4,7 +4,7 @@ import type { NodeStatus } from '../../index.ts'
 /** The most followers whose lists `skerry status` prints, oldest first; `--json` has all. */
 const MAX_ROWS = 50
 
-/** Says how many users sign in at a node, and how old its list and those of its followers are. */
+/** Shows how many users can sign in at a node, and the age of the user list there and at its followers. */
 export function userRows({ people }: NodeStatus, nowMs = Date.now()): string[][] {
   if (people === undefined) return []
   const { count, list, followers } = people

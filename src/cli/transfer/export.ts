@@ -88,7 +88,7 @@ class Export {
   entries = 0
   damaged = 0
   hasFiles = false
-  /** The end of the last piece, where a reference may begin. */
+  /** The end of the previous chunk, since a file reference may span two chunks. */
   #tail: Uint8Array = new Uint8Array()
   readonly #remote: Remote
   readonly #keys: readonly (string | undefined)[]

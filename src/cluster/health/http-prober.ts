@@ -115,7 +115,7 @@ export class HttpProber implements Prober {
   async #get(url: string, signal: AbortSignal, reach: Reach | undefined): Promise<ProbeAnswer> {
     const call = { url: new URL(url), method: 'GET', headers: this.#headers, signal, reach }
     const answer = await send({ ...call, agents: false, tls: this.#tls?.() })
-    // An answer that breaks off is no sign of health.
+    // A truncated response does not count as healthy.
     await textWithin(answer, BODY_BYTES_MAX)
     return { status: answer.statusCode ?? 0, node: nodeOf(answer) }
   }

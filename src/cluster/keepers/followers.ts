@@ -171,7 +171,7 @@ export class Followers {
   }
 }
 
-/** Takes as many changes as a slow line carries in time. */
+/** Returns the first changes, up to a message size that a slow connection can transfer in time. */
 function firstOf(changes: readonly LogEntry[]): LogEntry[] {
   const taken: LogEntry[] = []
   let characters = 0

@@ -188,7 +188,7 @@ export class Keeper {
     return this.#record.mayHaveForgotten === true || this.#hasHoles
   }
 
-  /** Learns from the others what this node may have promised before its disk was lost. */
+  /** Asks the other keepers for their terms and positions, to replace the promises lost with this node's disk. */
   async #recallPromises(): Promise<void> {
     const { highest } = this.#rollCall
     if (this.#isClosed || !this.#record.mayHaveForgotten || highest === undefined) return

@@ -21,7 +21,7 @@ export interface RollCallParts {
 /** The number of unanswered calls in a row from which a keeper counts as unreachable. */
 const MISSES_MAX = 3
 
-/** Keeps asking the other keepers how far they are: for the status, and to learn what this keeper has lost. */
+/** Polls the other keepers for their log positions: for the status, and to detect this keeper's data loss. */
 export class RollCall {
   readonly #parts: RollCallParts
   readonly #replies = new Map<string, KeeperReply>()

@@ -5,7 +5,7 @@ import { checkSettings } from '../../features/postgres/settings.ts'
 import { failoverWarning, primaryColumns, type PrimaryState } from './failover.ts'
 import { FIND_OUTDATED, SCHEMA, UPGRADE, type Verb } from './schema.ts'
 
-/** The size at which a transaction takes no further call. */
+/** The size at which no further call is added to a transaction. */
 const BATCH_CHARACTERS = 512 * 1024
 const MAX_WAITING = 100_000
 const INSUFFICIENT_PRIVILEGE = '42501'
@@ -21,7 +21,7 @@ interface Call {
   readonly reject: (error: unknown) => void
 }
 
-/** Sends a process's calls to the registry in order. Those that wait share the next round trip and transaction. */
+/** Sends a process's calls to the registry in order. Queued calls share the next round trip and transaction. */
 export class Calls {
   readonly #database: Database
   readonly #cluster: string
@@ -78,7 +78,7 @@ export class Calls {
     const last = this.#waiting.findIndex(({ text }) => (size += text.length) >= BATCH_CHARACTERS)
     const calls = (this.#sent = this.#waiting.splice(0, last === -1 ? Infinity : last + 1))
     const batch = literal(`[${calls.map(({ text }) => text).join()}]`)
-    // One message without parameters is one transaction, which commits without another word from this process.
+    // One message without parameters is one transaction, which commits without another message from this process.
     const rows = await this.#database.query<PrimaryState & { answer: never }>(
       `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SELECT ${DURABLY};
       SELECT answer, ${this.#primaryColumns}

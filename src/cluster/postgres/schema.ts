@@ -210,7 +210,7 @@ export const FIND_OUTDATED = `SELECT 1 FROM pg_proc WHERE oid = to_regproc('sker
 /** The lock is needed because PostgreSQL fails one of two concurrent replacements of a function. */
 export const UPGRADE = `SELECT pg_advisory_xact_lock(hashtext('skerry.cluster_write')); ${WRITE_FUNCTION}`
 
-// The verbs run in the database, so a process that freezes holds no lock, and a slow line costs one round trip.
+// The verbs run in the database, so a process that freezes holds no lock, and a slow connection costs one round trip.
 // `cluster_read` is STABLE, which gives all its queries one snapshot.
 export const SCHEMA = `${TABLES}
 CREATE FUNCTION skerry.cluster_read(name text, a jsonb) RETURNS jsonb LANGUAGE plpgsql STABLE AS $$

@@ -299,7 +299,7 @@ export class EmbeddedRegistry extends RegistryProxy {
       tableVersion: table.tableVersion,
       epoch: table.epoch,
       leadership: { monitor: '', term: 0, beat: 0 },
-      // A new life makes the processes write back what they know. The next change stores it.
+      // A new `life` id makes the processes write their state back. The next change stores the id.
       life: (this.#isRewound ? undefined : table.life) ?? randomId(this.#env),
       checkpoints: new Map(
         checkpoints.map(({ path, data }) => [fromHex(path.slice(CHECKPOINTS.length + 1)), data!]),

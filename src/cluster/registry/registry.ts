@@ -86,7 +86,7 @@ export interface Registry extends Partial<Checkpoints> {
    */
   claim(session: string, version: number, slots: readonly number[]): Promise<ClaimAnswer>
   /**
-   * Gives up a worker's leases on hash slots. Does nothing if slots were reassigned after `version`.
+   * Releases a worker's leases on hash slots. Does nothing if slots were reassigned after `version`.
    * @returns false if slots were reassigned
    */
   release(session: string, version: number, slots: readonly number[]): Promise<boolean>

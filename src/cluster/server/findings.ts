@@ -43,7 +43,7 @@ function memberFinding({ name, state, members = [] }: MembershipStatus): Finding
   }
 }
 
-/** A registry that one node hosts alone goes with that node. */
+/** Reports a registry that only this node hosts, since it would be lost with the node. */
 export function auditCluster({ registry }: MembershipStatus): OnlyHere[] {
   return registry === 'own' ? [{ what: 'the registry of its cluster', stays: true }] : []
 }

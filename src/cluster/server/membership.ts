@@ -44,7 +44,7 @@ export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly state: 'joining' | 'joined' | 'left'
   /** The latest error, such as the reason for a failed join. A connection error is cleared once it is over. */
   readonly lastError?: string
-  /** Why the registry does not answer, while that lasts. The members are then those last heard of. */
+  /** The registry's error, while it is unreachable. The member list is then the last known one. */
   readonly registryError?: string
   /** The nodes that keep the registry together. Absent unless this node is one of them. */
   readonly keepers?: readonly KeeperHealth[]

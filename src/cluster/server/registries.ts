@@ -50,7 +50,7 @@ export function registryClient(
   return new RedisRegistry({ url: address }, prefix, name, warn)
 }
 
-/** Tells an application's own registry from the address of one. */
+/** True for an application's own registry object, as opposed to a registry's address. */
 export function isRegistry(given: string | RedisOptions | Registry): given is Registry {
   return typeof given === 'object' && 'commit' in given
 }

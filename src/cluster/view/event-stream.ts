@@ -80,7 +80,7 @@ class Reader<E> implements AsyncIterableIterator<E> {
   }
 
   push(event: E): void {
-    // Takes nothing after a lost event, so that the loop fails exactly at the gap.
+    // Buffer nothing after a lost event, so that the loop fails exactly at the gap.
     this.#overrun ||= this.#buffer.length === BUFFER_MAX
     if (!this.#overrun) this.#buffer.push(event)
     this.#wake?.()

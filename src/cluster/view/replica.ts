@@ -138,7 +138,7 @@ export class Replica {
     if (head.recovering !== wasRecovering) this.#onRecovering?.(head.recovering)
   }
 
-  /** Adds the members that the registry has lost. Returns false if it takes no change yet. */
+  /** Adds the members that the registry has lost. Returns false if the registry is still recovering. */
   async #returnLost(): Promise<boolean> {
     const view = this.#view
     const plan = await planFor(view, { members: this.roster.lost }, this.#assigner)

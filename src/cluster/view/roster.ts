@@ -9,7 +9,7 @@ export interface SavedRoster {
   readonly members: readonly Member[]
 }
 
-/** Tells members that have left from those that the registry has lost, and keeps the latter until it has them again. */
+/** Distinguishes members that have left from members that the registry has lost. Keeps lost ones until re-added. */
 export class Roster {
   #life = ''
   #version = 0
@@ -30,7 +30,7 @@ export class Roster {
     return { life, version: this.#version, members: [...this.#members.values()] }
   }
 
-  /** Starts from what an earlier run of this process knew. These members get no work until they answer. */
+  /** Loads the members that an earlier run of this process saved. They get no work until they answer. */
   recall({ life, version, members }: SavedRoster): void {
     this.#life = life
     this.#version = version

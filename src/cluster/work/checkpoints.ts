@@ -75,7 +75,7 @@ export class Checkpoints {
       if (session === undefined || isReleased()) return 'moved'
       const { generation, isReasserting } = worker.lease
       const saved = await worker.registry.saveCheckpoint?.(session, right, { key, text })
-      // After a restart, the registry gets the slots back in batches, and refuses those that are still to come.
+      // After a registry restart, slots are re-registered in batches. The registry refuses the slots of later batches.
       const mayLackSlot = isReasserting || generation !== worker.lease.generation
       if (saved === 'moved' && mayLackSlot) return undefined
       if (saved === 'moved' && !hasReloaded) {

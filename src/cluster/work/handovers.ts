@@ -4,7 +4,7 @@ import type { Right } from '../registry/registry.ts'
 
 /** The worker, as its handovers see it. */
 export interface HandoverHost {
-  /** Tells the listeners that the slots are revoked. Resolves once they have finished, and never rejects. */
+  /** Notifies the listeners that the slots are revoked. Resolves once they have finished, and never rejects. */
   announce(rights: readonly Right[], reason: RevokeReason): Promise<void>
   /** Aborts the jobs of a slot. Resolves once they have returned. */
   endJobs(slot: number): Promise<void> | undefined

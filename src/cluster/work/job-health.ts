@@ -29,7 +29,7 @@ export interface JobsStatus {
   readonly problems: readonly JobProblem[]
 }
 
-/** Called for each error of a job, including those that are too few to make it a problem. */
+/** Called for each error of a job, even before the job has failed often enough to be reported. */
 export type JobErrorListener = (problem: JobProblem, error: unknown) => void
 
 /** A job counts as failing after this many errors in a row. Among many jobs, some always have a passing error. */

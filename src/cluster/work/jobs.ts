@@ -20,7 +20,7 @@ interface SlotJobs {
   readonly runners: Map<string, JobRunner>
   /** Keys that were removed and added again. Each starts once its aborted job has returned. */
   readded?: Set<string> | undefined
-  /** Set once the slot is being given up. */
+  /** Set once the slot is being released. */
   onEnded?: () => void
 }
 

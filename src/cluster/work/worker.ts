@@ -270,7 +270,7 @@ export class Worker extends EventStream<WorkerEvent> {
     return rights
   }
 
-  /** Claims the hash slots assigned to this worker, and gives up the slots no longer assigned to it. */
+  /** Claims the hash slots assigned to this worker, and releases the slots no longer assigned to it. */
   async #reconcile(): Promise<void> {
     const { replica, options } = this.#parts
     if (this.#lease.session === undefined) return
@@ -283,7 +283,7 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#keys.retain(
       (slot) => owners[slot] === this.id || this.#leased.has(slot) || head.recovering,
     )
-    // Jobs stay where they are while no other worker could be granted them.
+    // Keep the jobs during recovery, since the registry can't grant their slots to another worker.
     if (head.recovering) return
     const surplus = this.#active().filter(({ slot }) => owners[slot] !== this.id)
     const room = Math.max(0, options.moveConcurrency - this.#handovers.size)

@@ -49,8 +49,8 @@ export class Workforce {
   }
 
   /**
-   * Clears the flag of the member `id`, whose worker is stopping, if another worker can take its slots.
-   * @param isStopping tells the other members whose workers are known to stop too
+   * Clears `hasWorker` of the member `id`, whose worker is stopping, if another worker can run its slots.
+   * @param isStopping returns true for other members whose workers are known to stop too
    */
   async withdraw(id: string, isStopping: (id: string) => boolean): Promise<void> {
     const draft = ({ members }: View): Draft | undefined => {

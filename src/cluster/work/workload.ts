@@ -106,7 +106,7 @@ export class Workload {
     return { count, change: isAlone ? { from, to, slots } : undefined }
   }
 
-  /** Undefined if the registry does not answer. That is no failure: workers then reload all their keys. */
+  /** Undefined if the registry does not answer. That is not an error: workers then reload all their keys. */
   #timestamp(): Promise<string | undefined> {
     return this.#registry.head().then(
       ({ keysStamp }) => keysStamp,

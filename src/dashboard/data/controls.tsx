@@ -13,7 +13,7 @@ export function Search({ place, label, hint }: { place: Route; label: string; hi
   const search = (jump: string): void =>
     go({ ...placeOf(location.hash), filter: text, page: 1, jump }, true)
   const input = useRef<HTMLInputElement>(null)
-  // A search that began in the box of another tab goes on in this one.
+  // Keep the focus in the search box if the search began in another tab.
   useEffect(() => void (place.jump !== '' && input.current?.focus()), [])
   useEffect(() => setText(place.filter), [place.filter])
   useEffect(() => {

@@ -7,7 +7,7 @@ export interface Draft {
   /** The entry when the edit began; null if the path was empty. */
   readonly base: VersionedEntry | null
   readonly path?: string
-  /** The numbers that were typed into the form. For a counter, that is a stocktake. */
+  /** The numbers that were typed into the form. For a counter, typing a number resets it. */
   readonly typed?: readonly (readonly string[])[]
 }
 

@@ -99,8 +99,8 @@ export function Editor(props: EditorProps) {
 }
 
 /**
- * Compares an edit with what is stored now. Additions to counters that the edit leaves alone are no reason to ask.
- * @param text undefined while the edit is no JSON
+ * Compares an edit with the stored entry. Additions to counters that were not edited don't count as conflicts.
+ * @param text undefined while the edit is not valid JSON
  */
 function standingOf(
   {
@@ -120,7 +120,7 @@ function standingOf(
     stocktakes,
   )
   const { differences } = compare(before, entry.data, before)
-  // A sale leaves this as it is, and with it the choices made so far.
+  // An addition to a counter does not change this text, so the user's choices so far are kept.
   const theirs = JSON.stringify(differences.map((each) => [each.name, each.theirs]))
   return {
     before,

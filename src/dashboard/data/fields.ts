@@ -32,7 +32,7 @@ export function useFields(
     const isPath = path !== '' && !path.endsWith('/')
     return { asked, members: isPath ? await fieldsAt(session, path) : undefined }
   }, [session, path, asked])
-  // A new load discards the one under way. Wait for that, or none would end while sales arrive.
+  // A new load discards the running one. Wait for that one, or no load would finish while the entry keeps changing.
   const isIdle = error !== undefined || (value !== undefined && value.asked === asked)
   useEffect(() => void (isIdle && setAsked(version)), [isIdle, version])
   return value?.members ?? (error && UNDESCRIBED)

@@ -12,7 +12,7 @@ import { type Kind, kindOf, namesIn, resolved, type Schema } from './schema.ts'
 /** Objects and lists that lie deeper than this are edited as JSON, since a phone has no room for more. */
 const MAX_DEPTH = 3
 
-/** What can be added: its title, and the JSON that it starts with. */
+/** The kinds of value that the user can add, each with its title and initial JSON. */
 const NEW = {
   text: ['Text', '""'],
   number: ['Number', '0'],
@@ -23,7 +23,7 @@ const NEW = {
 } as const
 type NewKind = keyof typeof NEW
 
-/** What the form of an existing entry needs for its counters. */
+/** The details of an existing entry that the form needs for its counters. */
 export interface StoredEntry {
   /** The data as it is now, without white space. */
   readonly data: string
@@ -32,7 +32,7 @@ export interface StoredEntry {
 }
 
 interface FieldsProps extends Omit<InputProps, 'id'> {
-  /** What all fields of one form have in common. `root` is the schema of the whole entry. */
+  /** The state shared by all fields of one form. `root` is the schema of the whole entry. */
   readonly shared: {
     readonly session: Session
     readonly root: Schema | undefined
@@ -50,7 +50,7 @@ export function Fields({ isList = false, ...props }: FieldsProps & { isList?: bo
   const parts = partsOf(value, isList)
   const shown = isList ? [...parts.keys()] : [...new Set([...namesIn(schema), ...parts.keys()])]
   const [added, setAdded] = useState<{ name: string; kind: NewKind }>()
-  // A field keeps what was typed into it, so it is made anew after a removal has emptied it or moved its item.
+  // An input keeps its typed text, so it is remounted after a removal has emptied it or moved its item.
   const [removed, setRemoved] = useState<readonly string[]>([])
   const set = (name: string, part: string | undefined): void => {
     if (part === undefined) parts.delete(name)

@@ -89,7 +89,7 @@ function signaturesOf(one: Version, base: Version | undefined): string {
   )
 }
 
-/** True if a version has changed something that an undo can take back. That is no addition, and no lost write. */
+/** True if a version's change can be undone. Additions to counters and overruled writes can't. */
 function canUndo(one: Version, base: Version | undefined): boolean {
   if (one.kind === 'overruled' || !base?.data || one.data === base.data) return false
   if (one.data === null) return one.kind === 'current'

@@ -26,7 +26,7 @@ function useValidity<T extends HTMLInputElement | HTMLTextAreaElement>(fault: st
   return control
 }
 
-/** How what is typed becomes JSON, or why it can't. */
+/** Parsers that turn typed text into JSON, or report why it is invalid. */
 const READERS = {
   text: (typed: string) => ({ json: JSON.stringify(typed), fault: '' }),
   number: (typed: string) => ({
@@ -39,7 +39,7 @@ const READERS = {
   },
 }
 
-/** A box for a text, a number or JSON. A number stays the digits that were typed. */
+/** An input for a text, a number or JSON. A number keeps the exact digits that were typed. */
 export function TypedInput({
   id,
   value,
@@ -47,7 +47,7 @@ export function TypedInput({
   kind,
 }: InputProps & { kind: keyof typeof READERS }) {
   const [first] = useState(value)
-  // A field that had no value goes back to that when its box is emptied.
+  // A field that began without a value has none again when its input is cleared.
   const wasBlank = first === undefined || first === 'null'
   const [initial] = useState(() =>
     wasBlank ? '' : kind === 'text' ? (JSON.parse(first) as string) : first,
@@ -107,7 +107,7 @@ export function ChoiceInput({
   changed,
   among,
 }: InputProps & { among: readonly unknown[] }) {
-  // The stored value stays on offer, also if the schema does not allow it.
+  // The stored value remains selectable, even if the schema does not allow it.
   const [first] = useState(value ?? '')
   const options = new Set([...among.map((one) => JSON.stringify(one)), first])
   return (
@@ -160,7 +160,7 @@ export function FileInput({ session, ...props }: InputProps & { session: Session
   )
 }
 
-/** Replaces the file of a reference, and keeps what else it has, such as a caption. */
+/** Replaces the file of a reference, and keeps its other fields, such as a caption. */
 function withFile(value: string | undefined, file: FileReference): string {
   const kept = fieldsOf(value?.startsWith('{') ? value : '{}')
   return joinFields(new Map([...kept, ...fieldsOf(JSON.stringify(file))]))

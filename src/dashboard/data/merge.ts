@@ -134,7 +134,7 @@ function operationsOf(
   })
 }
 
-/** Names the fields that a patch must carry. The editor escapes invisible characters, which is no change. */
+/** Lists the fields that a patch must contain. The editor's escaping of invisible characters is not a change. */
 function changedNames(old: Fields, fresh: Fields): string[] {
   const isChanged = (name: string): boolean =>
     visible(old.get(name) ?? '') !== visible(fresh.get(name) ?? '')
@@ -166,10 +166,10 @@ export function withField(
 }
 
 /**
- * Brings the counters that an edit has left alone up to date, so that saving it undoes no sale.
+ * Updates the unedited counters to their stored values, so that saving an edit undoes no concurrent addition.
  * @param texts the entry when the edit began, as it is stored now, and as edited
- * @param counts the way to each count
- * @param stocktakes the counters that were typed. They keep their value in `mine`, whatever was sold meanwhile.
+ * @param counts the field path of each counter
+ * @param stocktakes the counters that were typed. They keep their value in `mine`, despite concurrent additions.
  * @returns `before` and `mine` with the stored values of those counters
  */
 export function withCurrentCounts(

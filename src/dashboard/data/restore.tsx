@@ -83,7 +83,7 @@ export async function restoreVersion(
   await revert(session, encodePath(path), { restore: version }, conditionOn(current))
 }
 
-/** Takes back the change that made a version. The node refuses if one of its fields has changed again. */
+/** Undoes the change that made a version. The node refuses if one of its fields has changed again. */
 export async function undoVersion(session: Session, path: string, version: string): Promise<void> {
   await revert(session, encodePath(path), { undo: version })
 }

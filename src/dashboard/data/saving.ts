@@ -16,8 +16,8 @@ export const MERGE_PATCH = 'application/merge-patch+json'
 const JSON_PATCH = 'application/json-patch+json'
 
 /**
- * Saves an edit of an object as a patch. Writing the whole entry would drop the fields that a filter hides, and be a
- * stocktake of all its counters.
+ * Saves an edit of an object as a patch. Writing the whole entry would drop the fields that a filter hides, and reset
+ * all its counters.
  * @throws RequestError
  */
 export async function saveChanges(
@@ -54,7 +54,7 @@ export async function saveEdit(
     if (!isOvertaken(error)) throw error
   }
   const counts = await countsChanged(session, path, stored)
-  // The next addition would outdate any version again. So test only the edited fields, and no counter.
+  // The next addition would fail a version check again. So test only the edited fields, and no counter.
   const set = counts?.filter(
     (names) => isInBoth(names) && fieldAt(stored, names) !== fieldAt(after, names),
   )
@@ -66,7 +66,7 @@ export async function saveEdit(
   })
 }
 
-/** Takes fields out of the base of a patch, so that the patch sets them. */
+/** Removes fields from the base of a patch, so that the patch sets them. */
 function without(data: string, fields: readonly (readonly string[])[]): string {
   return fields.reduce((rest, names) => withField(rest, names, undefined), data)
 }

@@ -37,7 +37,7 @@ export function namesIn({ properties = {}, required = [] }: Schema): string[] {
 }
 
 /**
- * Picks the control for a value. One that a plain control would alter, or that the schema does not expect, gets JSON.
+ * Picks the input control for a value. Uses JSON if a plain control would alter it, or the schema expects another type.
  * @param value its JSON text; undefined if the field is not there
  */
 export function kindOf(value: string | undefined, schema: Schema): Kind {

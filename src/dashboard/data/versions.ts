@@ -20,7 +20,7 @@ export interface Version extends Written {
   readonly fieldChanges: ReadonlyMap<string, Written & { readonly isAddition: boolean }>
 }
 
-/** An addition to the count `name`. */
+/** An addition to the counter `name`. */
 export interface Addition extends Written {
   readonly name: string
   readonly amount: string

@@ -1,7 +1,7 @@
 import { skerryError } from '../../core/errors.ts'
 import { keyAt, keyTimeMs } from './key.ts'
 
-/** A space may stand for the plus of an offset, since that is what a URL makes of it. */
+/** A space may stand for the plus of an offset, since URL decoding turns a plus into a space. */
 const ISO_TIME =
   /^(\d{4})-(\d\d)(?:-(\d\d)(?:[T ](\d\d)(?::(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)?(?:Z|([-+ ])([01]\d|2[0-3])(?::?([0-5]\d))?)?)?)?$/i
 

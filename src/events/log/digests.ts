@@ -104,7 +104,7 @@ export class LogDigests {
     if (this.#reading === hour) this.#reading = undefined
   }
 
-  /** Reads one hour at a time, the unknown ones before those of the scrub. */
+  /** Reads one hour at a time: first the hours without a known digest, then the hours due for scrubbing. */
   async #work(): Promise<void> {
     if (this.#isWorking) return
     this.#isWorking = true

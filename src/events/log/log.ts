@@ -85,7 +85,7 @@ const DAY_MS = 86_400_000
 export class EventLog extends Emitter<EventLogEvents> implements EventStorage, DroppingStore {
   /** True while this log may lack replicas that it has acknowledged, as on a new disk. */
   isRefilling = false
-  /** The members that this node knows. Each page names them, so that a reader notices if it knows too few. */
+  /** The members that this node knows. Each page of results lists them, so that a reader detects unknown members. */
   memberList: MemberList | undefined
   readonly #env: Env
   readonly #records: Records

@@ -13,7 +13,7 @@ const SUBJECT_MAX = 256
  * number.
  */
 export function subjectOf(text: string, member: string): string | undefined {
-  // Cut the member out, since a whole event may take seconds to parse.
+  // Extract only the field, since a whole event may take seconds to parse.
   const json = fieldJson(text, [member])
   if (json === undefined || !['string', 'number'].includes(jsonKind(json))) return undefined
   const value = JSON.parse(json) as unknown

@@ -4,8 +4,8 @@ import { PREFIX_END } from './digests.ts'
 const MAX_MARKS = 1_000
 
 /**
- * Tells a polling reader the lowest key written since its last poll. The digest of the current hour can't serve polls,
- * since each write voids it. Marks are kept in memory; a reader with an unknown one reads its whole range.
+ * Reports to a polling reader the lowest key written since its last poll. The digest of the current hour can't serve
+ * polls, since each write voids it. Marks are kept in memory; a reader with an unknown one reads its whole range.
  */
 export class WriteMarks {
   readonly #env: Env
@@ -18,7 +18,7 @@ export class WriteMarks {
     this.#env = env
   }
 
-  /** Names the present state of the log. Take it before reading. */
+  /** Returns a mark for the log's current state. Call this before reading. */
   mark(): string {
     if (this.#spans.at(-1)?.lowest !== PREFIX_END) {
       this.#spans.push({ mark: randomId(this.#env), lowest: PREFIX_END })

@@ -17,8 +17,7 @@ export interface ConditionsHost {
 const FIRST_PAUSE_MS = 250
 
 /**
- * Tracks which peers are refilling, leaving or running consumers. Each page of a peer tells that, so it polls such
- * peers.
+ * Tracks and polls the peers that are refilling, leaving or running consumers. Each page of results reports that state.
  */
 export class PeerConditions {
   readonly #host: ConditionsHost
@@ -38,7 +37,7 @@ export class PeerConditions {
     return this.#host.peers.up.flatMap(({ id }) => (this.#refilling.has(id) ? id : []))
   }
 
-  /** The peers that count as up, but have failed to tell their condition. */
+  /** The peers that count as up, but have failed to report their state. */
   get unchecked(): string[] {
     return this.#host.peers.up.flatMap(({ id }) => (this.#unanswered.get(id) ? id : []))
   }
@@ -73,7 +72,7 @@ export class PeerConditions {
     this.#poll()
   }
 
-  /** Asks all peers that are up. Those that fail, or don't answer in time, are {@link unchecked} until they answer. */
+  /** Asks all peers that are up. Peers that fail, or don't answer in time, are {@link unchecked} until they answer. */
   async askAll(withinMs: number): Promise<void> {
     const { env, peers, ask } = this.#host
     if (ask === undefined) return
@@ -91,7 +90,7 @@ export class PeerConditions {
     this.#unanswered.delete(id)
   }
 
-  /** Goes on polling a peer that has returned, if its condition is still open. */
+  /** Resumes polling a peer that has returned, if its state is still being watched. */
   returned(id: string): void {
     if (this.#isWatched(id)) this.#schedule()
   }

@@ -4,7 +4,7 @@ import { isObject } from '../../core/value.ts'
 export interface ExpiredEvents {
   /** Their number since the consumer's first start. */
   readonly events: number
-  /** All of them had keys below this one. */
+  /** All these events had keys below this one. */
   readonly below: string
   /** When the number last grew while the consumer ran, in milliseconds since the epoch. */
   readonly noticedMs: number

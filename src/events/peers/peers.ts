@@ -35,7 +35,7 @@ export interface PlacedPeer {
   readonly weight: number
   /** False while the node is known to be down. Its writes are then kept for hinted handoff. */
   readonly available: boolean
-  /** Where the peer is called, if its properties tell. */
+  /** The peer's address, if its properties include one. */
   readonly address?: string | undefined
   /** Hash of the id, cached for rendezvous hashing. */
   readonly seed: number
@@ -69,7 +69,7 @@ export class PeerBook {
     return (this.#up ??= this.list.filter(({ available }) => available))
   }
 
-  /** The peers that take replicas. The array is replaced together with {@link list}. */
+  /** The peers that accept replicas. The array is replaced together with {@link list}. */
   get staying(): readonly PlacedPeer[] {
     return (this.#staying ??= this.list.filter(({ id }) => !this.#leaving.has(id)))
   }
@@ -78,7 +78,7 @@ export class PeerBook {
     return this.#leaving.has(id)
   }
 
-  /** Marks a peer, or the local node, as one that takes no replicas and whose replicas don't count. */
+  /** Marks a peer, or the local node, as one that accepts no replicas and whose replicas don't count. */
   setLeaving(id: string, isLeaving: boolean): void {
     if (this.#leaving.has(id) === isLeaving) return
     if (isLeaving) this.#leaving.add(id)

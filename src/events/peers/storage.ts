@@ -89,7 +89,7 @@ export interface ReplicaPage {
   readonly log?: LogExtent | undefined
   /** True if the node may lack replicas that it has acknowledged, so that it can't stand in for a silent node. */
   readonly isRefilling?: boolean
-  /** True if the node is being decommissioned. It takes no replicas, and those that it has don't count. */
+  /** True if the node is being decommissioned. It accepts no replicas, and those that it has don't count. */
   readonly isLeaving?: boolean
   /** The consumers that run on the node. Nodes up to 0.3.0 don't send them. */
   readonly consumers?: readonly ConsumerStatus[] | undefined

@@ -71,7 +71,7 @@ export class ReplicaPlaces {
     this.#peerList = undefined
   }
 
-  /** Ids of all nodes that take replicas, this one first. */
+  /** Ids of all nodes that accept replicas, this one first. */
   get ids(): readonly string[] {
     return [...this.#currentSites().keys()]
   }
@@ -119,7 +119,7 @@ export class ReplicaPlaces {
     },
   ): string | undefined {
     const { held, candidates } = event
-    // If only leaving nodes had the event, its first new holder takes the part of the writer.
+    // If only leaving nodes had the event, its first new holder counts as the writer.
     const origins = event.origins.length > 0 ? event.origins : held
     const sites = this.#currentSites()
     const known = candidates.flatMap((id) => sites.get(id) ?? [])

@@ -35,7 +35,7 @@ export class Progress {
   }
 
   /**
-   * Moves the start back to `from`, which corrects one that a wrong clock or a typo gave. Does nothing once the
+   * Moves the start back to `from`, to correct a start that came from a wrong clock or a typo. Does nothing once the
    * position has advanced, since the handled keys below it are then forgotten.
    */
   async extendTo(from: string): Promise<void> {

@@ -104,7 +104,7 @@ export class UnreadEvents {
     await this.save()
   }
 
-  /** Takes a handled event off the count. Returns the changes to save together with the consumer's progress. */
+  /** Subtracts a handled event from the unread total. Returns the changes to save with the consumer's progress. */
   handled(key: string): RecordChange[] {
     const count =
       key < this.#saved.countedBelow && this.#saved.counts.find(([below]) => key < below)
@@ -140,7 +140,7 @@ export class UnreadEvents {
     return this.#isDeleted ? Promise.resolve() : this.#records.write([this.#change])
   }
 
-  /** Deletes the count. One that is in progress is not saved. */
+  /** Deletes the saved number of unread events. A count that is still running is not saved. */
   delete(): Promise<void> {
     this.#isDeleted = true
     return this.#records.write([{ key: this.#key }])

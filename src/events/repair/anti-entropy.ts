@@ -59,7 +59,7 @@ export class AntiEntropy {
   readonly #audited: Findings = new Map()
   readonly #runningSweeps = new Set<Sweep>()
   readonly #tasks = new Set<Promise<unknown>>()
-  /** The number of removed peers, and how many of those a complete sweep has made up for. */
+  /** The number of peer removals, and how many of them a complete sweep has repaired. */
   #removals = 0
   #restored = 0
   /** The number of running sweeps that follow a removal. */

@@ -1,7 +1,7 @@
 import { hasOneDigest, type WalkedRow } from '../reading/walk.ts'
 import { Comparison, type ComparisonHost } from './comparison.ts'
 
-/** What the events of a cluster would lose with one node's disk. */
+/** The effect on a cluster's events of losing one node's disk. */
 export interface ReplicaAudit {
   /** The number of events that no other node was seen to have. */
   readonly onlyHere: number

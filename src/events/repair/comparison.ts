@@ -8,7 +8,7 @@ import { PAGE_ATTEMPTS, walk, type WalkedRow, type WalkSource } from '../reading
 /** Counts events that need nothing done. */
 export interface Tally {
   readonly events: number
-  /** Those among them that unreachable nodes are assumed to hold. */
+  /** The number of these events that unreachable nodes are assumed to hold. */
   readonly unconfirmed: number
 }
 
@@ -32,7 +32,7 @@ export interface ComparisonHost {
   readonly options: ResolvedOptions
   readonly nodes: Nodes
   readonly peers: PeerBook
-  /** What earlier comparisons with the same kind of inspector have found. */
+  /** The results of earlier comparisons with the same kind of inspector. */
   readonly findings: Findings
 }
 
@@ -119,7 +119,7 @@ export class Comparison {
     }
     const fitsPage = all.every(([, events]) => events <= options.pageRows)
     const tally = await (isHour || fitsPage ? this.#walk(prefix, digests) : this.#descend(prefix))
-    // The digests of the parts are newer than those of the whole, so they count only if that has not changed.
+    // The parts' digests were read after the prefix's digest, so they count only if that digest is unchanged.
     const isCurrent =
       tally && (isHour || fitsPage || (await this.#isUnchanged(prefix, fingerprint)))
     if (!isCurrent || peers.list !== this.#peerList) return undefined

@@ -70,7 +70,7 @@ export class Decommission {
     return (this.#running = this.#run(options).finally(() => (this.#running = undefined)))
   }
 
-  /** Ends a running handover, and takes replicas again. */
+  /** Ends a running handover, and accepts replicas again. */
   async cancel(): Promise<void> {
     while (this.#running) {
       this.#isCancelled = true
@@ -174,7 +174,7 @@ export class Decommission {
     return { delivered, failure: undefined }
   }
 
-  /** Gives a hint to its target, or to the best other node if that does not stay. */
+  /** Delivers a hint to its target, or to the best other node if the target no longer accepts replicas. */
   async #deliver(target: string, { key, text }: Hint): Promise<void> {
     const { places, nodes } = this.#host
     const { ids } = places

@@ -38,7 +38,7 @@ export type SweepScope = 'all' | 'share' | 'own'
 
 const PARALLEL_COPIES = 32
 
-/** The name under which repairs read long events. It gives them a share of memory beside those of callers. */
+/** The caller name under which repairs read long events, so that repairs get their own share of memory. */
 const REPAIR = 'repair'
 
 const NOTHING_LEFT: RepairPlan = { copies: [], spares: [], missing: 0, unconfirmed: 0 }

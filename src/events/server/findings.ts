@@ -9,7 +9,7 @@ const MISSED_MS = 86_400_000
 const HOLD_ON = 'Stop or replace no other member until this is over. It needs all members to run.'
 
 /**
- * Reports events with too few replicas, members that come or go, consumers in trouble, and reads that wait for the
+ * Reports events with too few replicas, members that join or leave, consumers in trouble, and reads that wait for the
  * members.
  */
 export function diagnoseEvents(node: string, status: CoordinatorStatus, nowMs: number): Diagnosis {

@@ -28,9 +28,9 @@ export function isRegistryAway(cluster: MembershipStatus | undefined): boolean {
 }
 
 /**
- * Makes the members of the cluster the peers of a coordinator, and believes no empty disk. A node that has saved no
- * members can't tell a new cluster from a lost registry, so its reads are incomplete until it knows as many members
- * as an event has replicas. Any member that has kept its disk brings all the others.
+ * Makes the members of the cluster the peers of a coordinator, and does not trust an empty disk. A node that has saved
+ * no members can't tell a new cluster from a lost registry, so its reads are incomplete until it knows as many members
+ * as an event has replicas. Any member that has kept its disk restores the full member list.
  */
 export class EventMembership {
   readonly #parts: EventMembershipParts

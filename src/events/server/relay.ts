@@ -49,7 +49,7 @@ export async function relay(parts: RelayParts, call: RelayedCall): Promise<unkno
 function errorIn({ status, body }: Reply, id: string, url: string): SkerryError {
   const [, code, message] =
     /^\{"code":"(SKERRY_\w+)","message":("(?:[^"\\]|\\.)*")/.exec(body) ?? []
-  // Nodes without the route take it for a data path, or for the key of an event.
+  // Nodes without the route treat it as a data path, or as the key of an event.
   if (
     code === undefined ||
     /^SKERRY_(PATH_|JSON_|NOT_FOUND|METHOD_|EVENTS_INCOMPLETE)/.test(code)

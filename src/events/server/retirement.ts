@@ -74,7 +74,7 @@ export class Retirement {
     const { onlyHere, atRisk, conflicts, unreachable } = await coordinator.audit()
     const { hints, peers, leavingPeers = [] } = coordinator.status()
     const isTooSmall = peers - leavingPeers.length < Math.max(1, replicationFactor - 1)
-    // Sweeps make no copies in place of those on a node that is down.
+    // Sweeps don't replace the replicas on a node that is down.
     const stays = replicationFactor === 1 || unreachable.length > 0 || isTooSmall || !hasSweeps
     let remedy = `skerry cluster decommission ${id} hands them over`
     if (isTooSmall) remedy = 'too few members would stay; add a node'

@@ -40,8 +40,8 @@ export async function paged(
 }
 
 /**
- * Makes the source of a tail. It scans in rounds, and each takes one of the caller's places for scans. A slow reader
- * keeps no place, only the memory of the round that it is being sent.
+ * Creates the event source of a tail. It scans in rounds, and each round uses one of the caller's scan slots. A slow
+ * reader occupies no slot, only the memory of the round that is being sent.
  */
 export function inRounds(reply: FastifyReply, source: TailSource): TailSource {
   const { capacity } = reply.server

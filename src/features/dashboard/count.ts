@@ -3,7 +3,7 @@ export interface Count {
   /** The way to the field, such as `['sizes', 'm']`. */
   readonly names: readonly string[]
   readonly isBelowZero: boolean
-  /** True if it may lack an addition, or have one twice. A stocktake ends that. */
+  /** True if the counter may lack an addition, or include one twice. A counter reset clears this. */
   readonly isInDoubt: boolean
 }
 

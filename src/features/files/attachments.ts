@@ -10,7 +10,7 @@ import { damagedName, type Fact, queriesOf } from './ledger.ts'
 /** The most references of one writer that wait for their files. */
 const MAX_CLAIMS = 20_000
 
-/** The most paths that a claim names in place of its writer's row-level permissions. */
+/** The most paths that a claim lists in place of its writer's row-level permissions. */
 const MAX_SOURCES = 100
 
 /**
@@ -44,7 +44,7 @@ export class Attachments {
     return (await volume.size(damagedName(file))) !== undefined
   }
 
-  /** Makes claims of the references that a write adds. So editing an entry gives nobody new access to its files. */
+  /** Records a claim for each file reference that a write adds. An edit thus grants no new access to its files. */
   annotate(
     { path, data }: Entry,
     before: Entry | undefined,
@@ -65,7 +65,7 @@ export class Attachments {
   }
 
   /**
-   * Takes a claim that a linked node could not decide.
+   * Accepts a claim on a file that a linked node could not decide.
    * @param from the id of that node if it is an equal peer, which may pass the claim round in a circle
    */
   async claim(bearer: Bearer, path: string, file: string, from?: string): Promise<void> {
@@ -119,9 +119,7 @@ export class Attachments {
     })
   }
 
-  /**
-   * Decides the claims on these files. Those that stay open go to the leader and to equal peers, which may have them.
-   */
+  /** Decides the claims on these files. Undecided claims are forwarded to the leader and to equal peers. */
   settle(files: readonly string[]): Promise<void> {
     const { ledger, goesUp } = this.#context
     return ledger.inShortTurns(files, async (file) => {
@@ -198,7 +196,7 @@ export class Attachments {
     })
   }
 
-  /** Offers all files again if a leader is new, has lost data, or takes other keys. */
+  /** Offers all files again if a leader is new, has lost data, or accepts other shared patterns. */
   async oweAll(leader: string, standing: string): Promise<void> {
     const { ledger, goesUp } = this.#context
     const name = `${RECORD.files}leader/${leader}`
@@ -224,7 +222,7 @@ export class Attachments {
         (await ledger.get({ kind: 'attachment', file, path })) ??
         (await this.#possession(claim as Bearer, file))
       const dropped: Fact[] = [claim, { ...claim, kind: 'owed' }]
-      // Take the size that was checked, since the disk may have cut the file short.
+      // Use the verified size, since the file on disk may be truncated.
       if (proof) await this.#save({ file, path, size: proof.size ?? size }, true, dropped)
       else open.push(claim)
     }
@@ -238,7 +236,7 @@ export class Attachments {
     return found
   }
 
-  /** Finds the fact by which the bearer has a file: its own upload, or an attachment that it may read. */
+  /** Finds the record that gives the bearer access to a file: its own upload, or an attachment that it may read. */
   async #possession({ owner, reads, scopes }: Bearer, file: string): Promise<Fact | undefined> {
     const { ledger, isShown } = this.#context
     const upload = await ledger.get({ kind: 'upload', file, owner })
@@ -248,7 +246,7 @@ export class Attachments {
       if (isWithin(reads) && (await isShown(fact))) return fact
       if (!scopes?.some(({ within }) => isWithin(within!))) continue
       if (await isShown(fact, scopes)) return fact
-      // Ask this last, since a removal is noted in the commit that takes the reference away.
+      // Check this last, since a removal is recorded in the commit that removes the reference.
       const isRemoved = await ledger.has({ kind: 'removal', file, path: fact.path!, owner })
       if (isRemoved && (await isShown(fact))) return fact
     }

@@ -8,7 +8,7 @@ import { partialName } from './uploads.ts'
 
 const PAGE = 100
 
-/** The time that the writer of a reference has to send its file, before the operator is told. */
+/** The time that the writer of a reference has to send its file, before the operator is warned. */
 const CLAIM_DUE_MS = 24 * 3_600_000
 
 /** True if the entry at a path refers to the file, or one of its deferred or earlier versions does. */
@@ -24,8 +24,8 @@ export async function isReferred(store: Store, path: string, file: string): Prom
 }
 
 /**
- * Ages the facts that are of no use by `elapsedMs`, drops those that have reached `ttlMs`, and removes a file with its
- * last fact. It counts running time, so a wrong clock removes nothing.
+ * Ages unused file records by `elapsedMs`, drops those that reach `ttlMs`, and removes a file with its last record.
+ * Counts running time, so that a wrong clock removes nothing.
  */
 export async function collect(
   context: FileContext,
@@ -76,7 +76,7 @@ export async function collect(
   }
 }
 
-/** Drops a fact after its bytes, so that a crash leaves no bytes unknown. */
+/** Deletes the bytes before their record, so that a crash leaves no orphaned bytes. */
 async function drop({ ledger, volume, store }: FileContext, fact: Fact): Promise<void> {
   const { kind, file } = fact
   if (kind === 'partial') await volume.remove(partialName(fact))

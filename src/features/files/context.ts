@@ -7,25 +7,25 @@ import type { Fact, Ledger } from './ledger.ts'
 /** A caller or peer that brings a file or a reference. */
 export interface Bearer {
   readonly owner: string
-  /** The paths and globs that it may read. */
+  /** The paths and globs that the bearer may read. */
   readonly reads: readonly string[]
-  /** The conditions under which it may read further entries. Other nodes get the paths that they cover. */
+  /** The conditions under which the bearer may read further entries. Other nodes get the paths that they cover. */
   readonly scopes?: Fact['scopes']
-  /** True if it must not learn which files the entries have that it may write. */
+  /** True if the bearer must not learn which files are in the entries that it may write. */
   readonly isRestricted?: boolean
   readonly isLeader?: boolean
 }
 
-/** What all parts of the feature share. */
+/** The context shared by all parts of the files feature. */
 export interface FileContext {
   readonly store: Store
   readonly env: Env
   readonly volume: Volume
   readonly ledger: Ledger
   readonly maxFileBytes: number
-  /** Computes the SHA-256 of what the volume has under a name. */
+  /** Computes the SHA-256 of the bytes that the volume stores under a name. */
   readonly hashOf: (name: string) => Promise<string>
-  /** True if the entry at this path goes on to a leader. */
+  /** True if the entry at this path is replicated to a leader. */
   readonly goesUp: (path: string) => boolean
   /** False if filters keep readers of the path from seeing the reference. */
   readonly isShown: (attachment: Fact, scopes?: Fact['scopes']) => Promise<boolean>

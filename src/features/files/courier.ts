@@ -14,7 +14,7 @@ import { type Answer, type Asked, requestMessage } from './messages.ts'
 /** The pause before refused jobs are tried again. It doubles each time. */
 const RETRY_MS = { least: 5000, most: 3_600_000 }
 
-/** The files that are fetched ahead at a time, so that one which a reader asks for shares the line with few. */
+/** The most files prefetched at once, so that a file which a reader requests shares the connection with few others. */
 const MAX_COMING = 4
 const COMING_MS = 60_000
 
@@ -28,7 +28,7 @@ interface Job {
   readonly fact: Fact
   lane: Lane
   pieces: number
-  /** The offset at which the peer goes on; undefined until it has said so. */
+  /** The offset at which the peer resumes the transfer; undefined until the peer has reported it. */
   at?: number | undefined
   refusal?: string
   /** Set for a single question whether the peer has the file. It is not repeated. */
@@ -67,7 +67,7 @@ export class Courier {
     return this.#refused.values().next().value?.refusal
   }
 
-  /** Returns the error for which the job of a fact waits, if any. */
+  /** Returns the error that delays the job for a file record, if any. */
   refusalOf(fact: Fact): string | undefined {
     if (this.#jobs.size === 0) return undefined
     return this.#jobs.get(this.#context.ledger.nameOf(fact))?.refusal
@@ -204,7 +204,7 @@ export class Courier {
     if (++job.pieces % PIECES_IN_TURN[job.lane] === 0 && lane.delete(job)) lane.add(job)
   }
 
-  /** Handles a file whose bytes are gone from this node. It stays owed, and so a finding, unless the leader has it. */
+  /** Handles a file whose bytes this node has lost. Unless the leader has it, it remains unsent and is reported. */
   async #sendLost(job: Job): Promise<void> {
     const { file, size } = job.fact
     const question = { does: 'piece', size, at: 0, bytes: new Uint8Array() } as const
@@ -212,7 +212,7 @@ export class Courier {
     throw skerryError('FILE_FAILED', file, 'it is gone from this node')
   }
 
-  /** Sends a request. If the link ends first, the promise stays open, and the next link does the job. */
+  /** Sends a request. If the link ends first, the promise never settles, and the next link does the job. */
   async #ask(
     { fact: { path = '', file } }: Job,
     asked: Omit<Asked, 'path' | 'file'>,

@@ -18,13 +18,13 @@ const MAX_AWAITED = 10_000
 export interface ExchangeContext extends FileContext {
   readonly attachments: Attachments
   readonly uploads: Uploads
-  /** Looks for a wanted file at the peers that are not asked as a rule. */
+  /** Looks for a wanted file at the peers that are not asked by default. */
   readonly search: (path: string, file: string) => void
 }
 
 /**
- * The files of one link. A peer may fetch those of the shared paths that it may read, whichever way their entries go.
- * It may send those of the entries that it sends, and those that it was asked for.
+ * Transfers files over one link. A peer may fetch the files of shared paths that it may read, in either direction of
+ * replication. It may send the files of entries that it sends, and files that it was asked for.
  */
 export class Exchange {
   readonly courier: Courier
@@ -36,7 +36,7 @@ export class Exchange {
   readonly #bearer: Bearer
   /** The files that the peer wants and this node lacks, by `HASH PATH`. */
   readonly #awaited = new Map<string, Fact>()
-  /** The leader's epoch and keys, until all files were offered under them. */
+  /** The leader's epoch and shared patterns, until all files were offered under them. */
   #unoffered: string | undefined
   #isAnswering = false
   /** True until it is known which files a new or restored leader lacks. */
@@ -68,7 +68,7 @@ export class Exchange {
     this.#unoffered = undefined
   }
 
-  /** Does what a saved fact asks of this link. */
+  /** Queues the transfers that a saved file record requires on this link. */
   follow(fact: Fact): void {
     const { kind, file, path = '' } = fact
     this.#offerAll()
@@ -85,7 +85,7 @@ export class Exchange {
       this.courier.add({ kind: 'owed', file, path }, 'asked')
   }
 
-  /** Asks a peer that is not asked as a rule for a wanted file. Resolves to true if it sends it. */
+  /** Requests a wanted file from a peer that is not asked by default. Resolves to true if the peer sends it. */
   async inquire(fact: Fact): Promise<boolean> {
     return this.#shares(fact.path!) && !this.#mayHave(fact) && this.courier.inquire(fact)
   }
@@ -95,7 +95,7 @@ export class Exchange {
     for (const fact of this.#awaited.values()) await this.#sendIfHere(fact)
   }
 
-  /** Takes a message. It does not wait for the disk, since the link's entries would wait too. */
+  /** Handles a message without waiting for the disk, which would also delay the link's entries. */
   receive(body: Packable): void {
     const message = readBody(body)
     if (!('does' in message)) return this.courier.answer(message)
@@ -167,7 +167,7 @@ export class Exchange {
     return isHere
   }
 
-  /** True if the peer is asked as a rule. Followers send their files unasked, and may be thousands on metered lines. */
+  /** True if the peer is asked by default. Followers send files unasked, and thousands may use metered connections. */
   #mayHave({ path, from }: Fact): boolean {
     return this.#shares(path!) && (from === this.#link.peer!.nodeId || !this.#isFollower)
   }

@@ -27,7 +27,7 @@ const POLL_MS = 500
 /** A search for a file begins once the usual peers have had time to send it, and is repeated at most once a minute. */
 const SEARCH = { delayMs: 1000, pauseMs: 60_000, atOnce: 1000 }
 
-/** The files that wait on a node. */
+/** A node's pending file transfers. */
 export interface FileStatus {
   /** The files that the leader does not have yet. */
   readonly unsent: number
@@ -46,12 +46,12 @@ export interface FileSettings {
   readonly leads: () => boolean
 }
 
-/** A node's files: puts the parts together, and runs the work that nobody waits for. */
+/** Manages a node's files: connects the parts of the feature, and runs the background work. */
 export class Files {
   readonly parts: ExchangeContext
   readonly #settings: FileSettings
   readonly #exchanges = new Map<Link, Exchange>()
-  /** The open links to leaders, also to those that take no files. */
+  /** The open links to leaders, including leaders that accept no files. */
   readonly #toLeaders = new Set<Link>()
   /** The ids of the leaders so far. Their entries may still be merged after their links have ended. */
   readonly #leaderIds = new Set<string>()
@@ -76,7 +76,7 @@ export class Files {
     })
   }
 
-  /** Makes the part that joins the links. */
+  /** Creates the sync extension that transfers files over links. */
   extension(isLeader: (link: Link) => boolean): SyncExtension {
     const [exchanges, toLeaders] = [this.#exchanges, this.#toLeaders]
     return {
@@ -133,7 +133,7 @@ export class Files {
   status(): FileStatus {
     const [unsent, awaited] = [new Map<string, number>(), new Set<string>()]
     for (const { kind, file, size, from } of this.parts.ledger.open.values()) {
-      // Such a claim waits on the peer that passed it on.
+      // A forwarded claim counts as pending at the peer that forwarded it.
       if (kind === 'claim' && from !== undefined) continue
       if (kind !== 'owed') awaited.add(file)
       else if (size !== undefined) unsent.set(file, size)

@@ -4,7 +4,7 @@ import type { FileContext } from './context.ts'
 import type { Fact } from './ledger.ts'
 import { lostFiles, unattachedFiles } from './losses.ts'
 
-/** The most entries that a finding names. */
+/** The most entries that a finding lists. */
 const MAX_NAMED = 5
 
 const REMEDIES: Readonly<Record<string, string>> = {
@@ -16,7 +16,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   SKERRY_FILE_FAILED: 'Its bytes are gone from this node, or a disk fails: put the file again.',
 }
 
-/** What the links to leaders say of the files that this node owes them. */
+/** The delivery state of the files that this node has yet to send to its leaders. */
 export interface Deliveries {
   /** Returns the code of the error for which an owed file waits, if any. */
   obstacle(owed: Fact): string | undefined
@@ -101,7 +101,9 @@ function entriesOf(facts: readonly Fact[]): { paths: string[]; list: string } {
   return { paths, list: paths.join(', ') + more }
 }
 
-/** Counts the files of entries that go to no leader. Other peers have such a file only if they have fetched it. */
+/**
+ * Counts the files of entries that are sent to no leader. Other peers have such a file only if they have fetched it.
+ */
 export async function auditFiles(
   context: FileContext,
   isPulled: (path: string) => boolean,

@@ -8,11 +8,11 @@ import { RECORD } from '../../store/records.ts'
 import type { MetadataRecord, Store } from '../../store/store.ts'
 
 /**
- * What a node knows of a file:
+ * The kinds of record that a node keeps about a file:
  * - `partial`: `owner` has begun to send it
  * - `upload`: `owner` has sent all of it
  * - `claim`: `owner`, who may read `reads`, has written a reference to it at `path`
- * - `removal`: `owner` has taken a reference to it out of `path`, which a row-level permission let `owner` read
+ * - `removal`: `owner` has removed a reference to it from `path`, which a row-level permission let `owner` read
  * - `attachment`: it may be read through `path`
  * - `owed`: the leader lacks this attachment, or with an `owner` this claim
  * - `wanted`: it is to be fetched for `path`
@@ -31,11 +31,11 @@ export interface Fact {
   readonly size?: number
   /** For `attachment`: true if a read filter showed the reference until it left the entry. */
   readonly wasShown?: boolean
-  /** For `claim`: true once it has stayed undecided here, so that linked nodes are told of it. */
+  /** For `claim`: true once this node could not decide the claim, and so forwards it to linked nodes. */
   readonly isPassedOn?: boolean
   /** For `wanted`: true if no reader has asked for it. */
   readonly isAhead?: boolean
-  /** For `claim`: the running time that its writer has left to send the file, before the operator is told. */
+  /** For `claim`: the running time that its writer has left to send the file, before the operator is warned. */
   readonly dueInMs?: number
   /**
    * For `wanted`: set if this node has, or may have, lost the file; see `losses.ts`. `unattached` means that a claim is
@@ -46,7 +46,7 @@ export interface Fact {
   readonly source?: string | undefined
   /** For `wanted`: the peer that sent the entry. For `claim`: the equal peer that passed it on. */
   readonly from?: string
-  /** The running time for which the collector has found no use for it. */
+  /** The running time for which the collector has found this record unused. */
   readonly idleMs?: number
 }
 
@@ -54,7 +54,7 @@ export function queriesOf(scopes: Fact['scopes'] = []): Query[] {
   return scopes.map((options) => scopeOf(options, invalidRange))
 }
 
-/** Names the bytes of a file that failed its check. They stay in the volume until it is replaced or collected. */
+/** Returns the volume name for a damaged file's bytes. They are kept until the file is replaced or collected. */
 export function damagedName(file: string): string {
   return `${file}.damaged`
 }
@@ -68,9 +68,9 @@ const REVISION = `${RECORD.files}revision`
 /** The time after which a long job lets uploads and downloads have a turn. */
 const TURN_MS = 20
 
-/** The facts about files, kept as metadata records of the store. So they are in its commits and backups. */
+/** The records about files (facts). As metadata records of the store, they are part of its commits and backups. */
 export class Ledger {
-  /** Lines up the steps that read facts and then change them. */
+  /** Serialises the steps that read file records and then change them. */
   readonly inTurn = serial()
   readonly listeners = new Set<(saved: Fact) => void>()
   readonly open = new Map<string, Fact>()
@@ -87,7 +87,7 @@ export class Ledger {
     this.#env = env
   }
 
-  /** Reads the unfinished work, which other servers of the store may have changed. False if there is no news. */
+  /** Reads the unfinished work, which other servers of the store may have changed. False if nothing has changed. */
   load(): Promise<boolean> {
     return this.inTurn(async () => {
       const revision = await this.text(REVISION)
@@ -115,19 +115,19 @@ export class Ledger {
     return (await this.#store.notes(this.nameOf(fact))).length > 0
   }
 
-  /** Reads the stored form of a fact. */
+  /** Reads the stored file record with the same name as `fact`; undefined if there is none. */
   async get(fact: Fact): Promise<Fact | undefined> {
     const text = await this.text(this.nameOf(fact))
     return text === undefined ? undefined : (JSON.parse(text) as Fact)
   }
 
-  /** Lists the facts of a kind about the files whose hashes begin with `prefix`. */
+  /** Lists the records of one kind about the files whose hashes begin with `prefix`. */
   async list(kind: Kind, prefix: string): Promise<Fact[]> {
     const records = await this.#store.notes(`${RECORD.files}${kind}/${prefix}`)
     return records.map(({ value }) => JSON.parse(readText(unpack(value), 'fact')) as Fact)
   }
 
-  /** Passes all facts of a kind to `visit`, a sixteenth in each turn. */
+  /** Passes all file records of one kind to `visit`, a sixteenth at a time. */
   async walk(kind: Kind, visit: (facts: Fact[]) => Promise<void>): Promise<void> {
     for (const digit of '0123456789abcdef')
       await this.inTurn(async () => visit(await this.list(kind, digit)))

@@ -16,7 +16,8 @@ interface Peers {
 
 /**
  * Finds the files that a node has lost along with their entries, as by a restore or a failover to a lagging replica.
- * Peers give the entries back, but most never had the bytes. The ledger went back too, so only those entries tell.
+ * Peers resend the entries, but most never had the bytes. The file records were rolled back too, so only the resent
+ * entries reveal the loss.
  */
 export class Losses {
   readonly #context: FileContext
@@ -29,7 +30,7 @@ export class Losses {
     this.#peers = peers
   }
 
-  /** Asks for the files of entries that may have come back, and forgets those to which nothing refers any more. */
+  /** Requests the files of entries that a peer may have restored, and forgets wanted files without a reference. */
   follow(changes: readonly Change[]): void {
     const { store, ledger, failed } = this.#context
     const hasLoss = hasLostEntries(store) || store.disk?.unrescued !== undefined
@@ -45,17 +46,16 @@ export class Losses {
       const fresh = [...now].filter((file) => !old.has(file))
       if (from === '' || fresh.length === 0) continue
       for (const file of fresh) added.push(file)
-      // A version that was merged here may bear this node's name beside a shop's new file.
+      // A version that was merged here may have this node as its origin, but refer to a follower's new file.
       const isOwn = from !== JOINED && isWrittenAt(entry, store.nodeId)
       const isBack = isOwn || returnedWrite(store.nodeId, entry, before) !== undefined
-      // A peer's whole write leaves no trace of this node, so a restored store suspects all that it had to compare.
+      // A peer's full overwrite leaves no trace of this node, so a restored store suspects every compared entry.
       const isRefill = store.beganEmpty === false && this.#peers.isComparing(from)
-      // Without a loss, a leader's entries with this node's name are those that a new machine fetches. It has their
-      // files.
+      // Without a loss, a leader returns this node's entries only to a replacement machine, and has their files.
       const isSuspect = this.#peers.isLeader(from)
         ? isBack && hasLoss
         : isBack || hasLoss || isRefill
-      // Others are in doubt until a peer has said that it lacks the file: most are new, and on their way.
+      // Other losses are suspected until a peer reports that it lacks the file: most files are new, and in transit.
       const loss = isOwn && !this.#peers.isLeader(from) ? 'known' : 'suspected'
       for (const file of isSuspect ? fresh : [])
         returned.push({ kind: 'wanted', file, path, from, loss, isAhead: true })
@@ -86,7 +86,7 @@ export class Losses {
   }
 }
 
-/** True if a node has made the last write of a version, whole or as a patch, or has taken it from an offline client. */
+/** True if a node made a version's last write, as an overwrite or a patch, or accepted it from an offline client. */
 function isWrittenAt(entry: Entry, nodeId: string): boolean {
   const origin = timestampOrigin(entry)
   // A merge on another node keeps the `via` of its last write, and may add that node's files.
@@ -106,7 +106,7 @@ export function confirmLoss(ledger: Ledger, name: string): Promise<void> {
   })
 }
 
-/** Lists the lost files. One with a claim is not among them: its writer has yet to send it. */
+/** Lists the lost files. Omits files with an open claim, whose writers have yet to send them. */
 export function lostFiles(ledger: Ledger): Fact[] {
   const lost = [...ledger.open.values()].filter(({ loss }) => loss === 'known')
   if (lost.length === 0) return lost

@@ -16,7 +16,7 @@ export interface Request extends Piece {
    */
   readonly does: string
   readonly path: string
-  /** For `claim`: what its writer may read. */
+  /** For `claim`: the paths and globs that the claim's writer may read. */
   readonly reads: readonly string[]
 }
 

@@ -29,7 +29,7 @@ declare module '../../server/feature.ts' {
 
 declare module '../../server/health/health.ts' {
   interface NodeStatus {
-    /** The files that wait. Absent until the node has seen a file. */
+    /** The pending file transfers. Absent until the node has seen a file. */
     readonly fileTransfers?: FileStatus
   }
 }

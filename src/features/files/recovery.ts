@@ -6,7 +6,7 @@ import type { FileRecovery } from '../../sync/link/extension.ts'
 import { isReferred } from './collection.ts'
 import type { Exchange, ExchangeContext } from './exchange.ts'
 
-/** A promised file is given up once no piece has come for this long. */
+/** The time without a new piece after which the wait for a promised file ends. */
 const STALL_MS = 60_000
 
 export interface FileSource {
@@ -17,8 +17,8 @@ export interface FileSource {
 }
 
 /**
- * Fetches the files of recovered entries from the follower. One that it lacks stays wanted, so a recovery from another
- * follower asks for it again.
+ * Fetches the files of recovered entries from the follower. A file that the follower lacks remains wanted, so a
+ * recovery from another follower asks for it again.
  */
 export class RecoveredFiles implements FileRecovery {
   readonly #context: ExchangeContext

@@ -6,7 +6,7 @@ import type { Attachments } from './attachments.ts'
 import type { Bearer, FileContext } from './context.ts'
 import { damagedName, type Fact } from './ledger.ts'
 
-/** A piece of a file. One without bytes asks where to go on. */
+/** A piece of a file. An empty piece asks for the offset at which to resume. */
 export interface Piece {
   readonly file: string
   readonly size: number
@@ -19,7 +19,7 @@ export function partialName({ file, owner }: Fact): string {
   return `${file}.${owner}`
 }
 
-/** Takes files from callers and peers, and keeps them once they have their hash. */
+/** Receives files from callers and peers, and keeps them once their hash is verified. */
 export class Uploads {
   readonly #context: FileContext
   readonly #attachments: Attachments
@@ -31,7 +31,7 @@ export class Uploads {
   }
 
   /**
-   * Takes a piece, unless it begins at another offset than the next one. After the last, attaches the file to `paths`.
+   * Accepts a piece if it begins at the expected offset. After the last piece, attaches the file to `paths`.
    * @throws SKERRY_FILE_TOO_LARGE, SKERRY_FILES_FULL, SKERRY_FILE_DAMAGED, SKERRY_REQUEST_INVALID
    */
   async take(bearer: Bearer, paths: readonly string[], piece: Piece): Promise<UploadProgress> {
@@ -63,7 +63,7 @@ export class Uploads {
     }
   }
 
-  /** Takes a whole file whose hash is not known yet. It can't be resumed. */
+  /** Receives a whole file whose hash is not known yet. Such an upload can't be resumed. */
   async takeWhole(bearer: Bearer, paths: readonly string[], pieces: AsyncIterable<Uint8Array>) {
     const { env, ledger, volume, hashOf } = this.#context
     const partial: Fact = { kind: 'partial', file: randomId(env), owner: 'whole' }
@@ -146,9 +146,7 @@ export class Uploads {
   }
 }
 
-/**
- * Takes a file that the disk can't read for a damaged one. Any other failure, as of a database, says nothing about it.
- */
+/** Treats a file that the disk can't read as damaged. Other errors, such as those of a database, don't imply damage. */
 function asDamage(error: Error & { code?: string }): undefined {
   if (error.code === 'EIO') return undefined
   throw error

@@ -6,9 +6,7 @@ import { caughtUp } from '../../state/reads/search.ts'
 import { MAX_HELD_CHARACTERS } from '../../state/reads/selection.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
 
-/**
- * Reads the entries of a glob as they were at its creation. It keeps what later commits replace, until it is closed.
- */
+/** A snapshot of a glob's entries. Keeps the versions that later commits replace, until it is closed. */
 export class Moment {
   readonly close: () => void
   readonly #store: EntryStore
@@ -25,11 +23,11 @@ export class Moment {
     this.close = store.watch((commit) => this.#follow(commit))
   }
 
-  /** Resolves to the entries at the paths; undefined if commits have replaced too much, or did not say what. */
+  /** Resolves to the entries at the paths; undefined if commits replaced too many entries, or did not report which. */
   async read(paths: readonly string[]): Promise<Entry[] | undefined> {
     const store = this.#store
     const now = await Promise.all(paths.map((path) => store.read(path).catch(skipDamaged)))
-    // A remote store may show a commit to readers before it tells its listeners.
+    // A remote store may show a commit to readers before it notifies its listeners.
     if (store.readNow === undefined && !(await caughtUp(store, this.#env))) return undefined
     if (this.#isLost) return undefined
     return paths.flatMap(

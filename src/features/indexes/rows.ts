@@ -233,8 +233,8 @@ export class Rows {
   }
 
   /**
-   * Walks the candidates of a field that some entries have inside arrays, such as `lines.sku`; undefined for any other.
-   * An equality finds those by their elements. Any other condition takes them all.
+   * Walks the candidates for a field that some entries have inside arrays, such as `lines.sku`; else returns undefined.
+   * An equality looks such entries up by element. For other conditions, all of them are candidates.
    */
   #inArrays(
     field: string,

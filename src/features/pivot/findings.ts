@@ -3,7 +3,7 @@ import { counted, listed } from '../../core/fleet/format.ts'
 import { undeliverableFindings } from '../../sync/findings.ts'
 import type { PivotStatus } from './pivot.ts'
 
-/** Reports what the protocol of Go peers can't carry or tell, and the changes that a Go leader lacks. */
+/** Reports problems caused by the limits of the pivot protocol, and the changes that a Go leader lacks. */
 export function diagnosePivot(node: string, status: PivotStatus): Diagnosis {
   const { withheld, cannotMerge, leaders } = status
   const keys = leaders.flatMap((leader) => leader.keys)

@@ -107,7 +107,7 @@ const PRUNE_INTERVAL_MS = 3_600_000
  */
 export class Pivot {
   readonly #options: PivotOptions
-  /** The keys that other nodes may read and write here. A key that goes one way is only for its leader. */
+  /** The patterns that other nodes may read and write here. A one-way pattern is shared only with its leader. */
   readonly #served: readonly PivotKey[]
   readonly #receipts = new Receipts()
   readonly #activities: ReadonlyMap<PivotKey, Activity>
@@ -261,7 +261,7 @@ export class Pivot {
    * {@link attach}.
    */
   syncCallback(store: Store, commit: Commit): void {
-    // Go peers would take an eviction for a delete.
+    // Go peers would mistake an eviction for a delete.
     const changes = commit.changes.filter(({ evicted }) => !evicted)
     for (const [key, activity] of this.#activities) {
       if (key.store === store) for (const change of changes) activity.note(change)
@@ -383,7 +383,7 @@ export class Pivot {
   }
 
   /**
-   * Serves a peer's delete of a glob, which a Go node passes on as its client gave it.
+   * Serves a peer's delete of a glob, which a Go node forwards from its client unchanged.
    * @throws SKERRY_KEY_NOT_SHARED, SKERRY_PATH_INVALID, and errors of `allow`
    */
   async deleteAll(glob: string, time: bigint, request: DeleteRequest): Promise<void> {

@@ -8,7 +8,7 @@ import { RECORD } from '../../store/records.ts'
 import type { Change, Store } from '../../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
 
-/** A shared pattern with counters or merged fields that a peer takes as whole values. */
+/** A shared pattern with counters or merged fields that a peer replicates only as whole values. */
 export interface MergeWarning {
   readonly key: string
   readonly code: string

@@ -18,8 +18,8 @@ const NUMBER = /^\d{0,10}$/
 const TLS_VERSION = ['TLSv1.2', 'TLSv1.3'] as const
 
 /**
- * The parameters of libpq, each with its variable and the values that Skerry honours. Those without a value are listed
- * so that their variable is refused too: ignoring one could lead to another server, or weaken a check.
+ * The parameters of libpq, each with its variable and the values that Skerry honours. Parameters without a value are
+ * listed so that their variable is refused too: ignoring one could lead to another server, or weaken a check.
  */
 const PARAMETERS = {
   host: ['PGHOST', ANY],
@@ -71,7 +71,7 @@ export interface Host {
   readonly port: number
 }
 
-/** What an address and the `PG*` variables say together. */
+/** The connection settings from an address and the `PG*` variables combined. */
 export interface Address extends Readonly<Partial<Record<Name, string>>> {
   /** The servers among which the primary is sought. */
   readonly hosts: readonly Host[]

@@ -50,7 +50,7 @@ async function logIn(client: Client, mustBind: boolean): Promise<void> {
   let [isAsked, isProven] = [false, false]
   const asked = ({ mechanisms }: { mechanisms?: string[] }): void => {
     isAsked = true
-    // This runs before the driver answers, and ends the TLS stream on which it would. So the password stays here.
+    // This listener ends the TLS stream before the driver can answer on it, so the password is never sent.
     if (mustBind && !(client.ssl && mechanisms?.includes('SCRAM-SHA-256-PLUS')))
       connection.stream.destroy(new Error(NOT_BOUND))
   }

@@ -6,7 +6,7 @@ import type { Address, Host } from './address.ts'
 import { destroy, lacksTls, openClient } from './driver.ts'
 import { reasonOf } from '../../core/reason.ts'
 
-/** An SQL expression that tells why a server takes no writes, or is NULL. */
+/** An SQL expression that returns why a server accepts no writes, or is NULL. */
 export const READ_ONLY = `CASE
   WHEN pg_is_in_recovery() THEN 'it is a standby; name the primary in the address'
   WHEN current_setting('transaction_read_only') = 'on' THEN 'it is read-only; name the primary in the address'
@@ -17,7 +17,7 @@ const NOT_LET_IN = '28000'
 
 class ReadOnly extends Error {}
 
-/** Opens connections to whichever host of an address takes writes now, as `target_session_attrs=read-write` does. */
+/** Opens connections to whichever host of an address accepts writes now, as `target_session_attrs=read-write` does. */
 export class Primary {
   readonly #address: Address
   readonly #timeoutMs: number
@@ -29,7 +29,7 @@ export class Primary {
     this.#timeoutMs = timeoutMs
   }
 
-  /** @throws SKERRY_POSTGRES_UNFIT if all hosts answer and none takes writes; else an error with the reason of each */
+  /** @throws SKERRY_POSTGRES_UNFIT if all hosts answer and none accepts writes; else an error with each reason */
   async connect(): Promise<Client> {
     const { hosts } = this.#address
     const failures = new Map<Host, unknown>()

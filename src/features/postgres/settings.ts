@@ -2,7 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { Queryable } from './database.ts'
 import { READ_ONLY } from './primary.ts'
 
-/** An SQL expression that tells why the database can't be used, or is NULL. It is cheap enough for every commit. */
+/** An SQL expression that returns why the database can't be used, or is NULL. It is cheap enough for every commit. */
 export const UNFIT = `coalesce(${READ_ONLY}, CASE
   WHEN current_setting('fsync') <> 'on' THEN 'fsync is off, so a crash may lose acknowledged writes; turn it on'
   WHEN current_setting('server_encoding') <> 'UTF8' THEN 'its encoding is not UTF8; create it with that'

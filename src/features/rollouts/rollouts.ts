@@ -125,7 +125,7 @@ export class Rollouts implements SyncExtension {
     return this.#enqueue(() => Promise.resolve())
   }
 
-  /** Takes back the trials on a node that won't come back. */
+  /** Cancels the trials on a node that has been forgotten. */
   forgot(): Promise<void> {
     return this.#enqueue(() => Promise.resolve())
   }
@@ -162,7 +162,7 @@ export class Rollouts implements SyncExtension {
   async of(path: string): Promise<Rollout> {
     await this.#load()
     await this.#probe([path])
-    // Take turns, since each call holds its setting in memory.
+    // Run one call at a time, since each call holds its setting in memory.
     return this.#readInTurn(() => this.#rollout(path))
   }
 

@@ -91,9 +91,9 @@ export interface FleetNode {
   readonly lastErrorCode?: string | undefined
   /** True if no connection to the node has ever succeeded. Its id is then unknown, so `id` holds its address. */
   readonly isStranger: boolean
-  /** What the node says is wrong. Undefined if it has not said, as nodes before 0.3.0 never do. */
+  /** The problems that the node reports. Undefined without a report; nodes before 0.3.0 send none. */
   readonly findings?: readonly Finding[] | undefined
-  /** What the node says it has yet to hand on. */
+  /** The data that the node reports as not yet replicated. */
   readonly onlyHere?: readonly OnlyHere[] | undefined
   /** True if the node was asked just now, and did not confirm that it is in sync. */
   readonly isUnconfirmed?: boolean | undefined
@@ -310,7 +310,7 @@ const UNKNOWN = {
   ...{ endedMs: undefined, clockOffsetMs: undefined, version: undefined, disk: undefined },
   ...{ startedMs: undefined, replacedBy: undefined, lastError: undefined, sinceMs: undefined },
   ...{ atLeast: false, isStranger: false, isLeader: false },
-  // A Go peer sends no report. The pivot feature of this node answers for it.
+  // A Go peer sends no report. This node's pivot feature reports that peer's problems.
   findings: [],
 }
 

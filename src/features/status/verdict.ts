@@ -68,8 +68,8 @@ interface Context {
 }
 
 /**
- * Lists what the linked nodes report, and each problem once: both ends of a link see its troubles, and all nodes with
- * an entry see what is wrong with that.
+ * Lists the problems that linked nodes report, without duplicates. Both ends of a link report its problems, and all
+ * nodes with an entry report that entry's problems.
  */
 function reportedItems(nodes: readonly FleetNode[]): Item[] {
   const items: Item[] = []
@@ -97,7 +97,7 @@ function itemFrom(from: string, finding: Finding): Item {
   return { ...finding, from, node: from, says: told, action: 'What to do' }
 }
 
-/** Reports the linked nodes that don't say how they are. They may hold anything back, so they are never well. */
+/** Reports the linked nodes that send no status. They may have unsent data, so they never count as healthy. */
 function notKnownItem({ overview: { nodes, nowMs } }: Context): Item | undefined {
   const silent = nodes.filter(({ state, findings, version, sinceMs = 0 }) => {
     const isDue = version !== undefined || nowMs - sinceMs >= FIRST_REPORT_MS
@@ -233,7 +233,7 @@ function awayItem(node: FleetNode, { overview: { nodes, nowMs } }: Context): Ite
   }
 }
 
-/** The codes of errors that give no advice. The others know better what to check, such as a certificate or a proxy. */
+/** The codes of errors that give no advice. Other errors say what to check, such as a certificate or a proxy. */
 const UNEXPLAINED = [undefined, 'SKERRY_LINK_CLOSED', 'SKERRY_LINK_TIMEOUT', 'SKERRY_LINK_PROTOCOL']
 
 function strangerAdvice(node: FleetNode): string {

@@ -3,34 +3,34 @@ import type { JsonKind } from '../../core/json.ts'
 /** The names that lead to a field, as `['sizes', 'm']`; none for the whole value. */
 export type Names = readonly string[]
 
-/** How a record differs from the entry at its path, as `POST /_skerry/compare` tells it. */
+/** How a record differs from the entry at its path, as `POST /_skerry/compare` reports it. */
 export interface Comparison {
   /** The fields that the record adds or gives another value. `was` is the type of the present one. */
   readonly changed: readonly {
     readonly names: Names
     readonly was?: JsonKind | undefined
-    /** The beginning of the present value, as JSON. A node of 0.3.0 does not tell it. */
+    /** The beginning of the present value, as JSON. A node of 0.3.0 does not return it. */
     readonly before?: string | undefined
-    /** The timestamp of the last write that set or removed it, in nanoseconds. A node of 0.3.0 does not tell it. */
+    /** The timestamp of the last write that set or removed the field, in nanoseconds. A node of 0.3.0 omits it. */
     readonly assigned?: string | undefined
-    /** The checksum of the stored value, if there is one and the entry's checksum is told. */
+    /** The checksum of the stored value, if there is one and the entry's checksum is returned. */
     readonly checksum?: string | undefined
   }[]
   /** The fields that the entry has and the record lacks. */
   readonly removed: readonly Names[]
   /** The fields of the entry that are counters. */
   readonly counts: readonly Names[]
-  /** The timestamp of the last write of the whole entry, in nanoseconds. A node of 0.3.0 does not tell it. */
+  /** The timestamp of the last write of the whole entry, in nanoseconds. A node of 0.3.0 does not return it. */
   readonly written?: string | undefined
-  /** The checksum of the stored data, if the caller may see all of it. A node of 0.3.0 does not tell it. */
+  /** The checksum of the stored data, if the caller may see all of it. A node of 0.3.0 does not return it. */
   readonly checksum?: string | undefined
-  /** The entry's version id, for `ifMatch`. A node of 0.3.0 does not tell it. */
+  /** The entry's version id, for `ifMatch`. A node of 0.3.0 does not return it. */
   readonly version?: string | undefined
   /** True if the record may lack stored fields that a read filter hides. */
   readonly removesHidden?: true | undefined
 }
 
-/** The unique values that a write takes and gives up, as `POST /_skerry/validate` tells them. */
+/** The unique values that a write claims and releases, as `POST /_skerry/validate` reports them. */
 export type Validation = Record<
   'takes' | 'frees',
   readonly (readonly [pattern: string, field: string, value: string])[]

@@ -19,7 +19,7 @@ type Parts = Map<string, readonly Entry[]>
 /** An unfinished import. Some or all of its parts are on disk. */
 interface Saved {
   readonly parts: Parts
-  /** True if it has its commit record, and so must be finished. */
+  /** True if the import has its commit record, and so must be finished. */
   readonly isDecided: boolean
   /** The caller, for the listeners of its commits. Unknown after a restart. */
   readonly by?: Writer | undefined

@@ -9,12 +9,12 @@ export interface User {
   readonly id: string
   readonly name: string
   readonly roles: readonly string[]
-  /** The places at which the user signs in; empty for the office. */
+  /** The places at which the user signs in; empty for the leader that manages the users. */
   readonly at: readonly string[]
-  /** Those of `at` that match the place of no token. */
+  /** The patterns in `at` that match the place of no token. */
   readonly unknownPlaces: readonly string[]
   readonly credential: 'password' | 'PIN' | 'none'
-  /** True if locked out at this server. Shops report their locks as findings. */
+  /** True if locked out at this server. Followers report their locks as findings. */
   readonly locked: boolean
   /** True if the file also has a token in the user's name, which a removal leaves. */
   readonly hasToken: boolean
@@ -29,7 +29,7 @@ export const SHOP_STATES = ['current', 'outdated', 'unseen', 'indirect'] as cons
 export interface Shop {
   readonly node: string
   readonly place: string | undefined
-  /** `unseen` if it has never asked for users; `indirect` if it gets them from a region, which reports on it. */
+  /** `unseen` if the node has never asked for users; `indirect` if it gets them from a region, which reports on it. */
   readonly state: (typeof SHOP_STATES)[number]
   /** The last time at which an outdated list was current. */
   readonly asOfMs?: number | undefined
@@ -55,7 +55,7 @@ export interface InvitedUser {
   readonly invitation: Invitation
 }
 
-/** What users are told of their own account when they set a password. */
+/** The account details shown to a user who sets a password. */
 export interface OwnAccount {
   readonly name: string
   readonly at: readonly string[]

@@ -82,7 +82,7 @@ function outdatedFile(node: string, revision: number): Finding {
   return {
     ...{ kind: 'people', urgency: 'now', node },
     says: 'has a token file that is older than its last change, so it admits no users and sends none to its followers.',
-    // Not a `command`, since those are completed with the node's address.
+    // Not a `command`, since commands are completed with the node's address.
     advice:
       'Put the newest file back; servers of one store must share its directory. If that file is lost, repeat the ' +
       `removals and password changes that this one lacks, and run: skerry person accept ${revision} --token-file FILE`,

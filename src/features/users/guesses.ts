@@ -11,7 +11,7 @@ const MAX_DELAY_MS = 3_600_000
 /** The wrong passwords in a row that lock a name until an unlock or a new password. NIST SP 800-63B allows no more. */
 export const MAX_FAILURES = 100
 
-/** An address may fail this often at once, and then once in each interval. All tills behind a proxy are one address. */
+/** An address may fail this often at once, and then once in each interval. All devices behind a proxy count as one. */
 const ADDRESS_BURST = 30
 const ADDRESS_INTERVAL_MS = 2000
 
@@ -26,7 +26,7 @@ export interface Guess {
   readonly password: string | undefined
 }
 
-/** What wrong passwords are counted against. It changes with a new password, and with an unlock. */
+/** Returns the value for which wrong passwords are counted. It changes with a new password, and with an unlock. */
 export function guessTarget(user?: {
   password: string
   unlocks?: number | undefined
@@ -45,7 +45,7 @@ interface Failures {
 export class Guesses {
   readonly #store: Store
   readonly #env: Env
-  /** The failures of users, by name. They are never evicted, or a flood of other names would reset a count. */
+  /** The failures of users, by name. They are never evicted, or a flood of other names would reset a counter. */
   #users = new Map<string, Failures>()
   /** The failures of unknown names, by digest. They are not saved: a name may be a password in the wrong field. */
   readonly #unknown = new Map<string, Failures>()

@@ -9,7 +9,7 @@ import { type FeatureMessage, type UserListOffer, supports } from '../../sync/pr
 import { readRecords, recordOf } from './records.ts'
 import type { Parts, Recipient } from './places.ts'
 
-/** A part goes in one frame, also at three bytes a character. That is room for about 25,000 users. */
+/** A part must fit in one frame, even at three bytes a character. That is room for about 25,000 users. */
 const MAX_PART_CHARACTERS = 5_000_000
 
 const MAX_FAULT_CHARACTERS = 300
@@ -21,9 +21,9 @@ const NO_PLACE = "the token of the link has no 'place', so it gets nobody"
 const TOO_LARGE = 'the list is too long for one place; give its users narrower places'
 
 export interface HandoutHost {
-  /** What this node hands out; undefined if it has no list. Its followers then keep theirs. */
+  /** The user list that this node sends to followers; undefined if it has none. Followers then keep their lists. */
   parts(): Parts | undefined
-  /** The last time at which that was known to be the office's newest; undefined while it is. */
+  /** The last time at which the user list was known to be up to date; undefined while it is. */
   asOfMs(): number | undefined
   /** Awaited before a follower is answered. */
   refresh?(): Promise<void>
@@ -34,21 +34,21 @@ export interface HandoutHost {
 export interface FollowerList {
   readonly node: string
   readonly linked: boolean
-  /** The place in its token; `**` for a link by the cluster secret. */
+  /** The place in the follower's token; `**` for a link by the cluster secret. */
   readonly place: string | undefined
-  /** The last time at which its list was known to be the office's newest; undefined if it never was. */
+  /** The last time at which the follower's list was known to be up to date; undefined if it never was. */
   readonly asOfMs: number | undefined
-  /** True if its users or their permissions have changed since. */
+  /** True if the follower's users or their permissions have changed since. */
   readonly outdated: boolean
-  /** Set if it gets its users without their row-level permissions, since its release does not know those. */
+  /** Set if the follower gets its users without row-level permissions, which its release does not support. */
   readonly lacksRights?: true
-  /** Set if it does not get the users whose id differs from their name, for the same reason. */
+  /** Set if the follower does not get users whose id differs from their name, which its release does not support. */
   readonly lacksPeople?: true
-  /** The reason why it gets or takes no list. */
+  /** The reason why the follower is not sent a list, or does not accept it. */
   readonly fault: string | undefined
 }
 
-/** What is saved of a follower. */
+/** The saved state of a follower. */
 interface Follower extends Recipient {
   digest: string
   asOfMs: number | undefined
@@ -65,7 +65,7 @@ interface Asker {
   fault?: string | undefined
 }
 
-/** A leader's side of the links: hands each follower that asks its part of the users, and knows how old that is. */
+/** A leader's side of the links: sends each follower that asks its part of the user list, and tracks its age. */
 export class Handout implements SyncExtension {
   readonly #context: SyncContext
   readonly #host: HandoutHost
@@ -82,7 +82,7 @@ export class Handout implements SyncExtension {
     return this.#describe(this.#followers)
   }
 
-  /** The followers as last saved, by whichever server of the store has the links. */
+  /** Reads the state of the followers' user lists, as last saved by the server that runs the store's replication. */
   async savedFollowers(): Promise<FollowerList[]> {
     return this.#describe(await readRecords<Follower>(this.#context.store, RECORD.userListFollower))
   }
@@ -139,7 +139,7 @@ export class Handout implements SyncExtension {
     this.#askers.delete(link)
   }
 
-  /** Tells the followers that the list or its age has changed. */
+  /** Notifies the followers that the list or its age has changed. */
   async changed(): Promise<void> {
     const slice = new TimeSlice(this.#context.env)
     for (const link of [...this.#askers.keys()]) {

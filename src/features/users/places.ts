@@ -1,7 +1,7 @@
 import type { Env } from '../../core/env.ts'
 import { covers, EVERYTHING, intersect, matches } from '../../core/path.ts'
 
-/** A user or a token. Only those with `at` travel. */
+/** A user or a token. It is sent to followers only if it has `at`. */
 interface Placed {
   readonly name?: string
   readonly id?: string | undefined
@@ -14,9 +14,9 @@ interface Placed {
 /** The node that gets a part. */
 export interface Recipient {
   readonly place: string | undefined
-  /** True for a release that would refuse a whole list with a row-level permission, and go on with its old one. */
+  /** True for a release that would refuse a whole list with a row-level permission, and keep its old one. */
   readonly lacksConditions?: boolean | undefined
-  /** True for a release that would do the same with a user's `id` or `unlocks`. */
+  /** True for a release that would refuse a whole list with a user's `id` or `unlocks`. */
   readonly lacksIds?: boolean | undefined
 }
 
@@ -28,7 +28,7 @@ export interface SharedUserList {
 }
 
 /**
- * True if a record for the places `pattern` goes to the node at `place`: for its own use, or to pass it on to the
+ * True if a record for the places `pattern` is sent to the node at `place`: for its own use, or to pass it on to the
  * places below. A link by the cluster secret has the place `**`, and gets only what is meant for every place.
  */
 export function reaches(pattern: string, place: string): boolean {
@@ -48,7 +48,7 @@ export function unmatched(patterns: readonly string[], places: readonly string[]
   )
 }
 
-/** Cuts a list into the parts for each place. */
+/** Splits a user list into one part for each place. */
 export class Parts {
   readonly #list: SharedUserList
   readonly #hash: Env['hash']
@@ -60,7 +60,7 @@ export class Parts {
     this.#hash = hash
   }
 
-  /** The part as JSON. It holds nothing of other places, so it does not change with them. No place gets nobody. */
+  /** Returns a recipient's part as JSON, unaffected by changes at other places. Without a place, it has no users. */
   textOf({ place, lacksConditions, lacksIds }: Recipient): string {
     const usable = (permissions: readonly object[] | undefined) =>
       permissions?.filter((right) => !(lacksConditions && ('where' in right || 'fields' in right)))
@@ -110,7 +110,7 @@ function hasOwnId({ name, id = name }: Placed): boolean {
   return id !== name
 }
 
-/** Release 0.3.0 takes the name for the id, so it would give a user with another id somebody else's data. */
+/** Release 0.3.0 uses the name as the id, so it would give a user with another id somebody else's data. */
 function withoutId(user: Placed): Placed[] {
   return hasOwnId(user) ? [] : [{ ...user, id: undefined, unlocks: undefined }]
 }

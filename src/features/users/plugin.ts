@@ -37,7 +37,7 @@ export const users: Plugin = {
 
 declare module '../../server/health/health.ts' {
   interface NodeStatus {
-    /** Absent at a node that has no users, and neither takes nor hands out any. */
+    /** Absent at a node that has no users, and neither receives nor sends a user list. */
     readonly people?: PeopleStatus
   }
 }

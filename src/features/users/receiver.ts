@@ -33,7 +33,7 @@ export class Receiver implements SyncExtension {
     this.#host = host
   }
 
-  /** True while a change at the office would arrive at once: all links up to it are open. */
+  /** True while a change of users would arrive at once: all links up to the top leader are open. */
   get isCurrent(): boolean {
     return this.#isCurrent
   }
@@ -45,7 +45,7 @@ export class Receiver implements SyncExtension {
     const wants = this.#host.isPrivate(this.#sync.leadership.leader!.dialer.url)
     this.fault = wants ? undefined : PLAIN_LINK
     this.#link = wants ? link : undefined
-    // Another server of this store may have had the link before. What can't be read is replaced by the answer.
+    // Another server of this store may have had the link before. The leader's answer replaces an unreadable list.
     await this.#host.stored.load().catch(this.#host.failed)
     this.#report(link, this.fault)
   }

@@ -14,7 +14,7 @@ export async function readRecord<T>(store: Store, name: string): Promise<T | und
   return value && valueIn<T>(value)
 }
 
-/** Reads the metadata records whose names begin with `prefix`, by the rest of their names. */
+/** Reads the metadata records whose names begin with `prefix`, into a map keyed by the name without the prefix. */
 export async function readRecords<T>(store: Store, prefix: string): Promise<Map<string, T>> {
   const records = await store.notes(prefix)
   return new Map(records.map(({ name, value }) => [name.slice(prefix.length), valueIn<T>(value)]))

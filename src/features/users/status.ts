@@ -1,17 +1,17 @@
 import type { FollowerList } from './handout.ts'
 
-/** Who can sign in at a node, and how old that knowledge is there and at its followers. */
+/** The users who can sign in at a node, and the age of the user list there and at its followers. */
 export interface PeopleStatus {
   /** The number of users who can sign in at this node. */
   readonly count: number
-  /** Those of them whom too many wrong passwords have locked out. */
+  /** The users who are locked out after too many wrong passwords. */
   readonly locked: readonly string[]
   /** The list from the leader, with `peopleFromLeader`. */
   readonly list?: {
     readonly place: string | undefined
-    /** The last time at which it was known to be the office's newest; undefined without a list. */
+    /** The last time at which the list was known to be up to date; undefined without a list. */
     readonly asOfMs: number | undefined
-    /** True while a change at the office would arrive at once. */
+    /** True while a change of users at the top leader would arrive at once. */
     readonly current: boolean
     /** The reason why the last link brought no list, or an empty one. */
     readonly fault: string | undefined

@@ -11,7 +11,7 @@ interface Version {
 
 /** The list that a node has from its leader. It is kept through restarts. */
 export class StoredUserList {
-  /** The last time at which the list was known to be the office's newest; undefined without a list. */
+  /** The last time at which the list was known to be up to date; undefined without a list. */
   asOfMs: number | undefined
   readonly #store: Store
   readonly #hash: Env['hash']

@@ -4,7 +4,7 @@ import { diagnoseSync } from '../../sync/findings.ts'
 import type { SeasonMachine } from '../season-machine.ts'
 import type { World } from '../world.ts'
 
-/** An operator who knows nothing of what has happened, and does what the findings advise. */
+/** A simulated operator who does not know which faults occurred, and only follows the advice of findings. */
 export class Operator {
   /** The followers from which a recovery runs. */
   readonly recoveringFrom: string[] = []
@@ -22,14 +22,14 @@ export class Operator {
       .filter(({ isRunning }) => isRunning)
       .flatMap((machine) => {
         const { findings = [] } = diagnoseSync(machine.sync.status())
-        // The scenario cuts links all the time.
+        // The scenario disconnects nodes all the time.
         return findings
           .filter(({ kind }) => kind !== 'flapping')
           .map((one) => [machine, one] as const)
       })
   }
 
-  /** Follows the advice of a finding. The promise stays open if the node is killed meanwhile. */
+  /** Follows the advice of a finding. The promise never settles if the node is killed meanwhile. */
   async follow([machine, { kind, advice, command }]: readonly [
     SeasonMachine,
     Finding,

@@ -20,7 +20,7 @@ export class OwedVersions {
     this.#owed.set(entry.path, joined(this.#owed.get(entry.path), entry)!)
   }
 
-  /** Runs a step that destroys a disk. What only that disk had is no longer owed. */
+  /** Runs a step that destroys a disk. Writes that were only on that disk no longer have to survive. */
   lose(destroy: () => void): void {
     this.checkKept()
     destroy()

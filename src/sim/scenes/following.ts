@@ -44,7 +44,7 @@ export const following: Scene = {
   },
 }
 
-/** A program that keeps a copy of some paths of one node, and starts over when the node tells it to. */
+/** A consumer of one node's feed. It keeps a copy of some paths, and starts over when the node requires that. */
 class Follower {
   isDone = false
   readonly #world: World

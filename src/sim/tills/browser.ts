@@ -18,7 +18,7 @@ interface LockRequest {
   grant(): void
 }
 
-/** What the tabs of one simulated browser share beside their databases: the clock, locks and channels. */
+/** The state that the tabs of one simulated browser share beside their databases: the clock, locks and channels. */
 export class Browser {
   readonly clock: WallClock
   readonly #world: World

@@ -22,7 +22,7 @@ const STEPS = 50
 /** Time limit for a phone to catch up after all faults have ended. */
 const SETTLE_MS = 600_000
 
-/** What each phone keeps, and lists. The last one has only what it has watched. */
+/** The data that each phone syncs and lists. The last phone has only the entries that it has watched. */
 const PHONES: readonly (Pick<AnyClientOptions, 'keep'> & { where?: Where })[] = [
   { keep: [GLOB] },
   { keep: [{ glob: GLOB, where: { day: 1 } }], where: { day: 1 } },
@@ -102,7 +102,7 @@ class Rounds {
   readonly #cluster: Cluster
   readonly #shop: Shop
   readonly #phones: readonly Phone[]
-  /** The reports that a phone has told its carer are saved. */
+  /** The reports that a phone has confirmed to its carer as saved. */
   readonly #reports: { user: string; path: string; id: string }[] = []
 
   constructor(world: World) {
@@ -204,7 +204,7 @@ class Rounds {
     if (foreign) this.#world.fail('visits', `the storage of ${user} still has ${foreign}`)
   }
 
-  /** Each report must be at the office once that allows it. A refused one has waited on its phone until then. */
+  /** Checks that each report reaches the office once permitted. Until then, a refused report waits on its phone. */
   async #checkReports(): Promise<void> {
     const allowed = JSON.stringify({ formerCarers: USERS })
     await this.#resultOf(

@@ -17,7 +17,7 @@ export class Prices {
   }
 
   async tryToChange({ client, till, user }: Tab): Promise<void> {
-    // Another user's tab could take the write over while it is pending, and may then send it.
+    // Another user's tab could adopt the write while it is pending, and may then send it.
     if (user === undefined || user === SUPERVISOR || till.tabs.some((tab) => tab.user !== user))
       return
     const { userChanges } = till

@@ -11,11 +11,11 @@ export const STOCK = 'stock/lamp'
 
 interface Sale {
   readonly user: string
-  /** True if another user of the till may deliver it. */
+  /** True if another user of the till may deliver the sale. */
   readonly isShared: boolean
   readonly paths: readonly string[]
   readonly photo: string | undefined
-  /** What the client told the page. It stays `unknown` if the tab is killed first. */
+  /** The result that the client returned to the page. It stays `unknown` if the tab is killed first. */
   answer: 'unknown' | 'accepted' | 'failed'
 }
 

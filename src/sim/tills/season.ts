@@ -104,7 +104,7 @@ class Season {
     }
   }
 
-  /** Ends all faults, and lets each user deliver what they have left at each till. */
+  /** Ends all faults, and lets each user deliver their pending writes at each till. */
   async #heal(): Promise<void> {
     this.#isFilterBroken = false
     this.#shop.forbidden = undefined

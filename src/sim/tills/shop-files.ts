@@ -10,7 +10,7 @@ export interface HttpAnswer {
 
 /** A model of a node's routes for files. The files are ASCII texts. */
 export class ShopFiles {
-  /** What has arrived of each file, by its hash. */
+  /** The content received so far of each file, by its hash. */
   readonly #texts = new Map<string, string>()
   readonly #attached = new Set<string>()
 

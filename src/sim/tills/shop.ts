@@ -17,7 +17,7 @@ import type { Node } from '../node.ts'
 import { type HttpAnswer, ShopFiles } from './shop-files.ts'
 import { readableBy, SUPERVISOR, tokenOf, userOf } from './users.ts'
 
-/** A glob on which users have only conditional permissions. The node's own code enforces those. */
+/** A glob on which users have only row-level permissions. The node's own code enforces those. */
 interface Conditional {
   readonly glob: string
   rightsOf(user: string, verb: DataVerb): ConditionalPermission[]

@@ -19,7 +19,7 @@ export class Till {
   readonly world: World
   readonly name: string
   readonly shop: Shop
-  /** The option `device`: true if each user delivers what the others have left. */
+  /** The option `device`: true if each user delivers the pending writes of the others. */
   readonly isShared: boolean
   readonly browser: Browser
   readonly databases: Databases

@@ -9,15 +9,15 @@ import type { PathRecord } from './placing.ts'
 import { writeErr } from '../../output.ts'
 
 /**
- * Limit on the attempts at one batch in which every write has a condition. Constant sales fail any condition on a
- * version, so the next attempt drops those, with a warning.
+ * Limit on the attempts at one batch in which every write has a condition. Constant counter updates fail every version
+ * check, so the next attempt omits those checks, with a warning.
  */
 const MAX_ATTEMPTS = 3
 
-/** Half of the operations that a node takes in one patch. */
+/** Half of the operations that a node accepts in one patch. */
 const MAX_TESTS = 500
 
-/** The refusals of a write whose entry is no longer the compared one. The test of a removed field is invalid. */
+/** The error codes of a write whose entry has changed since the comparison. Testing a removed field is `INVALID`. */
 const OUTDATED = /^SKERRY_(PRECONDITION_FAILED|NOT_FOUND|PATCH_TEST_FAILED|PATCH_INVALID)$/
 
 const UNCHECKED = 'entries kept changing, so the import may have overwritten a simultaneous edit of'

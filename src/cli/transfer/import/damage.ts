@@ -1,4 +1,4 @@
-// A spreadsheet takes whatever looks like a number or a date for one, and saves it in its own way.
+// A spreadsheet converts any text that looks like a number or a date, and saves it in its own format.
 
 /** A number as a spreadsheet saves it if it has more than 11 digits. LibreOffice pads the exponent. */
 export const SCIENTIFIC = /^\d(?:[.,]\d+)?E\+0?\d\d$/i
@@ -14,7 +14,7 @@ const NUMERAL = /^[+-]?\d+([.,]\d+)?$/
 const DATE_OR_TIME = /^"(?=\d)(\d{1,4}([-./])\d\d?\2\d{2,4})?([T ]?\d\d?(:\d\d){1,2}( [AP]M)?)?"$/
 
 /**
- * True if a cell is what a spreadsheet makes of the stored value. Both are JSON texts.
+ * True if a cell is the stored value as altered by a spreadsheet. Both are JSON texts.
  * @param isExported false for a user's own table, in which a new format may be intended
  */
 export function isDamaged(stored: string, cell: string, isExported: boolean): boolean {
@@ -80,7 +80,7 @@ function amountIn(text: string): number {
   return Number(bare.replace(',', '.') + (text.endsWith('%') ? 'e-2' : ''))
 }
 
-/** True if a size or range, such as `1/2` or `3-4`, has got a year. */
+/** True if a spreadsheet has turned a size or range, such as `1/2` or `3-4`, into a date by adding a year. */
 function isCompletedDate(good: string, text: string): boolean {
   const partsOf = (date: string) => date.split(/[-./]/).map(Number).sort().join()
   const rest = text.replace(/^\d{4}[-./]|[-./]\d{4}$/, '')

@@ -28,15 +28,15 @@ export interface RecordWrite {
   readonly onlyCreates?: true
 }
 
-/** What an import does to the entries that are there. */
+/** The effects of an import on existing entries. */
 export interface Effects {
   readonly writes: readonly RecordWrite[]
   /** Absent if the node could not compare. */
   readonly compared?: Compared
   readonly sentences: readonly string[]
-  /** The lines of a table of what happens to each field. */
+  /** The lines of a table that summarises the changes to each field. */
   readonly fields: readonly string[]
-  /** True if it takes away a field, or may undo a write or damage a value. */
+  /** True if the import removes a field, or may undo a write or damage a value. */
   readonly takesAway: boolean
 }
 
@@ -48,7 +48,7 @@ type Change = Comparison['changed'][number]
 /** The flag that makes a cell fit a field of this type. */
 const TYPE_FLAGS: Readonly<Record<string, string>> = { number: '--number', boolean: '--boolean' }
 
-/** Finds what an import does that replaces each entry by its record. */
+/** Computes the effects of an import that replaces each entry by its record. */
 export function replacing(records: readonly PathRecord[], compared: Compared): Effects {
   const [removed, setBack, formats] = [new Fields(), new Fields(), new Fields()]
   // Only tables are checked: JSON replaces entries to restore their old values.
@@ -117,8 +117,8 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
  * Finds the patches of the fields that differ. A column is a counter if it is one in any entry, since others may
  * not have had an addition yet.
  * @param stocktake the dotted names of the counters to set
- * @throws SKERRY_FILE_INVALID if a cell would turn a value into text, SKERRY_OPTION_INVALID for an unknown stocktake
- *   or an export that is out of date
+ * @throws SKERRY_FILE_INVALID if a cell would turn a value into text, SKERRY_OPTION_INVALID for an unknown counter or
+ * an export that is out of date
  */
 export function updating(
   records: readonly PathRecord[],
@@ -153,7 +153,7 @@ export function updating(
     }
     const tree = new FieldTree(data)
     const valueAt = (names: Names) => (names.length === 0 ? data : tree.get(keyAt(names)!))
-    // A stocktake also holds where it confirms the number: sales from before it no longer count.
+    // Reset a counter even if its value is unchanged, so that earlier additions no longer count.
     const confirmed = [
       ...counts.filter(isTaken),
       ...unsold.filter((names) => jsonKind(valueAt(names) ?? 'null') === 'number'),
@@ -188,7 +188,7 @@ export function updating(
       }
       if (isTaken(names)) set.add(names)
       else if (exported && was === 'number') {
-        // A whole write ends a counter, so any number that it has set may be a stocktake.
+        // A full overwrite turns a counter into a plain number, so any number that it set may be a counter reset.
         if (exported.stamp === undefined || comparison.written === undefined) undated.add(names)
         else if (BigInt(comparison.written) > exported.stamp) outdated.add(names)
       }
@@ -241,7 +241,7 @@ export function updating(
   }
 }
 
-/** True if a field that seems new may have another, hidden value. Only an admin gets the checksums that tell. */
+/** True if a field that seems new may have another, hidden value. Only an admin gets the checksums that show this. */
 function mayOverwriteHidden(
   entry: Comparison,
   { names, was, checksum }: Change,
@@ -311,7 +311,7 @@ function stocktakeIn(name: string, records: readonly PathRecord[]): Names {
   throw skerryError('OPTION_INVALID', '--stocktake', name, 'no record has this field')
 }
 
-/** Refuses the stocktake of a dotted heading that would add a field of that name, and leave the nested one alone. */
+/** Refuses `--stocktake` for a dotted heading that would add a field of that name, and not reset the nested field. */
 function assertNotNested([heading, ...inner]: Names, compared: Compared): void {
   if (inner.length > 0 || !heading!.includes('.')) return
   const nested = heading!.split('.')
@@ -344,7 +344,7 @@ class Fields {
     this.#entries.set(name, (this.#entries.get(name) ?? 0) + 1)
   }
 
-  /** Returns a sentence that names them, or none. `what` ends with the noun in the singular. */
+  /** Returns a sentence that lists the fields, if there are any. `what` ends with the noun in the singular. */
   told(what: string): string[] {
     const each = Array.from(
       this.#entries,

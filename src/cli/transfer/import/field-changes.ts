@@ -9,7 +9,7 @@ type Kind = (typeof KINDS)[number]
 
 interface Row extends Record<Kind, number> {
   example: string
-  /** The place in `KINDS` of the example. One that takes something away tells most. */
+  /** The index in `KINDS` of the example's kind. A destructive change is the most useful example. */
   rank: number
 }
 

@@ -48,7 +48,7 @@ export function layoutOf(
   return { header, records }
 }
 
-/** True for the header of a table that `export` wrote. Only in the first column is `$Path` taken for its mark. */
+/** True for the header of a table that `export` wrote. `$Path` counts as its marker only in the first column. */
 export function isExport({ cells }: TableLine): boolean {
   return cells.includes(PATH_HEADING) || plainName(cells[0] ?? '') === PATH_HEADING
 }

@@ -5,7 +5,7 @@ import { type Remote, targetOf } from '../../remote.ts'
 /** Each entry maps `path`, `data` and so on to their JSON. */
 export type EntryPages = AsyncIterable<readonly ReadonlyMap<string, string>[]>
 
-/** The entries in the first page of a glob, which mostly has all its fields, and in each further one. */
+/** The page sizes for listing a glob. The first page is small, since a few entries usually show all field names. */
 const FIRST_PAGE = 50
 const PAGE = 1000
 

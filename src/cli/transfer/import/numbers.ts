@@ -31,7 +31,7 @@ export class NumberFormat {
     for (const { cells, sheetCells } of records) {
       if (this.#decimal !== undefined) return
       for (const at of places) {
-        // A workbook's own numbers tell nothing of how its texts were typed.
+        // A workbook's own numbers don't show which number format its text cells use.
         if (sheetCells?.[at]?.number === undefined) this.#decimal ??= decimalIn(cells[at] ?? '')
       }
     }

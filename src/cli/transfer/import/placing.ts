@@ -108,7 +108,7 @@ class PathAssigner {
     throw lineFault(this.#file, line, `${why}, so the id '${id}' can't stand in a path`)
   }
 
-  /** Refuses an export of several globs, whose sales would become prices. */
+  /** Refuses an export of several globs, since `--into` would mix their entries. */
   #assertOneGlob(rows: readonly Row[]): void {
     const first = rows.find(({ siblings }) => siblings !== undefined)?.siblings
     const other = rows.find(({ siblings = first }) => siblings !== first)

@@ -2,12 +2,12 @@ import { jsonKind, fieldsIn } from '../../../core/json.ts'
 import { PATH_HEADING } from '../../../core/csv/headings.ts'
 import { lineFault, type Row } from './row.ts'
 
-// Some output of other commands would pass for records, and give other data than it was printed from.
+// The output of some other commands parses as records, but importing it would not reproduce the original data.
 
 const SAMPLE_LINES = 50
 const NANOSECONDS = /^"?\d{16,}"?$/
 
-/** Refuses the lines of `list` and `watch`, and the aligned columns of commands such as `sql` and `history`. */
+/** Refuses a file that is the printed output of `list`, `watch`, or a command with columns such as `sql`. */
 export function assertNoPrintout(text: string, file: string): void {
   if (text.startsWith(PATH_HEADING)) return
   const lines = text.split(/[\r\n]+/, SAMPLE_LINES).filter((line) => line !== '')

@@ -37,7 +37,7 @@ interface ImportOptions extends Omit<RecordOptions, 'note'> {
 }
 
 /**
- * Imports the records of a user's file. Says first what that does, and asks on a terminal if it takes something away.
+ * Imports the records of a user's file. Prints the effects first, and asks on a terminal before destructive changes.
  * @throws SKERRY_FILE_INVALID, SKERRY_NOT_CONFIRMED before any write; or the node's refusal, with the count already
  *   written
  */
@@ -99,7 +99,7 @@ async function effectsOf(
     compared = await compare(records, remote)
   } catch (error) {
     if (!(error instanceof SkerryError)) throw error
-    // A node of an earlier release takes the route for a path.
+    // A node of an earlier release treats the route as a data path.
     const isOld = error.code.startsWith('SKERRY_PATH_')
     if (update)
       throw isOld
@@ -121,7 +121,7 @@ async function effectsOf(
     )
   const warnings = await shortenedIdWarnings(records, compared, entryPages(into, remote))
   const notes: string[] = []
-  // JSON that replaces its entries is taken as it is, and the collections of one file have fields of their own.
+  // JSON that replaces its entries is imported unchanged, and the collections of one file have fields of their own.
   if (records.some(({ isTableRow }) => isTableRow) || (update && into !== '*')) {
     const { matched, hasFields } = await matchedHeadings(
       records,
@@ -156,7 +156,7 @@ async function effectsOf(
 }
 
 /**
- * Asks the node, once for each glob, whether records without an entry can be taken for new.
+ * Asks the node, once for each glob, whether records without an entry are really new, and not lost entries.
  * @throws SKERRY_IMPORT_BEFORE_RECOVERY
  */
 async function assertRecovered(missing: readonly PathRecord[], remote: Remote): Promise<void> {
@@ -192,7 +192,7 @@ async function validate(
     return []
   } catch (error) {
     if (!(error instanceof SkerryError) || error instanceof Refusal) throw error
-    // A node of an earlier release takes the route for a path, and a dry run needs no node.
+    // A node of an earlier release treats the route as a data path, and a dry run needs no node.
     const why = error.code.startsWith('SKERRY_PATH_') ? 'the node is too old' : error.message
     return [`schemas and unique fields are not checked: ${why}`]
   } finally {

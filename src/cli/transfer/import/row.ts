@@ -39,7 +39,7 @@ export function exportedFrom(path: string): { key: string; siblings: string } {
   return { key: lastSegment(path), siblings: `${path.slice(0, path.lastIndexOf('/') + 1)}*` }
 }
 
-/** Reads the time of an entry's last write from the fields of its JSON; undefined if they are no timestamps. */
+/** Reads the time of an entry's last write from the fields of its JSON; undefined if they are not timestamps. */
 export function lastWriteOf(entry: ReadonlyMap<string, string>): bigint | undefined {
   const [created, updated] = ['created', 'updated'].map(
     (name) => /^"?(\d{1,20})"?$/.exec(entry.get(name) ?? '')?.[1],

@@ -10,7 +10,7 @@ const TYPE_NAMES = {
   json: 'JSON',
 }
 
-/** Says how a table was read: what may surprise in its cells, then its columns with their types. */
+/** Summarises how a table was read: notes on surprising cells, then the columns with their types. */
 export function summaryOf(records: readonly TableLine[], columns: readonly Column[]): string[] {
   const remarks = new Map<string, { first: number; more: number }>()
   const remark = (text: string, line: number): void => {

@@ -91,7 +91,7 @@ function jsonIn(text: string, name: string, line: number, file: string): string 
   throw lineFault(file, line, `'${name}' holds JSON, where a text needs quotes, but has: ${text}`)
 }
 
-/** Completes the rows of an export by its columns of paths, of times and of data that is no object. */
+/** Completes the rows of an export from its special columns: path, time, and data that is not an object. */
 function exportedRows(
   rows: readonly Row[],
   records: readonly TableLine[],

@@ -17,9 +17,9 @@ export class Refusal extends SkerryError {
 export class Validator {
   readonly #validate: Validate
   readonly #file: string
-  /** The line that takes each unique value. */
+  /** Maps each value of a unique field to the line of the file that claims it. */
   readonly #taken = new Map<string, number>()
-  /** The unique values that earlier batches give up, as JSON. */
+  /** The values of unique fields that earlier batches of this import release, as JSON. */
   readonly #freed = new Set<string>()
 
   constructor(validate: Validate, file: string) {
@@ -62,7 +62,7 @@ export class Validator {
     }
   }
 
-  /** True if a write sets a value that is taken now, but no longer when its batch is written. */
+  /** True if a write sets a unique value that is in use now, but that an earlier batch releases. */
   #hasFreedValue({ data, patched }: RecordWrite): boolean {
     const values = patched
       ? jsonElements(data).map((operation) => jsonMembers(operation).get('value')!)

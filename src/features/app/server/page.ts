@@ -2,7 +2,7 @@ import { unescape } from 'node:querystring'
 import { REGISTER_PATH } from './scripts.ts'
 
 const COMMENT = /<!--.*?-->/gs
-/** Matches the `base` element with its address, and the comments and scripts in which such text is no element. */
+/** Matches the `base` element with its address, and the comments and scripts in which such text is not an element. */
 const BASE = /<!--.*?-->|<script\b.*?<\/script|<base\b[^>]*?\shref\s*=\s*["']?([^"'\s>]*)/gis
 const SCRIPT_OR_STYLE =
   /<(?:script|link)\b[^>]*?\s(?:src|href)=["']?([^"'\s>?#]+\.(?:m?js|css))["'\s>?#]/gi

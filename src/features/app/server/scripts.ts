@@ -9,7 +9,7 @@ export const REGISTER_PATH = '_skerry/register.js'
 export const WORKER_PATH = '_skerry/worker.js'
 
 /**
- * Matches the paths that may be routes of a single-page app. The node's own paths are none, nor those that begin with
+ * Matches the paths that may be routes of a single-page app. Excludes the node's own paths, and paths that begin with
  * `_`. A route has at most 16 segments, since the node keeps a copy of the page for each depth.
  */
 export const APP_ROUTE = new RegExp(

@@ -20,7 +20,7 @@ import { fileRoutes, inPieces, operations, WAIT_MS } from './routes.ts'
 
 const LOG_INTERVAL_MS = 10_000
 
-/** The part in the links of a node that keeps no files. */
+/** The sync extension of a node that stores no files. */
 const REFUSING: SyncExtension = {
   async receive({ wire }, { kind }) {
     if (kind === 'files')
@@ -84,7 +84,7 @@ export async function fileFeature(context: NodeContext): Promise<BuiltInFeature>
     diagnose: () => files?.diagnose() ?? {},
     audit: async () => (files?.parts.ledger.isUsed ? auditFiles(files.parts, isPulled) : []),
     statusFields: () => (files?.parts.ledger.isUsed ? { fileTransfers: files.status() } : {}),
-    // Earlier releases can restore a backup without this part. Another server may just have taken the first file.
+    // Earlier releases can restore a backup without this part. Another server may just have stored the first file.
     backup: () =>
       files && (files.parts.ledger.isUsed || store.lead)
         ? [[FILES, volumeBackup(files.parts.volume, crc32)]]

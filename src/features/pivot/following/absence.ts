@@ -24,7 +24,7 @@ export interface PullFindings {
   readonly changes?: bigint | undefined
   /** The id of the leader's running process after the pull; undefined if unknown. A new id reveals a restart. */
   readonly incarnation: string | undefined
-  /** True if the leader has forgotten all about another key, which proves a restart. */
+  /** True if the leader has no record of another shared pattern, which proves a restart. */
   readonly hasLostAnotherKey?: boolean
   readonly listed: number
   /**

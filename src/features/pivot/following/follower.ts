@@ -32,7 +32,7 @@ export interface FollowerOptions {
   /** The leader's base URL. */
   readonly url: string
   readonly keys: readonly PivotKey[]
-  /** The node's further keys with this leader, which the protocol can't express. */
+  /** The node's other shared patterns with this leader, which the protocol can't express. */
   readonly inexpressible: readonly string[]
   readonly peers: PivotPeers
   readonly receipts: Receipts
@@ -73,7 +73,7 @@ export interface FollowerStatus {
   readonly failures: number
   readonly lastError: string | undefined
   readonly keys: readonly FollowedKey[]
-  /** The keys whose entries don't travel, because the protocol can't express them or the leader does not have them. */
+  /** The patterns not replicated, because the protocol can't express them or the leader does not share them. */
   readonly unshared: readonly string[]
 }
 
@@ -90,7 +90,7 @@ interface Followed {
   notified: boolean
   /** The leader's entries as of the last pull, by path. The follower does not push these versions back. */
   listed: ReadonlyMap<string, Entry> | undefined
-  /** True if the leader did not share the key when last asked. Only polls ask again. */
+  /** True if the leader did not share the pattern when last asked. Only polls ask again. */
   isUnshared: boolean
 }
 
@@ -279,7 +279,7 @@ export class Follower {
     return this.#isFollowed && this.#followed.some((followed) => followed.key === key)
   }
 
-  /** The keys for which the leader counts in a commit level: all that it should get, unless a link carries them. */
+  /** The patterns for which the leader counts in a commit level: all that it should get, unless a link carries them. */
   get countedKeys(): string[] {
     if (!this.#followsLinkable) return []
     const { keys, inexpressible, peers } = this.#options
@@ -300,7 +300,7 @@ export class Follower {
     receipts.announce(leader)
   }
 
-  /** True if this protocol, and not a link, serves the keys in the node's own store. */
+  /** True if this protocol, and not a link, serves the shared patterns in the node's own store. */
   get #followsLinkable(): boolean {
     const { peers } = this.#options
     const isActive = this.#isActive && this.#followed.some(({ key }) => peers.isLinked(key))
@@ -432,14 +432,14 @@ export class Follower {
     for (let more = true; more && !this.#stopped && this.#isActive;) {
       const whole = this.#followed.filter(({ puller }) => !puller.isRewound)
       await pullDue()
-      // A leader loses all its keys at once. Compare the others now, since a resend would cover the signs of the loss.
+      // A leader loses all patterns at once. Compare the others now, since a resend would hide the signs of the loss.
       if (whole.some(({ puller }) => puller.isRewound)) {
         for (const followed of whole) followed.behind ||= !followed.puller.isRewound
         await pullDue()
       }
       const pushing = this.#followed.filter((one) => hasUnsent(one) && !failed.has(one))
       for (const followed of pushing) await attempt(followed, () => this.#push(followed))
-      // Records each round, since those with a busy leader never end.
+      // Record the result of each round, since this loop may never end with a busy leader.
       if (refusal === undefined) this.#recordResult(undefined)
       more = pushing.length > 0 || [...this.#duePulls.keys()].some((one) => !failed.has(one))
     }
@@ -499,7 +499,7 @@ export class Follower {
     }
   }
 
-  /** Polls all keys within `delayMs`. An earlier poll stays: steady reads of one key would put it off for ever. */
+  /** Polls all patterns within `delayMs`. Keeps an earlier timer, or steady reads would postpone the poll for ever. */
   #schedule(delayMs: number): void {
     const { env } = this.#options
     const dueMs = env.monotonicMs() + delayMs

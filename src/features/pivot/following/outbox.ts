@@ -18,7 +18,8 @@ export interface Undeliverable {
   readonly seq: number
   /**
    * The HTTP status of the leader's refusal of this write. Two values are special. 0: the write was not sent, because
-   * its timestamp is in the future or its key is pulled. 200: the leader stored the write, but hides it from readers.
+   * its timestamp is in the future or its pattern is pulled. 200: the leader stored the write, but hides it from
+   * readers.
    */
   readonly status: number
   readonly reason: string
@@ -196,7 +197,7 @@ export class Outbox {
     }
   }
 
-  /** Takes the entries that the leader now lists with the same value off the undeliverable ones. */
+  /** Removes entries from the undeliverable list if the leader now lists them with the same value. */
   async settle(listed: ReadonlyMap<string, Entry>): Promise<void> {
     for (const path of [...this.#undeliverable.keys()]) {
       const theirs = listed.get(path)
@@ -274,7 +275,7 @@ export class Outbox {
     const { entry, seq } = placed
     const theirs = listed?.get(entry.path)
     if (theirs !== undefined && isSameWrite(theirs, entry)) return this.#markDelivered(placed)
-    // Additions that wait for their entry are no delete of it.
+    // Additions that wait for their entry must not be sent as a delete.
     if (isWaiting(entry) && wholeTimestamp(entry) === 0n) return this.#markDelivered(placed)
     // Skip the delete of an entry that the leader lacks: Go leaders would answer 500.
     if (listed !== undefined && theirs === undefined && entry.data === null) {

@@ -22,7 +22,7 @@ export interface PullerOptions {
   readonly leader: string
   readonly outbox: Outbox
   readonly removed: RemovedEntries
-  /** Lists the pullers of all keys with this leader. */
+  /** Lists the pullers of all patterns shared with this leader. */
   readonly siblings: () => readonly Puller[]
 }
 
@@ -61,7 +61,7 @@ export class Puller {
   #fullPullsDone = 0
   #refused = 0
   #rewinds = 0
-  /** True while the outbox sends a pushed key again. */
+  /** True while the outbox sends a pushed pattern again. */
   #isRefilling = false
   #lastList: ListFingerprint | undefined
   readonly #resends: Resends
@@ -154,7 +154,7 @@ export class Puller {
     return isDelta(response) ? undefined : response.entries
   }
 
-  /** Sends all entries of a pushed key again if the leader's record of it went back. Its list is never fetched. */
+  /** Resends all entries of a pushed pattern if the leader was rolled back. The leader's list is never fetched. */
   async #resendIfLost(start: PullStart): Promise<void> {
     const { key, outbox } = this.#options
     const record = this.#record
@@ -221,15 +221,13 @@ export class Puller {
     this.#resend([...overruled, ...lacked])
   }
 
-  /**
-   * True if the leader knows of no change under a key that had some. Even a delete of all its entries leaves a time.
-   */
+  /** True if the leader reports no change for a pattern that had some. Even deleting all its entries leaves a time. */
   async #hasLostAnotherKey(): Promise<boolean> {
     for (const other of this.#options.siblings()) {
       const { key, remote } = other.#options
       if (other === this || !other.lastEntry || key.isNested) continue
       const activity = await remote.activity(key).catch((error: unknown) => {
-        // The leader may have ceased to share that key.
+        // The leader may have ceased to share that pattern.
         if (!(error instanceof Unshared || isRefusal(error))) throw error
       })
       if (activity?.lastEntry === 0n) return true
@@ -276,7 +274,7 @@ export class Puller {
     return overruled
   }
 
-  /** Lets the leader's version of a pulled key replace a newer one of this node. */
+  /** Lets the leader's version under a pulled pattern replace a newer one of this node. */
   async #overrule(own: Entry, listed: Entry): Promise<void> {
     const { key, leader } = this.#options
     if (own.data !== null && isSameJson(own.data, listed.data!)) return

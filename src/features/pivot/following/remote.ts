@@ -38,10 +38,10 @@ export interface ListAnswer extends Listed {
   readonly text: string
 }
 
-/** The statuses with which Go servers and Skerry nodes answer for a key that they don't have. */
+/** The statuses with which Go servers and Skerry nodes answer for a pattern that they don't share. */
 const UNKNOWN_KEY = new Set([400, 404, 422])
 
-/** The leader does not share a key that goes one way, or has several globs. That is no failure of the leader. */
+/** Thrown if the leader does not share a one-way pattern, or one with several globs. This is not a leader failure. */
 export class Unshared extends Error {}
 
 export class Remote {
@@ -91,7 +91,7 @@ export class Remote {
 
   /**
    * Fetches the entries under a replicated path or glob from the leader. Returns only the changes after the cursor
-   * `since` if the leader can tell them, and otherwise all entries.
+   * `since` if the leader can list them, and otherwise all entries.
    * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED
    */
   async list(key: PivotKey, since: string | undefined): Promise<ListAnswer | Delta> {

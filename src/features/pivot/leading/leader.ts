@@ -151,9 +151,7 @@ export class Leader {
     return [...[...this.#nodes.values()].map(({ health }) => health), ...barred]
   }
 
-  /**
-   * The followers that count in commit levels, each with its keys: those that have answered and are still registered.
-   */
+  /** The followers that count in commit levels, with their patterns. Each has answered and is still registered. */
   get counted(): { nodeId: string; keys: readonly string[] }[] {
     const registered = new Set([...this.#nodes.keys()].map(peerName))
     return this.#options.peers.sharing

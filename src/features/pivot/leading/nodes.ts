@@ -379,7 +379,7 @@ export class NodePeer {
     }
   }
 
-  /** Finds out which keys the follower shares. Writes to others don't wait for it. */
+  /** Detects which patterns the follower shares. Writes to other patterns don't wait for this follower. */
   async #recordAnswered(): Promise<void> {
     const { http, peers } = this.#options
     const answered: PivotKey[] = []

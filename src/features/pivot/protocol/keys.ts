@@ -9,7 +9,7 @@ export interface PivotKey {
   /** The name of the key in a poll. */
   readonly base: string
   readonly isGlob: boolean
-  /** True for a key with several globs. Its entries are told apart by their paths, and not by their indexes. */
+  /** True for a pattern with several globs. Its entries are identified by path, and not by index. */
   readonly isNested: boolean
   readonly store: Store
   /** The URL of the leader for this replicated path or glob; undefined if this node is that leader. */
@@ -42,7 +42,7 @@ export function pivotKey(
   return { path, ...form, store, leader, direction }
 }
 
-/** True for a key that a Go server could have in its own configuration, whatever its version. */
+/** True for a shared pattern that a Go server could have in its own configuration, whatever its version. */
 export function isPlain({ isNested, direction }: PivotKey): boolean {
   return !isNested && direction === undefined
 }
@@ -61,6 +61,6 @@ export function readKey(keys: readonly PivotKey[], target: string): PivotKey | u
   const depth = depthOf(target)
   const covers = ({ path, base, isGlob: isList, isNested }: PivotKey) =>
     isList && !isNested && depth === depthOf(path) && target.startsWith(`${base}/`)
-  // A key with several globs is read only by its own name: the reader of `carts/7/*` would take all carts for its own.
+  // A pattern with several globs must match exactly, or a reader of `carts/7/*` would receive all carts.
   return keys.find(({ path }) => path === target) ?? keys.find(covers)
 }

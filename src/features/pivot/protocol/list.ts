@@ -8,7 +8,7 @@ const PIECE_CHARACTERS = 1024 * 1024
 export interface ListOptions {
   /** True to list every entry. Otherwise the list omits entries that followers written in Go can't parse. */
   readonly anyPath?: boolean
-  /** Takes the beginning of a long list, piece by piece, so that the list is never in memory as a whole. */
+  /** Receives the beginning of a long list, piece by piece, so that the list is never in memory as a whole. */
   readonly send?: ((piece: string) => Promise<void>) | undefined
 }
 

@@ -29,7 +29,7 @@ export class Receipts {
     }
   }
 
-  /** Records that a peer has a version. {@link announce} tells of it. */
+  /** Records that a peer has a version. {@link announce} notifies the listener. */
   note(peer: string, path: string, seq: number): void {
     const upTo = this.#awaited.get(path)?.upTo
     if (upTo === undefined || seq <= (upTo.get(peer) ?? -1)) return

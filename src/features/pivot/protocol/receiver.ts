@@ -94,7 +94,7 @@ export class Receiver {
 
   /**
    * Applies a peer's delete of the glob `target.path` to the entries that were written before `time`.
-   * @param allow throws for a path that must stay; nothing is deleted then
+   * @param allow throws for a path that may not be deleted; nothing is deleted then
    */
   async deleteAll(target: Target, time: bigint, allow?: (path: string) => void): Promise<void> {
     const { key, from: peer, by } = target
@@ -112,7 +112,7 @@ export class Receiver {
         { peer, by },
       )
     }
-    // The sender has also deleted what is newer, and must fetch that again.
+    // The sender has also deleted the newer entries, and must fetch them again.
     this.#notifyAll(key)
   }
 

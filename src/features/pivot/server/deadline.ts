@@ -1,9 +1,9 @@
 import type { CancelTimer, Env } from '../../../core/env.ts'
 
-/** The time that a byte may take on the slowest line, of 1 kB/s. */
+/** The time that a byte may take on the slowest connection, of 1 kB/s. */
 const BYTE_MS = 1
 
-/** The time limit of a request. Bytes extend it, so that a slow line is not taken for a dead one. */
+/** The time limit of a request. Transferred bytes extend it, so that a slow connection does not count as dead. */
 export class Deadline {
   readonly #passed = new AbortController()
   readonly signal: AbortSignal = this.#passed.signal

@@ -42,7 +42,7 @@ export class Pieces {
     if (raw.destroyed) throw new Error('the caller has gone')
   }
 
-  /** Cuts off a stream that has begun, so that the caller can't take it for a whole list. Else rethrows the error. */
+  /** Aborts a started stream, so that the caller can't mistake it for a complete list. Otherwise rethrows the error. */
   abort(error: unknown): undefined {
     this.#leave()
     if (this.#stream === undefined) throw error

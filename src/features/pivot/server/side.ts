@@ -30,7 +30,7 @@ interface Side {
   readonly peers: PivotPeers
   readonly leaderHttp: HttpClient
   readonly keys: readonly PivotKey[]
-  /** The URLs of the leaders of all keys, also of those that this protocol can't express. */
+  /** The URLs of the leaders of all shared patterns, including patterns that this protocol can't express. */
   readonly leaders: readonly string[]
 }
 
@@ -177,7 +177,7 @@ function withPivotFallback(
     dial: async (address: string): Promise<Channel> => {
       const url = httpUrl(address)
       if (url === undefined || !leaders.includes(url)) return links.dial(address)
-      // Other keys are seldom meant for a Go leader, and a proxy before a Skerry leader may pass nothing but links.
+      // Other patterns are seldom meant for a Go leader, and a Skerry leader's proxy may forward only links.
       const asksFirst = keys.some((key) => key.leader === url && isPlain(key))
       if (asksFirst && !(await versionAt(url)).offersLink) return fallBack(url)
       const channel = await links.dial(address).catch(async (error: unknown) => {

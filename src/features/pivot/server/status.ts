@@ -65,9 +65,7 @@ type Standing = (
   links: Links | undefined,
 ) => { role: string; pivotHealthy: boolean }
 
-/**
- * Returns a function that tells, in the words of pivot, whether a node leads or follows, and reaches all its leaders.
- */
+/** Returns a function that reports, in pivot's terms, the node's role and whether it reaches all its leaders. */
 export function standingOf(keys: readonly ResolvedKey[], nativeLink: boolean): Standing {
   const urls = new Set(keys.map(({ leader }) => leader))
   const leads = urls.delete(undefined)

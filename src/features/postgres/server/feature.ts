@@ -6,7 +6,7 @@ import { warnOperator } from '../../../server/log.ts'
 /** Matches the routes that read a store directly, such as exports. The data API catches up by itself. */
 const READS_STORE = /^\/(readyz|_skerry\/(?!status|batch|cluster|events))/
 
-/** Names the risky settings of the database, and lets the routes for operators see the commits of other servers. */
+/** Reports the risky settings of the database, and lets the routes for operators see the commits of other servers. */
 export function postgresFeature({ store, options }: NodeContext): BuiltInFeature {
   const { disk } = store
   if (disk?.medium !== 'postgres') return { name: 'postgres', diagnose: nothingToReport }
@@ -24,7 +24,7 @@ export function postgresFeature({ store, options }: NodeContext): BuiltInFeature
   }
 }
 
-/** Events stay in the directory of one server. A second one would take its place in the cluster, and deny them. */
+/** Events are stored in one server's directory. A second server would act as the same member, but lack those events. */
 function assertOnlyServer(store: NodeContext['store']): void {
   let leads = false
   store.lead!((now) => (leads = now))()

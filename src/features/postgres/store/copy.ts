@@ -20,7 +20,7 @@ export class Copy {
   label: Label | undefined
   /** A hash of the store's identity, which changes at each start. Empty if the directory has no store. */
   fingerprint = ''
-  /** Tells what the copy has lost, if anything. */
+  /** A description of the copy's damage, if any. */
   damage: string | undefined
   /** The paths of the folders in which copies were set aside, as of the last opening. */
   setAside: readonly string[] = []
@@ -43,7 +43,7 @@ export class Copy {
     return this.#engine
   }
 
-  /** Decodes records into steps that replace what the copy has now. */
+  /** Decodes records into steps that replace the copy's current records. */
   stepsOf(ops: readonly EngineOp[]): StoreStep[] {
     return ops.map((op) => {
       const path = pathOfVersionKey(op.key)
@@ -72,14 +72,14 @@ export class Copy {
       yield chunk.map(([key, value]) => ({ key, value }))
   }
 
-  /** Empties the copy. With `setsAside`, what it had becomes a data directory inside this one. */
+  /** Empties the copy. With `setsAside`, moves its contents to a new data directory inside this one. */
   async clear(setsAside = false): Promise<void> {
     const { directory } = this
     const keepIn = setsAside && `${AHEAD}${Date.now()}`
     if (keepIn) await mkdir(join(directory, keepIn), { recursive: true, mode: 0o700 })
     this.label &&= { ...this.label, isWhole: false }
     await this.#engine.close()
-    // Take the database last. Its other files without it would count as damage at the next start.
+    // Remove the main database file last. Its other files alone would count as damage at the next start.
     const files = (await readdir(directory)).filter((at) => at === MARK || at.startsWith(DATABASE))
     for (const file of [...files.filter((at) => at !== DATABASE), DATABASE]) {
       const path = join(directory, file)

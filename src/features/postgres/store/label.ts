@@ -5,8 +5,8 @@ import type { Engine, EngineOp } from '../../../store/engine.ts'
 import { COPY_LABEL_KEY, IDENTITY_KEY } from '../../../store/layout.ts'
 
 /**
- * Tells of which store a directory is a copy, and how far it has come. A label holds only while the store's identity is
- * the one that it was written with, so a start without PostgreSQL makes the directory a store of its own.
+ * Records which store a directory is a copy of, and its log position. A label is valid only while the store's identity
+ * is unchanged, so a start without PostgreSQL makes the directory an independent store.
  */
 export interface Label {
   readonly life: string
@@ -25,7 +25,7 @@ export function labelOp({ life, position, id, isWhole }: Label, fingerprint: str
   return { key: COPY_LABEL_KEY, value: pack([fingerprint, life, position, id, isWhole]) }
 }
 
-/** Reads the label of a directory; undefined if it is no copy. */
+/** Reads the label of a directory; undefined if the directory is not a copy. */
 export function labelIn(engine: Pick<Engine, 'get'>): Label | undefined {
   const saved = engine.get(COPY_LABEL_KEY)
   if (saved === undefined) return undefined

@@ -22,7 +22,7 @@ export class Lease {
 
   constructor(periodMs: number) {
     this.#periodMs = periodMs
-    // A long gap between two looks counts as one beat: the database may have held up the holder too.
+    // A long gap between two polls counts as one beat: the database may have delayed the lease holder too.
     this.#watch = new LeaseWatch(periodMs, periodMs / BEATS)
   }
 

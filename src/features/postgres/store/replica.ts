@@ -18,7 +18,7 @@ export class Astray extends Error {
 /** Keeps a server's copy in sync with the database. Its methods run one at a time. */
 export class Replica {
   follower: Follower | undefined
-  /** Tells that the database has lost commits which the copy had. Whoever acts on it clears it. */
+  /** Set if the database has lost commits that the copy had. The code that handles the loss clears it. */
   loss: string | undefined
   /** Resolves once the store's listeners have dealt with the last commit of the copy. */
   told: Promise<unknown> = Promise.resolve()
@@ -33,7 +33,7 @@ export class Replica {
     this.#copy = copy
   }
 
-  /** Names the folders that still hold what the database has lost. */
+  /** Lists the folders that still contain data which the database has lost. */
   get unrescued(): string | undefined {
     const { setAside } = this.#copy
     if (setAside.length === 0) return undefined
@@ -52,7 +52,7 @@ export class Replica {
   async open(replaces: boolean): Promise<void> {
     const copy = this.#copy
     const { label, fingerprint, damage } = copy
-    // A copy tells that the tables did exist. New ones would be in the way of their restore.
+    // A copy proves that the tables once existed. Creating new tables would block their restore.
     const hasTables = await this.#tables.install(label === undefined)
     if (!hasTables || (await this.#tables.find()) === undefined) {
       if (label) throw this.#mismatch('is a copy of a store that the database does not have')

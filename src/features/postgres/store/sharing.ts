@@ -52,13 +52,13 @@ export class PostgresSharing implements Sharing {
   readonly #leaseMs: number
   readonly #replaces: boolean
   readonly #closing = new AbortController()
-  /** Lines up this server's transactions. */
+  /** Serialises this server's transactions. */
   readonly #locking = serial()
-  /** Lines up the changes of the copy. A wait for the lock is outside it, so that reads go on meanwhile. */
+  /** Serialises changes to the copy. Waiting for the lock happens outside this queue, so that reads can continue. */
   readonly #copying = serial()
   readonly #asking = serial()
   readonly #polling: PeriodicTask
-  /** Renews a late lease. The poll needs two answers to see that, and on a busy server each takes a long turn. */
+  /** Renews a late lease. The poll needs two queries to detect that, and each is slow on a busy server. */
   readonly #renewing: PeriodicTask
   readonly #reasons = new Set<string>()
   #nextHead: Promise<Head> | undefined
@@ -164,8 +164,7 @@ export class PostgresSharing implements Sharing {
     if (this.#closing.signal.aborted) return
     this.#closing.abort()
     await Promise.all([this.#polling.stop(), this.#renewing.stop(), this.#beating])
-    // Leave a copy that is up to date, and a free lease. If that fails, the next start catches up and the lease
-    // expires.
+    // Update the copy and release the lease. If that fails, the next start catches up and the lease expires.
     if (!this.trouble) await Promise.allSettled([this.#head()])
     const leads = this.#lease.term !== undefined
     this.#lease.forget()
@@ -173,7 +172,7 @@ export class PostgresSharing implements Sharing {
     await this.#tables.database.close()
   }
 
-  /** Finds out whether a commit without an answer took place, and throws unless it did. */
+  /** Checks whether an unanswered commit was applied, and throws unless it was. */
   async #resolve(end: Mark, cause: unknown): Promise<void> {
     const untilMs = performance.now() + this.#timeoutMs
     let isThere: boolean | undefined
@@ -195,7 +194,7 @@ export class PostgresSharing implements Sharing {
     throw skerryErrorFrom(cause, code, 'the connection to PostgreSQL broke')
   }
 
-  /** Runs `task` with the store locked and the copy up to date. What it does not commit is rolled back. */
+  /** Runs `task` with the store locked and the copy up to date. Uncommitted changes are rolled back. */
   #locked(task: (transaction: Connection, head: Head) => Promise<void>): Promise<void> {
     return this.#locking(async () => {
       const { transaction, head } = await this.#tables.lock()
@@ -271,7 +270,7 @@ export class PostgresSharing implements Sharing {
       .finally(() => (this.#beating = undefined))
   }
 
-  /** Renews or takes the lease. A server that has seen the database go back takes it from any holder. */
+  /** Renews or acquires the lease. A server that has detected a rollback of the database overrides any holder. */
   #beat(): Promise<void> {
     const [lease, replica] = [this.#lease, this.#replica]
     return this.#locked(async (transaction, head) => {
@@ -326,7 +325,7 @@ export class PostgresSharing implements Sharing {
   }
 
   #report(trouble: Trouble | undefined): void {
-    // Tell each reason of an outage once. Two that alternate would fill the log, and keep a doubtful write waiting.
+    // Report each reason of an outage once. Alternating reasons would fill the log, and keep uncertain writes open.
     const isNew = trouble ? !this.#reasons.has(trouble.why) : this.trouble !== undefined
     this.trouble = trouble
     if (trouble === undefined) this.#reasons.clear()

@@ -9,7 +9,7 @@ import type { StoreSettings } from './options.ts'
 import { opOf, type Row, rowsOf } from './rows.ts'
 import { NEW_KEY, SCHEMA } from './schema.ts'
 
-/** The size at which a statement, or a page of an answer, takes no further row. */
+/** The size at which no further row is added to a statement, or to a page of results. */
 const PAGE_BYTES = 2 * 1024 * 1024
 const PAGE_ROWS = 4000
 
@@ -27,7 +27,7 @@ export interface Mark {
 
 /** The row of a store in `skerry.stores`. */
 export interface Head extends Mark {
-  /** Tells this store from others that have or had its name. */
+  /** An id that distinguishes this store from others with the same name, past or present. */
   readonly life: string
   readonly holder: string
   readonly term: number
@@ -281,7 +281,7 @@ export class Tables {
   }
 
   get #begin(): string {
-    // Without the timeout, each attempt that a server gives up would leave a backend waiting.
+    // Without the timeout, each attempt that a server abandons would leave a backend waiting.
     return `BEGIN ISOLATION LEVEL READ COMMITTED; ${BY_KEY}; SET LOCAL client_min_messages = warning;
       SET LOCAL lock_timeout = ${this.#settings.timeoutMs}; SELECT ${DURABLY}`
   }

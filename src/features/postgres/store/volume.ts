@@ -27,7 +27,7 @@ const TIMEOUT_MS = 60_000
 /** With two, files are still read while a large one is removed. */
 const CONNECTIONS = 2
 
-/** Opens the files of a store, and moves in those that its directory has brought. */
+/** Opens a store's file volume, and moves any files from the data directory into it. */
 export async function openVolume(settings: StoreSettings): Promise<Volume> {
   const volume = new PostgresVolume(settings)
   try {
@@ -119,7 +119,7 @@ class PostgresVolume implements Volume {
     }
   }
 
-  /** PostgreSQL does not tell how much of its disk is free. */
+  /** PostgreSQL does not report how much of its disk is free. */
   async room(): Promise<number> {
     return Infinity
   }

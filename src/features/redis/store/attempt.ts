@@ -37,7 +37,7 @@ export interface Request {
   readonly work: Work<unknown>
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void
-  /** The name under which the request takes turns. */
+  /** The caller's name. Requests of different callers are committed in turn. */
   readonly caller: string
   attempts: number
 }

@@ -101,8 +101,9 @@ export class Committer {
   }
 
   /**
-   * Commits as many of the requests as it can, and settles them. Resolves to those that must wait for a later commit.
-   * @param records those of the requests' paths
+   * Commits as many of the requests as it can, and settles them. Resolves to the requests that must wait for a later
+   * commit.
+   * @param records the stored records at the requests' paths
    */
   async commit(
     requests: readonly Request[],

@@ -30,7 +30,7 @@ interface Snapshot {
 
 export interface ListingParts {
   readonly keyspace: Keyspace
-  /** Undefined while Redis takes no writes, since the index can't be brought up to date then. */
+  /** Undefined while Redis accepts no writes, since the index can't be brought up to date then. */
   readonly creations: RedisCreations | undefined
 }
 

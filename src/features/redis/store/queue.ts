@@ -96,7 +96,7 @@ export class RedisQueue {
     return [...(await this.#committer.commit(group, records)), ...offered.slice(group.length)]
   }
 
-  /** Splits or refuses a request whose records take too much memory. Resolves to false for any other. */
+  /** Splits or refuses a request whose records need too much memory. Resolves to false if it did neither. */
   async #settleOversized({ work, resolve, reject }: Request, bytes: number): Promise<boolean> {
     if (work.paths.length <= 1) return false
     const isLarge = bytes + (work.characters ?? 0) > MAX_PART || work.paths.length > GROUP.paths

@@ -150,7 +150,7 @@ return tellHead()
   skerryIndexDeletes: INDEX_DELETES,
 
   /**
-   * Reads records while they fit into the reply. Gives only the size of any other, and 0 for a missing one.
+   * Reads records while they fit into the reply. Returns only the size of the others, and 0 for a missing record.
    * Arguments: the byte limit; `stop` to end the reply after the first record that does not fit; then the paths.
    */
   skerryPeek: `

@@ -45,7 +45,7 @@ export const operations: NonNullable<BuiltInFeature['operations']> = {
 
 /** Adds the routes, methods and metric of rollouts to a node. */
 export function rolloutFeature({ env, options, store }: NodeContext): BuiltInFeature {
-  // These exist only once the node attaches the feature.
+  // These variables are set only once the node attaches the feature.
   let links: Links
   let features: readonly BuiltInFeature[]
   let rollouts: () => Rollouts

@@ -14,8 +14,8 @@ export interface NegativeCount {
 }
 
 /**
- * Reports counters that have dropped below 0. That can't be prevented while nodes are disconnected: two shops may each
- * sell the last item.
+ * Reports counters that have dropped below 0. That can't be prevented while nodes are disconnected: two nodes may each
+ * subtract the last unit.
  */
 export class BelowZero {
   readonly #logger: Logger

@@ -6,7 +6,7 @@ import type { UnsharedEntries } from './unshared.ts'
 /** The most paths that a finding names. */
 const MAX_NAMED = 3
 
-/** Reports counters that are uncertain, and entries that stay on this node through what looks like a typo. */
+/** Reports uncertain counters, and entries that are not replicated because of a likely typo. */
 export function diagnoseData(
   inDoubt: readonly UncertainCounter[],
   unshared: readonly UnsharedEntries[],

@@ -8,8 +8,8 @@ const inUtc = (ms: number): string =>
   `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`
 
 /**
- * Answers for a node and all nodes behind it, so that a head office shows one row for a region. The row is well and in
- * step only if the status of the region itself is.
+ * Summarises a node and all nodes behind it, so that its leader shows one row for the region. The row is healthy and in
+ * sync only if the region's own status is.
  * @param own the node's report, without its leaders among the peers
  * @param unreported what the region's status has beside the reports: addresses that do not answer, and Go peers
  */
@@ -19,12 +19,12 @@ export function diagnoseRegion(
   unreported: Pick<FleetStatus, 'sync' | 'pivot'> = { sync: { waiting: [], peers: [] } },
 ): Diagnosis {
   const { id, version, madeMs, findings = [], onlyHere = [] } = own
-  // The head office judges the region's own disk by its report.
+  // The leader judges the region's own disk by its report.
   const fleet = [{ ...own, disk: undefined, findings: [], onlyHere: [] }, ...others]
   const verdict = verdictOf({ ...unreported, id, version, fleet }, madeMs, inUtc)
   const advice = `The status of ${id} has more.`
   const found = verdict.items.map(({ from, command, action: _, ...item }): Finding => {
-    // The head office would have the command run at the region.
+    // Omit the commands of other nodes: the leader would advise running them at the region.
     return { ...item, command: from === undefined ? command : undefined }
   })
   if (found.length === 0 && !verdict.isWell)

@@ -5,10 +5,10 @@ import { readMetadata } from '../../../store/reading.ts'
 import { RECORD } from '../../../store/records.ts'
 import type { Change, Commit, Store } from '../../../store/store.ts'
 
-/** The most entries that are listed; the most recently changed stay. */
+/** The most entries that are listed; the most recently changed are kept. */
 const MAX_NAMED = 100
 
-/** A count that may be wrong, since writes to it have met beyond the horizon. A stocktake ends that. */
+/** A counter that may be wrong, since concurrent writes were merged beyond the horizon. A counter reset fixes it. */
 export interface UncertainCounter {
   readonly path: string
   readonly member: string

@@ -27,13 +27,13 @@ import type { State } from '../../../state/state.ts'
 import { FormerCounters } from '../../../store/commit/former-counters.ts'
 import type { Comparison, Names } from '../comparison.ts'
 
-/** The length from which an answer takes no further record. The caller asks again for the rest. */
+/** The length at which no further record is added to a response. The caller asks again for the rest. */
 const FULL_CHARACTERS = 1024 * 1024
 
 const SHOWN_CHARACTERS = 100
 const RECENT_VERSIONS = 5
 
-/** Adds `POST /_skerry/compare`, which tells what each `set` of a batch would do to its entry, and writes nothing. */
+/** Adds `POST /_skerry/compare`, which reports what each `set` of a batch would do to its entry, and writes nothing. */
 export function compareRoute(app: FastifyInstance, state: State, links: Links): void {
   app.post('/_skerry/compare', { config: { access: 'within' } }, async (request, reply) => {
     const creates = single(targetQuery(request.raw.url!), 'creates')
@@ -61,7 +61,7 @@ export function compareRoute(app: FastifyInstance, state: State, links: Links): 
   })
 }
 
-/** Refuses to take a path for unused while a peer may have entries of its glob that this node has lost. */
+/** Refuses to treat a path as unused while a peer may have entries of its glob that this node has lost. */
 async function assertRecovered(path: string, links: Links, principal: Principal): Promise<void> {
   assertKey(path)
   assertMay(principal, 'read', path)
@@ -88,7 +88,7 @@ async function compared(
   }))
   const shown = new FieldTree(entry.data)
   const { counters, version, unfiltered } = await writesAt(state, path)
-  // A write between the two reads must not be taken for the work of a filter.
+  // A write between the two reads must not be mistaken for the effect of a filter.
   const stored = state.parts.rules.reader(path) ? unfiltered : entry.data
   const written = version?.whole.stamp
   // The time of a field that a read filter hides stays hidden too.
@@ -96,7 +96,7 @@ async function compared(
     version && key !== undefined && (stored === entry.data || shown.has(key))
       ? lastAssignment(version, key).stamp
       : written
-  // An export bypasses read filters, but a checksum must not reveal to others what those hide.
+  // An export bypasses read filters, but a checksum must not reveal filtered data to other callers.
   const exportable =
     stored === entry.data ? shown : mayExport && stored ? new FieldTree(stored) : undefined
   const checksumAt = (key: string | undefined, names: Names) => {

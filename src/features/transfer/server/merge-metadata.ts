@@ -6,7 +6,7 @@ import type { Store } from '../../../store/store.ts'
 // An export can carry the record of each entry's patches and additions, as `"members":"CHECKSUM.BASE64"`. An import
 // then merges as a link does. A line without it is a flat copy, which can only replace an entry whole.
 
-/** The record holds only for the data and times that it was exported with. */
+/** The merge metadata is valid only for the data and times that it was exported with. */
 function checksumOf({ created, updated, origin, data }: Entry): string {
   return crc32(`${created} ${updated} ${origin} ${data!.trim()}`).toString(16)
 }

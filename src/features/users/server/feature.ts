@@ -13,7 +13,7 @@ import { Passwords } from './passwords.ts'
 import { operations, sessionRoutes, signInRequest } from './route.ts'
 import { Signer } from './signer.ts'
 
-/** Adds sign-in, and the lists of users that go from leader to follower, to a node with tokens. */
+/** Adds sign-in, and the replication of user lists from leader to follower, to a node with tokens. */
 export async function usersFeature(context: NodeContext): Promise<BuiltInFeature> {
   const lists = new Lists(context)
   const { people, failed } = lists

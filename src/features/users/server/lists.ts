@@ -102,7 +102,7 @@ export class Lists {
     if (file === undefined || this.revision.isOutdated) return
     const { people = [], tokens = [], roles } = file
     const checked = this.#removals.check(people.map(idOf)).catch(this.failed)
-    // Without roles there are no users, and a shop's authors are its leader's users.
+    // Without roles there are no users, and a follower's authors are its leader's users.
     const hasOwnUsers = roles !== undefined && !this.#context.options.peopleFromLeader
     // A start does not wait for the scan, but later checks do.
     if (hasOwnUsers) this.#removals.addAuthors(tokens.map(({ name }) => name)).catch(this.failed)

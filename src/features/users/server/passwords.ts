@@ -10,13 +10,13 @@ import { type Guess, type Guesses, guessTarget, MAX_FAILURES } from '../guesses.
 import type { UserDirectory } from './user-directory.ts'
 import type { SignInRequest } from './route.ts'
 
-/** The checks at once. They leave a core to the event loop, and half of Node's thread pool to the disk. */
+/** The most concurrent checks. Leaves a core to the event loop, and half of Node's thread pool to the disk. */
 const MAX_CHECKS = availableParallelism() > 2 ? 2 : 1
 
 const MAX_WAITING = 256
 const MAX_WAITING_PER_ADDRESS = 64
 
-/** The seconds after which a caller that found no place in the line should try again. */
+/** The seconds after which a caller that found the queue full should try again. */
 const BUSY_SECONDS = 5
 
 /** Checks passwords, few at a time and with addresses taking turns. */

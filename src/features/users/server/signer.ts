@@ -22,16 +22,16 @@ const DEFAULT_MAX_MS = 7 * 86_400_000
 const CLOCK_SKEW_MS = 3_600_000
 
 /**
- * Makes and checks the tokens of users. The key of a token joins a random key of this node with the hash of the
- * user's password. So it is worthless at other nodes, and ends with that password. It holds no permissions: those come
- * from the present list.
+ * Signs and verifies users' tokens. The signing key combines a random key of this node with the user's password hash.
+ * So a token is invalid at other nodes, and after a password change. A token contains no permissions: those come from
+ * the current user list.
  */
 export class Signer {
   readonly #context: NodeContext
   readonly #users: UserDirectory
   readonly #failed: (error: unknown) => void
   readonly #verified: VerifiedTokens
-  /** The node's keys by id. There are several if servers of one store made their first at the same time. */
+  /** The node's signing keys by id. There are several if servers of one store each created a key at the same time. */
   readonly #keys = new Map<string, string>()
   #loading: Promise<void> | undefined
 
@@ -76,7 +76,7 @@ export class Signer {
   }
 
   /**
-   * Gives a new token of the same sign-in. The old one stays valid, since other tabs may still use it.
+   * Issues a new token for the same sign-in. The old one stays valid, since other tabs may still use it.
    * @throws SKERRY_UNAUTHENTICATED, or SKERRY_REQUEST_INVALID for a token of another kind
    */
   async refresh(token: string | undefined): Promise<IssuedToken> {
@@ -90,14 +90,14 @@ export class Signer {
   }
 
   /**
-   * Returns the user of a token; undefined if it is no token of a sign-in.
+   * Returns the user of a token; undefined if the token does not come from a sign-in.
    * @throws SKERRY_UNAUTHENTICATED
    */
   principalOf(token: string): Principal | Promise<Principal> | undefined {
     return claimsOf(token) && this.#verified.principalOf(token)
   }
 
-  /** Saves a key that the store lacks: a new one, or one that a restore of a shared store has taken away. */
+  /** Saves a key that the store lacks: a new one, or one that a restore of a shared store has removed. */
   async #save(kid: string): Promise<void> {
     const { store } = this.#context
     if ((await readRecord<string>(store, RECORD.signingKey + kid)) !== undefined) return
@@ -121,7 +121,7 @@ export class Signer {
     const { store } = this.#context
     const { kid, sub } = claimsOf(token)!
     if (!this.#keys.has(kid) && store.lead !== undefined) await this.load()
-    // One message for all causes, or made-up tokens would tell which names exist.
+    // One message for all causes, or made-up tokens would reveal which names exist.
     const unknown = () =>
       skerryError('UNAUTHENTICATED', 'the one it brings was withdrawn, or is of another node')
     const expired = () => skerryError('UNAUTHENTICATED', 'the one it brings has expired')
@@ -160,7 +160,7 @@ export class Signer {
   }
 }
 
-/** Reads what a token says of itself, unchecked; undefined if it does not look like one of a sign-in. */
+/** Reads a token's claims without verifying them; undefined if it does not look like a sign-in token. */
 function claimsOf(token: string): { kid: string; sub: string } | undefined {
   try {
     const [{ alg, kid }, { sub }] = [decodeProtectedHeader(token), decodeJwt(token)]

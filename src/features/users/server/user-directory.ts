@@ -19,7 +19,7 @@ export class UserDirectory {
   #received: Tokens | undefined
   #parts: { readonly of: Tokens; readonly parts: Parts } | undefined
 
-  /** @param isFollower true if the node takes users from its leader */
+  /** @param isFollower true if the node receives users from its leader */
   constructor(
     authentication: Authentication,
     hash: Env['hash'],
@@ -50,7 +50,7 @@ export class UserDirectory {
     return this.isFileOutdated ? undefined : this.#authentication.file
   }
 
-  /** True if the node takes users from its leader, and has no list yet. */
+  /** True if the node receives users from its leader, and has no list yet. */
   get lacksList(): boolean {
     return this.#isFollower && this.#received === undefined
   }
@@ -85,8 +85,8 @@ export class UserDirectory {
   }
 
   /**
-   * Puts the leader's list into effect, and ends the sockets of those who have lost permissions.
-   * @throws Error if the list is invalid; the old one then stays
+   * Puts the leader's list into effect, and closes the sockets of users who have lost permissions.
+   * @throws Error if the list is invalid; the old list is then kept
    */
   apply(text: string): void {
     const { place, ...list } = JSON.parse(text) as { place?: unknown }
@@ -97,7 +97,7 @@ export class UserDirectory {
     this.#authentication.endWithdrawn()
   }
 
-  /** What this node hands to its followers: its leader's list if it takes one, and otherwise its own file. */
+  /** The user list that this node sends to followers: its leader's list if it receives one, or else its own file. */
   get parts(): Parts | undefined {
     const of = this.#isFollower ? this.#received : this.#own
     if (of === undefined) return undefined

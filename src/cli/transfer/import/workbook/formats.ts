@@ -10,10 +10,10 @@ const DAYS_TO_1904 = 1462
 
 /** Returns the code of a number format that workbooks name only by its number. */
 export function builtInFormat(id: number): string {
-  // These differ by East Asian locale, but are times or dates in each.
+  // These built-in formats differ by East Asian locale, but are times or dates in each.
   if (id === 32 || id === 33) return 'h:mm'
   if ((id >= 27 && id <= 36) || (id >= 50 && id <= 58)) return 'yyyy-mm-dd'
-  // These show the currency of whoever opens the file.
+  // These built-in formats show the currency of whoever opens the file.
   if (id >= 5 && id <= 8) return id <= 6 ? '#,##0' : '#,##0.00'
   return getFormatFromId(id) || 'General'
 }
@@ -40,7 +40,7 @@ function timeText(days: number, code: string, isFrom1904: boolean): string {
   const fraction = /s\]?\.0/i.test(code) ? '.000' : ''
   const steps = DAY_SECONDS * (fraction === '' ? 1 : 1000)
   const rounded = Math.round(days * steps) / steps
-  // The library takes the minutes of `mm:ss` for a month too.
+  // The library also reports the minutes of `mm:ss` as a month.
   if (year || day || (month && !seconds)) {
     const time = Number.isInteger(rounded) ? '' : `"T"hh:mm:ss${fraction}`
     return format(`yyyy-mm-dd${time}`, rounded + (isFrom1904 ? DAYS_TO_1904 : 0))

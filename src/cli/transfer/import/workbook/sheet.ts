@@ -2,7 +2,7 @@ import type { SheetCell, TableLine } from '../row.ts'
 import type { Archive, Element } from './archive.ts'
 import { numberCell } from './formats.ts'
 
-/** What the sheets of a workbook share. */
+/** The data shared by all sheets of a workbook. */
 export interface Workbook {
   readonly archive: Archive
   readonly texts: readonly string[]

@@ -13,7 +13,7 @@ interface Sheet {
 /**
  * Reads a sheet of an Excel workbook, with each cell as it is shown.
  * @param name the sheet; by default the only visible one that is not empty
- * @throws SKERRY_FILE_INVALID if the file is no workbook, SKERRY_OPTION_INVALID if the sheet is ambiguous
+ * @throws SKERRY_FILE_INVALID if the file is not a workbook, SKERRY_OPTION_INVALID if the sheet is ambiguous
  */
 export async function sheetLines(
   bytes: Buffer,

@@ -12,8 +12,8 @@ const MAX_ENTRIES = 50_000
 const MAX_CHARACTERS = 8 * 1024 * 1024
 
 /**
- * Returns all that a search finds, with whole values, for a download. It takes one pass: page by page, an entry that
- * moves in the order meanwhile would be left out or listed twice.
+ * Returns all results of a search, with whole values, for a download. Reads them in one pass: with paging, an entry
+ * that moves in the order meanwhile would be left out or listed twice.
  * @throws SKERRY_REQUEST_INVALID beyond the limits
  */
 export async function foundPage(

@@ -52,10 +52,10 @@ export class Accounts {
     return user
   }
 
-  /** Replaces the given fields, and keeps the id. A move from shops to the office revokes the password. */
+  /** Replaces the given fields, and keeps the id. A move from followers to the leader revokes the password. */
   change(user: UserRecord, fields: Partial<Omit<UserRecord, 'id'>>): UserRecord {
     let changed = identified({ ...user, ...fields }, idOf(user))
-    // Shops have had the hash, and nothing on a stolen machine may open the office.
+    // Followers have had the hash, and a stolen follower must not give access to the leader.
     if (user.at && !changed.at) changed = { ...changed, password: unusableHash(this.#cost) }
     this.#validate(changed, user)
     if (changed.password !== user.password) this.#invitations.delete(idOf(user))

@@ -34,7 +34,7 @@ export async function editAccounts<T>(
       const result = applyChange(path, accounts, change)
       const texts = new Map<string, string>()
       const stateText = textOf(accounts.state)
-      // The state goes first, so that no crash leaves a removed user's id free.
+      // Write the state first, so that no crash leaves a removed user's id free.
       if (stateText !== textOf(state)) texts.set(stateFileOf(target), stateText)
       texts.set(target, textOf(accounts.file))
       await replaceAll(texts, original, assertHeld)

@@ -11,7 +11,7 @@ export interface InvitationRecord {
   readonly id: string
   readonly sha256: string
   readonly expires: string
-  /** The digest of the password hash that it may replace. So any new password ends it, in the same atomic write. */
+  /** The digest of the password hash to replace. Any new password ends the invitation, in the same atomic write. */
   readonly replaces: string
 }
 

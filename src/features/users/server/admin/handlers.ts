@@ -71,7 +71,7 @@ export function adminHandlers(file: ManagedFile, host: AdminHost): AdminHandlers
         return selfService.redeem(code, password).catch(hideFileError)
       if (code !== undefined || name === undefined || oldPassword === undefined)
         throw skerryError('REQUEST_INVALID', "send either 'code', or 'name' and 'oldPassword'")
-      // Users of shops never pass this check, so a password cracked from a stolen machine changes nothing here.
+      // Users of followers never pass this check, so a password cracked from a stolen machine changes nothing here.
       const user = await host.checkPassword({ name, password: oldPassword }, reply)
       return selfService.replace(user, password).catch(hideFileError)
     },
@@ -90,8 +90,8 @@ function targetOf(request: FastifyRequest): Target {
 }
 
 /**
- * Takes the caller off the request. The node cuts the answers of callers whose account changes, so administrators who
- * edit themselves would get none. The edit itself checks that its author is still valid.
+ * Detaches the caller from the request. The node aborts responses to callers whose account changes, so administrators
+ * who edit themselves would get no response. The edit itself checks that its author is still valid.
  */
 function authorOf(request: FastifyRequest): Principal {
   const { principal } = request

@@ -16,7 +16,7 @@ export interface ListingHost {
 
 const collator = new Intl.Collator('en', { numeric: true })
 
-/** Describes users and shops for the admin API, without any hash. */
+/** Describes users and followers for the admin API, without any hash. */
 export class Listing {
   readonly #file: ManagedFile
   readonly #host: ListingHost
@@ -89,7 +89,7 @@ export function versionOf({ name, roles, at }: UserRecord): string {
   return hash('sha256', JSON.stringify([name, roles, at])).slice(0, 16)
 }
 
-/** The followers that take users, and the nodes that have a place but are not among them. */
+/** Lists the followers that receive the user list, and enrolled nodes that don't yet. */
 function shopsOf({ tokens = [] }: TokenFile, followers: readonly FollowerList[]): Shop[] {
   const shops = new Map(followers.map((follower) => [follower.node, shopOf(follower)]))
   const seenPlaces = new Set(followers.map(({ place }) => place))

@@ -17,7 +17,7 @@ import { boundedQueue } from './queue.ts'
 const MAX_WAITING_EDITS = 32
 
 /**
- * A node raises the revision to the next multiple of this, and a command by one. Commands can't tell that a file is
+ * A node raises the revision to the next multiple of this, and a command by one. Commands can't detect that a file is
  * outdated, so their edits must not make it catch up.
  */
 const REVISION_STEP = 1_000_000

@@ -19,7 +19,7 @@ function object(required: Record<string, Schema>, optional: Record<string, Schem
   }
 }
 
-/** An unknown field is refused, since ignoring a misspelt `at` would admit the user to the office. */
+/** An unknown field is refused, since ignoring a misspelt `at` would admit the user to the leader. */
 function request(...fields: Parameters<typeof object>): Schema {
   return { ...object(...fields), additionalProperties: false }
 }

@@ -95,7 +95,7 @@ export class Users {
   }
 }
 
-/** The API says "at the office" by an empty list, and the token file by none. */
+/** For a user who signs in at the leader, `at` is an empty list in the API, and absent in the token file. */
 function asStored<T extends Partial<UserFields>>(fields: T): T {
   return fields.at?.length === 0 ? { ...fields, at: undefined } : fields
 }
