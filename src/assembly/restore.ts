@@ -42,7 +42,7 @@ export async function restoreBackup(
   return (await restoreNode(dir, data, progress)).manifest
 }
 
-/** Restores as {@link restoreBackup} does, and also tells whether other nodes may follow the restored one. */
+/** Restores as {@link restoreBackup} does, and also reports whether other nodes may follow the restored one. */
 export async function restoreNode(
   dir: string,
   data: string,

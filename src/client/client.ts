@@ -128,9 +128,9 @@ export class Client {
   }
 
   /**
-   * Signs a user in at each of the client's nodes, and goes on as that user in the place of the option `token`.
-   * A `token` function that returns what `onToken` has saved stays in charge, so removing that token signs the user
-   * out. Resolves, once the client has connected anew or failed to, to the token of the first node that gave one.
+   * Signs a user in at each of the client's nodes, and continues as that user instead of using the option `token`. A
+   * `token` function that returns what `onToken` has saved stays in charge, so removing that token signs the user out.
+   * Resolves, once the client has connected anew or failed to, to the token of the first node that issued one.
    * @throws ClientError as {@link signIn} does; the client then stays as it was
    */
   async signIn(credentials: Credentials): Promise<SignedIn> {
@@ -216,7 +216,7 @@ export class Client {
 
   /**
    * Deletes the entry at a path, or all entries that match a glob. Succeeds even if there is none. To learn how many
-   * went, use {@link Client.batch}, whose results have `deleted`.
+   * were deleted, use {@link Client.batch}, whose results have `deleted`.
    * @throws ClientError
    */
   async delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome> {

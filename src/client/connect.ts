@@ -33,7 +33,7 @@ export function connect<Paths extends object>(
   url: Addresses,
   options?: Omit<ClientOptions, 'keep'> & Keeping<Paths>,
 ): TypedClient<Paths>
-// A misspelt glob can't be refused in its place: every type that takes a `string` takes it too.
+// A misspelt glob can't be refused at the argument itself: every type that accepts a `string` accepts it too.
 export function connect<Paths extends Strict<object>>(
   url: Addresses,
   options: Omit<ClientOptions, 'keep'> & KeepingLiterals,

@@ -58,7 +58,7 @@ export interface Hello {
   readonly receipts?: boolean
   /** True if the node serves `keep` and `compare`. */
   readonly keeps?: boolean
-  /** True if `keep` and `compare` take conditions, and queries `$or`. */
+  /** True if `keep` and `compare` accept conditions, and queries accept `$or`. */
   readonly conditions?: boolean
   /** The paths and globs among `rights` of which the token may read only some entries. */
   readonly conditional?: readonly string[]
@@ -66,7 +66,7 @@ export interface Hello {
   readonly alone?: boolean
   /** True if the node can send long messages in pieces. */
   readonly pieces?: boolean
-  /** True if the node takes restamped writes under a new client id, also below timestamps that it has taken before. */
+  /** True if the node accepts restamped writes under a new client id, even below timestamps that it already has. */
   readonly renames?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
@@ -321,7 +321,7 @@ export class Connection {
     this.#resetIdleTimer()
     const { urls } = this.#target
     if (url !== urls[0]) this.#returnLater(urls.slice(0, urls.indexOf(url)), tokens)
-    // A browser shows nothing of a message before its end, so a long one would look like a dead line.
+    // A browser shows nothing of a message before its end, so a long one would look like a dead connection.
     if (hello.pieces) socket.send('{"id":0,"op":"ping","path":"pieces"}')
     this.#host.opened({ ...hello, time: BigInt(fields.get('time')!) })
   }

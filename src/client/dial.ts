@@ -27,7 +27,7 @@ export interface Dialed {
 }
 
 /**
- * Opens a socket to the first of the nodes that answers. Returns a function that gives up.
+ * Opens a socket to the first of the nodes that answers. Returns a function that cancels the attempt.
  * @param done called once, with undefined if no node answers
  */
 export function dial(

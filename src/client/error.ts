@@ -34,7 +34,7 @@ export class ClientError extends Error {
   readonly code: string
   /** The corresponding HTTP status. */
   readonly status: number
-  /** The full error response; with SKERRY_COMMIT_UNREACHED it names the nodes that have the write. */
+  /** The full error response; with SKERRY_COMMIT_UNREACHED it lists the nodes that have the write. */
   readonly refusal: Refusal
 
   constructor(refusal: Refusal, cause?: unknown) {

@@ -24,7 +24,7 @@ export function readOf(op: 'get' | 'list', target: string): string {
   return `"op":"${op}","path":${JSON.stringify(target)}`
 }
 
-/** Splits a node's response to a read. Only that to a query with options names a source and hints. */
+/** Splits a node's response to a read. Only the response to a query with options includes a source and hints. */
 export function partsOfAnswer(
   target: string,
   json: string,

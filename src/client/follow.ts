@@ -18,7 +18,7 @@ import type { Endpoint } from './files/transport.ts'
 import type { Platform } from './platform.ts'
 import type { SyncStatus } from './status.ts'
 
-/** The time for an answer beyond the wait that was asked for. It grows for a slow line, with each failure. */
+/** The response timeout, on top of the requested wait. It grows with each failure, to allow for slow connections. */
 const ANSWER_MS = 60_000
 
 /** How often one page is asked for with a new token. A short-lived one may expire during each wait. */
@@ -94,7 +94,7 @@ async function exchange(
   }
 }
 
-/** Waits before another try, but only until the connection comes or goes, or the client closes. */
+/** Waits before another try, but only until the connection opens or drops, or the client closes. */
 function pause(
   { platform, status }: FeedSource,
   delayMs: number,

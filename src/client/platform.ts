@@ -92,7 +92,7 @@ export interface HttpResponse {
   arrayBuffer(): Promise<ArrayBuffer>
 }
 
-/** All that a client takes from its surroundings. `system.ts` has the real ones, and the simulator passes its own. */
+/** The platform services that a client uses. `system.ts` has the real ones, and the simulator passes its own. */
 export interface Platform {
   readonly globals: Globals
   /** The wall clock, in whole milliseconds since the Unix epoch. It may jump. */

@@ -103,7 +103,7 @@ export class Renewal {
   async #renew(session: Session): Promise<number> {
     const { token, session: id, issuedMs, expiresMs } = session.held
     try {
-      // A token may be given for several nodes. Only its own takes it, or any server of that node's store.
+      // A token may be given for several nodes. Only the issuing node accepts it, or any server of that node's store.
       const [signedIn, url] = await Promise.any(
         this.#urls
           .filter((_, at) => this.#sessionAt[at] === id)

@@ -47,7 +47,7 @@ export class Requests {
     })
   }
 
-  /** Resolves or rejects the pending request `id`. `members` holds the response's fields as JSON text. */
+  /** Resolves or rejects the pending request `id`. `fields` holds the response's fields as JSON text. */
   answer(id: number, fields: ReadonlyMap<string, string>): void {
     const waiting = this.#waiting.get(id)
     if (waiting === undefined) return

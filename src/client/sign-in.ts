@@ -14,7 +14,7 @@ export interface Credentials {
 }
 
 export interface SignedIn {
-  /** A token that is valid at the node that gave it, and at no other. */
+  /** A token that is valid only at the node that issued it. */
   readonly token: string
   /** The end of the token, as an ISO time. */
   readonly expires: string
@@ -71,7 +71,7 @@ async function requestToken(
     .fetch(url, {
       ...request,
       method: 'POST',
-      // A redirect would take the password elsewhere.
+      // A redirect would send the password elsewhere.
       redirect: 'error',
       signal: platform.timeout(SIGN_IN_TIMEOUT_MS),
     })
@@ -109,6 +109,6 @@ export async function signInAtAll(
     // A node's refusal says more than another's silence.
     throw errors.find(({ status }) => status < 500) ?? errors[0]!
   })
-  // A token of another node is refused, but tells the offline storage who is there.
+  // Another node's token is refused, but still identifies the user to the offline storage.
   return [first, (url) => tokens.get(url) ?? first.token, tries]
 }

@@ -16,7 +16,7 @@ export interface FileProgress {
   /** The files that no node has confirmed yet. */
   readonly unsent: number
   readonly unsentBytes: number
-  /** The files of kept entries that are not on this device yet. */
+  /** The files of synced entries that are not on this device yet. */
   readonly missing: number
   /**
    * The paths to which this device has copied a reference that got no file, as when access to the original ended
@@ -34,9 +34,7 @@ export const NO_FILES: FileProgress = Object.freeze({
   error: undefined,
 })
 
-/**
- * What a full device may lack room for: `files` of kept entries, `entries` that were only read, and those of `keep`.
- */
+/** Data that may not fit on a device: `files` of synced entries, `entries` that were only read, and those of `keep`. */
 export type Unfit = 'files' | 'entries' | 'keep'
 
 /** Unsent work in a storage that `offline: true` has named after another address. */
@@ -61,7 +59,7 @@ export interface SyncState {
    * open.
    */
   readonly storage: 'lasting' | 'week' | 'memory' | undefined
-  /** What has given way to unsent writes and files, or never fit. A reload without a connection would lack it. */
+  /** The data that was evicted for unsent writes and files, or never fit. An offline reload would lack it. */
   readonly noRoomFor: readonly Unfit[]
   /** The number of writes that wait to be delivered; 0 without offline mode. */
   readonly pending: number
@@ -79,7 +77,7 @@ export interface SyncState {
    * while the node fails to send them.
    */
   readonly complete: boolean
-  /** The progress in entries while kept globs are loaded or brought up to date; otherwise undefined. */
+  /** The progress in entries while synced globs are loaded or brought up to date; otherwise undefined. */
   readonly loading: { readonly loaded: number; readonly total: number } | undefined
   readonly files: FileProgress
   /** The user's id or the token's name, which fills `{sub}` in permissions. Offline mode keeps it through a reload. */
@@ -168,7 +166,7 @@ export class SyncStatus {
   /**
    * Permanently discards refused and overruled writes, refused files, and the warnings about unattached references:
    * all, or those at a path or glob. Waits for an automatic retry that is in flight, which the node may still accept.
-   * @param only `overruled` for just those writes, `refused` for all the rest, or `files` to spare all writes
+   * @param only `overruled` for just those writes, `refused` for all the rest, or `files` to keep all writes
    * @throws SKERRY_RETRY_PENDING if that retry gets no answer
    */
   dismiss(pattern = EVERYTHING, only?: Undone): Promise<void> {
@@ -178,7 +176,7 @@ export class SyncStatus {
   /**
    * Resolves once the client is online, no write is pending, and the device has saved all that the node has of the
    * option `keep`. Waits for as long as there is no connection.
-   * @throws ClientError if the node refuses the token or a kept glob, the storage fails, or the client closes
+   * @throws ClientError if the node refuses the token or a synced glob, the storage fails, or the client closes
    */
   caughtUp(): Promise<void> {
     return this.#decide('catchUp', EVERYTHING)

@@ -6,7 +6,7 @@ import { ClientError, clientError } from './error.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
 import { system } from './system.ts'
 
-// What components see of watches and files, for React and Vue alike.
+// The state of watches and files that components render, shared by React and Vue.
 
 /** A value that changes. Its source is open from `subscribe` until the returned function is called. */
 export interface Store<T> {

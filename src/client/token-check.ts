@@ -30,7 +30,7 @@ export async function findRefusal(
   for (const [at, url] of urls.entries()) {
     if (answers[at]?.status !== 401) continue
     const [token, { refusal, isFromNode }] = [tokens(url), await refusalIn(answers[at])]
-    // A sign-in holds only at the node that gave it. So this refusal is no news if another node may be that one.
+    // A sign-in token is valid only at its issuing node. So ignore this refusal if another node may be the issuer.
     const isForeign = token
       ? sessionToken(token) && otherTokens.includes(token) && accepted.get(url) !== token
       : otherTokens.some(Boolean)

@@ -25,7 +25,7 @@ export function httpUrlOf(live: string): string {
 
 function parsed(text: string, base: string | undefined): URL | undefined {
   try {
-    // Older Safari takes an undefined base for an invalid one.
+    // Older Safari rejects an undefined base as invalid.
     return base === undefined ? new URL(text) : new URL(text, base)
   } catch {
     return undefined

@@ -45,7 +45,7 @@ function useMounted(): Readonly<Ref<boolean>> {
   // A shared store may first be used while the component renders, which is too late for `onMounted`.
   if (instance?.update) void nextTick(activate)
   else onMounted(activate)
-  // It may also outlive a component that is discarded before it is mounted.
+  // A shared store may also outlive a component that is discarded before it is mounted.
   onUnmounted(activate, instance)
   return isMounted
 }

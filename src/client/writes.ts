@@ -20,7 +20,7 @@ export interface Conditions {
   readonly ifMatch?: Entry | string | readonly string[] | undefined
   /** Writes only over other versions than these; with `*`, only if there is no entry. Default: no condition. */
   readonly ifNoneMatch?: string | readonly string[] | undefined
-  /** For a delete by glob: takes only the entries that a list with these conditions has. Default: all. */
+  /** For a delete by glob: deletes only the entries that match these conditions. Default: all. */
   readonly where?: Where | undefined
 }
 
@@ -47,7 +47,7 @@ export interface Written {
    */
   readonly outcome: WriteOutcome
   /**
-   * For a delete by glob: how many entries went. Absent if it went through the outbox, or the node is too old to tell.
+   * For a delete by glob: the number of deleted entries. Absent if it was queued in the outbox, or the node is too old.
    */
   readonly deleted?: number
 }

@@ -1,7 +1,7 @@
 import type { Env } from './env.ts'
 import { TimeSlice } from './time-slice.ts'
 
-/** A loop that yields between its items. Unlike an async function, a short one ends before its caller goes on. */
+/** A loop that yields between its items. Unlike an async function, a short one ends before its caller continues. */
 export type Job<T = void> = Generator<void, T, void>
 
 /** Runs a job without a pause. */

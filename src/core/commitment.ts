@@ -35,7 +35,7 @@ export interface CommitPlace {
    * @param changes the sequence number of the change at each written path
    */
   wait(changes: ReadonlyMap<string, number>): Promise<Commitment>
-  /** Gives the reservation back. Call it instead of `wait` if nothing was written. */
+  /** Releases the reservation. Call it instead of `wait` if nothing was written. */
   release(): void
 }
 

@@ -28,9 +28,7 @@ export const SVG = 'image/svg+xml'
 const MIN_PIECE_BYTES = 4 * 1024
 export const MAX_PIECE_BYTES = 512 * 1024
 
-/**
- * The time for which one piece should occupy the line. An entry waits that long behind it, and a cut loses that much.
- */
+/** The target time for sending one piece. An entry may wait that long behind it, and a disconnect loses that much. */
 const PIECE_MS = { least: 500, most: 1000 }
 
 /**
@@ -88,9 +86,9 @@ export async function passiveType(
 ): Promise<string> {
   const bare = type.split(';')[0]!.trim()
   if (!PASSIVE_TYPE.test(bare)) return UNKNOWN_TYPE
-  // A list of codecs is cut off, since browsers take what follows a comma for another type.
+  // Strip a list of codecs, since browsers read the text after a comma as another media type.
   if (!bare.startsWith('text/')) return PASSIVE_TYPE.test(type) ? type : bare
-  // Without a charset, browsers assume a legacy encoding. That is their best guess only for what is no UTF-8.
+  // Without a charset, browsers assume a legacy encoding. Allow that only for text that is not UTF-8.
   const charset = CHARSET.exec(type)?.[1] ?? (isUtf8(await beginning(SNIFFED_BYTES)) && 'utf-8')
   return charset ? `${bare}; charset=${charset}` : bare
 }
@@ -106,12 +104,12 @@ function isUtf8(beginning: Uint8Array): boolean {
   }
 }
 
-/** Sizes the pieces of a transfer that sends one at a time. They shrink when other traffic fills the line. */
+/** Sizes the pieces of a transfer that sends one at a time. Pieces shrink when the connection is congested. */
 export class Pace {
   bytes = 2 * MIN_PIECE_BYTES
   #latencyMs = PIECE_MS.most
 
-  /** Takes the time from sending a piece until its answer. */
+  /** Records a piece's round-trip time, and adjusts the size of the next pieces. */
   note(bytes: number, tookMs: number): void {
     this.#latencyMs = Math.min(this.#latencyMs, tookMs)
     const worthwhileMs = Math.max(
@@ -120,7 +118,7 @@ export class Pace {
       (WORTHWHILE.bytes * tookMs) / Math.max(1, bytes),
     )
     const factor = Math.min(2, (Math.min(PIECE_MS.most, worthwhileMs) + this.#latencyMs) / tookMs)
-    // A short piece does not show that the line carries more.
+    // A short piece does not show that the connection has spare bandwidth.
     if (bytes < this.bytes && factor > 1) return
     this.bytes = Math.max(
       MIN_PIECE_BYTES,

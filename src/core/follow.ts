@@ -2,11 +2,11 @@ import { backoffSpanMs } from './backoff.ts'
 import { urlPath } from './path.ts'
 import type { StateEntry } from './value.ts'
 
-// What the node, the client and the command line have in common about the feed for other programs.
+// Definitions of the public change feed, shared by the node, the client and the command line.
 
 export const FEED_ROUTE = '/_skerry/feed/'
 
-/** How long Skerry's own followers let a request wait. Proxies commonly end a silent one after 30 s or more. */
+/** How long Skerry's own consumers let a request wait. Proxies commonly end a silent one after 30 s or more. */
 const WAIT_MS = 25_000
 
 const FIRST_RETRY_MS = 250
@@ -15,7 +15,7 @@ const MAX_RETRY_MS = 10_000
 /** The newest version of a path, or its delete. */
 export type FeedChange<T = unknown> = {
   readonly path: string
-  /** Pass it as `after` to go on after this change. */
+  /** Pass this cursor as `after` to resume after this change. */
   readonly cursor: string
   /** Set if a wrong clock has dated the change in the future. Reads don't show it until then. */
   readonly deferred?: true
@@ -25,7 +25,7 @@ export type FeedChange<T = unknown> = {
 )
 
 export interface FollowOptions {
-  /** The cursor to go on after, or `now` to skip what is there. Default: begin with all entries. */
+  /** The cursor to resume after, or `now` to skip existing entries. Default: begin with all entries. */
   readonly after?: string | undefined
   /**
    * Called with the cursor to save, after the loop has handled all changes up to it. Unlike the cursor of a change, it
@@ -49,7 +49,7 @@ export interface FeedRequest {
 export interface FeedAnswer<Change> {
   readonly changes: readonly Change[]
   readonly cursor: string
-  /** True if the follower has not caught up yet. */
+  /** True if the consumer has not caught up yet. */
   readonly more: boolean
 }
 
@@ -70,7 +70,7 @@ export const PERMISSIONS_CHANGED = 'its rights have changed'
 
 /**
  * True for the answer by which a node ends a waiting request once its caller's permissions change. The token may still
- * be good, and the next request tells.
+ * be valid, as the next request will show.
  */
 export function isPermissionsChange(status: number, message: string): boolean {
   return status === 401 && message.includes(PERMISSIONS_CHANGED)
@@ -80,7 +80,7 @@ export function retryDelayMs(failures: number): number {
   return backoffSpanMs(failures, FIRST_RETRY_MS, MAX_RETRY_MS)
 }
 
-/** True for the error of an older node, which takes the route for the path of an entry. */
+/** True for the error of an older node, which mistakes the route for the path of an entry. */
 export function isWithoutFeed({ code, message }: { code: string; message: string }): boolean {
   return /^SKERRY_PATH_/.test(code) && message.includes(FEED_ROUTE.slice(1))
 }
@@ -94,7 +94,7 @@ export async function* followPages<Change>(
   { after, saveCursor, once = false, signal }: FollowOptions,
 ): AsyncGenerator<Change, void> {
   while (!signal?.aborted) {
-    // A new follower saves a cursor before its first change. After a crash it would else begin anew, and miss deletes.
+    // A new consumer saves a cursor before its first change. After a crash it would else begin anew, and miss deletes.
     const isNew = !after || after === 'now'
     const page = await ask(isNew ? { after, limit: 0 } : { after, waitMs: once ? 0 : WAIT_MS })
     if (page === undefined) return

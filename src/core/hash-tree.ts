@@ -3,7 +3,7 @@ import type { Entry } from './entry.ts'
 /** The parts of a version that readers see. */
 export type Visible = Pick<Entry, 'path' | 'created' | 'updated' | 'data'>
 
-/** A version as JSON can hold it. Times and data are texts, so that `JSON.parse` rounds nothing. */
+/** A version in JSON form. Times and data are strings, so that `JSON.parse` rounds nothing. */
 export type Packed = [path: string, created: string, updated: string, data: string | null]
 
 /** A device's question about a branch of the tree: its name, and how many entries the device has there. */

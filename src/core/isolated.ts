@@ -24,7 +24,7 @@ export function isolated<E extends Error>(watched: Watched<E>): Watched<E> {
         entries = copyOfList(next, isList(original) ? original : [], entries)
         copy = [...entries]
       } else {
-        // The entry itself is always new, since listeners are told only of a new object.
+        // The entry itself is always new, since listeners are notified only of a new object.
         copy = next && serializable({ ...copyOf(next, copy) })
       }
       original = next

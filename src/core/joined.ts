@@ -39,7 +39,7 @@ export class Joining {
   }
 }
 
-/** Splits a bundle of texts. One of more than {@link MAX_JOINED} stays whole, so that the caller rejects it. */
+/** Splits a bundle of texts. A bundle above {@link MAX_JOINED} is not split, so that the caller rejects it. */
 export function separated(message: string): string[] {
   const head = LENGTHS.exec(message)?.[0]
   const lengths = head?.split(' ').map(Number) ?? []

@@ -7,7 +7,7 @@ export interface LeaseRecord {
 }
 
 /**
- * Decides when a lease may be taken over: once this process has seen its record stand still for a whole period. It
+ * Decides when a lease may be taken over: once this process has seen its record unchanged for a whole period. It
  * measures that on its own monotonic clock, so no two clocks are compared.
  */
 export class LeaseWatch {
@@ -16,7 +16,7 @@ export class LeaseWatch {
   #seen: { readonly state: string; readonly atMs: number; readonly silentMs: number } | undefined
 
   /**
-   * @param maxGapMs the most that the time between two looks counts, where what delays a look also delays the holder
+   * @param maxGapMs the most time counted between two checks, for when a delay of this process also affects the holder
    */
   constructor(periodMs: number, maxGapMs = Infinity) {
     this.#periodMs = periodMs

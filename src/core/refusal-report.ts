@@ -4,7 +4,7 @@ export const MAX_DEVICE_IDS = 32
 /** The maximum length of the path or error code in a report, in characters. */
 export const MAX_REPORT_TEXT = 1024
 
-/** What an offline client tells its node of the refused writes that it keeps. */
+/** An offline client's report to its node about the refused writes that it keeps. */
 export interface RefusalReport {
   readonly count: number
   /** The path and the error code of the oldest refused write. */

@@ -1,6 +1,6 @@
 import type { Caveat } from './merge/merge.ts'
 
-/** What a revert has done to one path. */
+/** The result of a revert at one path. */
 export interface RevertedPath {
   readonly path: string
   readonly outcome: 'restored' | 'undeleted' | 'deleted' | 'left' | 'refused'
@@ -28,7 +28,7 @@ export interface SentPath extends RevertedPath {
   readonly exactCaveats?: RevertedPath['caveats']
 }
 
-/** Replaces the caveats that a caller of 0.4.0 would take for a success with one at which it fails. */
+/** Replaces the caveats that a caller of 0.4.0 would mistake for a success with one at which it fails. */
 export function toSentPath(path: RevertedPath): SentPath {
   const known = path.caveats.filter((each) => each !== 'other-revert' && each !== 'several-nodes')
   if (known.length === path.caveats.length) return path
@@ -53,7 +53,7 @@ export interface RevertPage {
 
 export interface WritingPeer {
   readonly nodeId: string
-  /** The globs whose writes this node takes from the peer. */
+  /** The globs whose writes this node receives from the peer. */
   readonly keys: readonly string[]
   /** The time since which the peer, and the nodes behind it, are linked. Undefined unless they are in sync now. */
   readonly linkedSince: bigint | undefined
@@ -68,7 +68,7 @@ export interface PeerWriters {
 
 /** The peers that may have writes which a revert could not see, themselves or at the nodes behind them. */
 export interface UnseenPeers {
-  /** Those from which this node has yet to recover, after a known loss of data. */
+  /** The peers from which this node has yet to recover, after a known loss of data. */
   readonly unrecovered: readonly string[]
   /** The others that have not confirmed that they are in sync. */
   readonly unconfirmed: readonly string[]

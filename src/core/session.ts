@@ -29,8 +29,7 @@ export interface SessionToken {
 }
 
 /**
- * Reads the token of a sign-in; undefined for any other. Nodes sign with a shared key, which identity providers never
- * do.
+ * Parses a sign-in token; undefined for other tokens. Nodes sign with a shared key, which identity providers never do.
  */
 export function sessionToken(token = ''): SessionToken | undefined {
   try {

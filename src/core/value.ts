@@ -24,8 +24,8 @@ export interface Amounts {
 }
 
 /**
- * Lets `JSON.stringify` take an entry, by writing its times as decimal strings. The method is not enumerable, so that
- * the entry can still be cloned and compared as plain data.
+ * Lets `JSON.stringify` serialise an entry, by writing its times as decimal strings. The method is not enumerable, so
+ * that the entry can still be cloned and compared as plain data.
  */
 export function serializable<E extends object>(entry: E): E {
   return Object.defineProperty(entry, 'toJSON', TO_JSON)
@@ -133,7 +133,7 @@ function faultOfObject(value: object | null): string | undefined {
   const type = Object.prototype.toString.call(value).slice(8, -1)
   if (ArrayBuffer.isView(value) || /^(Blob|File|(Shared)?ArrayBuffer)$/.test(type))
     return `is binary (${type}); store it by files.put, and write its reference`
-  // Such objects of the platform keep their content in no field.
+  // Built-in objects such as a Map have no fields, so JSON would lose their content.
   const isOpaque = !/^(Object|Number|String|Boolean)$/.test(type) && Object.keys(value).length === 0
   return isOpaque ? `is of the type ${type}, which would be stored as {}` : undefined
 }

@@ -135,7 +135,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
   }
 }
 
-/** Returns what takes a withdrawn value off the screen, in the type that its listener expects. */
+/** Returns the empty value that replaces a withdrawn one, in the type that the listener expects. */
 function emptyLike(value: unknown): [] | null {
   return Array.isArray(value) ? [] : null
 }

@@ -1,10 +1,10 @@
-/** What to check after the status 407. */
+/** The advice after HTTP status 407. */
 export const PROXY_CREDENTIALS = "the proxy's user name and password in HTTPS_PROXY or HTTP_PROXY"
 
-/** What to check after a 403 that no node has sent. */
+/** The advice after a 403 that did not come from a node. */
 export const PROXY_RULES = 'that each proxy or firewall on the way allows this address and port'
 
-/** What to check for the error codes of TLS, which show that a server does run at the address. */
+/** The advice for TLS error codes, which show that a server does run at the address. */
 const CERTIFICATE_CHECKS = [
   [
     /SELF_SIGNED|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)/,

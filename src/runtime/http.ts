@@ -121,7 +121,7 @@ function sendBy(
 function limitConnect(request: http.ClientRequest, socket: Socket, limitMs: number): void {
   if (!socket.connecting) return
   const check = () => socket.connecting && giveUp(request, `no connection within ${limitMs} ms`)
-  // On a busy event loop, timers run before the news of a connection that was made in time.
+  // On a busy event loop, timers run before the `connect` event of a socket that connected in time.
   const timer = setTimeout(() => setImmediate(check), limitMs)
   for (const event of ['connect', 'close']) socket.once(event, () => clearTimeout(timer))
 }

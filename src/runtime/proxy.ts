@@ -13,7 +13,8 @@ const TUNNEL_TIMEOUT_MS = 10_000
 const LOOPBACK = /^(localhost|.+\.localhost|127(\.\d+){3}|\[::1\])$/
 
 /**
- * Matches credentials with a character that ends a URL's host. A part of them would be taken for the proxy's address.
+ * Matches credentials with a character that ends a URL's host. A part of them would be mistaken for the proxy's
+ * address.
  */
 const UNENCODED_CREDENTIALS = /:\/\/.*[#/?\\].*@/
 
@@ -59,7 +60,7 @@ function proxyFor({ protocol, host, hostname }: URL): string | undefined {
   if (LOOPBACK.test(hostname)) return undefined
   const proxy = getProxyForUrl(`${protocol.replace('ws', 'http')}//${host}`)
   if (proxy === '' || isExemptAddress(hostname)) return undefined
-  // The library completes `proxy:8080` with the scheme of the target, where curl takes HTTP.
+  // The library completes `proxy:8080` with the scheme of the target, whereas curl assumes HTTP.
   return Object.values(process.env).includes(proxy) ? proxy : proxy.replace(/^https:/, 'http:')
 }
 

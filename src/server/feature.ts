@@ -75,7 +75,7 @@ export interface Feature {
 
 /** A feature (plug-in) that ships with Skerry. Only such features have access to the node's internals. */
 export interface BuiltInFeature extends Feature {
-  /** Required, so that no part is left out of the verdict. One that can't be unwell takes `nothingToReport`. */
+  /** Required, so that the health check covers every component. A feature that can't fail uses `nothingToReport`. */
   diagnose(): Diagnosis
   /** Refreshes what `diagnose` knows of other nodes. `skerry status` waits for it. */
   inquire?(): Promise<void>
@@ -99,7 +99,8 @@ export interface BuiltInFeature extends Feature {
   /** Handlers for the WebSocket API operations that this feature adds, by operation name. */
   readonly socketOperations?: Readonly<Record<string, SocketOperation>>
   /**
-   * Audits a node that is no peer of this one, for `skerry retire`. Resolves to undefined if the feature knows none.
+   * Audits a node that is not a peer of this one, for `skerry retire`. Resolves to undefined if the feature doesn't
+   * know that node.
    */
   auditMember?(id: string): Promise<Audit | undefined>
   backup?(): BackupPart[]
@@ -143,7 +144,7 @@ export interface PeerProtocol {
   adapt(options: SyncOptions, sync: () => Sync): SyncOptions
   /** Called before each REST read, to start fetching data from peers in the background. The read doesn't wait. */
   beforeRead(pattern: string): void
-  /** Fetches what this protocol's leaders have now. Resolves to the addresses of those that did not answer in time. */
+  /** Pulls the latest changes from this protocol's leaders. Resolves to the addresses of the leaders that timed out. */
   inquire(): Promise<readonly string[]>
   /** Measures replication lag: counts the changes that this protocol's peers have not received. */
   measureLag(): Promise<unknown>

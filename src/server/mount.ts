@@ -21,8 +21,9 @@ export interface Mounted {
 }
 
 /**
- * Passes the requests and WebSockets below `prefix` from an application's server to a node. They are taken before the
- * application's listeners, so no middleware can consume a body, and none seems to guard what a WebSocket would bypass.
+ * Passes the requests and WebSockets below `prefix` from an application's server to a node. They are intercepted before
+ * the application's listeners, so no middleware can consume a body, and none seems to guard what a WebSocket would
+ * bypass.
  * @throws SKERRY_OPTION_INVALID
  */
 export function mount(host: Server, prefix: string, node: Mounted): void {

@@ -73,7 +73,7 @@ interface ReverterParts {
   readonly evictAfterMs: ReadonlyMap<string, number>
 }
 
-/** A request, with what the node knows of its own past. */
+/** A revert request, with the node's records of its own history. */
 interface Context extends RevertRequest {
   readonly runs: readonly StoredRun[]
   readonly breaksAt: (path: string) => readonly HistoryBreak[]
@@ -89,7 +89,7 @@ interface Planned {
   readonly characters: number
 }
 
-/** Takes back the writes of a period under a glob, and keeps all other writes. */
+/** Reverts the writes of a period under a glob, and keeps all other writes. */
 export class Reverter {
   readonly #parts: ReverterParts
   /** A page must know of all reverts before it. */
@@ -183,7 +183,7 @@ export class Reverter {
     return next === undefined ? page : { ...page, next }
   }
 
-  /** Finds the paths that hand unique values to each other, across all pages. */
+  /** Finds the paths between which the revert moves unique values, across all pages. */
   async #groups(context: Context): Promise<PathGroups> {
     const { uniqueness, env } = this.#parts
     if (!uniqueness?.overlaps(context.pattern)) return new Map()
@@ -378,7 +378,7 @@ export class Reverter {
     let [isTrimmed, start] = [false, since]
     const take = (version: PastVersion): void => {
       history.push(version)
-      // What an earlier revert has written may have to be worked out again.
+      // The writes of an earlier revert may have to be recomputed.
       for (const write of assignmentsIn(version.entry))
         if (
           write.stamp <= start &&
@@ -417,7 +417,7 @@ export class Reverter {
   }
 }
 
-/** Reports a group that stays as it is because of one path. Without an error, that path's caveats say why. */
+/** Reports a group that is left unchanged because of one path. Without an error, that path's caveats say why. */
 function refusalsOf(
   plans: readonly Planned[],
   cause: Planned,

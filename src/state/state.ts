@@ -320,7 +320,7 @@ export class State extends Queries {
     return this.#live.keep(pattern, queryOf(kept), subscriber)
   }
 
-  /** Describes branches of a kept pattern's hash tree. Undefined while nobody keeps it, or while it loads. */
+  /** Describes branches of a synced pattern's hash tree. Undefined while no device syncs it, or while it loads. */
   compare(
     pattern: string,
     questions: readonly Question[],
@@ -347,7 +347,7 @@ export class State extends Queries {
     )
   }
 
-  /** Takes back the change that made a version, and leaves all that happened since. */
+  /** Undoes the change that created a version, and keeps all later changes. */
   async undo(path: string, version: string, options: WriteOptions = {}): Promise<Entry> {
     const [condition, commit] = split(options)
     return entryOf(

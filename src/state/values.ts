@@ -292,7 +292,7 @@ export class ValueState {
   }
 
   /**
-   * Takes back the change that made a version. Other fields, and all additions since, stay as they are.
+   * Undoes the change that created a version. Other fields, and all additions since, are kept.
    * @returns the entry as written
    * @throws SKERRY_UNDO_IMPOSSIBLE if one of its fields has changed again, or the version before it is not kept
    * @throws what {@link ValueState.restore} throws

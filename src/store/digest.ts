@@ -100,7 +100,7 @@ interface Branch {
   used: number
 }
 
-/** The leaves of a hash tree that are not empty, so that a key takes memory in proportion to its entries. */
+/** The leaves of a hash tree that are not empty, so that a pattern uses memory in proportion to its entries. */
 class Leaves {
   readonly #branches: (Branch | undefined)[] = []
 

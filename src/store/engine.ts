@@ -107,7 +107,7 @@ export interface Extent {
  * grows. Other scans take whole chunks at once, since each chunk costs a turn of the event loop.
  */
 export function chunkLength({ expected = SCAN_CHUNK }: Extent, read: number): number {
-  // One more, by which the caller sees that it may stop.
+  // Read one extra record, so that the caller can see where to stop.
   return Math.min(SCAN_CHUNK, Math.max(SMALLEST_CHUNK, expected + 1, 3 * read))
 }
 

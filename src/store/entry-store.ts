@@ -56,7 +56,7 @@ export interface Write {
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /** Makes an addition count once, however often its writer repeats it under this key. */
   readonly idempotencyKey?: string | undefined
-  /** True if the key holds for all writers. Default: each has keys of its own. */
+  /** True if all writers share the idempotency key. Default: each writer has its own keys. */
   readonly isKeyShared?: boolean | undefined
   /** True if an idempotency key has decided the path, so that any version there shows the write to be a repeat. */
   readonly isKeyedPath?: boolean | undefined
@@ -115,7 +115,7 @@ export interface Written {
   readonly changed: boolean
   /** Set if an earlier write with the same idempotency key has made the change. */
   readonly isRetry?: true
-  /** What `outcomeOf` made of the first try. Keys that 0.3.0 stored have none. */
+  /** The result of `outcomeOf` for the first attempt. Absent for idempotency keys stored by 0.3.0. */
   readonly outcome?: readonly number[] | undefined
   /** The sequence number of the path's newest change; 0 if the path has no record. */
   readonly seq: number
@@ -257,7 +257,7 @@ export interface EntryStore {
   readonly generation?: number
   /** No tombstone after this sequence number has been purged. Absent if the store can't tell, and so has no feed. */
   readonly purgedSeq?: number
-  /** The highest timestamp that the store had seen when it was opened. Only local stores tell. */
+  /** The highest timestamp that the store had seen when it was opened. Only local stores report it. */
   readonly lastStampAtStart?: bigint
   /** True while tombstones of a large delete that overlaps the pattern are yet to be written. */
   isDeleting?(pattern: string): boolean
@@ -308,10 +308,11 @@ export interface EntryStore {
   watch(listener: CommitListener): () => void
   /** A page of the changes after `seq`, oldest first. Superseded changes of a path may be omitted. */
   changesAfter(seq: number, limit: number): Promise<FeedPage>
-  /** Takes a timestamp that no write of this store gets. Only local stores offer this. */
+  /** Reserves a timestamp that no write of this store gets. Only local stores offer this. */
   nextStamp?(): bigint
   /**
-   * How far in the future new writes are dated, if that is beyond the allowed drift; else 0. Only local stores tell.
+   * How far in the future new writes are dated, if that is beyond the allowed drift; else 0. Only local stores report
+   * it.
    */
   readonly stampsAheadMs?: number
   /** Wall time in nanoseconds, corrected by the clocks of other nodes. */

@@ -96,7 +96,7 @@ export class LocalStore implements port.Store {
       store.disk.damage.scrubLater()
       return store
     } catch (error) {
-      // Their timers would retry for ever, and keep the process alive.
+      // Close these components, or their timers would retry for ever, and keep the process alive.
       for (const part of store ? [store.#deferred, store.#ranges, store.disk.damage] : [])
         part.close()
       await engine.close()
@@ -264,7 +264,7 @@ export class LocalStore implements port.Store {
   }
 
   async hashed(key: string, from: string, to: string, limit: number): Promise<port.HashedPage> {
-    // Only a key like `sales/7/*` or `sales/7/**` is read by path without reading other keys.
+    // Only a pattern like `sales/7/*` or `sales/7/**` is read by path without reading other patterns.
     const isRange = /^[^*]+\*{0,2}$/.test(key)
     const size = isRange ? (await this.#digests.of(key)).count(0, 0) : Infinity
     const indexing = size > SMALL_KEY && this.#engine.indexingByHash?.(this.#env.hash)

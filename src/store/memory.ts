@@ -26,7 +26,7 @@ const STEPS_AT_ONCE = 2048
 /** The commits after which one yields. Without a disk to wait for, a loop of awaited writes would stop all else. */
 const COMMITS_IN_TURN = 32
 
-/** An order that one tree holds. */
+/** A sort order that is backed by a single B-tree. */
 type TreeOrder = Exclude<Order, { by: 'creations' }>
 
 const BY_CREATION: TreeOrder = { by: 'creation', glob: '*' }

@@ -13,7 +13,7 @@ export interface StoreNode {
   readonly tombstoneTtlMs?: number
   /** Selects the paths whose earlier versions are kept, and how many. Default: no history. */
   readonly history?: HistoryPolicy
-  /** Tells the operator of a setting that can lose data. */
+  /** Warns the operator of a setting that can lose data. */
   readonly warn?: (message: string) => void
 }
 

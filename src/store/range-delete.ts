@@ -13,7 +13,7 @@ export interface RangeDelete {
   readonly seq: number
   /** The name of the caller that made the delete. It is recorded in each tombstone. */
   readonly by?: string | undefined
-  /** The offline client that made the delete, and its timestamp. The delete then spares entries written after that. */
+  /** The offline client that made the delete, and its timestamp. The delete then skips entries written after that. */
   readonly client?: { readonly origin: string; readonly stamp: bigint } | undefined
 }
 

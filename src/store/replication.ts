@@ -166,7 +166,7 @@ export const MAX_OVERRULED = 1000
 export interface ReplicationStore {
   /** The ids that this store's change feed had earlier, newest first. Omits ids replaced because of data loss. */
   readonly formerly: readonly string[]
-  /** @deprecated No store tells a restore from a loss of writes, so this is always absent. */
+  /** @deprecated No store distinguishes a restore from a loss of writes, so this is always absent. */
   readonly isAfterLoss?: boolean
   /** False once the store was restored or rolled back to earlier data. Absent if the store can't tell. */
   readonly beganEmpty?: boolean
@@ -249,9 +249,9 @@ export interface CollectionRule {
   }[]
   /** Tombstones with a timestamp up to this value are collected even if unacknowledged. */
   readonly expired: bigint
-  /** Tombstones after this sequence number stay for the followers of the feed, even past expiry. */
+  /** Tombstones after this sequence number are kept for consumers of the feed, even past expiry. */
   readonly keptAfter?: number
-  /** The number of newest tombstones that stay until they expire, even if all peers have them. Default 0. */
+  /** The number of newest tombstones that are kept until they expire, even if all peers have them. Default 0. */
   readonly keepNewest?: number
   /** Returns true if a connected peer still needs the tombstone at `path`. Such a tombstone is kept past expiry. */
   readonly isOwed?: (path: string, seq: number) => boolean
@@ -268,7 +268,7 @@ export interface CollectionRule {
 /** The default of `tombstoneTtlMs`: 30 days. */
 export const DEFAULT_TOMBSTONE_TTL_MS = 2_592_000_000
 
-/** The default of `keepTombstones`. So many take about 18 MB on SQLite, or 56 MB in memory. */
+/** The default of `keepTombstones`. That many tombstones use about 18 MB on SQLite, or 56 MB in memory. */
 export const DEFAULT_KEEP_TOMBSTONES = 100_000
 
 /** The default of `feedKeepMs`: a day. */

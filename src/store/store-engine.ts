@@ -51,9 +51,9 @@ export type Walk = Order &
     readonly damaged?: DamageListener | undefined
   }
 
-/** Receives what other servers do to a shared engine. No group of the store runs meanwhile. */
+/** Receives other servers' changes to a shared engine. No local group commit runs meanwhile. */
 export interface Follower {
-  /** Takes in a commit. `write` stores it, and calls `shown` when readers begin to see it. */
+  /** Applies another server's commit. `write` stores it, and calls `shown` when readers begin to see it. */
   follow(steps: readonly StoreStep[], write: (shown: () => void) => Promise<void>): Promise<void>
   /** Reads everything anew, since any record may have changed. */
   reload(): Promise<void>
@@ -74,7 +74,8 @@ export interface Sharing {
   /** Resolves once the follower has every commit that was acknowledged before the call. */
   readonly catchUp: () => Promise<void>
   /**
-   * Tells whether this server runs the links: at once, and on each change. Each new leader begins a run of the feed.
+   * Reports whether this server runs replication: at once, and on each change. Each new leader begins a run of the
+   * feed.
    */
   readonly lead: (listener: (leads: boolean) => void) => () => void
   attach(follower: Follower): void
@@ -89,7 +90,7 @@ export interface StoreEngine extends Engine {
   held(path: string): StoredVersion | undefined
   /** Estimates an entry's length without reading it. Returns 0 if unknown, or below `least` (default: a long entry). */
   lengthOf?(path: string, least?: number): number
-  /** Tells the size of a record in bytes without reading it; 0 if there is none. */
+  /** Returns the size of a record in bytes without reading it; 0 if there is none. */
   sizeOf?(key: string): number
   /**
    * Lists the keys and stored checksums of the first `limit` records from `from` to `last`, each joined by commas. It

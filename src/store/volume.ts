@@ -13,12 +13,12 @@ export interface Volume {
   append(name: string, at: number, bytes: Uint8Array): Promise<void>
   /** Reads the bytes from `start` up to `end`, and fails if some are missing. */
   read(name: string, start: number, end: number): AsyncIterable<Uint8Array>
-  /** Gives arrived bytes the name of their hash, and resolves once that is durable. */
+  /** Renames a fully received file to its hash, and resolves once that is durable. */
   finish(name: string, file: string): Promise<void>
   remove(name: string): Promise<void>
   /** Lists the whole files. */
   list(): AsyncIterable<string> | Iterable<string>
-  /** Resolves to the bytes that files may still take. */
+  /** Resolves to the space still available for files, in bytes. */
   room(): Promise<number>
   close?(): Promise<void>
 }

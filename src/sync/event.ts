@@ -39,8 +39,8 @@ export type SyncEvent =
     }
   | {
       /**
-       * The number of quarantined versions has grown, or has dropped to 0. A version is quarantined for an operator's
-       * review if it may undo a delete. `withheld` counts the peer's versions quarantined on this node, and
+       * The number of withheld versions has grown, or has dropped to 0. A version is withheld for an operator's
+       * review if it may undo a delete. `withheld` counts the peer's versions withheld on this node, and
        * `unaccepted` the reverse.
        */
       readonly type: 'withheld' | 'unaccepted'

@@ -17,7 +17,7 @@ export const SLOW_MS = 300_000
 /** More peers than this share one finding after a restore, since a report has room for only a few. */
 const MAX_AWAITED_FINDINGS = 10
 
-/** Says what is wrong with a node's links, and which entries its leaders lack. */
+/** Reports problems with a node's links, and the entries that its leaders lack. */
 export function diagnoseSync(status: SyncStatus): Diagnosis {
   const { nodeId, links, peers } = status
   return {
@@ -81,7 +81,7 @@ function refusals({ nodeId: node, waiting }: SyncStatus): Finding[] {
     }))
 }
 
-/** Reports what this node is set up to send or take, but the link does not carry. */
+/** Reports the patterns that this node is configured to send or receive, but that the link does not replicate. */
 function unsharedKeys(node: string, link: LinkStatus): Finding[] {
   const { peer, bounded, keys, unshared, untaken = [], stranded } = link
   const kind = bounded ? 'no-rights' : 'not-shared'
@@ -276,7 +276,7 @@ function relocation({ relocation }: SyncStatus): Finding[] {
   return found
 }
 
-/** Reports versions that an older peer can't take, and invalid ones that this node has refused. */
+/** Reports versions that an older peer can't accept, and invalid ones that this node has refused. */
 function undeliverable(links: readonly LinkStatus[]): Finding[] {
   return undeliverableFindings(
     links.reduce((sum, link) => sum + unfitting(link) + link.refused.count, 0),

@@ -39,7 +39,10 @@ export interface SyncOptions {
   readonly branches?: readonly { readonly url: string; readonly keys: readonly string[] }[]
   /** The paths and globs that this node only pushes to its leaders, or only pulls from them. Default: none. */
   readonly directions?: Directions
-  /** The age in milliseconds after which entries of pushed keys are removed from this node, by glob. Default: none. */
+  /**
+   * The age in milliseconds after which entries under pushed patterns are removed from this node, by glob. Default:
+   * none.
+   */
   readonly evict?: ReadonlyMap<string, number>
   /** Addresses of further nodes to link with. */
   readonly peers?: readonly string[]
@@ -59,9 +62,9 @@ export interface SyncOptions {
    * (30 days). The minimum is {@link MIN_TOMBSTONE_TTL_MS}.
    */
   readonly tombstoneTtlMs?: number
-  /** The number of newest tombstones that stay until they expire, even if all peers have them. Default 0. */
+  /** The number of newest tombstones that are kept until they expire, even if all peers have them. Default 0. */
   readonly keepTombstones?: number
-  /** How long a tombstone waits for the followers of the feed, within `tombstoneTtlMs`. Default 0. */
+  /** How long a tombstone is kept for consumers of the feed, within `tombstoneTtlMs`. Default 0. */
   readonly feedKeepMs?: number
   /**
    * Paths and globs on which the leader's data overrides a stale peer's. A peer is stale if it missed deletes and their
@@ -78,7 +81,7 @@ export interface SyncOptions {
   readonly first?: readonly string[]
   /** Peers that replicate this store over HTTP, by the protocol of the Go library pivot. Default: none. */
   readonly unlinkedPeers?: UnlinkedPeers
-  /** Those of them that count for commit levels. Default: none. */
+  /** The pivot peers that count for commit levels. Default: none. */
   readonly unlinkedReplicas?: UnlinkedReplicas
   /** Clock offset above which drift is reported. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
@@ -88,7 +91,7 @@ export interface SyncOptions {
   readonly about?: () => OwnFacts
   /** Lets this node report to its leader for all nodes behind it. Default: it passes their reports on. */
   readonly diagnoseRegion?: RegionDiagnosis | undefined
-  /** Lists what the other parts of this node hold that no other node has, for a peer's audit. Default: nothing. */
+  /** Lists, for a peer's audit, the data in this node's other components that no other node has. Default: nothing. */
   readonly audit?: () => Promise<readonly OnlyHere[]>
   /** Called after each ping. Must return how far the local clock has jumped since the last call, in nanoseconds. */
   readonly onClockMeasured?: () => bigint

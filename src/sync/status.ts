@@ -31,17 +31,15 @@ export interface LinkStatus {
   /** The paths and globs that this node offers to replicate, but the peer refuses wholly or in part. */
   readonly unshared: readonly string[]
   /**
-   * The keys of which the peer sends nothing, though they are pulled or a missing permission is the cause. Absent if
-   * none.
+   * The patterns under which the peer sends nothing, though they are pulled or a missing permission is the cause.
+   * Absent if none.
    */
   readonly untaken?: readonly string[]
-  /** The entries under `unshared` that stay here for that reason, counted up to 1,000. Absent if there are none. */
+  /** The entries under `unshared` that are therefore not replicated, counted up to 1,000. Absent if there are none. */
   readonly stranded?: CountedEntries
-  /**
-   * The pulled entries and deletes that the leader lacks, and that stay since it may have lost them. Absent if none.
-   */
+  /** The pulled entries and deletes that the leader lacks, kept because it may have lost them. Absent if none. */
   readonly surplus?: CountedEntries
-  /** Set with `surplus` if the leader's release can't take those back by `skerry recover`. */
+  /** Set with `surplus` if the leader's release does not support `skerry recover`. */
   readonly lacksRecover?: true
   /** True if the peer restricts the replicated paths, because this node's token has limited permissions. */
   readonly bounded?: true
@@ -68,7 +66,7 @@ export interface LinkStatus {
   readonly bytesReceived: number
   readonly refused: { readonly count: number; readonly named: readonly RefusedEntry[] }
   /**
-   * This node's versions that the peer has quarantined: their count, and a sample of their paths. The versions might
+   * This node's versions that the peer has withheld: their count, and a sample of their paths. The versions might
    * resurrect deleted entries, so the peer hides them until an operator accepts or drops them.
    */
   readonly unaccepted: WithheldFromPeer
@@ -106,7 +104,7 @@ export interface PeerStatus {
   readonly keys: readonly string[]
   /** The peer's replication lag per path or glob. Empty for a removed peer, or a disconnected in-memory peer. */
   readonly lag: readonly KeyLag[]
-  /** Number of the peer's writes quarantined here for an operator's review, as they may revive deleted entries. */
+  /** Number of the peer's writes withheld here for an operator's review, as they may revive deleted entries. */
   readonly withheld: number
   /** Number of lost links with the peer in the last 15 minutes; at most 100. */
   readonly recentLosses: number

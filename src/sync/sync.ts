@@ -80,7 +80,7 @@ export class Sync {
   /** The store's sequence number before each write that may wait for other nodes, oldest first. */
   readonly #awaited = new Set<{ readonly seq: number }>()
   readonly #admission: Admission
-  /** The last number of quarantined versions for each peer and direction, to avoid logging the same number again. */
+  /** The last number of withheld versions for each peer and direction, to avoid logging the same number again. */
   readonly #withheldCounts = new Map<string, number>()
   #conflicts = 0
   /** The last seen id (epoch) of the store's change feed. Kept to detect that the store has started a new feed. */
@@ -283,7 +283,7 @@ export class Sync {
   }
 
   /**
-   * Finds out what would be lost with a peer.
+   * Lists the data that would be lost if a peer were removed.
    * @throws SKERRY_PEER_UNKNOWN
    */
   async audit(nodeId: string): Promise<Audit> {
@@ -293,7 +293,7 @@ export class Sync {
   }
 
   /**
-   * Takes back the pulled versions of a follower that are ahead of this node's, or makes it drop them.
+   * Recovers a follower's pulled versions that this node lacks, or makes the follower drop them.
    * @throws SKERRY_PEER_UNKNOWN, SKERRY_RECOVERY_UNAVAILABLE, SKERRY_LINK_CLOSED
    */
   recover(request: RecoveryRequest): Promise<RecoveryReport> {
@@ -456,10 +456,10 @@ export class Sync {
     for (const one of this.#extensions) await one.prepare?.()
     await this.#admission.admit(link, hello, () => this.fleet.positions.begin(hello.nodeId))
     this.#clocks.note(link)
-    // Record only the shared keys, so that nothing waits for acknowledgements of others.
+    // Record only the shared patterns, so that nothing waits for acknowledgements of others.
     const sharing = link.sharing(hello)
     const { store } = this.#options
-    // A key keeps its GC horizon once it was shared, even while no link shares it.
+    // A pattern keeps its GC horizon once it was shared, even while no link shares it.
     await store.raiseHorizons(sharing.keys.map((key) => ({ key, stamp: 0n })))
     const before = await this.#known.note(hello, sharing, store.time())
     this.#identify(hello.nodeId)

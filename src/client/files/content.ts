@@ -57,7 +57,7 @@ export function contentOf(
 }
 
 /**
- * Reads content into memory. `fetch` would take a failure to read it for one of the network.
+ * Reads content into memory. `fetch` would report a read failure as a network error.
  * @throws SKERRY_FILE_UNREADABLE
  */
 export async function bytesOf(

@@ -3,8 +3,8 @@ import type { Globals } from '../platform.ts'
 import { bytesOf, type Content, contentOf, hasBlobs } from './content.ts'
 
 /**
- * Takes what an app has passed to `files.put`. A real Blob is read later, in pieces. Other Blobs, such as those of
- * React Native and the files of Expo, are read whole.
+ * Converts the argument of `files.put` to file content. A real Blob is read later, in pieces. Other Blobs, such as
+ * those of React Native and the files of Expo, are read whole.
  * @throws SKERRY_VALUE_INVALID, SKERRY_FILE_UNREADABLE
  */
 export async function contentFrom(

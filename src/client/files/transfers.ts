@@ -23,7 +23,7 @@ export interface FilesHost {
   local(): Promise<LocalFiles> | undefined
 }
 
-/** Does what `client.files` is asked. Loaded on demand. */
+/** Implements `client.files`. Loaded on demand. */
 export class Transfers {
   readonly #host: FilesHost
   readonly #up: FileTransport

@@ -72,7 +72,7 @@ export async function referenceTo(content: Content): Promise<FileReference> {
   return { $file: bytesToHex(sum.digest()), size: content.size, type: content.type || UNKNOWN_TYPE }
 }
 
-/** Ends a transfer that gets no further. An answer alone is no progress: a node may answer and still keep nothing. */
+/** Aborts a stalled transfer. A response alone is not progress: a node may respond and still store nothing. */
 class Patience {
   readonly #platform: Platform
   readonly #furthest = new Map<string, number>()
@@ -92,7 +92,7 @@ class Patience {
     this.#stalledMs = 0
   }
 
-  /** Pauses after a try that brought nothing, or throws `failure` if that has gone on for too long. */
+  /** Pauses after an attempt without progress, or throws `failure` if the transfer has stalled for too long. */
   async stalled(failure: ClientError): Promise<void> {
     this.#stalledMs +=
       Math.min(PATIENCE_MS / 3, this.#platform.monotonicMs() - this.#sinceMs) + RETRY_MS
@@ -123,7 +123,7 @@ export class FileTransport {
     const named = paths.map((path) => `&path=${encodeURIComponent(path)}`).join('')
     const patience = new Patience(this.#platform)
     for (let at: number | undefined; ;) {
-      // Begin with an empty piece, also after a cut: its answer says where to go on.
+      // Begin with an empty piece, also after a disconnect: the response has the offset to resume at.
       let isQuestion = at === undefined
       const { response, text, url } = await this.#ask(
         `${FILES_ROUTE}?file=${$file}&size=${size}${named}`,
@@ -296,7 +296,7 @@ function jsonOf<T>({ ok, status }: HttpResponse, text: string): T {
   }
   if (ok) return parsed as T
   const refusal = { ...(parsed as Refusal), status }
-  // An older node takes the route for the path of an entry.
+  // An older node mistakes the route for the path of an entry.
   const isOld = /^SKERRY_PATH_/.test(refusal.code) && refusal.message.includes('_skerry')
   throw isOld ? clientError('FILES_UNSUPPORTED') : new ClientError(refusal)
 }

@@ -14,7 +14,7 @@ export interface Requester {
   ask(fields: string): Promise<string>
 }
 
-/** Asks for the node's clock in nanoseconds. Nodes of release 0.1.0 don't tell it. */
+/** Asks for the node's clock in nanoseconds. Nodes of release 0.1.0 don't report it. */
 export async function askTime(node: Requester): Promise<bigint | undefined> {
   const answer = await node.ask('"op":"ping","path":"time"')
   return answer === 'null' ? undefined : BigInt(answer)
@@ -111,7 +111,7 @@ export interface CheckAnswer {
   readonly entry: ReadonlyMap<string, string> | undefined
   /** The timestamp of the path's tombstone, or 0. */
   readonly deleted: bigint
-  /** The timestamp of the newest purged tombstone; undefined if the node does not tell. */
+  /** The timestamp of the newest purged tombstone; undefined if the node does not report it. */
   readonly purged: bigint | undefined
   /** True if a `readList` filter applies to the entry. */
   readonly isListFiltered: boolean
@@ -138,7 +138,7 @@ export function subscriptionRequest(op: 'keep' | 'watch', glob: string): string 
   return `"op":"${op}","path":${JSON.stringify(glob)}`
 }
 
-/** Compares branches of a kept glob's hash tree. Resolves to null while the node is reading the glob. */
+/** Compares branches of a synced glob's hash tree. Resolves to null while the node is reading the glob. */
 export async function compare(
   node: Requester,
   glob: string,

@@ -105,7 +105,7 @@ export class Offline {
     if (this.#host.status.state.online) this.#host.subscribe(shared)
   }
 
-  /** Takes the value that a watch has just received. Without a storage, shows it as it is. */
+  /** Stores the value that a watch has just received. Without a storage, shows it as it is. */
   received(shared: SharedWatch): void {
     const replica = this.#device?.latest?.replica
     if (replica) void replica.received(shared)
@@ -205,7 +205,7 @@ export class Offline {
   async close(erase?: EraseOptions): Promise<void> {
     this.#isClosed = true
     this.#retryTimer.cancel()
-    // An erase has to wait for the token, which tells whose data to erase.
+    // An erase has to wait for the token, which determines whose data to erase.
     if (!erase) this.#identified.reject(clientError('CLIENT_CLOSED'))
     try {
       const device = this.#device ?? (await (erase ? this.#start() : this.#starting))

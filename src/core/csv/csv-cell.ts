@@ -1,7 +1,7 @@
 /** Formats a CSV cell per RFC 4180. Prefixes formula-like text with `'`, so that spreadsheets don't run it. */
 export function csvCell(text: string): string {
   const guarded = needsGuard(text) ? `'${text}` : text
-  // A reader may take any of these for the delimiter.
+  // A reader may mistake any of these characters for the delimiter.
   return /[",;|\t\r\n]|^\s/.test(guarded) ? inQuotes(guarded) : guarded
 }
 

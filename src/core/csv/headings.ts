@@ -3,13 +3,13 @@
 /** The heading of the paths. It marks a table that `export` wrote, whose headings name their types. */
 export const PATH_HEADING = '$path'
 
-/** The heading of the data that is no object, as JSON. */
+/** The heading of the column for non-object data, which is written as JSON. */
 export const DATA_HEADING = '$data'
 
-/** The heading of the time of each entry's last write. An update tells by it whether a row is out of date. */
+/** The heading of the time of each entry's last write. An update uses it to detect outdated rows. */
 export const UPDATED_HEADING = '$updated'
 
-/** What an export tells of the version of an entry. */
+/** The version of an entry, as recorded in an export. */
 export interface ExportedVersion {
   /** The time of the entry's last write. */
   readonly stamp?: bigint | undefined
@@ -25,7 +25,7 @@ export function versionCell(timestamp: bigint, checksums: string): string {
   return `at ${new Date(Number(timestamp / 1_000_000n)).toISOString().slice(0, -1)}${fraction}Z ${checksums}`
 }
 
-/** Reads what {@link versionCell} wrote; nothing from any other cell. */
+/** Parses a cell written by {@link versionCell}. Other cells give an empty result. */
 export function versionInCell(cell = ''): ExportedVersion {
   const [, time, fraction, checksums] =
     /^at (\d{4}-.{5}T.{8}\.\d{3})(\d{6})Z (\w+)$/.exec(cell) ?? []
@@ -42,7 +42,7 @@ export interface Heading {
   readonly type: ColumnType
 }
 
-/** Writes a heading such as `stock:number`. What could be misread in a name is escaped as in JSON. */
+/** Writes a heading such as `stock:number`. Ambiguous characters in a name are escaped as in JSON. */
 export function headingText({ name, type }: Heading): string {
   const escaped = name.replace(
     /^[\s$]|\s$|[:\\\p{Cc}\p{Cs}]/gu,

@@ -1,5 +1,5 @@
-// A node is well only if each of its parts says so. This file has the port through which they answer, and the one
-// table from which `skerry status`, the dashboard, the metrics and the alerts take the kinds of findings.
+// A node is healthy only if each of its components reports so. This file defines their interface, and the table of
+// finding kinds that `skerry status`, the dashboard, the metrics and the alerts share.
 
 interface FindingRow {
   /** The finding without details, for those who may not see them. It follows the id of a node. */
@@ -75,7 +75,7 @@ export interface Finding {
   readonly node?: string | undefined
   /** The problem as a sentence. If `node` is set, the subject is left out, as in `has a disk that fails.` */
   readonly says: string
-  /** The remedy. If it can lose data, it names the condition under which it is right. */
+  /** The remedy. If it can lose data, it states when it is appropriate. */
   readonly advice: string
   readonly command?: string | undefined
   /**
@@ -88,7 +88,7 @@ export interface Finding {
 
 /** Data that would be lost with this node. */
 export interface OnlyHere {
-  /** How much of what, such as `2 files`. It names no path. */
+  /** The amount and kind of data, such as `2 files`. Never includes a path. */
   readonly what: string
   /** The path of an example. */
   readonly path?: string | undefined
@@ -96,13 +96,13 @@ export interface OnlyHere {
   readonly stays?: boolean | undefined
 }
 
-/** The answers of one part of a node to two questions: what is wrong, and what should be elsewhere too but is not. */
+/** One component's health report: its problems, and its data that should be replicated but is not. */
 export interface Diagnosis {
   readonly findings?: readonly Finding[] | undefined
   readonly onlyHere?: readonly OnlyHere[] | undefined
 }
 
-/** What would be lost with a peer. */
+/** The data that would be lost if a peer were removed. */
 export interface Audit {
   /**
    * - `clear`: nothing.
@@ -115,7 +115,7 @@ export interface Audit {
   readonly onlyHere: readonly OnlyHere[]
 }
 
-/** The `diagnose` of a part that holds no data of its own, and whose failures all reach its caller. */
+/** The `diagnose` of a component that stores no data of its own, and whose failures all reach its caller. */
 export function nothingToReport(): Diagnosis {
   return {}
 }

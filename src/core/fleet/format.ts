@@ -1,4 +1,4 @@
-// Formats figures for people, alike in the dashboard and on the command line.
+// Formats figures for display, the same way in the dashboard and on the command line.
 
 const UNITS: readonly (readonly [unit: string, seconds: number])[] = [
   ['d', 86_400],
@@ -45,7 +45,7 @@ export function sizeWords(bytes: number): string {
   return bytes >= 1e6 ? `${Math.round(bytes / 1e6)} MB` : `${Math.ceil(bytes / 1000)} kB`
 }
 
-/** Says what fills a disk, as a sentence that another one follows; empty if that is not known. */
+/** Describes what fills a disk, as a sentence to put before another; empty if unknown. */
 export function fillingWords(filledBy: readonly (readonly [string, number])[] = []): string {
   const parts = filledBy.map(([what, bytes]) => `${what} (${sizeWords(bytes)})`)
   return parts.length === 0 ? '' : `It is filled by ${listed(parts)}. `

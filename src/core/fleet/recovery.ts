@@ -1,10 +1,10 @@
 /**
- * What a recovery does at a path, or would do.
+ * The outcome of a recovery, or of its dry run, at one path.
  *
- * - `added`, `changed`, `deleted`: the leader takes the follower's version.
+ * - `added`, `changed`, `deleted`: the leader adopts the follower's version.
  * - `withheld`: the leader may have deleted the entry on purpose, so it waits for a decision there.
  * - `skipped`: the follower wrote the version itself.
- * - `dropped`: the follower goes back to what the leader has.
+ * - `dropped`: the follower returns to the leader's version.
  */
 export const RECOVERY_OUTCOMES = [
   'added',
@@ -31,7 +31,7 @@ export interface RecoveryReport {
   /** The paths of entries that refer to a file which neither node has. */
   readonly missingFiles: readonly string[]
   /**
-   * The dropped paths with a counter. A drop acts as a stocktake, so earlier additions that arrive later don't count.
+   * The dropped paths with a counter. A drop resets the counter, so earlier additions that arrive later don't count.
    */
   readonly resetCounters: readonly string[]
 }

@@ -23,7 +23,7 @@ export interface DiskReport {
   readonly used?: number | undefined
   /** The number of damaged records that await repair; omitted if 0. */
   readonly damaged?: number | undefined
-  /** The bytes on a nearly full disk by what takes them, such as `files`. The most come first. */
+  /** The usage of a nearly full disk in bytes, by category such as `files`, largest first. */
   readonly filledBy?: readonly (readonly [what: string, bytes: number])[] | undefined
   /** Set if the data is on Redis instead of a disk. */
   readonly medium?: 'redis' | 'postgres'
@@ -110,7 +110,7 @@ export function readReport(text: string): NodeReport | undefined {
   }
 }
 
-/** Checks a peer's list of what only it has; undefined if it is no list. */
+/** Validates a peer's list of the data that only it has; undefined if the value is not an array. */
 export function readOnlyHere(value: unknown): OnlyHere[] | undefined {
   return listIn(value, (each) => {
     const { what, path, stays } = fieldsOf(each)
@@ -134,7 +134,7 @@ function findingIn({ kind, urgency, node, says, advice, command, paths }: Fields
 /** Matches a command that is safe to paste into a shell. An operator may do that with one that a peer has sent. */
 const COMMAND = /^skerry( [\w.:/-]{1,64}| '[\w./*-]{1,200}'){1,6}$/
 
-/** Shortens a peer's text, and takes out what would control a terminal. */
+/** Shortens a peer's text, and removes terminal control characters. */
 function textIn(value: unknown): string | undefined {
   if (typeof value !== 'string') return undefined
   return value.slice(0, MAX_TEXT_CHARACTERS).replace(/\p{Cc}/gu, ' ')

@@ -7,7 +7,7 @@ import { type AdditionRow, amountsOf, isKeyed, isVoid } from './rule/ledger.ts'
 import { withVoided } from './rule/version.ts'
 import { inDoubt } from './rule/writes.ts'
 
-// What a store needs to find retries of additions by their idempotency keys.
+// Helpers for a store to detect retries of additions by their idempotency keys.
 
 /** An addition that was accepted under a key. */
 export type KeyedAddition = Pick<AdditionRow, 'id' | 'serial'>

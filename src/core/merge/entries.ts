@@ -14,8 +14,8 @@ import { lastWrite, type Field } from './rule/writes.ts'
 
 // An entry with merge metadata is an ordinary version too: it has the data that readers see, a timestamp above all that
 // went into that, and an origin made of the checksum of its metadata. So digests, ETags and peers that know only whole
-// versions need no rule of their own. Such a peer drops the metadata; the origin tells its flat copy from a whole
-// write.
+// versions need no rule of their own. Such a peer drops the metadata; the origin distinguishes its flat copy from a
+// full overwrite.
 
 /** The most bytes of merge metadata after a merge. A larger one leaves a flat copy. */
 export const MAX_MERGED_BYTES = 4 * 1024 * 1024

@@ -40,7 +40,9 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   return members.length > 0 ? { members } : undefined
 }
 
-/** True if a tombstone has lost later edits to another delete. That is no conflict, but a revert of both needs them. */
+/**
+ * True if a tombstone has lost later edits to another delete. That is not a conflict, but a revert of both needs them.
+ */
 export function losesHiddenEdits(entry: Entry, result: Entry): boolean {
   if (entry.data !== null || result.data !== null || entry.members === undefined) return false
   const before = versionIn(entry)
@@ -48,7 +50,7 @@ export function losesHiddenEdits(entry: Entry, result: Entry): boolean {
 }
 
 /**
- * True if a patch in `result` has replaced an addition or a revert that this node may not have seen. That is no
+ * True if a patch in `result` has replaced an addition or a revert that this node may not have seen. That is not a
  * conflict, but a revert of the patch needs them.
  * @param history reads the latest versions in the path's history
  */
@@ -105,7 +107,7 @@ function overwritten(before: Version, after: Version): string[] {
   return keys.filter((key) => !isSame(old.get(key), values.get(key), before.object))
 }
 
-/** Lists the fields of `entry` that lost in the merged `result`; undefined unless `nodeId` is the one to tell. */
+/** Lists the fields of `entry` that lost in the merged `result`; undefined unless `nodeId` must report them. */
 export function ownLossOf(
   nodeId: string,
   entry: Entry,

@@ -1,6 +1,6 @@
 // The only entry point to merging and counters: no other file of `src` imports from this folder. Begin at README.md.
 
-// Merge what a peer sent, and tell what lost.
+// Merge a peer's versions, and report the writes that lost.
 export { joinEntries, mergeMetadataFault } from './entries.ts'
 export { losesHiddenEdits, losesUnseenWrites, lossOf, ownLossOf } from './loss.ts'
 
@@ -16,7 +16,7 @@ export type { HistoryBreak, Mistake, PastVersion, PathHistory } from './path-his
 export { dataAfter, hasRevertIn, planRevert, type RevertRun } from './revert-order.ts'
 export type { Restoration } from './restoration.ts'
 
-// Keep counters exact: recount after a late stocktake, and find retries.
+// Keep counters exact: recount after a late counter reset, and detect retries.
 export { additionWithId, type KeyedAddition, keyedRowsIn, withoutRetries } from './duplicates.ts'
 export { type EntryChange, foldIn, recountedMergeMetadata } from './recount.ts'
 

@@ -27,7 +27,7 @@ import {
 } from './rule/writes.ts'
 import { Timeline } from './timeline.ts'
 
-// Decides what replaces the writes of a mistake that still stand at one path.
+// Plans the replacements for the mistaken writes that are still in effect at one path.
 
 /** The reasons why a path may differ from what it would be without the mistake. */
 export type Caveat =
@@ -54,7 +54,7 @@ export interface RevertPlan {
   readonly isAffected: boolean
 }
 
-/** What a plan takes back beside its own mistake. */
+/** The writes that a plan reverts in addition to its own mistake. */
 export interface Extension {
   /** The ids of further writes: those of other periods, and reverts to work out again. */
   readonly ids: ReadonlySet<string>
@@ -84,7 +84,7 @@ class Planning {
   readonly #hasLostEdit: boolean
   readonly #timestampsInGaps: ReadonlySet<bigint>
   #isAffected = false
-  /** True if the mistake seems to have created the entry, which stays all the same. */
+  /** True if the mistake seems to have created the entry, but the entry is kept anyway. */
   #isSpared = false
 
   constructor(
@@ -204,7 +204,7 @@ class Planning {
   #fields(): Restoration['fields'] {
     return [...this.#current.fields].flatMap(([field, { assignment: over }]) => {
       if (over === undefined || !this.#isMistake(over)) return []
-      // If the mistake has made an object around the field, that object goes too.
+      // If the mistake created an object around the field, that object is removed too.
       for (const key of wayTo(field)) {
         const found = this.#timeline.valueBefore(over.stamp, key)
         if (found && (key === field || !isObject(found.value))) return { over, key, ...found }
@@ -213,7 +213,7 @@ class Planning {
     })
   }
 
-  /** Records what the history can't vouch for, and the writes of that time that stay. */
+  /** Records caveats for missing history, and for the writes of that period that are kept. */
   #recordOthers(replaced: readonly Timestamped[]): void {
     const current = this.#current
     const isRight = (write: Timestamped) => !this.#isMistake(write) && !isRevert(write)

@@ -7,7 +7,7 @@ import type { SeenVersion } from './timeline.ts'
 
 // Lists the writes in the history of one path, and selects those of a mistake.
 
-/** The writes to take back: those between two timestamps, both included. Additions and reverts are never among them. */
+/** The writes to revert: those between two timestamps, both included. Additions and reverts are never among them. */
 export interface Mistake {
   readonly since: bigint
   readonly until: bigint
@@ -89,7 +89,7 @@ export class PathWrites {
   isOf(mistake: Mistake, write: Timestamped): boolean {
     if (!isInPeriod(mistake, write)) return false
     if (mistake.by !== undefined) return isExactlyBy(this.authorOf(write), mistake.by)
-    // An entry that another node or a device has created in that time may well be a real sale.
+    // An entry that another node or a device has created in that time may well be legitimate.
     return !(isWhole(write) && isCreation(write) && write.author.origin !== this.nodeId)
   }
 }

@@ -15,7 +15,7 @@ const DEVICE = { origin: 'device' }
 /** An entry as it will be once some writes of an offline client have arrived from another node. Nothing is stored. */
 export class Preview {
   #version: Version
-  /** The timestamps of the writes that the entry has. Those of a client are unique enough to tell its writes. */
+  /** The timestamps of the entry's writes. A client's timestamps are unique enough to identify its writes. */
   readonly #timestamps = new Set<bigint>()
   readonly #folded: readonly IdRange[]
   readonly #forgottenBefore: bigint

@@ -27,8 +27,8 @@ export function assignmentsIn(entry: Entry): Timestamped[] {
 }
 
 /**
- * Finds the newest write in a received version that this node made or took from a client, but no longer had. The node
- * has then lost data, as by a restore.
+ * Finds the newest write in a received version that this node made or accepted from a client, but no longer had. The
+ * node has then lost data, as by a restore.
  */
 export function returnedWrite(
   nodeId: string,

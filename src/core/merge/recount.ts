@@ -24,8 +24,8 @@ import {
 import { withoutAdditions } from './rule/version.ts'
 import { lastAssignment } from './rule/writes.ts'
 
-// A tally can't tell which of its additions came after a stocktake that arrives late. The node that accepted them can:
-// it keeps the rows of each fold, with the tallies that they went into. So the folds of a tally form a chain.
+// A tally can't tell which of its additions came after a counter reset that arrives late. The node that accepted them
+// can: it keeps the rows of each fold, with the tallies that they went into. So the folds of a tally form a chain.
 
 /** A change of an entry. */
 export interface EntryChange {
@@ -41,8 +41,8 @@ export function foldIn(change: EntryChange, nodeId: string, horizon: bigint): Pa
 }
 
 /**
- * Returns the changed entry, with the tallies of this node recounted that a late stocktake has made inexact.
- * @param folds reads those of the entry, newest first
+ * Returns the changed entry, after recounting this node's tallies that a late counter reset has made inexact.
+ * @param folds reads the entry's folds, newest first
  */
 export async function recountedMergeMetadata(
   change: EntryChange,

@@ -32,14 +32,16 @@ interface RevertOptions {
   readonly nodeId: string
   /** The earlier reverts of this path, oldest first. */
   readonly runs: readonly RevertRun[]
-  /** True to finish what those have left, even if the mistake has not touched the path. */
+  /** True to finish the work that earlier reverts have left, even if the mistake has not touched the path. */
   readonly finishesRuns: boolean
   readonly isSharedWithLeader: boolean
   /** The peers that may write the path. `linkedSince` is undefined for one that is not in sync now. */
   readonly writers: readonly { readonly nodeId: string; readonly linkedSince: bigint | undefined }[]
 }
 
-/** Plans the revert of a path. A repeated run has the doubts of the first, whose report may never have been shown. */
+/**
+ * Plans the revert of a path. A repeated run keeps the caveats of the first, whose report may never have been shown.
+ */
 export function planRevert(
   history: PathHistory,
   mistake: Mistake,
@@ -57,9 +59,7 @@ export function planRevert(
   }
 }
 
-/**
- * Works out again this node's revert of the mistake, with its lasting doubts. Undefined unless the revert still stands.
- */
+/** Recomputes this node's revert of the mistake, with its lasting caveats. Undefined unless it is still in effect. */
 function standingPlan(
   history: PathHistory,
   writes: PathWrites,

@@ -7,8 +7,8 @@ import { amountsOf } from './rule/ledger.ts'
 import { FieldTree, wayTo } from './rule/tree.ts'
 import { isRevert, isRevertOf, isWrite, type Timestamped, type Whole } from './rule/writes.ts'
 
-// Works out what a part of an entry would hold if some writes had never been made. A kept version has no ledger, so the
-// additions that such a write has erased are told by the differences between versions.
+// Computes the value that a part of an entry would have if some writes had never been made. A version in the history
+// has no ledger, so the additions that such a write has erased are inferred from the differences between versions.
 
 /** A version of a path, as this node has seen it. */
 export interface SeenVersion {
@@ -39,7 +39,7 @@ export class Timeline {
   readonly #views: readonly View[]
   readonly #isTrimmed: boolean
   readonly #isMistake: (write: Timestamped) => boolean
-  /** For each key, those within it that any version has changed. The whole entry has the key undefined. */
+  /** For each field key, the nested keys that any version has changed. The whole entry has the key undefined. */
   readonly #within = new Map<string | undefined, Set<string>>()
   readonly #found = new Map<string, Found | undefined>()
 
@@ -75,7 +75,7 @@ export class Timeline {
         this.#within.set(outer, (this.#within.get(outer) ?? new Set<string>()).add(key))
   }
 
-  /** Finds the last whole write before a time that is no mistake. */
+  /** Finds the last full overwrite before a time, skipping mistaken writes. */
   wholeBefore(time: bigint): Whole | undefined {
     const earlier = this.#periodsOf(undefined).filter(({ write }) => write.stamp < time)
     return this.#lastRight(earlier)?.views[0]!.whole
@@ -83,7 +83,7 @@ export class Timeline {
 
   /**
    * Finds the value that a field, or else the whole object, would have had just before a time. Returns undefined if the
-   * versions don't tell.
+   * history doesn't show it.
    */
   valueBefore(time: bigint, key?: string): Found | undefined {
     const name = `${time} ${JSON.stringify(key)}`
@@ -191,7 +191,7 @@ export class Timeline {
         if (write === writes.at(-1)) period.views.push(view)
       }
     }
-    // What an earlier revert has written can be worked out again.
+    // The writes of an earlier revert can be recomputed.
     const isRedundant = ({ write, views }: Period) =>
       views.length === 0 && periods.some((other) => isRevertOf(write, other.write))
     return periods

@@ -132,7 +132,7 @@ export class EntryWriter {
     const stamp = next > this.#ceiling ? next : this.#ceiling + 1n
     const now = { stamp, author: { origin: revertOrigin(nodeId), by, via: nodeId } }
     const [{ created, instead }, { object }] = [version.whole, version]
-    // A peer that has purged the tombstone would take an old timestamp for a deleted entry that comes back.
+    // A peer that has purged the tombstone would mistake an old timestamp for a resurrected entry.
     if (isPurged) version = wholeVersion(now, created, instead === undefined ? object : instead)
     const entry = this.#successor(version, next)
     const data = decide(entry)
@@ -140,7 +140,7 @@ export class EntryWriter {
     if (data === entry.data) return entry
     if (!isObject(data) || instead !== undefined)
       return this.#successor(wholeVersion(now, created, data), next)
-    // What a write filter has changed is an edit on top.
+    // Apply a write filter's changes as a separate, later edit.
     const editor = this.#editor({ ...now, stamp: stamp + 1n }, 0n, next)
     return this.#successor(this.#apply(version, changesOf(version, data, new Map()), editor), next)
   }
@@ -211,9 +211,9 @@ export class EntryWriter {
   }
 
   /**
-   * A filter sees the current counters, but what it assigns has the timestamp of a late write, and later additions go
-   * on top. So that none counts twice, ask the filter again what it makes of such counts as they were then.
-   * @returns undefined if it refuses that
+   * A filter sees the current counters, but what it assigns has the timestamp of a late write, and later additions
+   * apply on top. So that none counts twice, run the filter again with the counters' values at that timestamp.
+   * @returns undefined if the filter refuses those values
    */
   #asOfItsTime(version: Version, changes: Changes, write: ClientWrite): Changes | undefined {
     if (changes.set.length === 0) return changes
@@ -255,7 +255,7 @@ export class EntryWriter {
     return [isOverwrittenIn(winner, entry) ? 'partly' : 'written', winner]
   }
 
-  /** True for a stocktake from behind the horizon that would leave its counter uncertain for good. */
+  /** True for a counter reset older than the horizon that would leave its counter uncertain for good. */
   #isTooLate(before: Version, after: Version, timestamp: bigint): boolean {
     return timestamp < this.#node.horizon && inexactAfter(before, after).length > 0
   }
@@ -294,9 +294,9 @@ export function hasWrite({ fields, pages }: Version, write: Timestamped & { id: 
 }
 
 /**
- * Dates a fresh addition after an assignment that a fast clock has dated in the future: that one was here first. If the
- * assignment is beyond the allowed drift, a late addition goes after it too. Otherwise a stocktake that is dated next
- * year would swallow the offline sales of a whole year.
+ * Dates a fresh addition after an assignment that a fast clock has dated in the future: the assignment arrived first.
+ * If the assignment is beyond the allowed drift, a late addition is dated after it too. Otherwise a counter reset that
+ * is dated next year would erase the offline additions of a whole year.
  */
 function additionTimestamp(
   version: Version,

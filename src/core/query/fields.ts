@@ -46,7 +46,7 @@ export function fieldsOf(entry: Envelope & Pick<Entry, 'data'>): Fields {
   return fields
 }
 
-/** Returns the distinct values of a field inside an array of objects, such as `lines.sku`; undefined for any other. */
+/** Returns the distinct values of a field inside an array of objects, such as `lines.sku`; otherwise undefined. */
 export function keysInArrays(fields: Fields, field: string): ReadonlySet<Key> | undefined {
   const whole = fields(field) === COMPOSITE ? fields.whole?.(field) : undefined
   return whole?.isInArray ? whole.elements : undefined

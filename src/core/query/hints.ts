@@ -25,7 +25,7 @@ interface Seen {
   hasNumerals: boolean
 }
 
-/** Tells from the searched entries where a query can't have meant what it did. No hint quotes stored data. */
+/** Detects likely mistakes in a query from the searched entries. No hint quotes stored data. */
 export class Hints {
   readonly #query: Query
   readonly #sum: string | undefined
@@ -66,7 +66,7 @@ export class Hints {
 
   /** Returns at most one hint for each field. */
   texts(): string[] {
-    // Hints would tell of entries that the caller may not read.
+    // Hints would reveal entries that the caller may not read.
     if (this.#query.options.within ?? this.#query.options.anyOf) return []
     return this.#fieldNames.flatMap((field) => {
       const seen = this.#seen.get(canonical(field))

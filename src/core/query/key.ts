@@ -23,7 +23,7 @@ export const PATH = '$path'
 export interface Fields {
   /** Returns a field, such as `address.city`. `all` lists it and the others to read in the same pass. */
   (field: string, all?: readonly string[]): Key
-  /** Returns what the key of a text or an array leaves out. Indexes lack it. */
+  /** Returns the parts of a text or array that its index key omits. Absent when reading from an index. */
   whole?: (field: string) => WholeValue
 }
 

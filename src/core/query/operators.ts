@@ -15,7 +15,7 @@ import type { Operators } from './options.ts'
 import { includes, type SearchTerms } from './search.ts'
 import { daysAround, folded, momentOf } from './texts.ts'
 
-/** Tests a field's value. An index has only keys: where the key alone can't tell, the test then passes. */
+/** Tests a field's value. An index has only keys: if the key alone is inconclusive, the test passes. */
 export type Test = (key: Key, fields: Fields) => boolean
 
 /** All that scans, indexes and views know of an operator. */
@@ -27,9 +27,9 @@ interface Operator {
   readonly lists?: 'values' | 'elements'
   /** True if the test may need more of a value than its key. */
   readonly readsWhole?: true
-  /** True if it takes the values inside an array of objects as one array, instead of testing each. */
+  /** True if the operator treats the values inside an array of objects as one array, instead of testing each. */
   readonly takesArrays?: true
-  /** True if it matches what its opposite does not. Inside an array, it must then hold for each value. */
+  /** True if the operator negates another one. Inside an array, every value must then pass. */
   readonly isNegative?: true
   /** Picks the values inside arrays that decide the test, so that it need not see each. Default: all. */
   readonly deciding?: (

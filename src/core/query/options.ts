@@ -117,7 +117,7 @@ export type Found<E> = E[] & {
   readonly source?: Source
   /** False if an offline client may lack some entries of the list. */
   readonly complete?: boolean
-  /** Sentences on what the query can't have meant, such as a field that no entry has. */
+  /** Warnings about likely mistakes in the query, such as a field that no entry has. */
   readonly hints?: readonly string[]
 }
 
@@ -131,7 +131,7 @@ export interface Count extends Total {
   /** One total per value of the `groupBy` field, sorted. The group of entries without that field has no `value`. */
   readonly groups?: readonly (Total & { readonly value?: unknown })[]
   readonly source: Source
-  /** Sentences on what the count can't have meant, such as a sum over texts; absent if there are none. */
+  /** Warnings about likely mistakes in the query, such as a sum over texts; absent if there are none. */
   readonly hints?: readonly string[]
 }
 

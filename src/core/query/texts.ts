@@ -36,7 +36,7 @@ let marks: Int8Array | undefined
 
 /**
  * Removes case and accents, and makes quotes straight and each space plain. Marks that make another letter, as in
- * Japanese or Hindi, stay.
+ * Japanese or Hindi, are kept.
  */
 export function folded(text: string): string {
   const lower = text.toLowerCase()
@@ -97,7 +97,7 @@ export function momentOf(key: Key): bigint | undefined {
   const found = typeof key === 'string' ? ZONED.exec(key) : null
   if (!found) return undefined
   const part = (at: number) => Number(found[at] ?? 0)
-  // `Date.UTC` would take a year below 100 for one after 1900.
+  // `Date.UTC` would add 1900 to a year below 100.
   const year = part(1) + 400
   const day = Date.UTC(year, part(2) - 1, part(3))
   if (part(3) > 28 && day >= Date.UTC(year, part(2))) return undefined

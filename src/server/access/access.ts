@@ -133,7 +133,7 @@ export function mayConditionally(principal: Principal, verb: Verb, pattern: stri
   return permissions.some(({ paths }) => paths.some((path) => covers(path, pattern)))
 }
 
-/** Like {@link assertMay}, but also takes a conditional permission; see {@link mayConditionally}. */
+/** Like {@link assertMay}, but also accepts a conditional permission; see {@link mayConditionally}. */
 export function assertMayTry(principal: Principal, verb: Verb, pattern: string): void {
   if (!mayConditionally(principal, verb, pattern)) assertMay(principal, verb, pattern)
 }

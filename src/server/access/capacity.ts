@@ -66,7 +66,7 @@ export class Capacity {
   /** Delays reading a large request body until memory is reserved for it. */
   guard(app: FastifyInstance): void {
     app.decorate('capacity', { getter: (): Capacity => this })
-    // Track the work on each large body, since it holds the body even after its client has gone.
+    // Track the work on each large body, since it holds the body even after its client has disconnected.
     const work = new WeakMap<object, unknown>()
     app.addHook('preParsing', (request, reply, payload, done) => {
       const { headers } = request
@@ -151,7 +151,7 @@ export function readQueue(client: string, { parts }: State, path: string): strin
   return parts.store.lengthOf?.(path) ? `long ${client}` : client
 }
 
-/** Takes a share for a response. Disconnects its client if that has stopped reading while others wait for a share. */
+/** Reserves capacity for a response. Disconnects a client that has stopped reading while others wait for capacity. */
 async function takeFor(
   response: ServerResponse,
   shares: FairSemaphore,

@@ -54,7 +54,7 @@ export class Limits {
    */
   count(remote: string | undefined): Promise<void> | undefined {
     if (this.#limiter === undefined) return undefined
-    // The limiter takes only requests of Fastify, and does not document that it reads just these fields. package.json
+    // The limiter accepts only Fastify requests, and does not document that it reads just these fields. package.json
     // admits only the versions with which `test/server/limits.test.ts` has passed.
     const request = { ip: remote, routeOptions: { config: {} } } as FastifyRequest
     return this.#waitSeconds(request).then((seconds) => {

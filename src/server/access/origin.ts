@@ -32,8 +32,8 @@ export class OriginPolicy {
   }
 
   /**
-   * True if a request with these headers may write and subscribe. One without an origin may: it is not from a page.
-   * Logs a refusal, since a browser hides its reason from the page.
+   * True if a request with these headers may write and subscribe. A request without an origin may, since it is not from
+   * a web page. Logs a refusal, since a browser hides its reason from the page.
    */
   permits(origin: string | undefined, host: string | undefined): boolean {
     if (origin === undefined || this.#lists(origin)) return true

@@ -58,7 +58,7 @@ function patternOf({ raw }: FastifyRequest): string {
   return targetPath(raw.url!).slice(FEED_ROUTE.length - 1)
 }
 
-/** Takes a place among the lists, since the size of a page is unknown until it is read. */
+/** Counts against the limit on concurrent lists, since the size of a page is unknown until it is read. */
 async function readInTurn(reply: FastifyReply, caller: string, read: () => Promise<Page>) {
   const { capacity } = reply.server
   const release = await capacity.lists.take(caller, 1)
@@ -73,7 +73,7 @@ async function readInTurn(reply: FastifyReply, caller: string, read: () => Promi
   }
 }
 
-/** Refuses other parameters: a follower that misspells `after` would begin anew each time, and never see a delete. */
+/** Refuses other parameters: a consumer that misspells `after` would begin anew each time, and never see a delete. */
 function parseQuery(query: URLSearchParams) {
   const unknown = [...query.keys()].find((name) => !PARAMETERS.includes(name))
   if (unknown !== undefined)

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { DiskReport } from '../../core/fleet/report.ts'
 import { FILES } from '../../store/volume.ts'
 
-/** What the names in a data directory hold. The first match counts. */
+/** Maps the file names in a data directory to categories of disk usage. The first match counts. */
 const CONTENTS: readonly (readonly [name: RegExp, what: string])[] = [
   [new RegExp(`^${FILES}$`), 'files'],
   [/^data\.sqlite-wal$/, 'the write-ahead log'],
@@ -17,7 +17,7 @@ const CONTENTS: readonly (readonly [name: RegExp, what: string])[] = [
 /** Parts below this share of the used bytes are left out. */
 const LEAST_SHARE = 0.01
 
-/** Finds out what takes the `usedBytes` of the disk of a data directory. */
+/** Breaks down the `usedBytes` of a data directory's disk by category. */
 export async function fillingOf(dir: string, usedBytes: number): Promise<DiskReport['filledBy']> {
   const parts = new Map<string, number>()
   let others = usedBytes
@@ -40,7 +40,7 @@ async function bytesAt(path: string): Promise<number> {
     for await (const { name } of await opendir(path)) bytes += await bytesAt(join(path, name))
     return bytes
   } catch (error) {
-    // It was removed meanwhile, or it is another user's, such as `lost+found`.
+    // The file was removed meanwhile, or belongs to another user, such as `lost+found`.
     if (/^(ENOENT|EACCES)$/.test((error as NodeJS.ErrnoException).code ?? '')) return 0
     throw error
   }

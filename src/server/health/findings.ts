@@ -61,8 +61,8 @@ export type ServerFacts = Pick<
 >
 
 /**
- * Says what is wrong with the server, its store and its clients. A disk that refuses writes is not among that: the
- * node closes its links then, so others judge it by `report`, which they keep up to date themselves.
+ * Reports problems with the server, its store and its clients. A disk that refuses writes is not included: the node
+ * closes its links then, so other nodes judge it by `report`, which they keep up to date themselves.
  */
 export function diagnoseServer(facts: ServerFacts, report: DiskReport | undefined): Diagnosis {
   const finders = [

@@ -42,7 +42,7 @@ export class InFlight {
     for (const response of this.#open) if (response?.headersSent) yield [response, response.req]
   }
 
-  /** Cuts off the unfinished requests. Those of a mounted node are on connections that its own server doesn't know. */
+  /** Aborts unfinished requests. A mounted node's requests use connections that its own server doesn't track. */
   abort(): void {
     for (const response of this.#open) response?.destroy()
   }

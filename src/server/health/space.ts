@@ -8,7 +8,7 @@ import { fillingOf } from './filling.ts'
 
 const POLL_INTERVAL_MS = 30_000
 
-/** What fills a disk is measured from this used share on, and at most this often, since that lists every file. */
+/** Disk usage is broken down only above this share, and at most this often, since that lists every file. */
 const FILLING = { fromShare: 0.85, intervalMs: 600_000 }
 
 /** Tracks how full the data disk is, and since when it refuses writes. */

@@ -17,7 +17,7 @@ import { lengthOf, sendPage, versionFields } from './versions.ts'
 /** The maximum number of changed paths that one response of `GET /_skerry/changes` examines. */
 const MAX_LOOKED_PATHS = 1000
 
-/** The length from which a page takes no further path. */
+/** The length at which a page is full, and no more paths are added. */
 const FULL_CHARACTERS = 1024 * 1024
 
 interface Asked {

@@ -8,7 +8,7 @@ import type { Links } from '../links/links.ts'
 
 /**
  * Lists the peers that may have writes under the pattern which this node lacks. A node can't know of its own rollback
- * until a peer tells it, so each peer counts that does not confirm now that it is in sync.
+ * until a peer reveals it, so the list has each peer that does not confirm now that it is in sync.
  * @param inquired the result of an earlier {@link Links.inquire}
  */
 export async function unseenPeers(
@@ -69,7 +69,7 @@ function keepsLostWrites({ findings = [] }: NodeReport): boolean {
   return findings.some(({ kind }) => kind === 'leader-lacks')
 }
 
-/** A region that sends one report for all its nodes tells of absent ones only in `onlyHere`. */
+/** A region that sends one report for all its nodes lists disconnected ones only in `onlyHere`. */
 function awaitsChanges({ peers, onlyHere = [] }: NodeReport): boolean {
   return (
     peers.some(({ linked, durable }) => !linked && durable) || onlyHere.some(({ stays }) => !stays)

@@ -35,7 +35,7 @@ const LONG_PAGE = 4 * 1024 * 1024
  *
  * - `GET /_skerry/history/{path}?limit=&before=` lists the versions of a path, newest first
  * - `POST /_skerry/history/{path}` `{"restore":"<version>"}` writes the data of a version again, and
- *   `{"undo":"<version>"}` takes back just its change
+ *   `{"undo":"<version>"}` undoes just its change
  * - `DELETE /_skerry/history/{path or glob}` clears the history; for operators
  */
 export function historyRoutes(app: FastifyInstance, state: State): void {
@@ -56,7 +56,7 @@ export function historyRoutes(app: FastifyInstance, state: State): void {
     const pieces = await page().finally(release)
     return sendPage(reply, pieces)
   })
-  // Restoring shows a version and writes it, so it takes both permissions.
+  // Restoring shows a version and writes it, so it needs both permissions.
   const restoring = { config: { access: onPath('write', 'read') } }
   app.post('/_skerry/history/*', restoring, (request, reply) => revert(state, request, reply))
   // The permission to delete must not include erasing the record of the delete.

@@ -2,7 +2,7 @@ import type { IncomingMessage, RequestListener } from 'node:http'
 import type { Socket } from 'node:net'
 import { turnEnd } from '../../runtime/event-loop.ts'
 
-/** The waiting requests from which a connection is paused. A paused one does not notice that its client has gone. */
+/** The number of waiting requests at which a connection is paused. While paused, it can't detect a disconnect. */
 const MAX_WAITING = 32
 
 /** The requests of a connection that wait for an earlier one. */

@@ -83,7 +83,7 @@ export class Links {
     this.#mayHavePeers = this.#hasPeers = await this.#sync.hasPeers()
   }
 
-  /** Says what is wrong with the links. A server that leaves them to another one can't tell. */
+  /** Reports problems with the links. Their state is unknown if another server runs replication. */
   diagnose(): Diagnosis {
     if (this.#running || this.#store.lead === undefined || !this.#mayHavePeers)
       return diagnoseSync(this.#sync.status())
@@ -97,7 +97,7 @@ export class Links {
   }
 
   /**
-   * Finds out what would be lost with a peer.
+   * Lists the data that would be lost if a peer were removed.
    * @throws SKERRY_PEER_UNKNOWN, SKERRY_LEASE_LOST if another server on the same store runs the links
    */
   async audit(nodeId: string): Promise<Audit> {

@@ -22,10 +22,10 @@ interface Waiter {
 /**
  * Limits how many incoming links are in their handshake at once. After a takeover all peers dial together. If all were
  * let in, each turn of the event loop would take seconds on a slow machine. A renewal of the store's lease needs
- * several turns, so the server would lose the links that it has just taken.
+ * several turns, so the server would lose the links that it has just accepted.
  *
- * The limit follows the delay of the event loop, since handshakes over slow lines are long but cheap. The limit on open
- * sockets bounds the queue.
+ * The limit follows the delay of the event loop, since handshakes over slow connections are long but cheap. The limit
+ * on open sockets bounds the queue.
  */
 export class LinkPacer {
   readonly #env: Pick<Env, 'monotonicMs' | 'setTimer'>
@@ -65,7 +65,7 @@ export class LinkPacer {
     if (this.#waiting.length > 0) return void (this.#cancelTick ??= this.#nextTick())
     this.#cancelTick?.()
     this.#cancelTick = undefined
-    // What an earlier crowd has shown may no longer hold for the next.
+    // Reset the limit, since the one learned from this burst of connections may not suit the next.
     if (this.#running === 0) this.#window = WINDOW.first
   }
 

@@ -16,7 +16,7 @@ export function auditRoute(app: FastifyInstance, parts: NodeParts): void {
   })
 }
 
-/** Asks a peer over its link. A node that is no peer may be known to a feature, as the members of a cluster are. */
+/** Asks a peer over its link. A node that is not a peer may be known to a feature, as the members of a cluster are. */
 async function auditOf(node: string, { links, features }: NodeParts): Promise<Audit> {
   try {
     return await links.audit(node)

@@ -7,9 +7,9 @@ import { bodyFields } from './body.ts'
 /**
  * `POST /_skerry/leader` changes a leader's address and returns the leadership status. The body is one of:
  *
- * - `{"movesTo":"https://office2"}` announces this node's move to its followers; `"node":"id"` names a new id
+ * - `{"movesTo":"https://leader2"}` announces this node's move to its followers; `"node":"id"` names a new id
  * - `{"movesTo":null}` withdraws the announcement
- * - `{"addresses":["https://office2"]}` sets the addresses of this node's own leader
+ * - `{"addresses":["https://leader2"]}` sets the addresses of this node's own leader
  */
 export function leaderRoute(app: FastifyInstance, links: Links): void {
   const operators = { config: { access: OPERATORS } }

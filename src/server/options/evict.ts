@@ -4,7 +4,7 @@ import { byPath, invalid, text } from './kinds.ts'
 
 const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
-/** The option type of `evict`. An age needs its unit, so that nobody's 90 days are taken for milliseconds. */
+/** The option type of `evict`. An age needs its unit, so that 90 days are not misread as 90 milliseconds. */
 export const ages = byPath(
   '<glob=age>',
   text('<age>', 'an age with the unit s, m, h or d, such as 90d', /^[1-9]\d{0,6}[smhd]$/),

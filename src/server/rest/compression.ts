@@ -30,7 +30,7 @@ export function sendText(reply: FastifyReply, text: string): FastifyReply {
     .hold(reply, text.length)
     .then(() => nextSlice())
     .then<string | Buffer>(() => {
-      // Encode nothing for a caller that has gone, since its memory is no longer reserved.
+      // Encode nothing for a caller that has disconnected, since its memory is no longer reserved.
       if (reply.raw.destroyed) return ''
       return text.length < TRANSCODED_BYTES ? text : bytesOf(text)
     })

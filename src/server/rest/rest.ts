@@ -93,7 +93,7 @@ async function list(
   const counted = countOf(query)
   const { capacity } = reply.server
   const release = await capacity.lists.take(clientOf(request.principal, request.ip), 1)
-  // The caller may have gone while it waited.
+  // The caller may have disconnected while it waited.
   if (reply.raw.destroyed) {
     release()
     return reply.send()

@@ -82,7 +82,7 @@ async function ownJson(
 ): Promise<string> {
   const { path } = shown
   const { env, rules } = state.parts
-  // Made-up writes would reveal how a counter has changed. One who may write can learn that by real ones too.
+  // Made-up writes would reveal how a counter has changed. A writer could learn that from real writes anyway.
   const mayWrite = principal.may('write', path) || mayConditionally(principal, 'write', path)
   if (own === '' || !mayWrite || !rules.isOpen(path, 'write')) return ''
   const writes = readDelivery(own, principal).flat()

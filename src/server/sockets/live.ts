@@ -231,7 +231,7 @@ class LiveSocket {
     try {
       if (request.op === 'list' || request.op === 'compare') await turn()
       if (this.#isClosed && held.length > 0) return
-      // All writes wait alike here, and none waits again before it is in its line. So they keep their order.
+      // All writes wait alike here, and none waits again before it is in its write queue. So they keep their order.
       const counting = WRITES.has(request.op) ? this.#context.counted(this.#remote) : undefined
       if (counting !== undefined) await counting
       const result = await this.#resultOf(request, room)

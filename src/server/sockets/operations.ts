@@ -286,7 +286,7 @@ async function batch(request: LiveRequest, performer: Performer): Promise<string
     })
   const results = await reached(done)
   const paths = results.map((result, at) => ('entry' in result ? result.entry : requests[at]!).path)
-  // Clients of earlier releases take nothing but the list of paths.
+  // Clients of earlier releases accept only the list of paths.
   if (!request.names?.includes('tellsDeleted')) return JSON.stringify(paths)
   return JSON.stringify({
     paths,

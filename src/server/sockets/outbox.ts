@@ -29,7 +29,7 @@ export class Outbox {
   #queuedCharacters = 0
   /** True if several responses may share one WebSocket message. Set once the client batches its requests. */
   joins = false
-  /** True if the client takes a long message in pieces: messages that begin with `+`, and a last one with `.`. */
+  /** True if the client accepts a long message in pieces: messages that begin with `+`, and a last one with `.`. */
   cuts = false
   /** The value of `cuts` when the current message began. */
   #isCutting = false

@@ -82,7 +82,7 @@ export class RefusedWrites {
   }
 
   /**
-   * Takes a client's latest report in place of its previous one.
+   * Records a client's latest report in place of its previous one.
    * @throws SKERRY_LIVE_MESSAGE_INVALID, or the store's error; the report then lasts as long as the socket
    */
   async note(socket: object, principal: Principal, data: string): Promise<void> {

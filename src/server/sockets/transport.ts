@@ -22,7 +22,7 @@ import { reasonOf } from '../../core/reason.ts'
 /** The timeout for the WebSocket handshake with a peer. */
 const HANDSHAKE_TIMEOUT_MS = 10_000
 
-/** What to check if the address is not at fault. */
+/** The settings that an error advises checking if the address is not at fault. */
 const CREDENTIALS = 'the token or the cluster secret'
 const CHECKS: Readonly<Record<string, string>> = {
   SKERRY_UNAUTHENTICATED: CREDENTIALS,

@@ -70,7 +70,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     this.#more = source
   }
 
-  /** Ends the sockets, links and answers of callers who are gone, or whose permissions have changed. */
+  /** Closes the sockets, links and responses of callers who were removed, or whose permissions have changed. */
   endWithdrawn(): void {
     this.#sessions.withdraw((principal) => !principal.isWithdrawn?.())
   }

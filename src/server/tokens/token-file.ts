@@ -142,7 +142,7 @@ function assertRolesAndPlaces(record: TokenRecord | UserRecord, { roles = {} }: 
   throw new Error(`there is no role '${unknown}'; ${advice}`)
 }
 
-/** What each field with a pattern in the schema must look like. */
+/** Describes the expected format of each field that has a pattern in the schema. */
 const FORMS: Readonly<Record<string, string>> = {
   token: 'may have only letters, digits and . _ ~ + / -, and = at its end',
   sha256: 'must be 64 hex digits',

@@ -5,7 +5,7 @@ import { Holder, type Permission } from './permissions.ts'
 import { idOf, type TokenFile, type TokenRecord } from './schema.ts'
 import { digestOf, expiryMs, parseTokenFile, permissionsOf } from './token-file.ts'
 
-/** What a token allows. The object lasts through reloads, for as long as its record is unchanged. */
+/** The access that a token grants. The object lasts through reloads, for as long as its record is unchanged. */
 interface TokenGrant {
   readonly principal: Principal
   /** All that the record says, as one text. */
@@ -37,7 +37,7 @@ export class Tokens {
 
   /**
    * @param source the text of a token file, or a checked one
-   * @param before the tokens that these replace. Those that have changed or gone are marked as withdrawn.
+   * @param before the tokens that these replace. Changed or removed tokens are marked as withdrawn.
    * @param place where the node is, for a leader's list. Without it, the records without `at` count.
    * @throws Error that describes the fault without quoting a token
    */

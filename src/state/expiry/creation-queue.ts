@@ -52,7 +52,7 @@ export class CreationQueue implements ExpiryQueue {
     for (const place of this.#oldestFirst.keys()) {
       const expiry = expiryByAge(place, this.#limit)
       if (expiry === undefined || expiry > now) break
-      // All expired entries must go before any other is evicted to make room.
+      // All expired entries must be deleted before any other is trimmed to make room.
       if (expired.push(place) === MAX_EVICTIONS) return { evictions: expired, more: true }
     }
     const excess = this.size - expired.length - count
@@ -82,7 +82,7 @@ export class CreationQueue implements ExpiryQueue {
     this.#oldestFirst.set({ path, created }, undefined)
   }
 
-  /** Picks `count` entries to evict because there are too many. Passes over the oldest `expired`, which go anyway. */
+  /** Picks `count` entries to trim to the limit. Skips the oldest `expired` entries, which are deleted anyway. */
   #surplus(expired: number, count: number): Position[] {
     const { keep, order } = this.#limit
     const keepsOldest = keep === undefined ? order === 'asc' : keep === 'oldest'

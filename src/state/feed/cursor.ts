@@ -1,20 +1,20 @@
 import { crc32OfAscii } from '../../core/crc32.ts'
 import { skerryError } from '../../core/errors.ts'
 
-/** A follower's place in the feed. The node keeps nothing else about a follower. */
+/** A consumer's place in the feed. The node keeps nothing else about a consumer. */
 export interface Cursor {
   /** A checksum of the node's id. It only chooses the reason of a refusal. */
   readonly node: string
   readonly epoch: string
   readonly run: string
   /**
-   * The store's sequence number when the page was read. A store that goes back before it may show a version again that
-   * the follower has passed over as replaced.
+   * The store's sequence number when the page was read. A store rolled back to before that may show a version again
+   * that the consumer has skipped as superseded.
    */
   readonly head: number
-  /** The store's sequence number when the follower began. It needs no earlier tombstone. */
+  /** The store's sequence number when the consumer began. It needs no earlier tombstone. */
   readonly began: number
-  /** The follower has all changes up to this sequence number. */
+  /** The consumer has all changes up to this sequence number. */
   readonly seq: number
 }
 
@@ -29,7 +29,7 @@ export function cursorText(pattern: string, cursor: Cursor): string {
   return `${fields}.${checksum(`${pattern} ${fields}`)}`
 }
 
-/** @throws SKERRY_CURSOR_INVALID if the text is no whole cursor of this pattern */
+/** @throws SKERRY_CURSOR_INVALID if the text is not a complete cursor for this pattern */
 export function parseCursor(pattern: string, text: string): Cursor {
   const fields = /^(\w+)\.(\w+)\.(\w+)\.(\d{1,15})\.(\d{1,15})\.(\d{1,15})\.\w+$/.exec(text) ?? []
   const [, node = '', epoch = '', run = '', head, began, seq] = fields

@@ -16,7 +16,7 @@ export const MAX_FEED_CHANGES = 1000
 /** The most reads of the store for one answer. A narrow glob may find nothing in them. */
 const MAX_READS = 20
 
-/** The longest wait for the next tombstones of a large delete. It keeps a follower from asking in a busy loop. */
+/** The longest wait for the next tombstones of a large delete. It keeps a consumer from asking in a busy loop. */
 const DELETING_WAIT_MS = 1000
 
 /** A change with its data as JSON text; null for a delete. */
@@ -42,7 +42,7 @@ export interface Page {
 type FollowableStore = Store & Required<Pick<Store, 'purgedSeq' | 'isDeleting'>>
 
 /**
- * Serves the store's changes to other programs, in the order of their arrival. A follower gets every path's newest
+ * Serves the store's changes to other programs, in the order of their arrival. A consumer gets every path's newest
  * version or its delete, or else SKERRY_CURSOR_GONE: never a gap without a word.
  */
 export class ChangeFeed {
@@ -75,7 +75,7 @@ export class ChangeFeed {
     const start = await this.#start(pattern, after)
     const read = (cursor: Cursor) => inTurn(() => this.#read(pattern, cursor, limit))
     const isDeleting = () => this.#store.isDeleting(pattern)
-    // A follower that was told of more learns without delay that there is none.
+    // If the previous page announced more changes, answer at once even if there are none.
     const patienceMs = isDeleting()
       ? DELETING_WAIT_MS
       : after && start.seq < start.head
@@ -165,7 +165,10 @@ export class ChangeFeed {
     return { found, upTo, more: upTo < store.seq }
   }
 
-  /** Finds the versions that readers don't see yet. They keep their number when they appear, so they go out now. */
+  /**
+   * Finds the versions that readers don't see yet. They keep their sequence number when they appear, so the feed must
+   * deliver them now.
+   */
   async #deferredAmong(entries: readonly Entry[]): Promise<Set<Entry>> {
     const now = this.#store.time()
     const deferred = new Set<Entry>()
@@ -176,7 +179,7 @@ export class ChangeFeed {
     return deferred
   }
 
-  /** @throws SKERRY_CURSOR_GONE if the changes after the cursor would not bring its follower up to date */
+  /** @throws SKERRY_CURSOR_GONE if the changes after the cursor would not bring its consumer up to date */
   #assertWhole(pattern: string, { node, epoch, run, head, began, seq }: Cursor): void {
     const store = this.#store
     const gone = (why: string) => skerryError('CURSOR_GONE', why)

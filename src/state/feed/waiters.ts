@@ -7,7 +7,7 @@ interface Waiter {
   end(): void
 }
 
-/** Lets followers wait for a change of their paths. A commit costs nothing for the followers of other paths. */
+/** Lets consumers wait for a change of their paths. A commit costs nothing for the consumers of other paths. */
 export class Waiters {
   readonly #store: EntryStore
   readonly #env: Env
@@ -25,7 +25,7 @@ export class Waiters {
 
   /**
    * Waits until a path of the pattern may have changed after `seq`, for at most `waitMs`.
-   * @returns the sequence number up to which none has changed, so that the follower need not read those changes
+   * @returns the sequence number up to which none has changed, so that the consumer need not read those changes
    */
   wait(pattern: string, seq: number, waitMs: number, signal?: AbortSignal): Promise<number> {
     if (seq !== this.#store.seq || signal?.aborted) return Promise.resolve(seq)

@@ -46,7 +46,7 @@ export class WatchedEntries {
     addTo(this.#byCaller, view.caller, more)
   }
 
-  /** Finds the largest view of the caller that holds most. */
+  /** Finds the largest view of the caller that uses the most memory. */
   largest(): View {
     const caller = keyOfMost(this.#byCaller, () => true)
     return keyOfMost(this.#byView, (view) => view.caller === caller)

@@ -7,7 +7,10 @@ import type { Query } from '../../core/query/query.ts'
 import { detached } from '../../core/text.ts'
 import type { Changes, Contents } from './contents.ts'
 
-/** The size from which an answer to a device takes no further branch. A lost connection loses at most one answer. */
+/**
+ * The size from which an answer to a device includes no further branch of the hash tree. A lost connection loses at
+ * most one answer.
+ */
 const PAGE_CHARACTERS = 128 * 1024
 
 /** The size up to which the entries of a branch cost less than another round of sums. */
@@ -20,13 +23,13 @@ const FRAME_CHARACTERS = 90
 const LEAF_CHARACTERS = 30
 
 /**
- * Completes the answers to a device by reading the entries that they name. An entry may be newer than the tree by
- * then, or gone; its patch follows.
+ * Completes the answers to a device by reading the entries that they list. An entry may be newer than the tree by then,
+ * or deleted; its patch follows.
  */
 export type Plan = (read: (paths: readonly string[]) => Promise<Entry[]>) => Promise<BranchAnswer[]>
 
 /**
- * The hash tree of a glob that devices keep. A patch lists changed entries whole, and the paths of removed ones. A
+ * The hash tree of a glob that devices sync. A patch lists changed entries whole, and the paths of removed ones. A
  * snapshot has only the number of entries: it tells a device to find the differences by {@link KeptContents.compare}.
  */
 export class KeptContents implements Contents {
@@ -54,7 +57,7 @@ export class KeptContents implements Contents {
     return this.#pathCharacters + LEAF_CHARACTERS * this.#count
   }
 
-  /** Offers no earlier version, since devices take no diffs. */
+  /** Offers no earlier version, since devices don't accept diffs. */
   get(): undefined {
     return undefined
   }

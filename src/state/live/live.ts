@@ -30,10 +30,10 @@ import { admitted, Window } from './window.ts'
 /** The time for which a live view without subscribers is kept, in case a subscriber reconnects. */
 const LINGER_MS = 30_000
 
-/** The same for a kept glob, so that a device that returns after a weekend finds its hash tree. */
+/** The same for a synced glob, so that a device that returns after a weekend finds its hash tree. */
 const KEPT_LINGER_MS = 7 * 86_400_000
 
-/** Limit on the live views without subscribers, for watches and for kept globs each. The oldest is evicted first. */
+/** Limit on the live views without subscribers, for watches and for synced globs each. The oldest is evicted first. */
 const MAX_LINGERING = 64
 
 /** The fewest entries that a live query keeps beyond its limit, to replace results that are deleted. */
@@ -73,8 +73,8 @@ export class Live {
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
   /**
-   * The live views that may lag behind a commit: kept ones, those with a query or a read filter, and globs beyond the
-   * limit.
+   * The live views that may lag behind a commit: views that devices sync, views with a query or a read filter, and
+   * globs beyond the limit on direct views.
    */
   readonly #byQuery = new Map<string, View>()
   /** The direct views: those of `#byPath` and `#byGlob`. They are updated before a write is answered. */
@@ -159,7 +159,7 @@ export class Live {
     }
   }
 
-  /** Reads the entries that a kept pattern shows at these paths. */
+  /** Reads the entries that a synced pattern shows at these paths. */
   async #readShown({ pattern, query }: View, paths: readonly string[]): Promise<Entry[]> {
     const entries: Entry[] = []
     const slice = new TimeSlice(this.#env)
@@ -351,7 +351,7 @@ export class Live {
     }
   }
 
-  /** Builds the hash tree of a kept pattern, and holds no entry meanwhile. Restarts like {@link Live.#loadWhole}. */
+  /** Builds the hash tree of a synced pattern without retaining entries. Restarts like {@link Live.#loadWhole}. */
   async #loadHashes(view: View): Promise<void> {
     for (let isFilled = false; !isFilled && this.#isOpen(view);) {
       const { pattern, query } = view
@@ -385,8 +385,8 @@ export class Live {
   }
 
   /**
-   * Counts a view's entries, and ends views until all fit. Those without subscribers go first.
-   * @param yields true ends this view next, and false the largest of the caller that holds most
+   * Counts a view's entries against the memory limit, and closes views until all fit, unsubscribed ones first.
+   * @param yields true closes this view next, and false the largest of the caller that uses the most memory
    */
   #charge(view: View, yields = false): void {
     if (this.#isOpen(view)) this.#entries.set(view, view.heldCharacters)

@@ -190,7 +190,7 @@ export class View {
       this.building ??= this.#sendLongSnapshot()
       return
     }
-    // The view may have shrunk while the subscriber waited. The long snapshot would then take it back in time.
+    // The view may have shrunk while the subscriber waited. The long snapshot would then show outdated data.
     this.#waiting.delete(subscription)
     try {
       snapshot ??= { text: framed(this.#version, runThrough(this.#contents!.json())).join('') }

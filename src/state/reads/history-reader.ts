@@ -172,7 +172,7 @@ export class HistoryReader {
 
   /**
    * Yields the versions that a viewer sees, newest first, but with their entries as stored.
-   * @throws SKERRY_VERSION_UNKNOWN if `sought` is no version id
+   * @throws SKERRY_VERSION_UNKNOWN if `sought` is not a version id
    */
   async *stored(path: string, sought: string, viewer?: Viewer): AsyncGenerator<PathVersion> {
     if (!VERSION.test(sought)) throw skerryError('VERSION_UNKNOWN', path, sought)
@@ -201,8 +201,7 @@ export class HistoryReader {
   }
 
   /**
-   * Hides the additions and removed fields so far. They stay in their entries, since a late stocktake is counted by
-   * them.
+   * Hides past additions and removed fields from the history. Entries keep them, since a late counter reset needs them.
    */
   async #clearAdditions(pattern: string): Promise<void> {
     const records: MetadataRecord[] = []
@@ -230,8 +229,8 @@ export class HistoryReader {
   }
 
   /**
-   * Leaves out of a version what was added or removed up to a timestamp. If its writer may have added, names only the
-   * node.
+   * Omits a version's additions and removals up to a timestamp. If its last write may be one of those additions, shows
+   * only the node as its author.
    */
   #unnamed(version: PathVersion, upTo: bigint): PathVersion {
     const { entry, members: all = [], ...rest } = version
@@ -298,7 +297,7 @@ export class HistoryReader {
       const signed = this.#signed(entry, lastWriteIn(stored).author)
       return { version, kind, entry: signed, writer: this.#versions.writerOf(stored), keptAt }
     }
-    // An edit that arrives late is not the last write of its version, but it is what has made that version.
+    // An edit that arrives late is not the last write of its version, but it did create that version.
     const edit = before && newEditIn(stored, before)
     const writer = edit
       ? this.#versions.shownOrigin(edit.author.origin)

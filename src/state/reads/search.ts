@@ -23,7 +23,7 @@ const MAX_ONE_BY_ONE = 10_000
 /** The longest wait to be notified of writes that other servers made to a shared store. */
 const CATCH_UP_MS = 1000
 
-/** The most globs of which the operator is told that permissions make them slow to read. */
+/** The most globs for which to warn that permissions slow down reads. */
 const MAX_WARNINGS = 100
 
 /** Runs queries through the read filters: by a secondary index, by the index of creation times, or by a scan. */

@@ -1,6 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** Limit on the unique values that one revert frees, and on those that it takes, if it does both. */
+/** Limit on the unique values that one revert frees, and on those that it claims, if it does both. */
 const MAX_VALUES = 250_000
 
 /** Maps a path to all paths that must be reverted together with it, sorted. Independent paths are absent. */

@@ -43,9 +43,7 @@ export class ReadFilter {
     this.comparesEntries = reads.comparesEntries
   }
 
-  /**
-   * True if the caller may not read this stored entry. No filter sees it, since a failure or a choice would tell of it.
-   */
+  /** True if the caller may not read this stored entry. Filters never see it, since their outcome could reveal it. */
   isForeign(entry: Entry): boolean {
     return this.#query?.permits(entry, fieldsOf(entry)) === false
   }

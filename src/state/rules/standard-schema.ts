@@ -28,7 +28,7 @@ export function standardFaultIn(value: unknown, schema: StandardSchema): string 
   try {
     const outcome = schema['~standard'].validate(value)
     if ('then' in outcome) {
-      // The write is refused whatever the outcome is. An unhandled rejection would end the process.
+      // The write is refused in any case. An unhandled rejection would end the process.
       outcome.catch(() => undefined)
       return 'a check of the schema is asynchronous or has thrown, which none may'
     }

@@ -81,7 +81,7 @@ export async function deliver(
       )
       continue
     }
-    // A glob goes alone, since it must list what the writes before it have stored.
+    // Deliver a glob in its own batch, since it must match the entries stored by earlier writes.
     const size = isGlob(item.path) ? Infinity : item.data.length + replacedLength(item)
     if (characters + size > MAX_BATCH_CHARACTERS) await flush()
     batch.push(item)

@@ -28,15 +28,15 @@ interface Asked {
 export const readableErrors = new WeakSet<object>()
 
 /**
- * Enforces conditional permissions on one write, inside its commit. One permission must hold on the stored entry and on
- * the result. A missing entry is refused like one that no permission covers.
+ * Enforces conditional permissions on one write, inside its commit. The same permission must match both the stored
+ * entry and the result. A missing entry is refused like one that no permission covers.
  */
 export class WriteGuard {
   readonly #asked: Asked
   readonly #by: Caller
   /** The permissions of which the write needs one; undefined if the writer has the verb without a condition. */
   readonly #permissions: readonly ConditionalPermission[] | undefined
-  /** Those of them that hold on the entry that was last checked. */
+  /** The permissions whose conditions match the entry that was last checked. */
   #holding: readonly ConditionalPermission[] = []
 
   /**
@@ -92,8 +92,8 @@ export class WriteGuard {
   }
 
   /**
-   * Checks the entry that the write meets. No condition holds on a damaged one, nor while a future-dated version waits,
-   * which the write would replace unseen.
+   * Checks the stored entry at the write's path. No condition matches a damaged entry, or one with a hidden
+   * future-dated version, which the write would replace unseen.
    * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
    */
   assertStored(...[stored, isDamaged = false, isDeferred = false]: Parameters<Decide>): void {

@@ -11,7 +11,7 @@ import { isGlobDelete, type Plan, type WriteRequest, type WriteResult } from './
 /** The result of a single delete that the store has replaced by a range delete. */
 const IN_RANGE: Written = { entry: undefined, changed: true, seq: 0 }
 
-/** Gives a request's key to its push or addition. `item` is its place in a batch. */
+/** Attaches a request's idempotency key to its push or addition. `item` is its index in a batch. */
 export function withKey(request: WriteRequest, key: string, item?: number): WriteRequest {
   if (request.op !== 'push' && !isAddition(request)) return request
   return {
@@ -20,7 +20,7 @@ export function withKey(request: WriteRequest, key: string, item?: number): Writ
   }
 }
 
-/** Gives a batch's key to its pushes and additions. */
+/** Attaches a batch's idempotency key to its pushes and additions. */
 export function allWithKey(
   requests: readonly WriteRequest[],
   key: string | undefined,
@@ -54,7 +54,7 @@ export function plannedOnce<T extends WriteResult | WriteResult[]>(
     idempotencyKey: `request\n${key}`,
     requestDigest: hash(all.map((request) => digestOf(request, hash)).join()),
     hasKeyedItems: isBatch && all.some((request) => request.op === 'push' || isAddition(request)),
-    // Nothing tells which entries the first delete took, so their commit level can't be checked again.
+    // The entries that the first attempt deleted are not recorded, so their commit level can't be checked again.
     refusesRetry: commit !== undefined && all.some(isGlobDelete),
     outcomeOf: all.some(({ op }) => op === 'delete') ? outcomeOf : undefined,
   }
@@ -69,7 +69,7 @@ export function plannedOnce<T extends WriteResult | WriteResult[]>(
   }
 }
 
-/** Tells whether the store has skipped a request as a repeat, and whether it knows what the first try did. */
+/** Reports whether the store has skipped a request as a retry, and whether it knows the first attempt's outcome. */
 export function repeatIn(
   writes: readonly Write[],
   written: readonly Written[],
@@ -110,7 +110,7 @@ function isAddition(request: WriteRequest): request is WriteRequest & { op: 'pat
   return request.op === 'patch' && request.form === 'add'
 }
 
-/** True for a batch that pushes and adds. Its additions tell a repeat at any node, and refuse it. */
+/** True for a batch with both pushes and additions. The additions let any node detect and refuse a retry. */
 function isRefusedByAdditions(requests: readonly WriteRequest[]): boolean {
   return requests.some(isAddition) && requests.some(({ op }) => op === 'push')
 }

@@ -60,7 +60,7 @@ interface PatchOperation {
  * @param data valid JSON
  * @param patch valid JSON
  * @param maxCharacters the limit on all copied text, since copies of copies grow exponentially
- * @param worked is told how many characters the patch has read
+ * @param worked called with the number of characters that the patch has read
  * @throws SKERRY_PATCH_INVALID, SKERRY_PATCH_TEST_FAILED, SKERRY_DATA_TOO_LARGE
  */
 export function applyOperations(

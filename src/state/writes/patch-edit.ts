@@ -11,7 +11,7 @@ import {
 } from '../../core/merge/merge.ts'
 import { changedPointersIn } from './operations.ts'
 
-// Finds the fields that a patch names, and holds it to the limits of merging.
+// Finds the fields that a patch changes, and enforces the size limits of field-by-field merging.
 
 /** Size limits of an entry that is merged field by field. Each patch parses the entry's JSON several times. */
 const MAX_TOP_FIELDS = 10_000
@@ -42,7 +42,7 @@ export class PatchEdit {
   readonly of = (stored: Entry): Edit | undefined => this.#at(stored).edit
 
   /**
-   * Returns the cost of a patch that has to merge, as a weighted count of fields; 0 for any other.
+   * Returns the cost of a patch that has to merge, as a weighted count of fields; 0 for other patches.
    * @throws SKERRY_DATA_TOO_COMPLEX
    */
   check(stored: Entry, patched: string): number {
@@ -74,7 +74,7 @@ export class PatchEdit {
   }
 }
 
-/** Lists the fields that a merge patch names, until there are too many; undefined if it is no object. */
+/** Lists the fields that a merge patch names, until there are too many; undefined if it is not an object. */
 function mergeEdit(
   patch: string,
   depth: number,

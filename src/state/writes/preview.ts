@@ -15,7 +15,7 @@ export interface Previewed {
 }
 
 /**
- * Works out what an entry will show once it has these writes. Returns undefined if it lacks none of them.
+ * Computes an entry's visible data after these writes. Returns undefined if it already has them all.
  * @param shown the data that the read filters show. Fields that they hide or change stay as shown.
  */
 export async function previewed(

@@ -52,7 +52,7 @@ interface Reset {
 }
 
 /**
- * Makes the writes that take back the change of one version, and leave all that happened since.
+ * Builds the writes that undo the change of one version, and keep all later changes.
  * @param history the versions of the path as stored, newest first
  * @param nodeId the id of the node that keeps this history
  * @throws SKERRY_VERSION_UNKNOWN, SKERRY_UNDO_IMPOSSIBLE
@@ -124,7 +124,7 @@ function patchOf(path: string, resets: readonly Reset[], unchanged: Condition): 
   const changes = resets.map(({ key, before }) =>
     operationOn(before === undefined ? 'remove' : 'add', key, before),
   )
-  // Tests keep a write that comes in between from being overwritten. Unlike a condition, they let a sale pass.
+  // `test` operations protect concurrent writes. Unlike a version precondition, they allow concurrent additions.
   const tests = resets.flatMap(({ key, now }) =>
     now === undefined ? [] : operationOn('test', key, now),
   )

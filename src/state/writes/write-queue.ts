@@ -48,7 +48,7 @@ export class WriteQueue {
   }
 
   #advance(): void {
-    // Most writes pass while they begin. Loop instead of recursing, or a long line would overflow the stack.
+    // Most writes leave the queue synchronously. Loop instead of recursing, or a long queue would overflow the stack.
     if (this.#isAdvancing) return
     this.#isAdvancing = true
     let begun = 0

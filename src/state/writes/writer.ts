@@ -31,7 +31,7 @@ import {
 export interface WriterParts {
   readonly store: EntryStore
   readonly env: Env
-  /** Takes all writes in place of the store, if any field must be unique. */
+  /** Receives all writes in place of the store, if any field must be unique. */
   readonly uniqueness: Uniqueness | undefined
   readonly planner: Planner
   readonly rules: Rules
@@ -44,7 +44,7 @@ export interface Tried {
   readonly data: string | null | undefined
 }
 
-/** Takes single writes, batches and deliveries to the store, in the order in which each connection made them. */
+/** Passes single writes, batches and deliveries to the store, in the order in which each connection made them. */
 export class Writer {
   readonly #parts: WriterParts
   readonly #lines = new WeakMap<object, WriteQueue>()
@@ -55,7 +55,7 @@ export class Writer {
     this.#parts = parts
   }
 
-  /** Returns the line of a connection, or that of this process. */
+  /** Returns the write queue of a connection, or that of this process. */
   lineOf(from?: Connection): WriteQueue {
     const key = from?.ended ?? this
     return this.#lines.get(key) ?? this.#lines.set(key, new WriteQueue()).get(key)!
@@ -78,7 +78,7 @@ export class Writer {
 
   /**
    * Performs the writes that `find` makes from what the earlier writes have stored, and returns the last result.
-   * @param asked stands for them where a repeat is told by its idempotency key, since that may find others
+   * @param asked represents those writes in the idempotency check, since a retry may find different ones
    */
   performFound(
     asked: WriteRequest,
@@ -187,7 +187,7 @@ export class Writer {
     return write().finally(release)
   }
 
-  /** Plans a request, and hands it to the store. Most requests wait for nothing on that way. */
+  /** Plans a request and submits it to the store. Most requests get there without waiting. */
   async #write<T extends WriteResult | WriteResult[]>(
     makePlan: () => Plan<T> | Promise<Plan<T>>,
     options: CommitOptions,

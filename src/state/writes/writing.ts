@@ -52,7 +52,7 @@ const MAX_LISTED_DELETES = 100_000
 const METADATA_BYTES = 8
 
 export interface Matching {
-  /** Deletes only those entries of a glob that a list with these conditions has. Default: all. */
+  /** Deletes only the entries of a glob that match these conditions. Default: all. */
   readonly where?: Where | undefined
 }
 
@@ -90,7 +90,7 @@ export type WriteRequest = Authored &
         readonly idempotencyKey?: string | undefined
         /** Refuses a repeat under that key, and with it the rest of its batch. */
         readonly refusesRetry?: boolean
-        /** Makes the key hold for all writers. */
+        /** Shares the idempotency key among all writers. */
         readonly isKeyShared?: boolean
       } & Condition)
     | ({
@@ -292,7 +292,7 @@ export class Planner {
     }
   }
 
-  /** Applies a patch to `base`, and holds the result to the limits of an entry. */
+  /** Applies a patch to `base`, and checks the result against the limits of an entry. */
   #patched(
     base: string,
     { data, form = 'merge' }: WriteRequest & { op: 'patch' },
@@ -384,7 +384,7 @@ export class Planner {
     return { writes, result: countDeleted }
   }
 
-  /** Refuses fields that no entry has. A negative condition on one, as after a typo, holds for all entries. */
+  /** Refuses fields that no entry has. A negative condition on one, as after a typo, matches all entries. */
   async #assertKnown(glob: string, query: Query, unseen: Set<string>): Promise<void> {
     const see = (entry: Entry): void => {
       const fields = fieldsOf(entry)
@@ -407,7 +407,7 @@ export class Planner {
     if (!isUnconditional(request)) {
       throw skerryError('CONDITION_INVALID', 'a glob names many; delete one by one')
     }
-    // Refuse any other name, since `{ done: true }` in the place of options would delete all.
+    // Refuse unknown options, since `{ done: true }` in the place of options would delete all entries.
     const [other] = othersIn(request, ['op', 'path', 'by', 'where', 'refusesUnknownFields'])
     if (other !== undefined) throw unhonoured(other, ['where'])
   }

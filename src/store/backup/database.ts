@@ -14,7 +14,7 @@ import { lockDirectory } from '../sqlite/lock.ts'
 
 /**
  * Checks a database for damage, without changing it.
- * @param visit gets each whole record that is no entry
+ * @param visit called with each intact record that is not an entry
  * @returns descriptions of damaged files, and the keys of damaged records
  * @throws SKERRY_DATA_DIR_IN_USE
  * @throws SKERRY_DATA_DIR_DAMAGED if there is no database

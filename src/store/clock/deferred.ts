@@ -14,7 +14,7 @@ const MAX_WAIT_MS = 3_600_000
 
 const RETRY_MS = 1000
 
-/** The list of overwritten future-dated versions is cut back to its limit after this many additions. */
+/** The list of overwritten future-dated versions is trimmed to its limit after this many additions. */
 const TRIM_AFTER = 1000
 
 const RELEASE_BATCH = 1000
@@ -45,7 +45,7 @@ export class DeferredVersions {
   /** Schedules the future-dated versions of a finished commit to become visible when their time comes. */
   follow(group: Group): void {
     this.#listed += group.kept(KIND.overruled).length
-    // A list that could not be cut now is cut when it has grown again, or at the next start.
+    // If trimming fails, it is retried when the list has grown again, or at the next start.
     if (this.#listed >= TRIM_AFTER) this.trim().catch(() => undefined)
     this.schedule(group.records.values())
   }

@@ -68,7 +68,7 @@ export class DriftSurvey {
 export function mayLower({ entry, seq, from }: StoredVersion, knowledge: Knowledge): boolean {
   // A write that overrules a future-dated version needs its high timestamp to keep winning.
   if (timestampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
-  // A merged version from a peer also contains other nodes' timestamps, which can't be told from ours.
+  // A merged version from a peer also contains other nodes' timestamps, which can't be distinguished from ours.
   if (entry.members !== undefined && from !== '') return false
   return !knowledge.acknowledged(entry.path, seq)
 }

@@ -97,9 +97,9 @@ export function deliveredEntry(
   const isOfOutbox = (origin: string) => place !== undefined && origin.endsWith(place.outbox)
   if (ahead.some(({ stamp, author }) => stamp === minted && isOfOutbox(author.origin)))
     return ['known']
-  // What another node has dated may be this very write. Applied again, it would erase the additions since.
+  // A write timestamped by another node may be this same write. Reapplying it would erase later additions.
   if (ahead.some(({ author: { origin, via = origin } }) => via !== nodeId)) return plain
-  // A restamped write was made under the fast clock, so its first timestamp tells what came after it.
+  // A restamped write was made under the fast clock, so its original timestamp determines its order.
   const above = ceilingOf(stored) + 1n
   const timestamp = setBack > 0n && minted < above ? minted : above
   const [outcome, entry] = mergedAt(timestamp, stored, delivery, { hand, context })

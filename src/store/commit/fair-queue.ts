@@ -20,7 +20,8 @@ export class FairQueue<Item extends { readonly caller: string }> {
       for (const line of open) taken.push(line[round]!)
       open = open.filter(({ length }) => length > round + 1)
     }
-    // Cut each line once, since `shift` copies all of a long one. Callers that the last round misses go first next.
+    // Trim each queue once, since `shift` copies a long array. Callers that the last round skips are served first next
+    // time.
     const served = open.splice(0, most - taken.length)
     for (const line of served) taken.push(line[round]!)
     this.#lines = new Map()

@@ -8,12 +8,12 @@ import { horizonAt, idOf } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
 
 // A full ledger folds rows that are not behind the horizon yet. The node that accepted them keeps them beside the
-// entry, for a stocktake that may still arrive. Each fold is an immutable metadata record, and one more record lists
-// them.
+// entry, for a counter reset that may still arrive. Each fold is an immutable metadata record, and one more record
+// lists them.
 
 const LIST_KEY = metadataKey(RECORD.folds)
 
-/** Bounds on the folds of all entries together. The oldest go first. */
+/** Bounds on the folds of all entries together. The oldest are removed first. */
 const MAX_FOLDS = 4096
 const MAX_BYTES = 64 * 1024 * 1024
 
@@ -43,8 +43,8 @@ export async function foldOps(changes: readonly EntryChange[], context: GroupCon
 }
 
 /**
- * Returns the entry of a step, with the tallies of this node recounted that a late stocktake has inexact.
- * @param changes those of the commit so far, whose folds are not saved yet
+ * Returns a step's entry, after recounting this node's tallies that a late counter reset has made inexact.
+ * @param changes the changes of the commit so far, whose folds are not saved yet
  */
 export function recountedEntry(
   step: EntryChange,

@@ -6,9 +6,9 @@ import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import type { Change, Store } from '../store.ts'
 
-// A write of a whole entry leaves no trace of its counters, but an import must not undo a stocktake that was made so.
-// Each node therefore records such fields, once for all entries of a folder. These metadata records are the slots of a
-// hash table in which a collision overwrites, so they need no reading in a commit and no sweep.
+// A full overwrite of an entry leaves no trace of its counters, but an import must not undo a counter reset made that
+// way. Each node therefore records such fields, once for all entries of a folder. These metadata records are the slots
+// of a hash table in which a collision overwrites, so they need no reading in a commit and no sweep.
 
 /** The hex digits of a slot's number, for 65,536 slots. */
 const SLOT_DIGITS = 4

@@ -214,14 +214,14 @@ export class Group extends Staging {
     return isRepeat ? { ...left(stored), changed: true, isRetry: true } : this.write(write)
   }
 
-  /** Answers a request that was made before with what its paths hold now. */
+  /** Answers a retried request with the entries currently stored at its paths. */
   #repeated(opening: Write, writes: readonly Write[], outcome: Written['outcome']): Written[] {
     if (opening.refusesRetry) this.#refuseRetry(opening)
     return writes.map(({ path, expansion }) => {
       const isOne = typeof path === 'string' && expansion === undefined && !isGlob(path)
       const stored = isOne ? this.held(path) : undefined
       this.#assertRoom()
-      // The tombstone of an entry that was deleted since may be gone too.
+      // The tombstone of an entry that was deleted since may already be purged.
       const entry = stored?.entry ?? tombstone(path as string, 0n, '')
       return { entry, seq: stored?.seq ?? 0, changed: stored !== undefined, isRetry: true, outcome }
     })
@@ -304,7 +304,7 @@ export class Group extends Staging {
     return outcome
   }
 
-  /** Recounts where the deliveries from this change on have brought a late stocktake. */
+  /** Recounts the counters that received a late reset, in the changes from index `first` on. */
   async recount(first: number): Promise<void> {
     const edits = this.changes.slice(first).filter(({ entry }) => entry.members)
     const befores = new Map(edits.reverse().map(({ entry, before }) => [entry.path, before]))
@@ -459,7 +459,7 @@ export class Group extends Staging {
     this.#context.clock.observe(timestamp)
     this.hasReleased = true
     const { entry, from, replaced } = stored
-    // A range delete must spare a version that was hidden at the time, so the version gets a newer number.
+    // A range delete must skip a version that was hidden at the time, so the version gets a newer sequence number.
     const seq = coveredBy(stored, this.rangeDeletes) ? ++this.seq : stored.seq
     const record = { entry, seq, from, ...(replaced && { replaced }) }
     this.#replace(stored, record)

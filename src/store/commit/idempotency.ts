@@ -16,20 +16,18 @@ import { horizonAt, keyId } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
 import type { Staging } from './staging.ts'
 
-// A stocktake, a whole write or a full ledger ends the row of an addition, but its idempotency key has to last. So each
-// node records the keys that it has seen, beside the entries. These metadata records are buckets of a hash table. A
-// bucket drops its old keys whenever it gets a new one, so nothing has to sweep them.
+// A counter reset, a full overwrite or a full ledger removes the row of an addition, but its idempotency key has to
+// last. So each node records the keys that it has seen, beside the entries. These metadata records are buckets of a
+// hash table. A bucket drops its old keys whenever it gets a new one, so nothing has to sweep them.
 
 const BUCKETS = 16_384n
 const MAX_USES = 256
 
 /** The first use of a key. */
 interface Use extends KeyedAddition {
-  /**
-   * The checksum of the amounts. Other nodes than the accepting one lack it, since a stocktake may have cut the row.
-   */
+  /** The checksum of the amounts. Only the accepting node has it, since a counter reset may have trimmed the row. */
   readonly checksum?: number
-  /** What a whole request has done, if its repeat can't tell that from the entries. */
+  /** The outcome of a whole request, if a retry can't derive it from the entries. */
   readonly outcome?: readonly number[] | undefined
 }
 
@@ -44,7 +42,7 @@ export class IdempotencyKeys {
     this.#context = context
   }
 
-  /** Reads what the other methods need to know of a write's key. */
+  /** Loads the stored uses of a write's idempotency key, which the other methods need. */
   load(write: Write): Promise<void> {
     return this.#load([keyId(write, this.#context)])
   }
@@ -78,7 +76,7 @@ export class IdempotencyKeys {
     return use
   }
 
-  /** Records that the pushes and additions of a batch have used its key, whatever their paths. */
+  /** Records that the pushes and additions of a batch have used its idempotency key, whatever their paths. */
   async noteBatch(opening: Write): Promise<void> {
     const id = await this.#batchId(opening)
     this.#keep({ id, serial: this.#context.clock.time() })
@@ -108,7 +106,7 @@ export class IdempotencyKeys {
   /** Records the key of the local write that made `entry`. */
   note(write: Write, entry: Entry): void {
     const id = keyId(write, this.#context)
-    // There is no row if a filter has taken the amounts out.
+    // There is no row if a filter has removed the amounts.
     const serial = additionWithId(entry, id)?.serial ?? timestampOf(entry)
     this.#keep({ id, serial, checksum: this.#checksumOf(write, entry) })
   }

@@ -16,8 +16,8 @@ interface Delivering {
 }
 
 /**
- * Makes the version for the history of an offline client's write that lost, wholly or in part; undefined for any other.
- * A change to a deleted entry is applied to the last value that is kept, so that restoring it brings back all of it.
+ * Builds the history version for an offline client's write that lost, wholly or in part; otherwise undefined. A change
+ * to a deleted entry is applied to the last value that is kept, so that restoring it brings back all of it.
  * @param staged the changes to histories in this commit
  */
 export function lostVersion(

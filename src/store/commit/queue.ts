@@ -9,7 +9,9 @@ export const MAX_QUEUED = 100_000
 /** The maximum number of write requests in one group commit, which share one fsync. */
 export const MAX_GROUP = 1024
 
-/** The time after which a group takes no more requests, since a short patch or a refused write may be slow too. */
+/**
+ * The time after which a group commit accepts no more requests, since a short patch or a refused write may be slow too.
+ */
 export const GATHER_MS = 30
 
 export interface SubmitOptions {

@@ -10,8 +10,8 @@ import { metadataKey, prefixRange } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
 // A backup is a snapshot of an engine, in frames: a big-endian length of four bytes, a checksum, and a MessagePack
-// tuple of [key, value] pairs. A third element of a pair names damaged keys nearby. The last frame has the number of
-// pairs, so a cut is noticed. A node's backup is several of these, after a frame with their names.
+// tuple of [key, value] pairs. A third element of a pair lists damaged keys nearby. The last frame has the number of
+// pairs, so truncation is detected. A node's backup is several of these, after a frame with their names.
 
 const FRAME_BYTES = 256 * 1024
 

@@ -5,7 +5,7 @@ import { crc32OfAscii } from '../../core/crc32.ts'
 //
 //   d6 69 <CRC-32, big-endian> <the value as it was packed>
 //
-// Releases without checksums skip the extension. Their own values have none, and are taken as they are.
+// Releases without checksums skip the extension. Their own values have none, and are accepted unchecked.
 
 export const EXTENSION = 0xd6
 export const TYPE = 0x69

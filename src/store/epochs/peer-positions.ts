@@ -18,7 +18,7 @@ export class PeerPositions {
   readonly #acknowledged = new Map<string, Acknowledgement>()
   /** The changes acknowledged by peers since startup, by peer and path pattern. Saved a few seconds later. */
   readonly #recentAcks = new Map<string, AckRange>()
-  /** Finds the keys of both maps of acknowledgements by path, since a region has those of 500 shops. */
+  /** Indexes the keys of both acknowledgement maps by path, since a leader may have 500 followers. */
   #byPath = new Patterns<{ readonly pattern: string; readonly ledgerKey: string }>()
   readonly #indexed = new Set<string>()
   /** The sequence number up to which local changes count as replicated, even without a peer's acknowledgement. */
@@ -39,7 +39,7 @@ export class PeerPositions {
     return ledger
   }
 
-  /** Takes over a checkpoint or acknowledgement that another server has committed. */
+  /** Adopts a checkpoint or acknowledgement that another server has committed. */
   follow(key: string, value: Uint8Array | undefined): void {
     if (value === undefined)
       for (const kept of [this.#checkpoints, this.#acknowledged]) kept.delete(key)

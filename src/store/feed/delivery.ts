@@ -59,8 +59,8 @@ export async function deliver(
     // Ask for the write's own timestamp, since a batch may be settled but for additions that wait.
     const { stamp: own, setBack = 0n } = delivery
     const minted = own + setBack
-    // What was settled under a fast clock spans the corrected timestamps too. So a restamped write that is new to this
-    // client id is a repeat only if its first timestamp was settled.
+    // The range settled under a fast clock covers the corrected timestamps too. So a restamped write that is new to
+    // this client id is a repeat only if its original timestamp was settled.
     const isNew = timestamp > before && !includes(spans ?? [], minted) && !isStored(delivery)
     const firstTimestamps = place ? restamped.get(place.outbox)! : []
     if ((includes(spans ?? [], own) && !isNew) || includes(firstTimestamps, minted))

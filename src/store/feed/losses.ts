@@ -13,8 +13,8 @@ type Outcome = Delivered['outcome']
 const MAX_LOSSES = 1000
 
 /**
- * The writes of an offline client that lost, so that a second delivery is told what the first was. The entries can't
- * tell: a write that won may have been overwritten since.
+ * Records an offline client's writes that lost a conflict, so that a repeated delivery gets the same outcome. The
+ * entries don't show this: a write that won may have been overwritten since.
  */
 export class Losses {
   readonly #group: Group

@@ -32,7 +32,7 @@ export async function merge(
     }
   }
   async function run(group: Group): Promise<void> {
-    // Read these paths first, so that a corrupt record is noticed and not taken for a deleted one.
+    // Read these paths first, so that a corrupt record is detected and not mistaken for a deleted one.
     if (parts.length === 0) for (const path of source.deleted ?? []) pages.get(path)
     parts.push(await group.merge(fitting(group), damage.expecting(source)))
     if (taken === entries.length) ledger.keepCheckpoints(group, source.checkpoints ?? [])

@@ -14,7 +14,7 @@ const TTL_SHARE = 0.9
 /** Says that all changes up to `seq` had arrived by `timeMs`. */
 type Arrival = readonly [seq: number, timeMs: number]
 
-/** Makes tombstones wait for followers from now on. Until then, nobody has a cursor that could miss one. */
+/** Makes tombstones wait for consumers from now on. Until then, nobody has a cursor that could miss one. */
 export async function markFollowed(store: Store): Promise<void> {
   if (!(await isFollowed(store)))
     await store.saveNotes([{ name: RECORD.feedFollowed, value: pack(true) }], 'any server')
@@ -25,7 +25,7 @@ async function isFollowed(store: Store): Promise<boolean> {
 }
 
 /**
- * Decides how long tombstones wait for the followers of the feed. It goes by their arrival, since the tombstones of
+ * Decides how long tombstones are kept for consumers of the feed. Uses their arrival time, since the tombstones of
  * expiries and of late deliveries have old timestamps.
  */
 export class FeedRetention {
@@ -39,10 +39,10 @@ export class FeedRetention {
     this.#keepMs = Math.min(keepMs, tombstoneTtlMs * TTL_SHARE)
   }
 
-  /** Resolves to the sequence number after which all tombstones must stay. */
+  /** Resolves to the sequence number after which all tombstones must be kept. */
   async keptAfter(): Promise<number> {
     if (this.#keepMs === 0) return Infinity
-    // Take the number first: a follower that begins meanwhile needs only later tombstones.
+    // Take the number first: a consumer that begins meanwhile needs only later tombstones.
     const { seq } = this.#store
     if (!(await isFollowed(this.#store))) return seq
     return (await this.#arrivals()).findLast((each) => this.#isOver(each))?.[0] ?? 0

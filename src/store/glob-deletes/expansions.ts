@@ -118,7 +118,7 @@ export class Expansions {
     run: (group: Group, items: readonly T[]) => Promise<Result[]>,
     deleted: (change: Change) => void,
   ): Promise<{ results: Map<Item, Result>; isSettled: boolean }> {
-    // A range delete spares records written after its glob was expanded. Their deletes stay in the atomic step.
+    // A range delete skips records written after its glob was expanded. Their deletes stay in the atomic step.
     const rewritten = new Set<unknown>()
     let ranges = new Set<RangeDelete>()
     const follow = ({ changes }: Commit): void => {

@@ -23,9 +23,7 @@ const OVERHEAD = 200
 /** A commit with this many records counts as a bulk load. Its new paths are not cached, to spare hot entries. */
 const COPY_RECORDS = 512
 
-/**
- * A key with at most so many entries is repaired without the index by hash, which takes a scan of the store to build.
- */
+/** A pattern with at most this many entries is repaired without the hash index, which needs a full scan to build. */
 export const SMALL_KEY = 256
 
 /** The most folders whose entries are merged by creation time. Each costs two lookups before the first entry. */

@@ -29,7 +29,9 @@ export interface StoreMemory extends Pick<Opened, 'ledger' | 'horizons' | 'withh
 /** The prefixes of the records that {@link StoreFollower.#remember} reads. */
 const REMEMBERED = [IDENTITY_KEY, CLOCK_KEY, KIND.checkpoint, KIND.acknowledgement, KIND.horizon]
 
-/** Updates a store's memory and tells its listeners, when other servers change the engine that it shares with them. */
+/**
+ * Updates a store's memory and notifies its listeners, when other servers change the engine that it shares with them.
+ */
 export class StoreFollower implements Follower {
   readonly #engine: StoreEngine
   readonly #memory: StoreMemory

@@ -13,7 +13,7 @@ export class ForeignCommit {
   readonly metadata: EngineOp[]
   readonly changes: Change[] = []
   readonly newRanges: RangeDelete[]
-  /** The steps don't tell whether a range delete has spared entries. */
+  /** The steps don't show whether a range delete has skipped entries. */
   readonly spares = true
   hasReleased = false
   readonly #replaced = new Map<string, StoredVersion | undefined>()

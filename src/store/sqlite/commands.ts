@@ -110,7 +110,8 @@ export class Commands {
 function rangeDeleteCommands(key: string, value: Uint8Array | undefined): Command[] {
   if (value === undefined) return [['DELETE FROM range_deletes WHERE key = ?', [key]]]
   const { pattern, seq, client } = unpackRangeDelete(value)
-  // The view can't tell which entries an offline client's delete spares, so it shows each until its tombstone comes.
+  // The SQL view can't know which entries an offline client's delete skips, so it shows each until its tombstone is
+  // written.
   if (client !== undefined) return []
   const glob = pattern.replace(/[?[]/g, '[$&]')
   // SQLite's `*` matches slashes too, unless the depth rules that out.

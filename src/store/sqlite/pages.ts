@@ -51,8 +51,8 @@ export class Pages {
   }
 
   /**
-   * True if what could not be read still can't, while something else can. Otherwise the disk as a whole was or is
-   * failing, as with a loose cable, and the bytes are not lost.
+   * True if the failed reads still fail while another read succeeds. Otherwise the disk as a whole was or is failing,
+   * as with a loose cable, and the bytes are not lost.
    */
   get areFailuresLasting(): boolean {
     if (this.#unreadable.length === 0) return true
@@ -88,7 +88,7 @@ export class Pages {
     let written: [page: number, at: number][] = []
     for (let at = LOG_HEAD_BYTES; ; at += FRAME_HEAD_BYTES + PAGE_BYTES) {
       const frame = this.#read(this.#log!, at, FRAME_HEAD_BYTES)
-      // Both have the same salt, unless the frame is left from before the log began anew.
+      // The frame and the log header have the same salt, unless the frame is left from before the log restarted.
       if (frame?.compare(head, 16, 24, 8, 16) !== 0) return
       written.push([frame.readUInt32BE(0), at + FRAME_HEAD_BYTES])
       if (frame.readUInt32BE(4) === 0) continue

@@ -10,7 +10,7 @@ const COPY_MODE = 0o644
 
 export const QUOTES_AND_COMMENTS = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[^]*?\*\//g
 
-/** Returns the file that a `VACUUM INTO` names; undefined for any other statement. */
+/** Returns the file that a `VACUUM INTO` writes; undefined for any other statement. */
 export function vacuumTarget(
   database: Database,
   sql: string,

@@ -21,7 +21,7 @@ export async function runReport<Row>(
   try {
     assertOneStatement(sql)
     const thread = startThread(SQLITE_REPORT, { file: join(dir, DATABASE), sql, values })
-    // The npm driver lets go of the file only when its thread ends.
+    // The npm driver releases the file only when its thread ends.
     const ended = new Promise((resolve) => thread.on('exit', resolve))
     const answer = once(thread, 'message')
     await Promise.allSettled([answer, ended])

@@ -30,7 +30,7 @@ export async function fillReserve(dir: string, bytes: number, spare = 0): Promis
     if ((await freeBytes(dir)) < bytes - size + spare) return 0
     makePrivateFile(file)
     const filled = size + Math.max(0, Math.ceil((bytes - size) / MEBIBYTE)) * MEBIBYTE
-    // Some file systems take no room for zeros.
+    // Use random bytes, since some file systems allocate no space for zeros.
     const filler = Buffer.allocUnsafe(filled - size)
     await promisify(randomFill)(filler)
     const handle = await open(file, 'a')

@@ -28,7 +28,7 @@ const TURN_STEPS = 2048
 
 /** The soft limit of the write-ahead log. Above it, open cursors spill to files. */
 const EVICTING_BYTES = 1.25 * LOG_BYTES
-/** Above this size of the write-ahead log, all writes wait until open cursors have given up their snapshots. */
+/** Above this size of the write-ahead log, all writes wait until open cursors have released their snapshots. */
 const WAITING_BYTES = 8 * LOG_BYTES
 
 /** Pages freed per round of incremental vacuum. Each round needs space in the write-ahead log. */
@@ -109,13 +109,13 @@ export class Session {
     return this.#hashes
   }
 
-  /** Commits the steps. `id` tells this write from those of other processes, should its outcome be unknown. */
+  /** Commits the steps. `id` distinguishes this write from those of other processes, should its outcome be unknown. */
   async write(steps: readonly StoreStep[], id = 0): Promise<void> {
     const commands: Command[] = [
       [COUNT, [this.writes, id]],
       ...this.#commands.sweep(this.snapshots.current, steps.length),
     ]
-    // Keep earlier releases out from the first write on. They would take the end of a ledger for the whole.
+    // Keep earlier releases out from the first write on. They would mistake the end of a ledger for the whole.
     if (this.#format < DATABASE_FORMAT)
       commands.push([`PRAGMA user_version = ${DATABASE_FORMAT}`, []])
     for (let from = 0, to = 0, turnCost = 0; to < steps.length; from = to) {

@@ -45,7 +45,7 @@ export function rowsBy(
     case 'creations':
       return byCreation(connection, order)
     case 'deletion':
-      // A version that waits where nothing is seen yet is no tombstone.
+      // A deferred version at a path without a visible entry is not a tombstone.
       return connection.rows(
         `${SELECT} WHERE data IS NULL AND seq > ? AND NOT ${IS_DEFERRED} ORDER BY seq`,
         Math.max(order.after, seqBeforeNewest(connection, order.newest)),
@@ -154,7 +154,7 @@ function textAfterAll(prefix: string): string | undefined {
   const [, head, last] = /^(.*)([^\u{10FFFF}])/su.exec(prefix) ?? []
   if (last === undefined) return undefined
   const next = last.codePointAt(0)! + 1
-  // Surrogates are no characters.
+  // Skip surrogates, which are not characters.
   return head + String.fromCodePoint(next === 0xd800 ? 0xe000 : next)
 }
 

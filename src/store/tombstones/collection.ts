@@ -52,7 +52,7 @@ export class Collection {
       const paths = due.map(({ path }) => path)
       const gone = await this.#parts.submit((group) => this.#collect(group, due, rule), paths)
       if (gone > 0) return gone
-      // Later tombstones may go although this whole batch stays.
+      // Later tombstones may be purged even though this whole batch is kept.
       after = last.seq
     }
   }

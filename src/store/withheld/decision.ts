@@ -35,7 +35,7 @@ export const COMMIT_RULES: Rules<CommitFacts, Decision> = [
   [(facts) => facts.isWithheldAlready, 'ignore'],
   // The version is a tombstone, is newer than the GC horizon, or meets an entry or a later delete.
   [(facts) => facts.cannotUndoDelete, 'merge'],
-  // The sender's older version is withheld, so the sender took this one from another node unchecked.
+  // The sender's older version is withheld, so the sender accepted this one from another node unchecked.
   [(facts) => facts.followsWithheld, 'withhold'],
   // The link reports the entry as `deleted`.
   [(facts) => facts.suspicion === 'deleted', 'delete'],

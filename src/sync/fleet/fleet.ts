@@ -39,7 +39,7 @@ export class Fleet {
   /** False if this node neither sends nor keeps the health reports of nodes. */
   readonly #isReporting: boolean
   readonly #departures: Departures
-  /** The counts of entries that a link does not carry, by peer. Each holds while the link has the same `terms`. */
+  /** Counts, by peer, the entries that a link does not replicate. A count is valid until the link's `terms` change. */
   readonly #stranded = new Map<string, { readonly terms: string; readonly entries: Stranded }>()
   #cancel: CancelTimer = () => undefined
 
@@ -135,11 +135,11 @@ export class Fleet {
     if (stranded.found?.count !== before) this.gossip.changed()
   }
 
-  /** Returns the count of the entries that this node means to send over a link, but that the peer does not take. */
+  /** Counts the entries that this node is configured to send over a link, but that the peer does not accept. */
   strandedOn({ session, leads }: Link): Stranded | undefined {
     if (session === undefined || !(leads || session.peer.bounded)) return undefined
     const { sharing, peer } = session
-    // A node that names no keys leaves the choice to its leader. A token's permissions are no such choice.
+    // A node that lists no patterns lets its leader choose them. Limits set by a token are still reported.
     const meant = sharing.unsent.filter((key) => peer.bounded === true || key !== EVERYTHING)
     if (meant.length === 0) return undefined
     const terms = JSON.stringify([meant, sharing.sent, this.#context.store.epoch])

@@ -210,8 +210,8 @@ export class Gossip {
   }
 
   /**
-   * True for a leader that gets one report for this node and all behind it. A leader that limits this node's token
-   * takes no report on others, and one with twenty large regions has no room for them.
+   * True for a leader that gets one combined report for this node and its followers. A leader that restricts this
+   * node's token accepts no reports on other nodes, and one with twenty large regions has no room for them.
    */
   #getsRegion({ leads, peer }: Link): boolean {
     return leads && (peer?.bounded === true || this.#followers >= MAX_RELAYED_REPORTS)

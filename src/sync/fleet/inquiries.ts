@@ -8,7 +8,7 @@ import { Stranded } from '../peers/stranded.ts'
 import { FOLLOWS, type Inquiry, type InquiryAnswer, supports } from '../protocol/messages.ts'
 import { auditPushedKeys } from './pushed-audit.ts'
 
-/** The time that a peer has to take this node's changes, and to answer. */
+/** The time that a peer has to receive this node's changes, and to answer. */
 export const INQUIRY_MS = 4000
 
 /** The time for an audit, which reads all entries of the peer. */
@@ -34,13 +34,13 @@ export interface InquiryHost {
   report(link: Link): Promise<void>
   /** Returns the latest report of another node. */
   reportOf(nodeId: string): NodeReport | undefined
-  /** Lists what the other parts of this node hold that no other node has. */
+  /** Lists the data in this node's other components that no other node has. */
   audit(): Promise<readonly OnlyHere[]>
 }
 
 /**
- * Asks peers how they are at this moment. Reports alone can't show that a fleet is in sync: the last one is from before
- * a shop's latest sale, and a line may have died since.
+ * Asks peers for their current status. Periodic reports can't show that a fleet is in sync: the last one may predate a
+ * follower's latest write, and a connection may have failed since.
  */
 export class Inquiries {
   readonly #context: SyncContext
@@ -89,7 +89,7 @@ export class Inquiries {
     }
   }
 
-  /** Lists what this node has received, but is no safe place for. */
+  /** Lists the data that is not safe on this node, because its store is in memory or has lost entries. */
   #unsafeHere(): OnlyHere[] {
     const { nodeId, durable } = this.#context.store
     if (!durable) return [{ what: `all that ${nodeId} keeps in memory only`, stays: true }]
@@ -119,7 +119,7 @@ export class Inquiries {
     }
     const { seq } = store
     const unconfirmed = await round()
-    // What one peer has just handed in must reach the others too.
+    // Run another round to forward the changes just received.
     return unconfirmed.length === 0 && store.seq > seq ? round() : unconfirmed
   }
 

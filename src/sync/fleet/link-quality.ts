@@ -8,7 +8,7 @@ const MAX_LOSSES = 100
 /** Replication lag from which a peer counts as late. */
 const LATE_SECONDS = 30
 
-/** Error codes of closed connections that are no sign of a network problem. */
+/** Error codes of closed connections that don't indicate a network problem. */
 const NOT_A_NETWORK_FAULT = /^SKERRY_(LINK_REPLACED|NODE_REWOUND|STORE_|REDIS_)/
 
 /** Tracks each peer's recent link losses, and for how long it has lagged. */

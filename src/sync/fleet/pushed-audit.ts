@@ -10,7 +10,7 @@ import { horizonOf } from '../retention/tombstones/stale-peer.ts'
 const MAX_COUNTED = 1000
 
 /**
- * Lists the entries that a peer has pushed, and that this node has deleted since. The peer is not told of such a
+ * Lists the entries that a peer has pushed, and that this node has deleted since. The peer is not notified of such a
  * delete, so it counts them as delivered.
  * @throws SKERRY_LINK_CLOSED if the link ends meanwhile
  */

@@ -96,7 +96,8 @@ export class Dialer {
     const isLost = this.link?.open === true
     const heldMs = this.#host.env.monotonicMs() - this.#linkedAtMs
     this.link = undefined
-    // Emit no `unreached` event for these. A lost link has an event of its own, and a replaced one is no loss.
+    // Emit no `unreached` event for these errors. A lost link has an event of its own, and a replaced one is not a
+    // failure.
     const isReported = isLost || error.code === 'SKERRY_LINK_REPLACED'
     if (isReported) this.#reportedErrors.set(this.url, error.message)
     if (heldMs >= STEADY_MS) this.failures = 0

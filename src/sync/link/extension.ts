@@ -25,7 +25,7 @@ export interface SyncExtension {
   findUnrecovered?(): Promise<UnrecoveredEntry | undefined>
   /** Ends the extension's findings of lost data. Resolves to false if there were none. */
   acceptLosses?(): Promise<boolean>
-  /** Tells whether this node has all files that an entry refers to. Without it, it has none. */
+  /** Checks whether this node has all files that an entry refers to. If absent, the node has no files. */
   readonly hasFiles?: (entry: Entry) => Promise<boolean>
   /** Begins to fetch the files of a recovery over the link. */
   readonly recoverFiles?: (link: Link) => FileRecovery
@@ -35,6 +35,6 @@ export interface SyncExtension {
 export interface FileRecovery {
   /** Fetches the files that these entries refer to, as far as the follower has them. */
   fetch(entries: readonly Entry[]): Promise<void>
-  /** Asks for the files under these keys that are missing from before. Resolves to the paths that still lack one. */
+  /** Requests the files that were already missing under these patterns. Resolves to the paths that still lack one. */
   finish(keys: readonly string[]): Promise<string[]>
 }

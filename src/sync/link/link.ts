@@ -122,7 +122,7 @@ export class Link {
     this.#cancelHandshake = env.setTimer(HANDSHAKE_LIMIT_MS, () =>
       this.close(skerryError('LINK_TIMEOUT', HANDSHAKE_LIMIT_MS)),
     )
-    // A restricted peer must send its hello first, and learns only of keys within its permissions.
+    // A restricted peer must send its hello first, and learns only of patterns within its permissions.
     if (rights === undefined) this.#sendHello()
   }
 

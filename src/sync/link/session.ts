@@ -90,7 +90,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly intake: Intake
   readonly mirror = new Mirror(this)
   readonly repairs: Repairs
-  /** The peer's latest report of the writes from this node that it quarantined, as they might undo a delete. */
+  /** The peer's latest report of the writes from this node that it withheld, as they might undo a delete. */
   unaccepted = NOTHING_WITHHELD
   /** True if this link fetches pushed entries back from the leader. */
   readonly isRefilling: boolean
@@ -157,7 +157,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (outgoing === undefined) return () => false
     const { known, seqAtStart } = outgoing
     const { unrepaired } = this
-    // Changes from before this link are not streamed if their key needs a repair.
+    // Changes from before this link are not streamed if their pattern needs a repair.
     return (path, seq) =>
       known(path, seq) && (seq > seqAtStart || !this.#arrival!.lacks(path, seq, unrepaired))
   }
@@ -441,7 +441,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     const { store } = this
     this.#adoptingHorizon.add(key)
     const stamp = this.handover.take(key)
-    // The peer's deletes don't matter for a key that is only sent to it.
+    // The peer's deletes don't matter for a pattern that is only sent to it.
     const isTaken = this.sharing.taken.includes(key)
     if (stamp > 0n && isTaken) await store.raiseHorizons([{ key, stamp }])
     // This save also waits for the merges that any link queued earlier.
@@ -489,7 +489,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     await this.#outgoing?.acknowledged.save(this, keys)
   }
 
-  /** Logs and tells the peer which of its writes are quarantined on this node. Does nothing if that is unchanged. */
+  /** Logs which of the peer's writes this node withholds, and notifies the peer. Does nothing if that is unchanged. */
   async #reportWithheld(): Promise<void> {
     const { nodeId: peer } = this.peer
     await this.host.withheldCounts.refresh()
@@ -502,7 +502,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Looks up a replicated key by its index in a message.
+   * Looks up a shared pattern by its index in a message.
    * @throws SKERRY_LINK_PROTOCOL if out of range
    */
   #keyOf({ key }: { key: number }): string {

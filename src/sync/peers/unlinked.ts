@@ -29,7 +29,7 @@ export const NO_UNLINKED_PEERS: UnlinkedPeers = {
 export interface UnlinkedReplicas {
   readonly sharing: readonly { readonly nodeId: string; readonly keys: readonly string[] }[]
   /**
-   * Begins to find out which of them have these changes (path → sequence number).
+   * Starts checking which pivot peers have these changes (path → sequence number).
    * @param progressed called with a peer that has received some
    * @returns a function to call when the write no longer waits
    */

@@ -192,7 +192,8 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   tail: format('shared', { id: count, omitted: count, bytes }),
   inquiry: format('none', { id: count, withinMs: count, audit: flag }),
   'inquiry-answer': format('none', { id: count, inStep: flag, onlyHere: text }),
-  // A leader goes by the place of the link, and a follower takes a list only from the leader that it has asked.
+  // No permission needed: a leader picks the user list by the link's place, and a follower accepts one only from
+  // the leader that it has asked.
   'people-held': format('none', { digest: text, wants: flag, fault: nullable(text) }),
   people: format('none', {
     digest: text,

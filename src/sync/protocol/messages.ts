@@ -11,7 +11,7 @@ export const OLDEST_PROTOCOL = 1
 
 /**
  * Optional extensions of the replication protocol. Each is used only if the peer supports it.
- * - `withheld`: nodes report how many versions they have quarantined for an operator's review
+ * - `withheld`: nodes report how many versions they have withheld for an operator's review
  * - `progress`: nodes report their progress during anti-entropy repair
  * - `had`: repair messages mark the entries that the receiver stored in the past
  * - `paths`: paths may contain any character
@@ -19,12 +19,12 @@ export const OLDEST_PROTOCOL = 1
  * - `receipts`: nodes report which version of a setting they have applied
  * - `files`: nodes send each other the files that entries refer to
  * - `ledgers`: entries have the merge metadata of data format 5, and streams send only the tails of ledgers
- * - `mirror`: a repair names the pulled entries that the leader lacks
- * - `inquiries`: nodes answer at once how they are, and what only they have
+ * - `mirror`: a repair lists the pulled entries that the leader lacks
+ * - `inquiries`: nodes report their status on request, and the data that only they have
  * - `people`: on request, a leader sends a follower the users of its place
  * - `recover`: a leader can ask a follower for the pulled versions that are ahead of its own
  * - `conditions`: a list of users may have permissions with `where` and `fields`
- * - `evict`: a leader confirms that it holds entries, before a follower evicts them
+ * - `evict`: a leader confirms that it stores entries, before a follower evicts them
  * - `user-ids`: the users of a list may have the fields `id` and `unlocks`
  */
 export const FEATURES = [
@@ -45,7 +45,7 @@ export const FEATURES = [
   'user-ids',
 ] as const
 
-/** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */
+/** The protocol extension that a follower lists in its handshake to be notified of its leader's address changes. */
 export const FOLLOWS = 'relocation'
 
 /** Always listed with the extensions. Without it, a follower of release 0.3.0 deletes what a restored leader lacks. */
@@ -226,13 +226,17 @@ export interface Items {
 export type { Cutoff }
 
 /**
- * Like {@link Items}, from a leader, for the versions of a pulled key that are ahead of its own. Requires `recover`.
+ * A leader's request, like {@link Items}, for pulled versions that are newer than its own or that it lacks. Requires
+ * `recover`.
  */
 export interface Recover extends Omit<Items, 'kind' | 'cutoffs'> {
   readonly kind: 'recover'
 }
 
-/** A leader's notice that it has recovered or dropped versions of a pulled key, which the follower compares again. */
+/**
+ * A leader's notice that it has recovered or dropped versions under a pulled pattern. The follower then compares that
+ * pattern again.
+ */
 export interface Recovered {
   readonly kind: 'recovered'
   readonly key: number
@@ -265,7 +269,7 @@ export interface Entries extends RepairEntries {
   readonly id: number
   /** The path hashes of the versions that the responder lacks. */
   readonly wanted: readonly string[]
-  /** Under a key that the requester pulls: the path hashes of its items for which the responder has nothing. */
+  /** Under a pattern that the requester pulls: the path hashes of its items for which the responder has nothing. */
   readonly lacking?: readonly string[] | undefined
   /** The start of the next page: a path hash after an `items` request, a paging cursor after a `copy` request. */
   readonly upTo: string
@@ -346,11 +350,11 @@ export interface Reports {
   readonly reports: readonly string[]
 }
 
-/** A message that tells a peer how many of its writes are quarantined, because they might undo a delete. */
+/** A message that tells a peer how many of its writes are withheld, because they might undo a delete. */
 export interface WithheldReport {
   readonly kind: 'withheld'
   readonly count: number
-  /** A few example paths of the entries that the sender has quarantined for operator review. */
+  /** A few example paths of the entries that the sender has withheld for operator review. */
   readonly named: readonly string[]
 }
 
@@ -394,7 +398,7 @@ export interface FileMessage {
   readonly body: Packable
 }
 
-/** A request to hand in all changes, to send a fresh report, and then to answer. Requires `inquiries`. */
+/** Asks a peer to send all pending changes and a fresh report, and then to answer. Requires `inquiries`. */
 export interface Inquiry {
   readonly kind: 'inquiry'
   readonly id: number
@@ -420,7 +424,7 @@ export interface UserListStored {
   readonly digest: string
   /** False if no list may travel on this link. */
   readonly wants: boolean
-  /** The reason why it takes no list, or did not take the last one. */
+  /** The reason why the follower accepts no user list, or refused the last one. */
   readonly fault: string | undefined
 }
 
@@ -431,7 +435,7 @@ export interface UserListOffer {
   readonly kind: 'people'
   /** The SHA-256 of the list that the follower should have; empty if the leader has none. */
   readonly digest: string
-  /** That list as JSON, unless the follower has it. */
+  /** The user list as JSON, unless the follower already has it. */
   readonly list: string | undefined
   /**
    * Set while the leader is itself disconnected from its own leader: the time since its list was known to be the
@@ -450,7 +454,7 @@ export interface NamedVersion {
   readonly stamp: bigint
 }
 
-/** A follower's question whether its leader holds these versions. Requires the `evict` extension. */
+/** A follower's question whether its leader stores these versions. Requires the `evict` extension. */
 export interface Confirm {
   readonly kind: 'confirm'
   readonly id: number
@@ -460,7 +464,7 @@ export interface Confirm {
 export interface Confirmed {
   readonly kind: 'confirmed'
   readonly id: number
-  /** The indexes of the versions that the sender holds, or holds corrected, with their files. */
+  /** The indexes of the versions that the sender stores with their files, either unchanged or edited since. */
   readonly held: readonly number[]
 }
 

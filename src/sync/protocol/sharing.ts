@@ -73,7 +73,7 @@ export function offerOf({
   return offer ?? bothWays(keys)
 }
 
-/** The keys (paths and globs) that a link replicates, with the direction of each as seen from this node. */
+/** The paths and globs that a link replicates, with the direction of each as seen from this node. */
 export class Sharing {
   /** The paths and globs replicated over this link. Messages refer to them by their index in this array. */
   readonly keys: readonly string[]
@@ -83,7 +83,7 @@ export class Sharing {
   readonly taken: readonly string[]
   /** The paths and globs that this node offers to send, but the peer accepts only in part or not at all. */
   readonly unsent: readonly string[]
-  /** The keys that this node offers to take, but of which the peer sends nothing. */
+  /** The patterns that this node offers to receive, but under which the peer sends nothing. */
   readonly untaken: readonly string[]
   readonly #peerWinsKeys: readonly string[]
   readonly #ownWinsKeys: readonly string[]
@@ -124,7 +124,7 @@ export class Sharing {
     return isIn(this.#peerWinsKeys, key)
   }
 
-  /** True if this node offers to pull any key from the peer, whether or not the peer sends it. */
+  /** True if this node offers to pull any pattern from the peer, whether or not the peer sends it. */
   get followsAny(): boolean {
     return this.#peerWinsKeys.length > 0
   }

@@ -7,18 +7,18 @@ import { hashedPage, type RepairLink } from './target.ts'
 
 export interface AheadQuery {
   readonly key: string
-  /** The request to send: `recover` under a key that the peer pulls, `items` under one that it sends. */
+  /** The request to send: `recover` under a pattern that the peer pulls, `items` under one that it sends. */
   readonly kind: 'recover' | 'items'
   /** With `live`, this node's tombstones are not named, so the peer also sends the entries that they have deleted. */
   readonly scope: DigestScope
-  /** Takes a page of the peer's versions. Several calls may run at a time. */
+  /** Handles a page of the peer's versions. Several calls may run at a time. */
   readonly take: (page: Entries) => Promise<void>
   readonly isDone?: () => boolean
 }
 
 /**
- * Fetches the versions under a key that a peer has and this node lacks, without merging them. The cost is in proportion
- * to the differences.
+ * Fetches the versions under a pattern that a peer has and this node lacks, without merging them. The cost is in
+ * proportion to the differences.
  * @throws SKERRY_LINK_CLOSED if the link ends meanwhile
  */
 export function fetchAhead(

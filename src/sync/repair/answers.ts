@@ -65,7 +65,7 @@ export async function answerItems(
   const theirs = unpackItems(question.items)
   const page = await hashedPage(link, paths, from, to)
   const [isSent, isTaken] = [sharing.sent, sharing.taken].map((keys) => keys.includes(key))
-  // Under a pull-only key, the follower gets this node's version even if its own is newer, and so learns of that.
+  // Under a pulled pattern, send this node's version even if the follower's is newer, so the follower detects that.
   const leads = sharing.leads(key)
   const found = []
   const wanted = []
@@ -87,15 +87,15 @@ export async function answerItems(
   const answer = { kind: 'entries', id, wanted, upTo: page.upTo, ...entries } as const
   if (!leads || !isSent || !supports(link.peer, 'mirror')) return answer
   const lacking = [...theirs.keys()].filter((hash) => hash < page.upTo)
-  // A follower deletes what is `lacking`. What this node may have lost is only `wanted`, which the follower reports.
+  // A follower deletes `lacking` entries. If this node may have lost them, use `wanted`, which is only reported.
   if (hasLostEntries(link.store)) return { ...answer, wanted: lacking }
-  // The field `had` comes before `lacking` in the frame, and means nothing under a pulled key.
+  // The field `had` comes before `lacking` in the frame, and means nothing under a pulled pattern.
   return { ...answer, had: [], lacking }
 }
 
 /**
- * Answers the leader with the versions in one hash range of a pulled key that may be ahead of its own.
- * @throws SKERRY_LINK_PROTOCOL if this node does not pull the key
+ * Answers the leader with the versions in one hash range of a pulled pattern that may be ahead of its own.
+ * @throws SKERRY_LINK_PROTOCOL if this node does not pull the pattern
  */
 export async function answerRecover(
   link: RepairLink,

@@ -45,7 +45,7 @@ export interface HashRange {
   readonly to: string
 }
 
-/** Compares this node's hash tree of a key with the peer's, from the root down. Equal subtrees are skipped. */
+/** Compares this node's hash tree of a pattern with the peer's, from the root down. Equal subtrees are skipped. */
 export class TreeComparison {
   /** The number of the peer's entries, once the roots were found to differ. */
   total = 0

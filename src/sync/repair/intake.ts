@@ -26,7 +26,7 @@ export interface RefusedEntry {
 }
 
 export interface IntakeHost {
-  /** The paths and globs under which an entry that the leader has deleted goes from a stale peer too. */
+  /** The paths and globs under which an entry that the leader has deleted is removed from a stale peer too. */
   readonly leaderWins: readonly string[]
   isKnownPeer(nodeId: string): boolean
   /** Called when a merge finds concurrent writes to a path. */

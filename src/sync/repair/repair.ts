@@ -14,7 +14,7 @@ import {
 /** Maximum number of pages merged concurrently while copying all of a peer's entries. */
 const MERGES_AHEAD = 8
 
-/** Connects an anti-entropy repair to the peer: sends its requests, and is told of its progress. */
+/** Connects an anti-entropy repair to the peer: sends its requests, and receives its progress reports. */
 export interface RepairDriver extends Requester {
   /** Reports repair progress: this node has about `done` of the peer's `total` entries under `key`. */
   progressed(key: string, done: number, total: number): void
@@ -49,7 +49,7 @@ export class Repair {
     await this.#comparison.run((range) => this.#exchange(digest, range))
   }
 
-  /** Copies the peer's entries of a key that is empty here. Comparing hash trees then finds the changes meanwhile. */
+  /** Copies the peer's entries under a pattern that is empty here. Hash trees then reveal any concurrent changes. */
   async #copy(digest: Digest): Promise<void> {
     const { key, index } = this.#target
     const cutoffs = this.#link.extensions.find((one) => one.unwanted)?.unwanted
@@ -100,8 +100,8 @@ export class Repair {
   }
 
   /**
-   * Sends the versions that the peer has requested in an anti-entropy repair. Under a pulled key, sends nothing, and
-   * lets the mirror handle what the leader lacks.
+   * Sends the versions that the peer has requested in an anti-entropy repair. Under a pulled pattern, sends nothing,
+   * and lets the mirror handle the entries that the leader lacks.
    */
   async #reconcile(local: readonly HashedEntry[], answer: Entries): Promise<void> {
     const link = this.#link

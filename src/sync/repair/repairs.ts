@@ -30,7 +30,7 @@ export interface RepairsLink extends RepairLink {
   readonly dialed: boolean
   /** Called once this node and the peer hold the same versions under the replicated path or glob `key`. */
   repaired(key: string): Promise<void>
-  /** Called after each repair, once its key no longer counts as unrepaired. */
+  /** Called after each repair, once its pattern no longer counts as unrepaired. */
   advanced(): void
   /** The connection to the peer, used to send reports on the progress of an anti-entropy repair. */
   readonly wire: { send(message: ProgressReport): number }
@@ -94,13 +94,13 @@ export class Repairs implements RepairDriver {
       .catch(fail)
   }
 
-  /** Compares the pulled keys that overlap `key` again, since a recovery has changed them here or at the leader. */
+  /** Compares the pulled patterns that overlap `key` again, since a recovery has changed them here or at the leader. */
   async recheck(key: string): Promise<void> {
     await this.#link.mirror.recheck(key)
     if (this.#link.mirror.due.size > 0) this.hurry()
   }
 
-  /** Repairs the pulled keys that have become due. A running round does that at its end. */
+  /** Repairs the pulled patterns that have become due. A running round does that at its end. */
   hurry(): void {
     if (this.#restingMs === undefined || this.#closed) return
     this.#cancelTimer()
@@ -150,7 +150,7 @@ export class Repairs implements RepairDriver {
 
   /**
    * Responds to a peer's anti-entropy request. Large entry data is uploaded ahead of the response.
-   * @throws SKERRY_LINK_PROTOCOL if the request names a key that the two nodes don't replicate
+   * @throws SKERRY_LINK_PROTOCOL if the request names a pattern that the two nodes don't replicate
    */
   answer(request: Request): void {
     const link = this.#link

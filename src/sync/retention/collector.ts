@@ -25,7 +25,7 @@ export interface CollectionStatus {
   readonly keptSinceMs?: number
 }
 
-/** Purges tombstones that no peer and no follower of the feed needs any more, periodically. */
+/** Periodically purges the tombstones that no peer and no consumer of the feed needs any more. */
 export class Collector {
   readonly #context: SyncContext
   readonly #addresses: Addresses

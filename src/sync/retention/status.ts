@@ -59,7 +59,7 @@ export interface EvictionStatus {
   readonly ageMs: number
   /** The number of entries evicted since the start. */
   readonly evicted: number
-  /** The old entries that stay, since the leader lacks them or their files. Absent if there are none. */
+  /** The old entries that are not evicted, since the leader lacks them or their files. Absent if there are none. */
   readonly unconfirmed?: CountedEntries | undefined
   /** The reason why nothing is evicted, if it is more than a missing link. */
   readonly obstacle?: string | undefined

@@ -54,7 +54,7 @@ export class Acknowledged {
   /** Saves how far the peer has acknowledged this node's changes, for each replicated path or glob in `keys`. */
   async save({ store, peer, ownEpoch, sharing }: Peering, keys: readonly string[]): Promise<void> {
     const [seq, ever] = [this.#settled, this.latest]
-    // Count this as saved only if it covers all keys. A key under repair is skipped, and needs a later save.
+    // Count this as saved only if it covers all patterns. A pattern under repair is skipped, and needs a later save.
     if (keys.length === sharing.keys.length) this.#saved = { settled: seq, latest: ever }
     const ack = { peer: peer.nodeId, epoch: peer.epoch, seq, ever, ownEpoch }
     await store.saveAcknowledgements(keys.map((key) => ({ ...ack, key })))

@@ -21,7 +21,7 @@ export class Incoming {
   /** Entries received during the running merge. The next merge stores them all in one batch. */
   #waitingEntries: Entry[] = []
   /**
-   * Callbacks that return the paths of queued entries to quarantine, since those entries might resurrect deleted data.
+   * Callbacks that return the paths of queued entries to withhold, since those entries might resurrect deleted data.
    * The callbacks run just before the merge, because more tombstones may be purged in the meantime.
    */
   #withholdChecks: (() => readonly string[])[] = []
@@ -107,7 +107,7 @@ export class Incoming {
     await Promise.allSettled([this.#nextMerge ?? this.#merging])
   }
 
-  /** Resumes saving replication checkpoints for a replicated key, once its anti-entropy repair has finished. */
+  /** Resumes saving replication checkpoints for a shared pattern, once its anti-entropy repair has finished. */
   async repaired(key: string): Promise<void> {
     this.#repairing.delete(key)
     await this.#link.store.saveCheckpoints(this.#checkpoints(this.merged))

@@ -157,7 +157,7 @@ export class Outgoing {
     this.wake()
   }
 
-  /** Tells the store at once what the peer has acknowledged. A clock correction may restamp only other writes. */
+  /** Records the peer's acks in the store at once, since a clock correction may restamp only unacknowledged writes. */
   recordAcks(): void {
     const { sharing, repairs } = this.#link
     for (const key of sharing.sent) {
@@ -311,7 +311,7 @@ export class Outgoing {
     return isDue && carrier.fits(entry) && !carrier.isLarge(entry)
   }
 
-  /** Sends changes of high-priority keys ahead of the backlog. Returns false if the backlog should be sent next. */
+  /** Sends changes under priority patterns ahead of the backlog. Returns false if the backlog should be sent next. */
   async #sendPriorityFrame(): Promise<boolean> {
     const page = await this.#lanes.next(this.#cursor)
     if (!this.#hasWork()) return true

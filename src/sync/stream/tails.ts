@@ -102,7 +102,9 @@ export class TailReceiver {
     }
   }
 
-  /** Gives received entries their ledgers back, in place. Returns undefined if all have them. */
+  /**
+   * Restores the omitted ledgers (addition logs) of received entries in place. Returns undefined if none is omitted.
+   */
   complete(entries: readonly Entry[]): Promise<unknown> | undefined {
     const latest = new Map<string, Promise<Pages>>()
     for (const entry of entries) {

@@ -9,8 +9,9 @@ interface Sleeper {
 }
 
 /**
- * Wakes only the streams that send a path which a commit has changed. So a sale costs a region the same however many
- * shops it has. A stream that had sent everything and was not woken since may skip the feed up to {@link Waker.seq}.
+ * Wakes only the streams that send a path which a commit has changed. So the cost of a write does not grow with the
+ * number of followers. A stream that had sent everything and was not woken since may skip the feed up to
+ * {@link Waker.seq}.
  */
 export class Waker {
   /** The sequence number up to which every change has woken the streams that send its path. */
@@ -18,7 +19,7 @@ export class Waker {
   readonly #sleepers = new Set<Sleeper>()
   readonly #byPath = new Patterns<{ readonly pattern: string; readonly sleeper: Sleeper }>()
 
-  /** Registers a stream with the keys that it sends. Returns a function that removes it. */
+  /** Registers a stream with the patterns that it sends. Returns a function that removes it. */
   add(sleeper: Sleeper, keys: readonly string[]): () => void {
     const items = keys.map((pattern) => ({ pattern, sleeper }))
     this.#sleepers.add(sleeper)
@@ -31,7 +32,7 @@ export class Waker {
 
   follow({ changes, seq }: Pick<Commit, 'changes' | 'seq'>): void {
     const fresh = changes.filter((change) => change.seq > this.seq)
-    // A very large commit, or the news of a rebuilt copy, does not list all changes. Any of them may be anybody's.
+    // A very large commit, or one that reports a rebuilt copy, does not list all changes, so wake every stream.
     const isComplete = fresh.length === seq - this.seq
     const woken = isComplete ? new Set<Sleeper>() : this.#sleepers
     for (const { entry, from } of fresh) {

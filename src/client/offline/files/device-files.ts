@@ -56,13 +56,13 @@ function isToSend(row: FileRow): boolean {
   return row.isUnsent || isCopied(row)
 }
 
-/** Sends a device's files, fetches those of its kept entries, and removes the rest. */
+/** Sends a device's files, fetches those of its synced entries, and removes the rest. */
 export class DeviceFiles implements LocalFiles {
   readonly store: FileStore
   readonly #table: EntryTable
   readonly #host: FilesHost
   readonly #lists: KeptLists
-  /** The references of the kept entries, by path. */
+  /** The references of the synced entries, by path. */
   readonly #kept = new Map<string, FileReference[]>()
   /** The references of pending and refused writes, by key. */
   #written = new Map<string, ClaimRow>()
@@ -91,10 +91,10 @@ export class DeviceFiles implements LocalFiles {
   /** The globs that the user may read without a condition. */
   #readable: readonly string[] = []
   #noted: Promise<unknown> | undefined
-  /** Resolves once the fetched file that is being stored is there, or is gone again. */
+  /** Resolves once the fetched file that is being cached is either stored or discarded. */
   #caching: Promise<unknown> = Promise.resolve()
   #storedBytes = 0
-  /** The bytes of files up to which more are fetched. A full storage lowers it, or each sale would evict them anew. */
+  /** The byte limit for fetching files. A full storage lowers it, or each write would evict the files again. */
   #roomBytes = Infinity
   #cancelRetry: (() => void) | undefined
   #retries = 0
@@ -125,7 +125,7 @@ export class DeviceFiles implements LocalFiles {
     return this.#unsent.length
   }
 
-  /** Reads which files wait, and goes on with them. */
+  /** Loads the pending files, and resumes their transfers. */
   async load(): Promise<void> {
     this.#isLoaded = true
     await this.#survey()
@@ -335,7 +335,7 @@ export class DeviceFiles implements LocalFiles {
         this.#caching = caching.catch(() => undefined)
         await caching
       })
-      // A new file of this device goes first.
+      // Uploading a new file from this device has priority.
       if (isTried && this.#isDue) return
     }
     if (this.#failures.size === 0) this.#retries = 0
@@ -381,7 +381,7 @@ export class DeviceFiles implements LocalFiles {
 
   async #lacksFile(transport: FileTransport, { path, reference }: ClaimRow): Promise<boolean> {
     try {
-      // A shop needs a moment to ask its leader. Many such waits would delay the device's own files.
+      // A follower needs a moment to ask its leader. Many such waits would delay the device's own files.
       await transport.probe(path, reference, this.#unattached.size === 0)
       return false
     } catch (error) {
@@ -469,13 +469,13 @@ export class DeviceFiles implements LocalFiles {
         const isOld = nowMs - row.atMs > OWN_MS
         if (isDraft(row)) return isOld
         if (isToSend(row) || awaitsWrite(row, nowMs)) return false
-        // Only a client that knows all kept entries can tell that a fetched file is needless.
+        // Only a client that knows all synced entries can determine that a fetched file is unused.
         if (row.atMs === 0) return knowsAll
         return isOld || (ownBytes += row.file.size) > OWN_BYTES
       })
   }
 
-  /** Records which files are unsent or missing, and returns the rows that no kept entry refers to. */
+  /** Records which files are unsent or missing, and returns the rows that no synced entry refers to. */
   #take(rows: readonly FileRow[]): FileRow[] {
     this.#isUsed ||= rows.length + this.#claims.length + this.#kept.size > 0
     this.#storedBytes = rows.reduce((sum, { file }) => sum + file.size, 0)

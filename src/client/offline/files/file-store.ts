@@ -20,7 +20,7 @@ const MAX_LOADED_BYTES = 128 * 1024 * 1024
 /** The age from which a file that is being written counts as left behind by a crash. */
 const ABANDONED_MS = 3_600_000
 
-/** How long a file that a node has waits on the device for its first write. That write may go to another node. */
+/** How long the device keeps an uploaded file until a write refers to it. That write may go to another node. */
 const AWAITS_WRITE_MS = 3_600_000
 
 /**
@@ -84,7 +84,7 @@ export class FileStore {
       const rows = await Promise.all(hashes.map((hash) => files.get(`file ${hash}`)))
       for (const row of rows) {
         const changes = row && change(row)
-        // A row that stays as it is must need no room.
+        // Don't rewrite an unchanged row, since the storage may be full.
         if (row && changes !== row) files.put({ ...row, ...changes })
       }
     })
@@ -118,13 +118,13 @@ export class FileStore {
     await this.#delete(async ({ claims }) => rows.forEach(({ key }) => claims.delete(key)))
   }
 
-  /** The most bytes of files that this storage takes, however much room there is. */
+  /** The most bytes of files that this storage accepts, however much room there is. */
   get maxBytes(): number {
     const isUnlimited = this.#storage.readsOnDemand || hasIndexedDb(this.#platform)
     return isUnlimited ? Infinity : MAX_LOADED_BYTES
   }
 
-  /** Stores a file of this device, and evicts for it what a node has. */
+  /** Stores a file added on this device. To make room, evicts files that a node already has. */
   async put(file: FileReference, content: Content): Promise<void> {
     const rows = await this.rows()
     const nowMs = this.#platform.nowMs()
@@ -215,7 +215,7 @@ export class FileStore {
     }
   }
 
-  /** Removes files, even from a full storage. The bytes go first, so that a crash leaves no bytes unknown. */
+  /** Removes files, even from a full storage. Deletes the bytes before the rows, so that a crash leaves no orphans. */
   async evict(rows: readonly FileRow[]): Promise<void> {
     if (rows.length === 0) return
     for (const chunks of new Set(rows.map((row) => this.#chunksOf(row))))
@@ -241,7 +241,7 @@ export class FileStore {
     const spare = (await this.rows()).filter(
       (row) => isSpare(row, nowMs) && !awaitsWrite(row, nowMs),
     )
-    // The device's own files go first, the oldest in front: fetched ones belong to kept entries.
+    // Evict the device's own files first, oldest first: fetched files belong to synced entries.
     const rank = (row: FileRow) => Number(row.atMs === 0) + Number(isCopied(row))
     spare.sort((a, b) => rank(a) - rank(b) || a.atMs - b.atMs)
     let left = share * spare.reduce((sum, { file }) => sum + file.size, 0)
@@ -304,7 +304,7 @@ export class FileStore {
   }
 }
 
-/** Saves a row in place of any other of its file. What that one had yet to send, this one sends. */
+/** Saves a file's row, replacing any earlier one. The new row inherits the earlier row's pending uploads. */
 export async function putFileRow({ files }: Tables, row: FileRow): Promise<void> {
   const known = (await files.get(row.key)) ?? row
   if (known.id !== row.id) files.put(draftOf(known))

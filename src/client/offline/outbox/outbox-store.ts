@@ -117,7 +117,7 @@ export class OutboxStore {
     })
   }
 
-  /** Takes answered writes out of the outbox. That works on a full device too, or it could never get room again. */
+  /** Removes answered writes from the outbox. This must work on a full device too, or space could never be freed. */
   async settle(settlement: StoredSettlement): Promise<void> {
     const { storage } = this
     const { written, refused, overruled, mustSync = false } = settlement
@@ -176,7 +176,7 @@ export class OutboxStore {
     return this.storage.read(['record'], (tables) => readReceipts(tables, keys))
   }
 
-  /** Resolves to the chosen writes that stay, because they are being retried automatically. */
+  /** Resolves to the chosen writes that are not dismissed, because they are being retried automatically. */
   dismiss(chosen: Dismissal): Promise<PendingWrite[]> {
     return this.storage.change(WRITE_TABLES, async (tables) => {
       const { overruled, refused } = tables

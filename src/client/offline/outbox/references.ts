@@ -70,7 +70,7 @@ export async function noteReferences(
       next = row && withCopy(row, claim.path)
       if (!(await claims.get(claim.key))) claims.put(claim)
     }
-    // A row that stays as it is must need no room.
+    // Don't rewrite an unchanged row, since the storage may be full.
     if (next !== row) changed.set(key, next!)
   }
   for (const row of changed.values()) files.put(row)

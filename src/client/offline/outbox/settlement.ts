@@ -4,13 +4,13 @@ import { refusalOf } from '../error.ts'
 import type { WriteResult } from '../node-requests.ts'
 import { partsOf } from '../parts.ts'
 
-/** What becomes of the writes of one delivery. */
+/** The outcomes of the writes in one delivery. */
 export interface Settlement {
   /** The writes that are no longer pending. */
   readonly settled: PendingWrite[]
-  /** Those that the node has accepted. They stay in the outbox until the saved entries have them. */
+  /** The writes that the node has accepted. They stay in the outbox until the saved entries have them. */
   readonly written: Set<PendingWrite>
-  /** Those that it has refused. One that is only a part of a batch names that batch. */
+  /** The writes that the node has refused. A write that is part of a batch refers to that batch. */
   readonly refused: (RefusedWrite & { readonly batch?: PendingWrite })[]
   readonly overruled: OverruledWrite[]
 }
@@ -51,7 +51,7 @@ export function settlementOf(
       settled.push(write)
       refused.push({ write, error: refusalOf(error) })
     } else {
-      // Keep only the additions that wait for their entry. The last part takes the batch's row along.
+      // Keep only the additions that wait for their entry. Settling the last part removes the batch's row.
       for (const [place, part] of partsOf(write).entries()) {
         settled.push(part)
         if (!waiting.includes(place)) written.add(part)

@@ -38,15 +38,15 @@ export class Timestamps {
   }
 
   /**
-   * Takes a new offset from the node's clock, and gives new timestamps to the queued writes that are now too far ahead.
-   * They keep their order. If the device's clock has run ahead, they go back by as much: dated now, Monday's write
-   * would beat Tuesday's. If the node's clock was the fast one, they go back only to the present, since the versions
-   * that they replace were dated by that clock too. That node may have taken one already, so each tells how far it went
-   * back.
+   * Adopts a new offset from the node's clock, and gives new timestamps to the queued writes that are now too far
+   * ahead. They keep their order. If the device's clock has run ahead, they move back by as much: dated now, Monday's
+   * write would beat Tuesday's. If the node's clock was the fast one, they move back only to the present, since the
+   * versions that they replace were dated by that clock too. That node may have accepted a write already, so each write
+   * records how far it moved.
    *
-   * Such a node also takes all lower timestamps of this client id for repeats. So the client goes on under a new id, if
-   * the node supports that. Otherwise its timestamps stay above the last delivered one, and wait until that time has
-   * come.
+   * Such a node also treats all lower timestamps of this client id as duplicates. So the client continues under a new
+   * id, if the node supports that. Otherwise its timestamps stay above the last delivered one, and wait until that time
+   * has come.
    */
   corrected(
     before: ClientRecord,
@@ -65,7 +65,7 @@ export class Timestamps {
     const clock = this.#clock({ ...record, mark })
     clock.observe(record.delivered)
     clock.observe(record.mark)
-    // At an older node, only a write of just now beats what its fast clock has dated.
+    // At an older node, only a current timestamp beats the versions that its fast clock has dated.
     const gained = this.#takesNewNames ? leadOf(record) - leadOf(before) : 0n
     const timestamped = writes.slice(valid.length).map((write): PendingWrite => {
       const [made, now] = [write.stamp - gained, clock.time()]
@@ -107,7 +107,7 @@ function leadOf({ offset }: ClientRecord): bigint {
 /**
  * Returns a copy of a node's greeting whose `time` is a getter for the node's estimated current time. Sends one ping to
  * correct the estimate for network latency.
- * @param ping asks the node for its time, which nodes of release 0.1.0 don't tell
+ * @param ping asks the node for its time, which nodes of release 0.1.0 don't report
  */
 export async function withLiveClock(
   platform: Platform,

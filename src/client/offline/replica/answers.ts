@@ -76,7 +76,7 @@ export class Answers {
     return tally.result('device', this.hints(selector, found))
   }
 
-  /** Tells where a query can't have meant what it did. Judges a large glob by examples from its indexes. */
+  /** Lists likely mistakes in a query. Judges a large glob by examples from its indexes. */
   hints({ query, options, target }: Selector, found: readonly Version[]): string[] {
     const [hints, glob] = [new Hints(query, options), patternOf(target)]
     for (const version of found) hints.see(fieldsOf(version))

@@ -94,8 +94,8 @@ export class Blocks {
 }
 
 /**
- * Adds a tab's `keep` to the globs of the main blocks. Earlier ones stay, or pages with different ones would take
- * turns.
+ * Adds a tab's `keep` to the globs of the main blocks. Earlier globs are kept, or tabs with different globs would keep
+ * undoing each other's layout.
  */
 export function layoutFor(keep: readonly string[], before: readonly string[] | undefined) {
   if (areCovered(keep, before ?? [])) return before

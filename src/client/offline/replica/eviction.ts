@@ -13,7 +13,7 @@ const MAX_COVERAGES = 1000
 const PIN_MS = 7 * 24 * 3_600_000
 const RENEW_PIN_MS = 3_600_000
 
-/** Bounds a device's table, by forgetting what was read longest ago. */
+/** Limits the size of a device's table by evicting the least recently read entries. */
 export class Eviction {
   readonly #table: EntryTable
   readonly #maxCharacters: number

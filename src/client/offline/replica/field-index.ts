@@ -212,8 +212,8 @@ export class FieldIndex {
 }
 
 /**
- * Cuts out a top-level field by a text search, which is several times as fast as stepping over the fields before it.
- * Undefined if the text leaves any doubt: by an escape, an earlier object, or a second place with the name.
+ * Extracts a top-level field by a text search, which is several times as fast as stepping over the fields before it.
+ * Undefined if the text is ambiguous: it has an escape, an earlier object, or the name twice.
  */
 function plainJson(data: string, label: string): string | undefined {
   const at = data.indexOf(label)
@@ -224,7 +224,7 @@ function plainJson(data: string, label: string): string | undefined {
   return data.slice(from, valueEnd(data, from))
 }
 
-/** Makes a test of all conditions. It passes where a key alone can't tell. */
+/** Builds a test of all conditions. The test passes if an index key alone is inconclusive. */
 function testOf(clauses: readonly Clause[]): (item: Item) => boolean {
   const tests = clauses.map(({ operator, operands, holds }) => {
     const part = operator === 'contains' ? folded(operands[0] as string) : undefined

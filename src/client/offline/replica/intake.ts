@@ -33,7 +33,7 @@ export interface IntakeHost extends Requester {
   failed(error: unknown): void
 }
 
-/** What a node has told of some paths. */
+/** A node's update about some paths. */
 interface News {
   readonly versions: readonly Version[]
   /** The paths that the node has left out, though the device expected them. */
@@ -44,7 +44,7 @@ interface News {
   readonly left?: Selector | undefined
   /** Set for the versions of a watch, whose long numbers are rounded. Returns true if that matters. */
   readonly needsDigits?: ((version: Version) => boolean) | undefined
-  /** Called once the table has the news, before any watch shows them. */
+  /** Called once the table has the update, before any watch shows it. */
   readonly taken?: (missing: readonly string[]) => void
 }
 
@@ -60,9 +60,9 @@ type Check = readonly [
 ]
 
 /**
- * Puts what a node says during one connection into the table. A newer version simply counts. An older or a missing
- * one is checked by a `get`, since the answer may be late, or the node may be behind the one that the device met
- * before.
+ * Applies a node's updates during one connection to the table. A newer version is accepted directly. An older or a
+ * missing one is checked by a `get`, since the answer may be late, or the node may be behind the one that the device
+ * used before.
  */
 export class Intake {
   readonly hello: Hello
@@ -102,7 +102,7 @@ export class Intake {
   }
 
   /**
-   * Takes a node's whole answer to a list or watch.
+   * Applies a node's whole answer to a list or watch.
    * @param how.askedAtMs the time at which a list was requested; undefined for a watch
    */
   takeAnswer(
@@ -132,7 +132,7 @@ export class Intake {
     })
   }
 
-  /** Takes news in one step, so that no watch shows half of a batch. */
+  /** Applies an update in one step, so that no watch shows half of a batch. */
   async take(news: News): Promise<void> {
     const { versions, missing, goneSinceMs = 0, left, needsDigits, taken } = news
     const table = this.#table
@@ -177,7 +177,7 @@ export class Intake {
     if (paths.length > 0) this.#takeChecks(await this.#ask(paths))
   }
 
-  /** Takes a node's answer to {@link checkRequest}, which was asked at an unknown time. */
+  /** Applies a node's answer to {@link checkRequest}, which was asked at an unknown time. */
   async takeEntry(path: string, json: string): Promise<void> {
     const stored = this.#table.get(path)
     const answer = checkAnswerIn(json)
@@ -235,7 +235,7 @@ export class Intake {
     }
     const isHidden = answer.entry === undefined && this.isConditional(path)
     if (isHidden && (stored === before || !stored?.data)) return this.evict(path)
-    // A check is no late answer.
+    // The answer to a check is current, so it may bring back an evicted entry.
     this.#evicted.delete(path)
     if (stored === undefined || rankOf(version) >= rankOf(stored))
       return this.#offer(version, false)
@@ -258,7 +258,8 @@ export class Intake {
   }
 
   /**
-   * True if this node can't be waiting for the version: it told of it, has no peers, or would not accept its timestamp.
+   * True if this node can't be waiting for the version: it sent that version, has no peers, or would not accept its
+   * timestamp.
    */
   #believes(stored: Version): boolean {
     const { node, alone, time, maxClockDriftMs } = this.hello

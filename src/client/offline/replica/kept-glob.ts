@@ -30,8 +30,8 @@ interface KeptHost extends Pick<OfflineHost, 'platform' | 'ask' | 'follow'> {
 
 /**
  * Keeps one glob, or the part of it that meets conditions, complete during one connection. It compares hash trees with
- * the node and fetches what differs, while the node sends each change. A first load, its resumption and a return are
- * all that one comparison.
+ * the node and fetches what differs, while the node sends each change. A first load, its resumption and a reconnect all
+ * use that same comparison.
  */
 export class KeptGlob {
   readonly glob: string
@@ -46,7 +46,7 @@ export class KeptGlob {
   readonly #table: EntryTable
   readonly #intake: Intake
   readonly #host: KeptHost
-  /** The changes that wait to be taken. Undefined stands for a removed entry. */
+  /** The changes that wait to be applied. Undefined stands for a removed entry. */
   readonly #changes = new Map<string, Version | undefined>()
   /** The list from a node of an earlier release, which can only send it whole. */
   readonly #whole: Copy | undefined
@@ -138,7 +138,7 @@ export class KeptGlob {
     this.#host.progressed()
   }
 
-  /** Takes changes and pages one after the other, so that no page brings back what a later change has removed. */
+  /** Applies changes and pages one after the other, so that no page brings back what a later change has removed. */
   async #work(): Promise<void> {
     if (this.#isWorking) return
     this.#isWorking = true

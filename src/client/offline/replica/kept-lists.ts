@@ -25,14 +25,17 @@ export class KeptLists {
     }
   }
 
-  /** One for each readable part of a list. A list without any stays whole, so that the node refuses it. */
+  /**
+   * One selector for each readable part of a list. A list with no readable part is not split, so that the node refuses
+   * it.
+   */
   get selectors(): readonly Selector[] {
     const { rights } = this.#table
     if (this.#known?.rights === rights) return this.#known.selectors
     const targets = this.#targets.flatMap((target) => {
       const glob = patternOf(target)
       const parts = sharedKeys([glob], rights)
-      // A path takes no conditions.
+      // Only a glob can have conditions.
       const withOptions = (part: string) => (isGlob(part) ? part + target.slice(glob.length) : part)
       return parts.length > 0 ? parts.map(withOptions) : target
     })

@@ -10,7 +10,7 @@ interface Cached {
   readonly changed: Set<string>
 }
 
-/** The hash trees of the kept lists. They outlast a connection, so that a reconnect hashes only what has changed. */
+/** The hash trees of the synced lists. They outlast a connection, so that a reconnect hashes only what has changed. */
 export class KeptTrees {
   readonly #table: EntryTable
   readonly #cached = new Map<string, Cached>()

@@ -32,16 +32,16 @@ type ReplicaHost = OfflineHost &
 interface View {
   readonly selector: Selector
   answer?: Answer | undefined
-  /** True if the table has just taken the node's value, which makes the watch live. */
+  /** True if the table has just stored the node's value, which makes the watch live. */
   isFresh?: boolean
-  /** True while a kept glob that the watch depends on fails. */
+  /** True while a synced glob that the watch depends on fails. */
   hasKeptFailed?: boolean
 }
 
 /** The entries that watches have shown, so that unchanged ones keep their identity. */
 const shownEntries = new WeakMap<Version, Entry>()
 
-/** One user's copy of the data on this device. All that nodes say goes into it, and all reads come out of it. */
+/** One user's copy of the data on this device. It stores all updates from nodes, and serves all reads. */
 export class Replica {
   readonly #host: ReplicaHost
   readonly #table: EntryTable
@@ -109,7 +109,7 @@ export class Replica {
     table.restrict(hello.rights?.read ?? [EVERYTHING])
     this.#trees.retain(this.#lists.targets)
     this.#kept = this.#lists.selectors.map((list) => new KeptGlob(list, table, intake, host))
-    // A comparison finds the hidden entries of a kept list.
+    // A comparison finds the hidden entries of a synced list.
     const cached = (hello.conditional ?? [])
       .flatMap((glob) => table.matching(glob))
       .filter((each) => each.data !== null && (each.isUnlisted || !this.#lists.accept(each)))
@@ -153,20 +153,20 @@ export class Replica {
     return this.#store.save().catch((error: unknown) => this.#host.failed(error))
   }
 
-  /** Compares the kept globs with the node again. */
+  /** Compares the synced globs with the node again. */
   async refresh(): Promise<void> {
     for (const kept of this.#kept) void kept.refresh()
     await this.#intake?.check()
     await this.#revalidated
   }
 
-  /** @throws the error with which the node refuses a kept glob */
+  /** @throws the error with which the node refuses a synced glob */
   isCaughtUp(): boolean {
     for (const { failure } of [this.#lists, ...this.#kept]) if (failure) throw failure
     return this.#intake !== undefined && this.#kept.every(({ isCaughtUp }) => isCaughtUp)
   }
 
-  /** True if the read concerns only kept entries that the node keeps up to date, and so needs no node. */
+  /** True if the read concerns only synced entries that the node keeps up to date, and so needs no node. */
   keeps(target: string): boolean {
     const { keep } = this.#host
     if (sharedKeys(keep, [patternOf(target)]).length === 0) return false
@@ -258,12 +258,12 @@ export class Replica {
     this.#changed()
   }
 
-  /** True if the watch is valid, and gets no changes by a kept glob. */
+  /** True if the watch is valid, and gets no changes by a synced glob. */
   needsSubscription(shared: SharedWatch): boolean {
     return this.#views.has(shared) && !this.keeps(shared.pattern)
   }
 
-  /** Puts the value that a watch has received into the table. Values that arrive meanwhile are taken as one. */
+  /** Puts the value that a watch has received into the table. Values that arrive meanwhile are coalesced. */
   async received(shared: SharedWatch): Promise<void> {
     const [view, intake] = [this.#views.get(shared), this.#intake]
     if (view === undefined || intake === undefined) return shared.forget()
@@ -313,14 +313,14 @@ export class Replica {
     this.#verify([...listed, ...conditional], listed)
   }
 
-  /** Checks entries with the node, and then releases those of `listed` that have left their kept list. */
+  /** Checks entries with the node, and then releases those of `listed` that have left their synced list. */
   #verify(paths: readonly string[], listed: readonly string[]): void {
     this.#check(paths)
       .then(() => this.#release(listed) && this.#changed())
       .catch((error: unknown) => this.#host.failed(error))
   }
 
-  /** Evicts the entries at these paths that no kept list and no watch needs. Returns true if there were any. */
+  /** Evicts the entries at these paths that no synced list and no watch needs. Returns true if there were any. */
   #release(paths: readonly string[]): boolean {
     const views = [...this.#views.values()]
     const needless = paths
@@ -416,7 +416,7 @@ export class Replica {
       shared.show(isGlob(selector.target) ? entries : (entries[0] ?? null), complete, live)
     }
     shared.setLive(live)
-    // A watch whose kept glob has failed gets its changes by a subscription of its own.
+    // A watch whose synced glob has failed gets its changes by a subscription of its own.
     const hasFailed = kept.some(({ failure }) => failure)
     if (hasFailed && !view.hasKeptFailed) this.#host.resubscribe(shared)
     view.hasKeptFailed = hasFailed

@@ -15,11 +15,11 @@ export class SavedEntries {
     return this.#storage.read(['copies'], ({ copies }) => copies.all())
   }
 
-  /** Changes the rows, and takes the writes that they now include out of the outbox. Evicts nothing for itself. */
+  /** Changes the rows, and removes the writes that they now include from the outbox. Never evicts to make room. */
   async save<T>(acknowledged: readonly PendingWrite[], change: Transaction<T>): Promise<T> {
     const storage = this.#storage
-    // Leave the record and the outbox free if possible, so that no write waits for a large load. The checks for an
-    // erase are therefore transactions of their own, and the second takes back a save that came just after one.
+    // Leave the record and the outbox unlocked if possible, so that no write waits for a large load. The checks for an
+    // erase are therefore transactions of their own, and the second undoes a save that came just after one.
     const check = () => storage.read(['record'], (tables) => storage.clientIn(tables))
     await check()
     const result = await storage.changeIfRoom(

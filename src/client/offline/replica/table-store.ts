@@ -22,7 +22,7 @@ const MAX_DEFERRED = 2000
 
 const coverageKey = (target: string): string => `\nlist ${target}`
 
-/** What a tab has saved, as it tells the other tabs. */
+/** The message by which a tab notifies other tabs of a save. */
 interface Saved {
   /** See {@link Storage.id}. Tabs of earlier releases omit it. */
   readonly storage?: string | undefined
@@ -39,12 +39,12 @@ interface StoreHost {
   saving(): void
   /** Called after a save of this tab or another. */
   changed(): void
-  /** Called with the versions that were taken from another tab. */
+  /** Called with the versions that were adopted from another tab. */
   adopted?(versions: readonly Version[]): void
   failed(error: unknown): void
 }
 
-/** What a device has room to save. The table in memory has all entries in any case. */
+/** The entries that a device has room to save. The table in memory has all entries in any case. */
 export type Extent = 'all' | 'kept' | 'nothing'
 
 /** Saves the changes of a device's table, and shares them with the other tabs. */
@@ -64,7 +64,7 @@ export class TableStore {
   #generation: string | undefined
   #broadcast: Broadcast | undefined
   #cancelPause: (() => void) | undefined
-  /** True until the first save, which arranges the blocks for this tab's `keep`. Later ones follow what they find. */
+  /** True until the first save, which arranges the blocks for this tab's `keep`. Later saves use the stored layout. */
   #choosesLayout = true
   #isAdopting = false
   #isDue = false
@@ -107,7 +107,7 @@ export class TableStore {
     convert(answers, this.#table)
   }
 
-  /** Saves now, or after the pause. The save also takes `acknowledged` out of the outbox, since the table has them. */
+  /** Saves now, or after the pause. The save also removes `acknowledged` from the outbox, since the table has them. */
   schedule(acknowledged: readonly PendingWrite[] = []): void {
     this.#acknowledged.push(...acknowledged)
     this.#isDue = true
@@ -168,7 +168,7 @@ export class TableStore {
     const versions = before === 'all' ? this.#table.matching(EVERYTHING) : []
     this.extent = versions.some(isKept) && !versions.every(isKept) ? 'kept' : 'nothing'
     try {
-      // Drop all and save the rest again, since a full storage takes not even a row that has shrunk.
+      // Drop all and save the rest again, since a full storage refuses even a row that has shrunk.
       const isFreed = await this.#saved.evict()
       this.#saveAnew()
       return isFreed || this.extent !== before

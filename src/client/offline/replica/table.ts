@@ -52,7 +52,7 @@ export class EntryTable extends VersionSet {
     return areCovered(globs, wider)
   }
 
-  /** Takes the token's permissions, and forgets all that it may no longer read. */
+  /** Records the token's permissions, and removes all data that the token may no longer read. */
   restrict(permissions: readonly string[]): void {
     const isNarrower = !areCovered(this.rights, permissions)
     this.rights = permissions

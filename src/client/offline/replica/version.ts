@@ -6,11 +6,11 @@ import { type Entry, timestampOf } from '../../entry.ts'
 /** A confirmed write of this device, and the last node that was known to have it. */
 export type OwnWrite = readonly [kind: string, stamp: string, data: string, node: string]
 
-/** What a device knows of a path: its data as JSON text, or null if it is deleted. */
+/** A device's version of a path: its data as JSON text, or null if it is deleted. */
 export interface Version extends Visible, Pick<Entry, 'pending' | 'refused'> {
-  /** The id of the node that told of this version; empty if that is unknown. */
+  /** The id of the node that sent this version; empty if that is unknown. */
   readonly node: string
-  /** The time at which a node last told of it, by the device's clock. */
+  /** The time at which a node last reported this version, by the device's clock. */
   atMs: number
   /** True if a node's `readList` filter keeps the entry out of lists. */
   readonly isUnlisted?: boolean

@@ -137,7 +137,7 @@ export class Device implements Users {
     return this.#storages.map['last'] !== this.#storages.map[`h${principal}`]
   }
 
-  /** Reads from the node, and answers from the entries of the connection's user once they have taken that in. */
+  /** Reads from the node, stores the result in the connected user's replica, and answers from that replica. */
   async fetch(target: string): Promise<Found<Entry>> {
     const askedAtMs = this.#host.platform.nowMs()
     const request = isGlob(target) ? readOf('list', target) : checkRequest(target)
@@ -148,7 +148,7 @@ export class Device implements Users {
   }
 
   /**
-   * Delivers all writes, compares the kept globs with the node, and saves them. Returns false if the connection ends
+   * Delivers all writes, compares the synced globs with the node, and saves them. Returns false if the connection ends
    * or the user changes first.
    * @param queued resolves once the outbox has all writes so far
    * @param changed resolves at the next change of the sync state
@@ -207,7 +207,7 @@ export class Device implements Users {
 
   /**
    * Erases the caller's storage. An app may remove the token first, so without one, any user may be meant. But the
-   * caller may be a guest too, so the unsent work of users then stays.
+   * caller may be a guest too, so the unsent work of users is then kept.
    */
   async #eraseFor(own: UserStorage, { unsent }: EraseOptions): Promise<void> {
     const map = await this.#storages.readMap()
@@ -307,7 +307,7 @@ export class Device implements Users {
       if (next === stored) return open
       await open.close()
       if (!Object.values(this.#storages.map).includes(stored.name)) {
-        // The writes that were refused while it was emptied go to their user's own storage.
+        // Move the writes that were refused while the old storage was drained to their user's own storage.
         await next.storage.open()
         await this.#takeOver(stored, next, true)
         await stored.recycle()
@@ -349,7 +349,7 @@ export class Device implements Users {
     this.#current?.outbox.observe(timestamp)
   }
 
-  /** Takes the unsent work that was made while nobody was signed in, and with `device` that of all other users. */
+  /** Adopts the unsent work that was made while nobody was signed in, and with `device` that of all other users. */
   async #takeOverOthers(principal: string | undefined): Promise<void> {
     const { stored, outbox, files } = await this.#opening
     const { map } = this.#storages

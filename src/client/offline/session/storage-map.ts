@@ -17,7 +17,7 @@ const MAX_TOKENS = 100
 /** The key of the empty token, with which a page starts before anybody has signed in. */
 const NO_TOKEN = 't0'
 
-/** Tells who is there by the first token that is set. */
+/** Identifies the current user by the first token that is set. */
 export function userOf({ name, roams, usesTokens }: OfflineHost, tokens: NodeTokens): StorageUser {
   const lacksFirstToken = roams && usesTokens && !tokens[0]
   return { base: name, key: tokenKey(tokens.find(Boolean) ?? ''), lacksFirstToken }
@@ -53,7 +53,7 @@ export function ownerOf(storageMap: StorageMap, name: string): string | undefine
   return Object.keys(storageMap).find(isOwner)?.slice(1)
 }
 
-/** Returns the user who writes to this storage. Before their first connection, only their JWT tells that. */
+/** Returns the user who writes to this storage. Before their first connection, only their JWT identifies them. */
 export function authorOf(storageMap: StorageMap, name: string): string | undefined {
   if (isOwned(storageMap, name)) return ownerOf(storageMap, name)
   const key = Object.keys(storageMap).find((key) => key[0] === 'j' && storageMap[key] === name)
@@ -133,7 +133,7 @@ function tokenKey(token: string): string {
     const { sub } = JSON.parse(claims) as { sub?: string }
     if (sub) return `j${sub}`
   } catch {
-    // It is no JWT.
+    // The token is not a JWT.
   }
   let hash = 0
   for (const char of token) hash = Math.imul(hash ^ char.codePointAt(0)!, 16_777_619)

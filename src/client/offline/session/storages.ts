@@ -5,7 +5,7 @@ import { STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema
 import type { Storage, WithEviction } from '../storage/storage.ts'
 import { UserStorage } from './user-storage.ts'
 
-/** The databases of a device, and the stored map that tells whose they are. Each is opened at its first use. */
+/** The databases of a device, and the stored map of their owners. Each is opened at its first use. */
 export class Storages {
   readonly #host: OfflineHost
   readonly #withEviction: WithEviction
@@ -56,7 +56,7 @@ export class Storages {
     return this.named(this.#map['last']!)
   }
 
-  /** Takes the names of a storage's user out of the map. On a full device that others use too, they stay. */
+  /** Removes a storage's user from the map. On a full device with other users, the user's names are kept. */
   async unassign(name: string): Promise<void> {
     const base = this.#database(this.#host.name)
     const others = (map: StorageMap): StorageMap =>

@@ -21,8 +21,8 @@ interface Catalogue {
 }
 
 /**
- * Reports unsent work of other users, and in storages that are named after another address. It never takes that work
- * over, since it may be meant for other nodes.
+ * Reports unsent work of other users, and in storages that are named after another address. That work is never adopted,
+ * since it may be meant for other nodes.
  */
 export class StrandedWork {
   readonly #host: OfflineHost

@@ -31,11 +31,11 @@ export interface Takeover {
   readonly platform: Platform
   /** The user whose storage is emptied; undefined if nobody was signed in. */
   readonly author: string | undefined
-  /** The user who takes over; undefined if anonymous. */
+  /** The user who adopts the unsent work; undefined if anonymous. */
   readonly taker: string | undefined
   /** True if the taker has the device's own token, under which all refused writes are sent again. */
   readonly isDevice: boolean
-  /** True if the emptied storage is given up, so that nothing may stay in it. */
+  /** True if the emptied storage is abandoned, so all its work must be moved. */
   readonly takesAll?: boolean
 }
 
@@ -158,7 +158,10 @@ function mayRetry({ author, refusal }: QueuedWrite, { taker, isDevice }: Takeove
   return isDevice || author === undefined || author === taker || refusal?.status === 401
 }
 
-/** Removes all writes or none. A node takes a write for known if a later one of its outbox says that none waits. */
+/**
+ * Removes all writes or none. A node treats a write as delivered if a later one from its outbox has no pending
+ * predecessor.
+ */
 async function remove(tables: Tables, work: UnsentWork): Promise<void> {
   const { id, writes, files, claims, deviceIds } = work
   if ((await recordIn(tables)).takeover !== id) return

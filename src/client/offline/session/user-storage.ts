@@ -12,11 +12,11 @@ import type { Storage } from '../storage/storage.ts'
 export interface EraseOptions {
   /** True to erase undelivered writes and files too. */
   readonly unsent: boolean
-  /** True if `unsent` also covers the work that was taken over from this user. Default for nobody. */
+  /** True if `unsent` also covers the work that was adopted from this user. Default: false. */
   readonly isOwn?: (author: string) => boolean
 }
 
-/** What one user has stored on the device, whether or not they are signed in. */
+/** The data that one user has stored on the device, whether or not they are signed in. */
 export class UserStorage implements Evictable {
   readonly name: string
   readonly storage: Storage
@@ -50,9 +50,9 @@ export class UserStorage implements Evictable {
   }
 
   /**
-   * Removes everything but the unsent work of other users, and resolves to false if there is any. The bytes of files go
-   * first, since only their rows tell which are theirs. Another tab may write at any time, so both steps look for
-   * unsent work in their own transaction.
+   * Removes everything but the unsent work of other users, and resolves to false if there is any. The bytes of files
+   * are removed first, since only the rows record their owner. Another tab may write at any time, so both steps look
+   * for unsent work in their own transaction.
    * @throws SKERRY_WRITES_UNSENT
    */
   async erase({ unsent, isOwn }: EraseOptions): Promise<boolean> {

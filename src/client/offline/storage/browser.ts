@@ -87,7 +87,7 @@ function connectIn(window: Frame['contentWindow'], name: string): Promise<Engine
   return IndexedEngine.connect(window?.indexedDB as DatabaseFactory, name)
 }
 
-/** Firefox names a private window by InvalidStateError, and Chromium says that blocked site data is "denied". */
+/** Firefox signals a private window by InvalidStateError, and Chromium says that blocked site data is "denied". */
 function isForbidden(error: unknown): boolean {
   const { name, message } = Object(error) as Error
   return name === 'SecurityError' || name === 'InvalidStateError' || /\bdenied\b/.test(message)

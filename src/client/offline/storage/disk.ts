@@ -10,7 +10,7 @@ const MIN_COMPACT_BYTES = 1024 * 1024
 /** The size of the writes of a compaction. */
 const WRITE_CHARACTERS = 256 * 1024
 
-/** The room that a large log holds back, so that it can be rewritten without its entries once the disk is full. */
+/** The disk space that a large log reserves, so that it can be rewritten without its entries once the disk is full. */
 const RESERVE_BYTES = 1024 * 1024
 
 /**
@@ -115,7 +115,7 @@ class DiskEngine extends MemoryEngine {
     const { basename, dirname, join } = node('node:path')
     const [directory, own] = [dirname(this.#path), basename(this.#path)]
     for (const name of await this.#files.readdir(directory)) {
-      // The copy of a damaged log is there for a rescue, so it goes only with rows that are asked to go.
+      // The copy of a damaged log is kept for recovery, so remove it only if rows are being deleted.
       const isCopy = deletes.length > 0 && name.startsWith(`${own}.damaged-`)
       if (isCopy || name === `${own}.new`) await this.#files.unlink(join(directory, name))
     }
@@ -129,7 +129,7 @@ class DiskEngine extends MemoryEngine {
       await this.#fail()
       throw error
     }
-    // Give the blank lines back to the disk, if it has room for the copy.
+    // Compact the log to free its blank lines, if the disk has room for the copy.
     this.#compactAtBytes = 0
     await this.#write()
   }
@@ -162,7 +162,7 @@ class DiskEngine extends MemoryEngine {
       await this.#file.appendFile(lines)
       await this.#file.datasync()
     } catch (error) {
-      // Let no read see the lost rows while the file is cut back.
+      // Let no read see the lost rows while the file is truncated.
       this.isClosed = this.#hasFailed = true
       await this.#file.truncate(this.#size).catch(() => undefined)
       await this.#fail()

@@ -14,7 +14,7 @@ export function lifetimeOf({ globals }: Platform, lasts: boolean): SyncState['st
   return navigator?.vendor?.startsWith('Apple') && !isInstalled ? 'week' : 'lasting'
 }
 
-/** Tells the app's developer that unsent writes can be lost, in case the app ignores `sync.state.storage`. */
+/** Warns the app's developer that unsent writes can be lost, in case the app ignores `sync.state.storage`. */
 export function warnIfTemporary({ globals }: Platform, lifetime: SyncState['storage']): void {
   if (lifetime === 'lasting') return
   const when =

@@ -5,7 +5,7 @@ import type { SyncStatus, Unfit } from '../../status.ts'
 import { isFull } from '../error.ts'
 import { Timer } from '../timer.ts'
 
-/** The pause after which what did not fit is tried again. It doubles each time, since a try may fetch much in vain. */
+/** The delay before retrying data that did not fit. It doubles each time, since a retry may fetch much in vain. */
 const RETRY_MS = { least: 60_000, most: 24 * 3_600_000 }
 
 /** The most evictions for one write, in case another tab fills the room as fast as it is made. */
@@ -20,7 +20,7 @@ export interface Evictable {
   evictEntries(): Promise<boolean>
 }
 
-/** The signed-in user, whose entries and files would fill the room again unless they are told. */
+/** The signed-in user, whose session must be notified of evictions, or it would fill the storage again. */
 export interface ActiveUser {
   readonly stored: Evictable
   readonly files: { settled(): Promise<unknown>; evicted(): Promise<void>; restore(): void }
@@ -28,8 +28,9 @@ export interface ActiveUser {
 }
 
 /**
- * Decides what stays when the storage of a device is full. Unsent writes and files always do. The rest is evicted in
- * this order: files that a node has, the entries of other users, entries that were only read, and kept entries.
+ * Decides what to keep when the storage of a device is full. Unsent writes and files are always kept. The rest is
+ * evicted in this order: files that a node has, the entries of other users, entries that were only read, and synced
+ * entries.
  */
 export class Quota {
   activeUser: ActiveUser | undefined

@@ -43,7 +43,7 @@ interface StorageMapRow {
 export interface QueuedWrite extends PendingWrite {
   /** The last refusal, while the write is being retried. To another user it is still a refused write. */
   readonly refusal?: Refusal
-  /** True if the app has asked for this retry. A dismissal of the other refused writes must spare it. */
+  /** True if the app has asked for this retry. A dismissal of the other refused writes must keep it. */
   readonly isManual?: boolean
 }
 
@@ -92,7 +92,7 @@ export interface FileRow {
   readonly atMs: number
   /** True until a node has the file, and has attached it to `paths`. */
   readonly isUnsent: boolean
-  /** The user from whom it was taken over, while it is unsent; otherwise empty or absent. */
+  /** The user from whom the file was adopted, while it is unsent; otherwise empty or absent. */
   readonly author?: string
   /** The paths at which this device has written references to it. */
   readonly paths: readonly string[]
@@ -130,7 +130,7 @@ interface HeadRow {
 
 export const LAYOUT_KEY = '\nlayout'
 
-/** Tells which entries are in the main blocks. Without this row, all are. */
+/** Records which entries are in the main blocks. Without this row, all are. */
 interface LayoutRow {
   readonly pattern: typeof LAYOUT_KEY
   readonly kept: readonly string[]
@@ -178,7 +178,7 @@ export class Rows<Row extends object> {
   readonly #table: Table
   readonly #field: string | undefined
 
-  /** @param field one that only this kind has, if the table holds several */
+  /** @param field a field unique to this kind of row, if the table stores several kinds */
   constructor(table: Table, field?: keyof Row & string) {
     this.#table = table
     this.#field = field
@@ -223,7 +223,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     receipts: new Rows<ReceiptRow>(record, 'members'),
     files: new Rows<FileRow>(record, 'file'),
     claims: new Rows<ClaimRow>(record, 'reference'),
-    /** These have storages of their own, in which nothing lists them. */
+    /** File chunks have separate storages, and are never listed. */
     chunks: new Rows<ChunkRow>(record) as Omit<Rows<ChunkRow>, 'all'>,
     /** All of the above. */
     records: new Rows<{ readonly key: string | number }>(record),

@@ -11,7 +11,7 @@ import {
 } from './engine.ts'
 import { fromText, toText } from './text.ts'
 
-/** An open SQLite database. One of expo-sqlite fits as it is. */
+/** An open SQLite database. An expo-sqlite database needs no adapter. */
 export interface SqlDatabase {
   /** Runs statements that have no parameters. */
   execAsync(sql: string): Promise<unknown>

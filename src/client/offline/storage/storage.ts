@@ -55,7 +55,7 @@ export class Storage {
     this.withEviction = withEviction
   }
 
-  /** Tells an open storage from others of its name. Storages that early releases created have none. */
+  /** Distinguishes open storages with the same name. Storages that early releases created have no id. */
   get id(): string | undefined {
     return this.#firstClient
   }
@@ -128,8 +128,8 @@ export class Storage {
 
   /**
    * Removes all of the user's rows, even on a full device. Other tabs can't bring them back.
-   * @param spare runs first in the same transaction. It returns the keys of rows that stay, or throws to keep all.
-   * @returns false if rows were spared
+   * @param spare runs first in the same transaction. It returns the keys of rows to keep, or throws to keep all.
+   * @returns false if rows were kept
    */
   async erase(spare?: Transaction<ReadonlySet<string | number>>): Promise<boolean> {
     this.backup = []

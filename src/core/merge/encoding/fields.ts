@@ -21,7 +21,7 @@ import type { Assignment, Timestamped } from '../rule/writes.ts'
 // Encodes the parts that the formats of `Entry.members` share:
 //
 //   author       origin, or [start of the origin, its last 32 hex digits as bytes, [by, via]?]
-//   write        [age, author, timestamp that it knew?, true for a stocktake?]
+//   write        [age, author, timestamp that it knew?, true for a counter reset?]
 //   tally        [author, slot, serial minus last timestamp, age, amount, age, amount…]
 //
 // An age counts back from a timestamp. An author is written once, and then named by its number.

@@ -44,7 +44,7 @@ export function pagesIn({ members }: Entry): Pages {
   return members.subarray(4 + ((members[1]! << 16) | (members[2]! << 8) | members[3]!))
 }
 
-/** Cuts the ledger off an entry. The rest still names the last change of each field, but can't be merged. */
+/** Removes the ledger from an entry. The rest still records the last change of each field, but can't be merged. */
 export function withoutPages(entry: Entry): Entry {
   const { length } = pagesIn(entry)
   return length === 0 ? entry : { ...entry, members: entry.members!.subarray(0, -length) }

@@ -16,9 +16,9 @@ import {
   talliesIn,
 } from './pages.ts'
 
-// Runs the rule on versions whose ledger is encoded. There is one shortcut: pages that a step can't change stay
-// encoded. The rule does not see their rows, and so takes their amounts for a part of the assigned value. That gives
-// the same result, as `test/core/merge/encoding.test.ts` shows.
+// Runs the merge rule on versions whose ledger is encoded. There is one shortcut: pages that a step can't change stay
+// encoded. The rule does not see their rows, and so treats their amounts as part of the assigned value. That gives the
+// same result, as `test/core/merge/encoding.test.ts` shows.
 
 /** A version as an entry stores it. */
 export interface Version extends Omit<PlainVersion, 'ledger'> {
@@ -29,7 +29,7 @@ export interface Version extends Omit<PlainVersion, 'ledger'> {
 export const KEPT_ROWS = 5000
 const KEPT_BYTES = 384 * 1024
 
-/** The newest rows that stay however old they seem, since a clock may be wrong. */
+/** The number of newest rows that are kept however old they seem, since a clock may be wrong. */
 const LEAST_ROWS = 256
 
 /** Rows fold once there are this many times as many as are kept. Each fold sends the whole ledger to all peers. */

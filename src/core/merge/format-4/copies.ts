@@ -8,8 +8,8 @@ import { compareWholes, lastAssignment } from '../rule/writes.ts'
 import { lastAddition, NESTED, nestedIn } from './codec.ts'
 
 /**
- * The one step before a join: takes out of a version what `other` has in another form, because one of them has passed
- * through a node of format 4. Returns `version` itself if there is no such thing.
+ * Prepares a join: removes from a version the writes that `other` has in another form, because one of them has passed
+ * through a node of format 4. Returns `version` itself if there are none.
  * @param isOtherFormat4 true if `other` is in that format now, and so has no originals
  */
 export function withoutFormat4Duplicates(
@@ -37,7 +37,9 @@ function withoutRedelivered(version: Version, other: Version): Version {
   return repeats.length === 0 ? version : paged(withVoided(open, repeats))
 }
 
-/** Takes the copies of what `original` has out of a version. Only its join with `original` is whole again. */
+/**
+ * Removes from a version its copies of the writes in `original`. The result is incomplete until joined with `original`.
+ */
 function withoutCopies(version: Version, original: Version): Version {
   const [copies, nested] = [copiedTallies(version, original), copiedFields(version, original)]
   if (copies.size + nested.length === 0) return version

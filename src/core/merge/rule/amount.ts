@@ -35,7 +35,10 @@ export function isEmpty(text: string | undefined): boolean {
   return text === undefined || text === 'null'
 }
 
-/** Adds a fixed-point `amount` to a number in JSON text. A missing value or null counts as 0; any other stays. */
+/**
+ * Adds a fixed-point `amount` to a number in JSON text. A missing value or null counts as 0; other non-numbers are left
+ * unchanged.
+ */
 export function plus(text: string | undefined, amount: bigint): string {
   const start = amountOf(isEmpty(text) ? '0' : text!)
   return start === undefined ? text! : amountText(start + amount)

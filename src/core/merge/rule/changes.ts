@@ -4,7 +4,7 @@ import { amountOf, isEmpty, ONE } from './amount.ts'
 import { isObject, keyOf, valuesOf } from './tree.ts'
 import { isWrite, lastAssignment, latestWithin, type Timestamped, type Writes } from './writes.ts'
 
-/** What a write does to the fields of an object. */
+/** The changes that a write makes to the fields of an object. */
 export interface Changes {
   /** The keys of the fields that it sets or removes. */
   readonly set: readonly string[]
@@ -43,7 +43,7 @@ export function changesOf(
       else if (typeof change === 'bigint' && difference !== undefined) added.push([key, difference])
       else if (isObject(value) && (inner.size > 0 || isObject(old)) && depth < MAX_FIELD_DEPTH)
         visit([old, value], inner, depth + 1, key)
-      // An object with amounts that a filter has taken out again was never there.
+      // If a filter has removed the additions to a nested object, that object counts as unchanged.
       else if (
         (inner.size > 0 && (old !== value || !isAddition(inner))) ||
         !isSame(old, value, object)

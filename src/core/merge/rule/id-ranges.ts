@@ -2,9 +2,9 @@ import { compare } from '../../entry.ts'
 import { authorOf, isKeyed, isVoid, type Ledger, type AdditionRow, type IdRange } from './ledger.ts'
 import { sourceOf } from './tally.ts'
 
-// One addition may be accepted by two nodes: a till delivers it again, or a request is retried. The id in both rows
-// shows the duplicate. But a row loses its id when it folds. An id range remembers whose rows of which times have
-// folded, so that a possible duplicate marks the counter as uncertain instead of silently counting twice.
+// One addition may be accepted by two nodes: a device delivers it again, or a request is retried. The id in both rows
+// shows the duplicate. But a row loses its id when it folds. An id range remembers the sender and time span of folded
+// rows, so that a possible duplicate marks the counter as uncertain instead of silently counting twice.
 
 /** The most ranges that name their sender, and the most of the rest, which are one for each source. */
 const MAX_RANGES = 128

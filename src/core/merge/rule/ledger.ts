@@ -24,7 +24,7 @@ export interface AdditionRow {
   /** Grows with each row of a source, and is near the time at which that accepted it. */
   readonly serial: bigint
   readonly stamp: bigint
-  /** Identifies an addition that several nodes may accept; 0 for any other. */
+  /** Identifies an addition that several nodes may accept; otherwise 0. */
   readonly id: bigint
   /** The offline client or nothing, then a space and the holder of the token, if any. */
   readonly writer: string
@@ -34,7 +34,7 @@ export interface AdditionRow {
   readonly amounts: string
 }
 
-/** What is left of the ids of folded rows: the span of those that one source has accepted from one sender. */
+/** A summary of folded rows: the range of the ids that one source has accepted from one sender. */
 export interface IdRange {
   readonly source: string
   /** An offline client; or a space and the holder of the token, for idempotency keys. */
@@ -117,8 +117,8 @@ export function union(a: Ledger, b: Ledger, floorOf: (field: string) => bigint):
 }
 
 /**
- * Sorts rows and keeps each once. An addition that another source has too stays with amounts of 0, so that all learn of
- * it.
+ * Sorts and deduplicates rows. An addition that another source has too is kept with amounts of 0, so that all nodes
+ * learn of the duplicate.
  */
 function withoutRepeats(all: AdditionRow[]): AdditionRow[] {
   // Of two copies the earlier timestamp wins, since it comes from correcting a fast clock.

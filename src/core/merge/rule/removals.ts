@@ -2,11 +2,11 @@ import { compare } from '../../entry.ts'
 import { FieldTree } from './tree.ts'
 import { lastChange, type Field, type Timestamped, type Writes } from './writes.ts'
 
-// A version records each removed field, so that an older write does not bring it back. Where names come and go, those
-// records would grow for ever. So a version keeps the newest ones, and works out the others when it meets an old
-// version.
+// A version records each removed field, so that an older write does not bring it back. If field names keep changing,
+// those records would grow for ever. So a version keeps the newest ones, and infers the others when it is merged with
+// an old version.
 
-/** The most removals that a version keeps. One with a long key counts several times. */
+/** The most removals that a version keeps. A removal with a long key counts several times. */
 export const KEPT_REMOVALS = 1024
 const CHARACTERS_PER_REMOVAL = 128
 
@@ -56,7 +56,7 @@ function forgottenKeys(version: Stored, before: bigint, other: Stored): string[]
   return [...other.fields].flatMap(([key, field]) => {
     const write = lastChange(field)
     if (write.stamp >= before || version.fields.has(key) || own.has(key)) return []
-    // Both lack the value if `other` has the very removal.
+    // Both versions lack the value if `other` has that same removal.
     return !theirs.has(key) || write.stamp < (latest.get(writerOf(write)) ?? 0n) ? key : []
   })
 }

@@ -16,7 +16,7 @@ export type Step = readonly [stamp: bigint, amount: bigint]
 export interface Tally {
   readonly field: string
   readonly author: Signature
-  /** Tells the sources of one writer apart. A node that may have lost data begins another. */
+  /** Distinguishes the sources of one writer. A node that may have lost data starts a new slot. */
   readonly slot: number
   readonly serial: bigint
   /** The additions, oldest first. */

@@ -72,7 +72,7 @@ export class FieldTree {
     else branch!.set(name, text)
   }
 
-  /** Adds to a field. One that is missing or null counts as 0, and any other value than a number stays. */
+  /** Adds to a field. A missing or null field counts as 0, and other non-numbers are left unchanged. */
   add(key: string, amount: bigint): void {
     const [branch, name] = this.#reach(key, isEmpty)
     const value = branch?.get(name)

@@ -180,7 +180,7 @@ export function withoutAdditions({
   return tree
 }
 
-/** Takes the amounts of duplicate rows out of a version. The rows stay, so that other nodes learn of it. */
+/** Zeroes the amounts of duplicate rows. The rows are kept, so that other nodes learn of the duplicates. */
 export function withVoided(version: PlainVersion, repeats: readonly AdditionRow[]): PlainVersion {
   const nameOf = ({ source, serial }: AdditionRow) => `${source} ${serial}`
   const [{ ledger }, names] = [version, new Set(repeats.map(nameOf))]

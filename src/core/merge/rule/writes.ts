@@ -12,15 +12,15 @@ export interface Timestamped {
 /** A write of an entry's whole value, or its delete. */
 export interface Whole extends Timestamped {
   readonly created: bigint
-  /** The value, if it is no object: null for a delete. Readers see this, and no change of a field. */
+  /** The value, if it is not an object: null for a delete. Readers see this value, without any field changes. */
   readonly instead?: string | null | undefined
 }
 
 /** A write that sets or removes one field. */
 export interface Assignment extends Timestamped {
-  /** The timestamp of the last assignment by another writer that this one had seen, or 0. It tells conflicts. */
+  /** The timestamp of the last assignment by another writer that this one had seen, or 0. Used to detect conflicts. */
   readonly knew: bigint
-  /** True if it has set a counter. That stays one, though it has no additions now. */
+  /** True if this write has reset a counter. The field remains a counter, though it has no additions now. */
   readonly isStocktake?: true
 }
 
@@ -38,7 +38,7 @@ export interface Writes {
   readonly fields: ReadonlyMap<string, Field>
 }
 
-/** Keeps the later write of each part. A write ends all earlier ones within what it writes. */
+/** Keeps the later write of each part. A write supersedes all earlier writes to the fields nested in it. */
 export function joinWrites(a: Writes, b: Writes): Writes {
   const whole = compareWholes(a.whole, b.whole) >= 0 ? a.whole : b.whole
   const fields = new Map<string, Field>()
@@ -93,7 +93,7 @@ export function countedKeys({ fields }: Writes): string[] {
   return [...fields.keys()].filter((key) => fields.get(key)!.added)
 }
 
-/** Lists the fields that have had additions since the whole write, also those that a stocktake has set since. */
+/** Lists the fields with additions since the last full overwrite, including counters that were reset since. */
 export function counterKeys({ fields }: Writes): string[] {
   return [...fields.keys()].filter((key) => isCounter(fields.get(key)))
 }

@@ -1,6 +1,6 @@
 import { count, type Field, list, record } from '../../protocol/fields.ts'
 
-/** The number of samples within one age. An entry stays up to one such step longer. */
+/** The number of samples per eviction age. An entry may be evicted up to one sampling interval late. */
 const STEPS = 100
 
 /** How long entries from before the first sample must have been at the leader: two nightly backups. */
@@ -14,7 +14,7 @@ interface Sample {
 
 /** When the leader acknowledged a node's changes. */
 export interface AckTimes {
-  /** What was acknowledged when eviction was turned on, at unknown times. */
+  /** The position already acknowledged when eviction was turned on. The times of those acks are unknown. */
   readonly first: Sample
   /** Later samples, oldest first. */
   readonly samples: readonly Sample[]

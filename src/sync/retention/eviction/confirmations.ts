@@ -56,7 +56,9 @@ interface Move {
 
 const MOVE = record<Move>({ versions: list(evictedVersion), isAccepted: flag })
 
-/** The leader's side of eviction: confirms that it holds a follower's entries, and notices if it lacks evicted ones. */
+/**
+ * The leader's side of eviction: confirms that it stores a follower's entries, and detects if it lacks evicted ones.
+ */
 export class Confirmations implements SyncExtension {
   readonly #context: SyncContext
   readonly #oneCheckAtATime = serial()
@@ -102,7 +104,7 @@ export class Confirmations implements SyncExtension {
     )
   }
 
-  /** Answers which of a follower's versions this node holds, or holds corrected, with their files. */
+  /** Answers which of a follower's versions this node stores with their files, either unchanged or edited since. */
   async confirm(link: Link, { id, versions }: Confirm): Promise<void> {
     const { store, env } = this.#context
     assertFew(versions)
@@ -111,7 +113,7 @@ export class Confirmations implements SyncExtension {
     await store.catchUp?.()
     const [held, slice] = [[] as number[], new TimeSlice(env)]
     const unsure = new Set(store.disk?.damage.paths())
-    // A later version at such a path is no correction of the withheld one.
+    // At a path with a withheld version, a later stored version is not an edit of the withheld one.
     if (store.withheldCount > 0)
       for await (const { entry } of withheldVersions(store)) unsure.add(entry.path)
     for (const [at, version] of versions.entries()) {
@@ -124,7 +126,7 @@ export class Confirmations implements SyncExtension {
 
   /**
    * Compares the first ranges that a follower announces after a restore with the backup's time. {@link check} is not
-   * enough: a new machine names no versions, and an import may have brought back just those.
+   * enough: a new machine lists no versions, and an import may have brought back just those.
    */
   async #checkRestore(peer: string, ranges: readonly EvictedRange[]): Promise<void> {
     const taken = this.#backupTimes.get(peer)
@@ -191,7 +193,7 @@ export class Confirmations implements SyncExtension {
         found = entry.path
     }
     const { keys = [], receiveOnlyKeys = [] } = known.get(peer) ?? {}
-    // While a follower refills, its pushed keys go both ways.
+    // While a follower refills, its pushed patterns replicate in both directions.
     for (const key of [...receiveOnlyKeys, ...keys.filter((each) => matches(each, newest.path))])
       await store.visit(key, check, new TimeSlice(env))
     return found
@@ -220,7 +222,7 @@ export class Confirmations implements SyncExtension {
   }
 }
 
-/** A follower names the same versions on each link, until it has evicted others. */
+/** A follower lists the same versions on each link, until it has evicted others. */
 function hasOthers(named: readonly NamedVersion[], known: readonly NamedVersion[]): boolean {
   return named.some(({ stamp }) => !known.some((each) => each.stamp === stamp))
 }

@@ -11,8 +11,8 @@ import type { Peering, SessionExtension } from '../../protocol/peering.ts'
 const CUTOFFS = list(cutoff)
 
 /**
- * Remembers how far this node has evicted under each glob, and tells its leader. This node can't tell an evicted path
- * from an unused one, so the leader must protect those entries from writes that take them for missing.
+ * Remembers how far this node has evicted under each glob, and notifies its leader. This node can't distinguish an
+ * evicted path from an unused one, so the leader must protect those entries from writes that treat them as missing.
  */
 export class EvictedRanges {
   readonly #context: SyncContext
@@ -24,7 +24,7 @@ export class EvictedRanges {
   }
 
   /**
-   * Extends the ranges in memory. Returns the metadata record to save before the entries are gone, or in the same
+   * Extends the ranges in memory. Returns the metadata record to save before the entries are evicted, or in the same
    * commit.
    */
   raise(cutoffs: readonly Cutoff[]): MetadataRecord {
@@ -33,7 +33,7 @@ export class EvictedRanges {
     return this.#record
   }
 
-  /** Lists the ranges in which this node's writes go over the link to a leader. */
+  /** Lists the evicted ranges under the patterns that this link sends to a leader. */
   sentOn({ sharing, peer }: Peering): Cutoff[] {
     if (!this.#isLeader(peer.nodeId)) return []
     return this.cutoffs.filter(({ glob }) => sharing.sent.some((key) => intersect(key, glob)))

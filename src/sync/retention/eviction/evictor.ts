@@ -32,7 +32,7 @@ import { EvictedRanges } from './evicted-ranges.ts'
 /** The pause between two rounds: a twentieth of the shortest age, within these limits. */
 const INTERVAL_MS = { least: 500, most: 600_000 }
 
-/** Entries that had to stay are looked at again after one more round for each so many of them, and at least daily. */
+/** Rechecking entries that could not be evicted waits one round per this many entries, and at most a day. */
 const KEPT_PER_ROUND = 100
 const MAX_RECHECK_MS = 86_400_000
 
@@ -59,8 +59,8 @@ interface Pass {
 }
 
 /**
- * Removes old entries of pushed keys from this node alone. An acknowledgement outlives a delete or a restore at the
- * leader, so it only tells the age. Each entry goes only after the leader has just confirmed that it holds it.
+ * Removes old entries under pushed patterns from this node only. The leader may have deleted or lost an entry since
+ * acknowledging it, so the ack only determines its age. Eviction needs a fresh confirmation from the leader.
  */
 export class LocalEvictor implements SyncExtension {
   readonly #ranges: EvictedRanges
@@ -299,7 +299,7 @@ export class LocalEvictor implements SyncExtension {
     return true
   }
 
-  /** Resolves to the entries that the leader holds; undefined if the link ends first. */
+  /** Resolves to the entries that the leader stores; undefined if the link ends first. */
   async #ask(
     link: Link,
     entries: readonly SequencedEntry[],
@@ -340,7 +340,7 @@ export class LocalEvictor implements SyncExtension {
     })
   }
 
-  /** Names a rule in metadata records, which take only ASCII. */
+  /** Returns a rule's name for metadata records, which allow only ASCII. */
   #nameOf({ glob }: Rule): string {
     return this.#context.env.hash(glob).slice(0, 16)
   }
@@ -354,7 +354,7 @@ export class LocalEvictor implements SyncExtension {
   }
 }
 
-/** The keys by which a link carries a rule's entries. */
+/** Lists the shared patterns under which a link sends a rule's entries. */
 function keysOf({ session }: Link, { glob }: Rule): string[] {
   return session!.sharing.sent.filter((key) => intersect(key, glob) !== undefined)
 }

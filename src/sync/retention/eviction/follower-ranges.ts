@@ -12,7 +12,7 @@ import type { DurableMap, Metadata } from '../../protocol/records.ts'
 const MAX_RANGES = 500
 
 /**
- * Remembers how far each follower has evicted. The next writer of those paths may be unable to tell: a new machine with
+ * Remembers how far each follower has evicted. The next writer of those paths may not know that: a new machine with
  * another id, or the same follower on a release before 0.4.0.
  */
 export class FollowerRanges implements SyncExtension {

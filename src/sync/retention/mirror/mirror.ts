@@ -20,7 +20,7 @@ import type { Peering } from '../../protocol/peering.ts'
 import type { HorizonExchange } from '../tombstones/horizon-exchange.ts'
 import { AHEAD_RULES, isOwnWrite, removalOf, replacementOf } from './pulled.ts'
 
-/** The most paths that are remembered for a key. Once the leader has these, a repair finds the next. */
+/** The most paths that are remembered for a pattern. Once the leader has these, a repair finds the next. */
 const MAX_REMEMBERED = 10_000
 
 export interface MirrorLink extends Peering {
@@ -28,7 +28,7 @@ export interface MirrorLink extends Peering {
   readonly host: { readonly maxClockDriftMs?: number | undefined }
 }
 
-/** The paths under one key at which this node keeps a version that is ahead of the leader. */
+/** The paths under one pulled pattern at which this node has a version that the leader lacks. */
 class Surplus {
   readonly paths = new Set<string>()
   #unnamed = 0
@@ -43,28 +43,28 @@ class Surplus {
   }
 }
 
-/** What the running repair of a key has found so far. */
+/** The results so far of the running repair of one pattern. */
 interface Comparison {
   readonly key: string
   readonly surplus: Surplus
   /** The paths that the stream has brought meanwhile. The repair's answers about them may be out of date. */
   readonly streamed: Set<string>
-  /** True if the leader can't vouch for what it lacks: it is of an older release, or has lost data. */
+  /** True if a missing entry does not prove a delete, because the leader runs an older release or has lost data. */
   isInconclusive: boolean
   /** True if the repair must be repeated, since a recovery has changed one side meanwhile. */
   isOutdated: boolean
 }
 
 /**
- * Applies the rule of `pulled.ts` to the keys that this node pulls over one link, and counts the versions that stay
- * ahead of the leader.
+ * Applies the rule of `pulled.ts` to the patterns that this node pulls over one link, and counts the versions that are
+ * kept although the leader lacks them.
  *
- * A key is mirrored from a moment on at which it was empty or nothing was ahead, and only while the leader keeps its
- * epoch, which a metadata record holds. Only then does an entry go because the leader lacks it: that is how a delete
- * arrives whose tombstone is gone. A restore, a rollback, an empty disk and lost writes all end the leader's epoch.
+ * A pattern is mirrored once it is empty or has no such versions, and only while the leader keeps its epoch, which is
+ * saved in a metadata record. Only then is an entry removed because the leader lacks it: that is how a delete arrives
+ * whose tombstone was purged. A restore, a rollback, an empty disk and lost writes all end the leader's epoch.
  */
 export class Mirror {
-  /** The pulled keys that have to be compared before this node is in sync, though their stream resumes. */
+  /** The pulled patterns that have to be compared before this node is in sync, though their stream resumes. */
   readonly due = new Set<string>()
   readonly #link: MirrorLink
   readonly #mirrored = new Set<string>()
@@ -76,7 +76,7 @@ export class Mirror {
     this.#link = link
   }
 
-  /** The versions that stay although they are ahead of the leader; undefined if there are none. */
+  /** The versions that are kept although the leader lacks them; undefined if there are none. */
   get surplus(): CountedEntries | undefined {
     const all = [...this.#surplus.values()]
     const [path] = all[0]?.paths ?? []
@@ -85,7 +85,7 @@ export class Mirror {
       : { count: all.reduce((sum, { count }) => sum + count, 0), path }
   }
 
-  /** Decides which keys are mirrored. Call it before the leader's stream starts. */
+  /** Decides which patterns are mirrored. Call it before the leader's stream starts. */
   async begin(): Promise<void> {
     const { store, peer, sharing } = this.#link
     if (!sharing.followsAny) return
@@ -102,13 +102,13 @@ export class Mirror {
     }
   }
 
-  /** True if this node is known to have no entry or tombstone under the key. Redis leaves that to the repair. */
+  /** True if this node is known to have no entry or tombstone under the pattern. Redis leaves that to the repair. */
   async #isEmpty(key: string): Promise<boolean> {
     const page = await this.#link.store.pages?.after(key, '')
     return page?.placed.length === 0 && page.mark === ''
   }
 
-  /** Runs a repair of a whole key or of a part, and records what it has found of a pulled one. */
+  /** Runs a repair of all or part of a pattern. For a pulled pattern, also records the results. */
   async during(key: string, isWhole: boolean, repair: () => Promise<void>): Promise<void> {
     if (!this.#link.sharing.follows(key)) return repair()
     const [surplus, streamed] = [new Surplus(), new Set<string>()]
@@ -128,9 +128,7 @@ export class Mirror {
     else this.due.add(key)
   }
 
-  /**
-   * Deletes or counts those of a repair's local entries that the leader lacks. What it may have lost is only counted.
-   */
+  /** Deletes or counts the compared entries that the leader lacks. Entries that it may have lost are only counted. */
   async compared(local: readonly HashedEntry[], { lacking, wanted }: Entries): Promise<void> {
     const found = this.#comparison!
     if (lacking === undefined) found.isInconclusive = true
@@ -162,8 +160,8 @@ export class Mirror {
   }
 
   /**
-   * Overwrites or counts the local versions that have won against those of the stream. The paths of the others are no
-   * longer ahead. Resolves to true if that makes a key {@link due}.
+   * Overwrites or counts the local versions that have won against the leader's streamed ones. The other paths are no
+   * longer ahead. Resolves to true if that makes a pattern {@link due}.
    * @param merged the result of a merge that may have included other entries too
    */
   async streamMerged(entries: readonly Entry[], merged: Merged | undefined): Promise<boolean> {
@@ -176,7 +174,7 @@ export class Mirror {
     return this.due.size > before
   }
 
-  /** Ends the mirror of the pulled keys that overlap `key`, and makes them {@link due}. */
+  /** Stops mirroring the pulled patterns that overlap `key`, and makes them {@link due}. */
   async recheck(key: string): Promise<void> {
     const { sharing } = this.#link
     const keys = sharing.taken.filter((each) => sharing.follows(each) && intersect(each, key))
@@ -227,7 +225,7 @@ export class Mirror {
     // Beyond the remembered paths, this one may have been counted already.
     if (surplus.paths.size < MAX_REMEMBERED) surplus.add(path)
     if (this.#comparison?.key === key) this.#comparison.surplus.add(path)
-    // Without the metadata record, the next link compares the key again, and so finds this version again.
+    // Delete the mirror's record, so that the next link compares the pattern again and rediscovers this version.
     if (this.#mirrored.has(key)) await this.#save(key, false)
   }
 
@@ -240,7 +238,7 @@ export class Mirror {
     }
   }
 
-  /** Returns the shared key of a path that the leader has sent. */
+  /** Returns the shared pattern of a path that the leader has sent. */
   #keyOf(path: string): string {
     const { sharing } = this.#link
     const keys = sharing.taken.filter((key) => matches(key, path))
@@ -261,7 +259,7 @@ export class Mirror {
   }
 }
 
-/** Ends the mirror of the keys that overlap `key` for later links. {@link Mirror.recheck} does so for an open one. */
+/** Stops mirroring the patterns that overlap `key` on future links. For an open link, see {@link Mirror.recheck}. */
 export async function endMirrors(store: Store, key: string): Promise<void> {
   const records = (await mirrorRecords(store)).filter(
     (record) => intersect(record.key, key) !== undefined,

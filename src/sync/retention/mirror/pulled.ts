@@ -5,7 +5,7 @@ import { JOINED } from '../../../store/stored-version.ts'
 import type { Rules } from '../../../store/withheld/decision.ts'
 
 // A follower's version of a pulled path is ahead if the leader has an older one, or none. The leader may have deleted
-// it, or lost it. In doubt it stays, since it may be the last copy.
+// it, or lost it. If that is unknown, the version is kept, since it may be the last copy.
 
 export interface AheadFacts {
   readonly leaderHasVersion: boolean
@@ -15,7 +15,7 @@ export interface AheadFacts {
   readonly mayBeDeleted: boolean
 }
 
-/** With `follow`, the follower gives its version up, and takes the leader's or deletes its own. */
+/** With `follow`, the follower replaces its version with the leader's, or deletes it if the leader has none. */
 export const AHEAD_RULES: Rules<AheadFacts, 'follow' | 'keep'> = [
   // The follower wrote the version itself, and the leader has another.
   [(facts) => facts.isOwnWrite && facts.leaderHasVersion, 'follow'],
@@ -54,7 +54,7 @@ export function replacementOf(version: Entry, data: string | null): Write {
   }
 }
 
-/** Deletes exactly this version. The tombstone takes its time, so that any later write of the leader wins. */
+/** Deletes exactly this version. The tombstone reuses its timestamp, so that any later write by the leader wins. */
 export function removalOf(version: Entry): Write {
   const isThere = (stored: Entry | undefined) =>
     stored !== undefined && timestampOf(stored) === timestampOf(version)

@@ -19,9 +19,9 @@ export function isReported(bytes: Uint8Array): boolean {
 }
 
 /**
- * Notices that a node without a leader runs on an empty or unmounted data directory. Followers send back only what they
- * share, and the node does not miss those that have not linked yet. So only an operator can say that nothing is
- * missing.
+ * Detects that a node without a leader runs on an empty or unmounted data directory. Followers send back only what they
+ * share, and the node is unaware of followers that have not connected yet. So only an operator can confirm that nothing
+ * is missing.
  */
 export class EmptyStart implements SyncExtension {
   readonly #context: SyncContext

@@ -26,23 +26,23 @@ export interface RecoveryRequest {
   readonly from: string
   /** True to change nothing. */
   readonly dryRun?: boolean | undefined
-  /** True to make the follower give up what is ahead. */
+  /** True to make the follower discard the versions that this node lacks. */
   readonly drop?: boolean | undefined
   readonly by?: Writer | undefined
-  /** Throws if the caller may not recover the key. */
+  /** Throws if the caller may not recover the pattern. */
   readonly authorize?: (key: string) => void
 }
 
 /** A follower's version that has something which this node lacks. */
 interface Offered {
   readonly entry: Entry
-  /** What taking it would do; undefined if readers would see no change. */
+  /** The effect of recovering this version; undefined if readers would see no change. */
   readonly outcome: RecoveryOutcome | undefined
 }
 
 /**
- * Takes back from a follower the pulled versions that are ahead of this node's, with their timestamps, as after a
- * restore. Only this lets a follower change a pulled key. A run that is interrupted can be repeated.
+ * Recovers from a follower the pulled versions that this node lacks, as after a restore. They keep their timestamps.
+ * This is the only way for a follower to change a pulled pattern. An interrupted run can be repeated.
  */
 export class PulledEntryRecovery {
   readonly #context: SyncContext
@@ -144,7 +144,7 @@ export class PulledEntryRecovery {
   }
 
   #sourceOf(entries: readonly Entry[]): MergeSource {
-    // Whether an entry was deleted on purpose is decided where the key is written.
+    // The node that writes a pattern decides whether an entry under it was deleted on purpose.
     const isPulled = (path: string) => this.#pulled.some((key) => matches(key, path))
     const paths = entries.map(({ path }) => path).filter((path) => !isPulled(path))
     return { peer: this.#request.from, doubted: new Set(paths), repair: true }
@@ -153,7 +153,7 @@ export class PulledEntryRecovery {
   /** Resolves to the paths whose versions are withheld. */
   async #merge(key: string, entries: readonly Entry[]): Promise<Set<string>> {
     const { store } = this.#context
-    // Files go first: once an entry is merged, a second run would not come across it.
+    // Fetch files first: once an entry is merged, a second run would not find it.
     await this.#files?.fetch(entries)
     this.#assertLinked()
     await this.#endOwnMirrors(key)
@@ -168,7 +168,7 @@ export class PulledEntryRecovery {
   }
 
   /**
-   * Keeps a node that pulls the key itself, such as a region, from deleting what it recovers. It reports it instead.
+   * Makes a node that itself pulls the pattern, such as a region, report recovered entries instead of deleting them.
    */
   async #endOwnMirrors(key: string): Promise<void> {
     const { store, admitted } = this.#context
@@ -177,7 +177,7 @@ export class PulledEntryRecovery {
     await endMirrors(store, key)
   }
 
-  /** Writes this node's version again, timestamped just above the follower's. So newer ones of other followers stay. */
+  /** Rewrites this node's version with a timestamp just above the follower's. Newer versions elsewhere still win. */
   async #drop(offered: readonly Offered[]): Promise<void> {
     const { store } = this.#context
     const { by, dryRun } = this.#request

@@ -8,12 +8,12 @@ import type { Peering, Refill, SessionExtension } from '../../protocol/peering.t
 import type { Directions, Offer } from '../../protocol/sharing.ts'
 
 /**
- * Gets a node that has lost data the keys back that it pushed to its leader, whether it is a new machine, was restored,
- * or has a disk that lost writes. It takes them too, until its first repair is complete. An offer holds for a whole
- * link, so each change of it ends the link.
+ * Fetches a node's pushed entries back from its leader after data loss: on a new machine, after a restore, or after
+ * lost disk writes. The node also receives its pushed patterns until its first repair is complete. An offer is fixed
+ * for a link's lifetime, so changing it closes the link.
  *
- * A metadata record holds `true` while that runs, and then the epoch that has the keys back. So a leader that is
- * restored later, and remembers an older epoch of this node, does not start it again.
+ * A metadata record holds `true` during the refill, and then the epoch that was refilled. So a leader that is restored
+ * later, and remembers an older epoch of this node, does not trigger another refill.
  */
 export class PushedEntryRefill implements Refill {
   readonly #usual: Offer

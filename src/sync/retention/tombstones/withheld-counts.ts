@@ -7,21 +7,21 @@ const MAX_NAMED = 100
 /** Interval for recounting each peer's withheld versions. Their counts may change while the total stays the same. */
 const RECOUNT_MS = 60_000
 
-/** Summarises one peer's versions that are quarantined for operator review, as they may revive deleted entries. */
+/** Summarises one peer's versions that are withheld for operator review, as they may revive deleted entries. */
 export interface WithheldFromPeer {
   readonly count: number
-  /** Up to `MAX_NAMED` paths of the versions that were received from this peer and quarantined. */
+  /** Up to `MAX_NAMED` paths of the versions that were received from this peer and withheld. */
   readonly named: readonly string[]
 }
 
 export const NOTHING_WITHHELD: WithheldFromPeer = { count: 0, named: [] }
 
-/** Counts each peer's quarantined versions, which await an operator's review. Shared by all connections. */
+/** Counts each peer's withheld versions, which await an operator's review. Shared by all connections. */
 export class WithheldCounts {
   readonly #store: Store
   readonly #env: Env
   #peers: ReadonlyMap<string, WithheldFromPeer> = new Map()
-  /** The number of quarantined versions when the per-peer counts were computed. A change triggers a recount. */
+  /** The number of withheld versions when the per-peer counts were computed. A change triggers a recount. */
   #totalAtLastCount = 0
   #countedAtMs = 0
   #counting: Promise<void> | undefined
@@ -37,7 +37,7 @@ export class WithheldCounts {
       : (this.#peers.get(peer) ?? NOTHING_WITHHELD)
   }
 
-  /** Recounts the quarantined versions from each peer, if their total has changed or the last count is old. */
+  /** Recounts the withheld versions from each peer, if their total has changed or the last count is old. */
   async refresh(): Promise<void> {
     const { withheldCount } = this.#store
     const isOld = this.#env.monotonicMs() - this.#countedAtMs >= RECOUNT_MS
