@@ -93,7 +93,7 @@ async function bundlePackage(build) {
 /** Compiles each source by itself, for tests that import it; see `test/built.ts`. These files are not shipped. */
 async function compileModules(build) {
   const sources = readdirSync('src', { recursive: true }).filter((name) =>
-    /^(?!page\b).*(?<!\.d)\.ts$/.test(name),
+    /^(?!dashboard\b).*(?<!\.d)\.ts$/.test(name),
   )
   const { outputFiles } = await build({
     ...FOR_NODE,
