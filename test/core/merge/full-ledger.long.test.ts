@@ -67,7 +67,7 @@ describe('a stocktake amid folded sales', () => {
     expect(node.status().fleet[0]!.findings).toMatchObject([{ kind: 'in-doubt', paths: [PATH] }])
     expect(node.status().inDoubt).toEqual([{ path: PATH, member: 'left' }])
     expect((await run(['status', '--url', node.url])).stdout).toMatch(
-      /in doubt +stock\/lamp: "left"/,
+      /uncertain +stock\/lamp: "left"/,
     )
     await node.state.patch(PATH, { left: 7 })
     expect(node.status().inDoubt).toEqual([])
