@@ -37,6 +37,8 @@ export type Refuse = (name: string, value: unknown, why: string) => never
 /** One condition of a query: an operator applied to one field, such as `stock < 5`. */
 export interface Clause {
   readonly field: string
+  /** @deprecated Use `field`. The exported type `Range` exposes clauses through `anyOf`. */
+  readonly member: string
   readonly operator: keyof Operators
   /** The values to compare the JSON field with: exactly one, unless the operator takes a list. */
   readonly operands: readonly Key[]
@@ -273,7 +275,7 @@ function clauseOf(
     }
     return keyOf(value)
   })
-  return { field, operator, operands, holds: makeTest(operator, operands, field) }
+  return { field, member: field, operator, operands, holds: makeTest(operator, operands, field) }
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {
