@@ -294,7 +294,7 @@ test('in Chromium: a storage that the browser closed and emptied is opened again
   expect(scene.browser.failures).toEqual([])
 })
 
-test('in Chromium: React takes over a page of a server though the client has connected before', async (context) => {
+test('in Chromium: React hydrates a server-rendered page though the client has connected before', async (context) => {
   const why = whyNoChromium()
   if (why !== undefined) context.skip(why)
   const pages = await PageServer.open('test/browser/pages/hydration.ts')

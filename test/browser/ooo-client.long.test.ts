@@ -155,7 +155,7 @@ test('ooo-client: the keys are listed at the root', async (context) => {
   expect(await scene.call('stats', at)).toMatchObject({ keys: ['a/b/c'] })
 })
 
-test('ooo-client: after a cut it comes back with its version, and gets only what it missed', async (context) => {
+test('ooo-client: after a disconnect it comes back with its version, and gets only what it missed', async (context) => {
   const scene = await Scene.open(context)
   const opened: { url: string; frames: string[] }[] = []
   scene.page.on('websocket', (socket) => {

@@ -112,7 +112,7 @@ test('the table has every command that asks a node', async () => {
 /** These run as processes, which shows that nothing keeps them alive after a failure. */
 const SPAWNED = ['export', 'watch']
 
-describe('commands against servers that are no node, and with a wrong token', () => {
+describe('commands against servers that are not nodes, and with a wrong token', () => {
   const addresses: Record<string, string> = {}
   beforeAll(async () => {
     const server = createServer(({ url }, response) => SERVERS[url!.split('/')[1]!]!(response))

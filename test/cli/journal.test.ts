@@ -20,7 +20,7 @@ function showing(...values: [data: number, stamp: bigint][]) {
   )
 }
 
-describe('what the demo takes for nothing lost', () => {
+describe('outcomes that the demo does not count as a loss', () => {
   test('the newest write stands on every node, and the others are overruled', () => {
     const [outcome] = journalOf(newer, older).outcomes([showing([2, 20n]), showing([2, 20n])])
     expect(outcome).toEqual({ path: 'a', standing: [newer], overruled: [older] })
@@ -38,7 +38,7 @@ describe('what the demo takes for nothing lost', () => {
   })
 })
 
-describe('what the demo takes for lost', () => {
+describe('outcomes that the demo counts as a loss', () => {
   test('an older version where a newer one was acknowledged', () => {
     const [outcome] = journalOf(older, newer).outcomes([showing([1, 10n]), showing([1, 10n])])
     expect(outcome?.standing).toEqual([])

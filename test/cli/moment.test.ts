@@ -21,17 +21,20 @@ test('a day begins at midnight where it was typed, and the day of an end belongs
   expect(momentIn('2028-02-29')).toBe('2028-02-29T00:00')
 })
 
-test.each([...NOT_THERE, ...UNSURE])("'%s' is no date, wherever one is typed", async (text) => {
-  expect(() => millisecondsAt('--since', text, '24h')).toThrow(/^option '--since' can't be /)
-  // Digits alone are nanoseconds there.
-  if (!/^\d+$/.test(text)) {
-    expect(() => beginningAt('--from', text)).toThrow(/use a date such as 2026-01-31/)
-  }
-  const tokenFile = join(scratchDir(), 'tokens.json')
-  const token = { name: 'ada', token: 'a-token-of-ada-here', rights: [], expires: text }
-  writeFileSync(tokenFile, JSON.stringify({ tokens: [token] }))
-  await expect(runningNode({ tokenFile })).rejects.toThrow(/expires/)
-})
+test.each([...NOT_THERE, ...UNSURE])(
+  "'%s' is refused as a date, wherever one is typed",
+  async (text) => {
+    expect(() => millisecondsAt('--since', text, '24h')).toThrow(/^option '--since' can't be /)
+    // Digits alone are nanoseconds there.
+    if (!/^\d+$/.test(text)) {
+      expect(() => beginningAt('--from', text)).toThrow(/use a date such as 2026-01-31/)
+    }
+    const tokenFile = join(scratchDir(), 'tokens.json')
+    const token = { name: 'ada', token: 'a-token-of-ada-here', rights: [], expires: text }
+    writeFileSync(tokenFile, JSON.stringify({ tokens: [token] }))
+    await expect(runningNode({ tokenFile })).rejects.toThrow(/expires/)
+  },
+)
 
 test('sales of the first hours of a day in Tokyo are listed, and a token ends there at midnight', async () => {
   const { url, store } = await runningNode()

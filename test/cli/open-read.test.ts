@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
 
-test('what --open-read names is served to read, and to nothing else', async () => {
+test('paths listed in --open-read are open for reading only', async () => {
   const { url, store } = await runningNode({ static: true, openRead: ['public/*'] })
   await store.write([{ path: 'public/1', decide: () => '{"id":9007199254740993}' }])
   expect(await (await fetch(`${url}/public/1`)).text()).toContain('{"id":9007199254740993}')

@@ -228,7 +228,7 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     expect(failure?.exitCode).toBe(2)
   })
 
-  test('an unknown command is named, and no command at all prints nothing on stdout', async () => {
+  test('an unknown command is reported, and no command at all prints nothing on stdout', async () => {
     const unknown = await run(['sevre'])
     expect(unknown).toMatchObject({ code: 2, stdout: '' })
     expect(unknown.stderr).toMatch(/^SKERRY_OPTION_INVALID: .*'sevre'.*--help\n$/)

@@ -55,7 +55,7 @@ test('a write that would arrive as a read is refused, and a redirect in a circle
   }
 })
 
-test('an answer that was compressed for the way is read, and one that is cut off is told', async () => {
+test('a compressed response is read, and a truncated one is reported', async () => {
   const packed = gzipSync('x'.repeat(100_000))
   const url = await served((request, response) => {
     response.writeHead(200, { 'content-encoding': 'gzip', 'content-length': packed.length })
@@ -111,7 +111,7 @@ test('a command that needs a token says by which flag it takes one', async () =>
   }
 })
 
-test('a proxy that passes no WebSockets on is named, by a watch and by a node', async () => {
+test('a proxy that passes no WebSockets on is reported, by a watch and by a node', async () => {
   const office = await runningNode()
   const url = await served((request, response) => {
     const headers = { ...request.headers, connection: 'close' }

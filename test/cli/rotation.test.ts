@@ -38,7 +38,7 @@ test('--keep removes the oldest of its own backups, and nothing else', async () 
   })
 })
 
-test('backups from before a restore stay, and are named', async () => {
+test('backups from before a restore are kept and listed', async () => {
   const [node, parent, data] = [await onDisk(), scratchDir(), scratchDir()]
   const { name: before } = await backUp(node, parent, '1')
   await node.close()

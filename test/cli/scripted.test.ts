@@ -259,7 +259,7 @@ test.each<[command: string, answer: Answer, code: number, stderr: string]>([
   })
 })
 
-test('a closed pipe is no failure, and an unforeseen one is named so', () => {
+test('a closed pipe is not a failure, and an unexpected failure is reported as such', () => {
   expect([failureOf({ code: 'EPIPE' }, ''), failureOf(new Error('a\n b'), '')]).toEqual([
     { exitCode: 0 },
     { exitCode: 1, line: expect.stringMatching(/^SKERRY_INTERNAL: a b; /) as string },

@@ -86,7 +86,7 @@ describe('stopping', () => {
   })
 })
 
-describe('what it can not start with', () => {
+describe('startup failures', () => {
   test('a data directory in use: exit 1, and the node that has it is left alone', async () => {
     const dir = scratchDir()
     const { url } = await serve(`--data=${dir}`)

@@ -37,7 +37,7 @@ test('text is read whole, wherever its letters are cut, with or without a mark',
   )
 })
 
-test('bytes that are no text are refused with their line, also where a letter is cut off at the end', async () => {
+test('bytes that are not valid text are refused with their line, also where a letter is cut off at the end', async () => {
   const bytes = (...parts: (string | number)[]): Buffer =>
     Buffer.concat(
       parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : Buffer.of(part))),

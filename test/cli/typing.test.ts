@@ -71,7 +71,7 @@ test('a push without * is refused, and overwrites nothing', async () => {
   expect((await node.state.get('settings'))?.data).toEqual({ theme: 'dark' })
 })
 
-test('what was mistyped is named, with what to type', async () => {
+test('a typo is reported with a suggested correction', async () => {
   const said = async (...args: string[]) => (await skerry(...args)).stderr
   expect(await said('get', 'users/*')).toMatch(/skerry list 'users\/\*'/)
   expect(await said('list', 'settings')).toMatch(/skerry get.*'settings\/\*'/)
@@ -81,7 +81,7 @@ test('what was mistyped is named, with what to type', async () => {
   expect((await skerry('-v')).stdout).toMatch(/^\d+\.\d+\.\d+\n$/)
 })
 
-test('a path that is empty is no path', async () => {
+test('an empty path is refused', async () => {
   const refused = await skerry('get', '')
   expect(refused).toMatchObject({ code: 2, stdout: '' })
   expect(refused.stderr).toMatch(

@@ -98,7 +98,7 @@ test('a watch calls back and iterates, and ends when its loop is left', async ()
   expect(seen).not.toContain(9)
 })
 
-test('after a cut a watch gets only what it missed, and what was asked meanwhile is answered', async () => {
+test('after a disconnect a watch gets only the missed changes, and requests made meanwhile are answered', async () => {
   const server = await runningNode()
   const cutter = await Cutter.open(portOf(server.url))
   const frames: string[] = []
@@ -130,7 +130,7 @@ test('after a cut a watch gets only what it missed, and what was asked meanwhile
   expect(frames[0]).toContain('"snapshot":false')
 })
 
-test('after a restart of the node what did not change is the same object, entry by entry', async () => {
+test('after a restart of the node, unchanged entries keep their object identity', async () => {
   const data = await directory()
   const first = await runningNode({ data, memory: false })
   const port = portOf(first.url)
@@ -158,7 +158,7 @@ test('after a restart of the node what did not change is the same object, entry 
   expect(after![1]!.data.parts[0]).toBe(before![1]!.data.parts[0])
 })
 
-test('a write whose answer is lost says so, and is not repeated', async () => {
+test('a write whose answer is lost fails with that reason, and is not repeated', async () => {
   const server = await runningNode()
   const cutter = await Cutter.open(portOf(server.url))
   const client = connected(cutter.host)
@@ -170,7 +170,7 @@ test('a write whose answer is lost says so, and is not repeated', async () => {
   expect(await server.state.text.list('a/*')).toHaveLength(1)
 })
 
-test('O10: a frame that does not follow or does not fit is made up for by a fresh snapshot', async () => {
+test('O10: a watch recovers with a fresh snapshot from a frame that is out of sequence or cannot be applied', async () => {
   const server = await runningNode()
   const client = connected(server.url)
   await client.set('a/1', { n: 1 })
@@ -183,7 +183,7 @@ test('O10: a frame that does not follow or does not fit is made up for by a fres
   await expect.poll(() => watch.value?.map(({ data }) => data.n)).toEqual([2])
 })
 
-test('whatever is cut, resumed and written, each watch ends equal to the node', async () => {
+test('after random disconnects and writes, each watch equals the node’s data', async () => {
   const server = await runningNode()
   const cutter = await Cutter.open(portOf(server.url))
   const clients = [0, 1, 2].map(() => connected(cutter.host))
@@ -211,7 +211,7 @@ test('whatever is cut, resumed and written, each watch ends equal to the node', 
   }
 })
 
-test('a request that waits for a connection is one of a bounded number', async () => {
+test('the number of requests that wait for a connection is limited', async () => {
   const client = connected('127.0.0.1:1')
   const all = Array.from({ length: 1001 }, () => client.get('a').catch((error: unknown) => error))
   expect(await all.at(-1)).toMatchObject({ code: 'SKERRY_CLIENT_BUSY' })
@@ -230,7 +230,7 @@ test('closing the client ends its iterators', async () => {
   expect((await last).done).toBe(true)
 })
 
-test('a path that is no text is refused by the client, and does not end its connection', async () => {
+test('a path that is not a string is refused by the client, and does not end its connection', async () => {
   const server = await runningNode()
   const client = connected(server.url)
   await untilOnline(client)
@@ -244,7 +244,7 @@ test('a path that is no text is refused by the client, and does not end its conn
   expect(client.sync.state.online).toBe(true)
 })
 
-test('what JSON has no form for is refused by the client, online and offline', async () => {
+test('a value that JSON cannot represent is refused by the client, online and offline', async () => {
   const server = await runningNode()
   const cyclic: { self?: unknown } = {}
   cyclic.self = cyclic
@@ -259,7 +259,7 @@ test('what JSON has no form for is refused by the client, online and offline', a
   expect(await server.state.keys()).toEqual([])
 })
 
-test('a write that no node takes is refused when it is made, and the connection stays', async () => {
+test('a write too large for any node is refused at once, and the connection stays open', async () => {
   const server = await runningNode()
   const large = 'é'.repeat(9_000_000)
   for (const offline of [false, 'large']) {

@@ -71,7 +71,7 @@ async function discouraged(): Promise<Connection> {
   return connection
 }
 
-test('news of the network while a try is under way are not lost on it: when it fails, the next comes soon', async () => {
+test('if the network returns during a connection attempt that then fails, the next attempt follows quickly', async () => {
   const connection = await discouraged()
   window.dispatchEvent(new Event('online'))
   Waiting.dialed.at(-1)!.fail()
@@ -80,7 +80,7 @@ test('news of the network while a try is under way are not lost on it: when it f
   connection.close()
 })
 
-test('a connection that is given up for another is followed by it soon', async () => {
+test('renewing an open connection redials quickly', async () => {
   const connection = await discouraged()
   connection.renew()
   expect(Waiting.dialed).toHaveLength(8)
@@ -91,7 +91,7 @@ test('a connection that is given up for another is followed by it soon', async (
   connection.close()
 })
 
-test('after a good connection the next try is soon again, however long it took to come about', async () => {
+test('a successful connection resets the backoff, however many attempts it took', async () => {
   const connection = await discouraged()
   Waiting.dialed.at(-1)!.greet()
   Waiting.dialed.at(-1)!.fail()

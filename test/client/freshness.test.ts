@@ -5,7 +5,7 @@ import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { connected, untilOnline } from './connected.ts'
 
-test('a client tells since when its node has heard nothing of its leader, and when that is over', async () => {
+test('a client reports since when its node has been disconnected from its leader, and when it is back', async () => {
   const office = await runningNode({ id: 'office' })
   const line = await Cutter.open(Number(new URL(office.url).port))
   const shop = await runningNode({ leader: `http://${line.host}` })
@@ -26,7 +26,7 @@ test('a client tells since when its node has heard nothing of its leader, and wh
   expect(own.sync.state.leader).toBeUndefined()
 })
 
-test('a client tells who is signed in, and what they may do', async () => {
+test('a client reports the signed-in user and their permissions', async () => {
   const token = 'ada-0123456789abcdef'
   const tokenFile = `${await directory()}/tokens.json`
   const permissions = [{ verbs: ['read'], paths: ['prices/*'] }]

@@ -13,7 +13,7 @@ async function greeted(...options: Parameters<typeof scriptedClient>) {
 }
 
 describe('a connection', () => {
-  test('is given up after 10 s without a greeting', async () => {
+  test('is closed after 10 s without a greeting', async () => {
     const { sockets } = await scriptedClient()
     await pass(9999)
     expect(sockets[0]!.readyState).toBe(1)
@@ -21,7 +21,7 @@ describe('a connection', () => {
     expect(sockets.map(({ readyState }) => readyState)).toEqual([3, 1])
   })
 
-  test('is pinged after 25 s of silence, and given up 8 s after an unanswered ping', async () => {
+  test('is pinged after 25 s of silence, and closed 8 s after an unanswered ping', async () => {
     const { client, socket } = await greeted()
     await pass(24_999)
     expect(socket().all('ping')).toHaveLength(0)
@@ -70,7 +70,7 @@ describe('a connection', () => {
     ])
   })
 
-  test('tells why its token was refused', async () => {
+  test('reports why its token was refused', async () => {
     const { client, socket, page } = await scriptedClient({ token: 'odd' })
     const message = "its claim is no list; send 'Authorization: Bearer …'"
     page.fetch.mockResolvedValue(Response.json({ message }, { status: 401 }))
@@ -92,7 +92,7 @@ describe('a connection', () => {
   test.each([
     ['document', 'freeze', 'resume'],
     ['window', 'pagehide', 'pageshow'],
-  ] as const)('rests from %s.%s until %s', async (source, freeze, resume) => {
+  ] as const)('is suspended from %s.%s until %s', async (source, freeze, resume) => {
     const { client, sockets, page } = await greeted()
     page[source].dispatchEvent(new Event(freeze))
     await pass(100_000)
@@ -267,7 +267,7 @@ describe('a watch', () => {
     [{ op: 'remove', path: '/-1' }],
     [{ op: 'remove', path: '/0/data/b' }],
     [{ op: 'add', path: '/0/data/__proto__', value: {} }],
-  ])('asks for a snapshot after the unfit operation %j', async (operation) => {
+  ])('asks for a snapshot after the inapplicable operation %j', async (operation) => {
     const { client, socket } = await greeted()
     const watch = client.watch('a/*')
     const { id } = socket().all('watch')[0]!
@@ -301,7 +301,7 @@ describe('a request', () => {
     expect([await read, vi.getTimerCount()]).toEqual([null, 1])
   })
 
-  test('names the ability that an older node lacks', async () => {
+  test('reports the feature that an older node lacks', async () => {
     const { client, socket } = await scriptedClient()
     await socket().greet({ batches: false, finds: false, receipts: false })
     const set = { op: 'set', path: 'a', data: 1 } as const

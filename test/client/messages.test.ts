@@ -14,7 +14,7 @@ async function greeted(hello: object = {}) {
 }
 
 describe('a client', () => {
-  test('is ready at once, and follows what its node says of its leader', async () => {
+  test("is ready at once, and tracks its node's connection to the leader", async () => {
     const { client, socket } = await scriptedClient()
     const states = vi.fn()
     const stop = client.sync.subscribe(states)
@@ -27,7 +27,7 @@ describe('a client', () => {
     expect([client.sync.state.leader, states.mock.calls]).toEqual([undefined, []])
   })
 
-  test('joins the requests of one turn for a node that takes that, also at its close', async () => {
+  test('joins the requests of one turn for a node that supports it, also at its close', async () => {
     const { client, socket } = await greeted({ joins: true })
     const send = vi.spyOn(socket(), 'send').mockReturnValue()
     for (const path of ['a', 'b']) client.watch(path)
@@ -55,7 +55,7 @@ describe('a client', () => {
     expect(await written).toEqual({ path: 'a/1', index: '1', outcome: 'written' })
   })
 
-  test('sends no request twice that it sent while it heard of its connection', async () => {
+  test('sends a request only once if it is made in the listener that reports the connection', async () => {
     const { client, socket } = await scriptedClient()
     const stop = client.sync.subscribe(() => {
       stop()
@@ -65,7 +65,7 @@ describe('a client', () => {
     expect(socket().all('delete')).toHaveLength(1)
   })
 
-  test('tells where a list came from, and has the whole refusal in its error', async () => {
+  test('reports the source of a list, and includes all details of a refusal in its error', async () => {
     const { client, socket } = await greeted()
     const asked = [client.list('a/*'), client.list('a/*', { limit: 1 })]
     const refused = client.count('a/*').catch((error: unknown) => error)
@@ -79,7 +79,7 @@ describe('a client', () => {
     await expect(client.list('a/*', { where: { n: NaN } })).rejects.toThrow(/'where'/)
   })
 
-  test('tells a watch with options that an older node can not find', async () => {
+  test('fails a watch with options if an older node does not support queries', async () => {
     const { client, socket } = await greeted({ finds: false })
     const watch = client.watch('a/*', { limit: 1 })
     await socket().say(1, { error: FORBIDDEN })
@@ -103,7 +103,7 @@ describe('a client', () => {
     expect(client.sync.state.lastError).toBeUndefined()
   })
 
-  test('says that its token is refused at each try, until the node answers otherwise', async () => {
+  test('reports that its token is refused at each try, until the node answers otherwise', async () => {
     const { client, socket, page } = await scriptedClient()
     page.fetch.mockResolvedValueOnce({ status: 401 }).mockRejectedValueOnce(new Error('away'))
     const codes = []

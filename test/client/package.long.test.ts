@@ -36,17 +36,20 @@ const SELL = `
 test.each([
   ['main.mjs', 'await sell(...(await Promise.all(names.map((name) => import(name)))))'],
   ['main.cjs', 'sell(...names.map((name) => require(name)))'],
-])('%s sells by the client package, whose exports share their classes', async (file, start) => {
-  const [node, cwd] = [await runningNode(), projectWith('react', 'vue', 'ws')]
-  writeFileSync(join(cwd, file), `${SELL}\n${start}`)
-  const args = ['--no-experimental-require-module', file, node.url]
-  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd })
-  expect(JSON.parse(stdout)).toEqual([Object.keys(client).length, true])
-  const sale = await node.state.get<client.FileReference>('sales/1')
-  expect(await outcome(node, 'sales/1', sale!.data)).toBe('whole')
-})
+])(
+  '%s writes through the client package, whose exports share their classes',
+  async (file, start) => {
+    const [node, cwd] = [await runningNode(), projectWith('react', 'vue', 'ws')]
+    writeFileSync(join(cwd, file), `${SELL}\n${start}`)
+    const args = ['--no-experimental-require-module', file, node.url]
+    const { stdout } = await promisify(execFile)(process.execPath, args, { cwd })
+    expect(JSON.parse(stdout)).toEqual([Object.keys(client).length, true])
+    const sale = await node.state.get<client.FileReference>('sales/1')
+    expect(await outcome(node, 'sales/1', sale!.data)).toBe('whole')
+  },
+)
 
-test("its CommonJS has no import(), which Jest and Metro can't take", () => {
+test("the package's CommonJS build has no import(), which Jest and Metro do not support", () => {
   const folder = join(root, 'dist/client/cjs')
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' })
   const scripts = files.filter((name) => name.endsWith('.js'))

@@ -111,7 +111,7 @@ test('a phone takes a photo offline, restarts, and delivers it', async () => {
   await arrives(node, 'checks/1', file)
 })
 
-test('a phone reads files as bytes or data URLs, and is told so if it asks for a Blob', async () => {
+test('a phone reads files as bytes or data URLs, and gets that advice if it asks for a Blob', async () => {
   const node = await runningNode()
   const { files } = phone().connect(node.url)
   const { bytes, blob, file } = photo()
@@ -163,6 +163,6 @@ test('a phone follows the feed', async () => {
   expect((await changes.next()).value).toMatchObject({ path: 'checks/1' })
 })
 
-test('connect names the lack of secure random numbers', () => {
+test('connect reports the lack of secure random numbers', () => {
   expect(() => phone({ crypto: undefined }).connect('127.0.0.1:1')).toThrow('getRandomValues')
 })

@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest'
 import { useFile, useSync, useWatch } from '../../src/react.ts'
 import { entry, scriptedClient, snapshot } from './scripted.ts'
 
-test('a component has one watch for equal options, sees how it stands, and closes it at its end', async () => {
+test('a component has one watch for equal options, sees its state, and closes it on unmount', async () => {
   const { client, socket, page } = await scriptedClient()
   await socket().greet()
   const known = client.watch('a/*', { limit: 2 })

@@ -5,7 +5,7 @@ import { system } from '../../src/client/system.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test('a read that lost its connection, however late, is given up if none comes again', async () => {
+test('a read that loses its connection, however late, fails if the client does not reconnect', async () => {
   let lastId = 0
   const requests = new Requests(
     system,

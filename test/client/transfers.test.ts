@@ -148,7 +148,7 @@ describe('in simulated time', () => {
     expect(await transfer(empty, 'download')).toContain('sends nothing beyond byte 0')
   })
 
-  test('an upload goes on for as long as it makes progress, however often it is cut', async () => {
+  test('an upload goes on for as long as it makes progress, however often it is interrupted', async () => {
     let received = 0
     const flaky: Respond = ({ size }) => {
       if (size === 0) return keeping(received)

@@ -82,7 +82,7 @@ test.each([
 })
 
 test.each(['an undefined condition', 'a getter that throws', 'no client', 'erase()'])(
-  "the last user's list goes at a sign-out by %s",
+  "the last user's list is cleared at a sign-out by %s",
   async (how) => {
     const { client, socket } = await scriptedClient()
     await socket().greet()

@@ -79,7 +79,7 @@ describe('bad input is refused at once, naming what is wrong', () => {
     )
   })
 
-  test('keys that are no well-formed strings', async () => {
+  test('keys that are not well-formed strings', async () => {
     const cluster = await startCluster()
     for (const key of [7, null, 7n, '\udfff']) {
       const distributing = cluster.distribute(['fine', key as string])
@@ -173,7 +173,7 @@ test('owners of a key are distinct, the assigned one first, spread over zones', 
   }
 })
 
-test('zones are told apart within their region', async () => {
+test('zones are distinguished within their region', async () => {
   const cluster = await startCluster()
   for (const region of ['eu', 'us']) {
     for (const zone of ['1', '2']) {

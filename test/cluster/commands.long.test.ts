@@ -149,7 +149,7 @@ test.each([
   },
 )
 
-test('a node without a cluster says so; an unknown member is named', MINUTES, async () => {
+test('a node without a cluster says so; an unknown member is reported', MINUTES, async () => {
   const alone = await runningNode()
   const asked = await run(['cluster', 'members', `--url=${alone.url}`])
   expect(asked).toMatchObject({ code: 1, stdout: '' })

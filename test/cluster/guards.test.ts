@@ -152,7 +152,7 @@ test.each([
   '[["a","0-2"]]',
   '[["a","x"]]',
   '[[1,"0"]]',
-])('%s is no table of two slots', (text) => {
+])('%s is refused as a table of two slots', (text) => {
   expect(() => parseTable(text, 2)).toThrow()
 })
 

@@ -165,7 +165,7 @@ test('a node gives up on a hanging job after handoverTimeoutMs, and logs it', as
   )
 })
 
-test('with leaveOnShutdown, a node that stops is no member any more', async () => {
+test('with leaveOnShutdown, a node that stops is no longer a member', async () => {
   const host = await runningNode({ id: 'host', cluster: {} })
   for (const [id, leaveOnShutdown] of [
     ['leaves', true],

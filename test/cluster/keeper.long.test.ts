@@ -32,7 +32,7 @@ async function elected() {
   return { keepers, pass, ask, writers }
 }
 
-test('a snapshot that arrives late takes no change from a keeper', async () => {
+test('a snapshot that arrives late removes no change from a keeper', async () => {
   const { ask } = await elected()
   const snapshot = (index: number) => (registry: ReplicatedRegistry) =>
     registry.receive({
@@ -46,7 +46,7 @@ test('a snapshot that arrives late takes no change from a keeper', async () => {
   expect(await ask('k1', snapshot(10))).toMatchObject({ position: { term: 9, index: 20 } })
 })
 
-test('a leader whose disk takes no write hands over to another keeper', async () => {
+test('a leader whose disk refuses writes hands over to another keeper', async () => {
   const { keepers, pass, writers } = await elected()
   const [leader] = await writers('a')
   keepers.full.add(leader!)
@@ -70,7 +70,7 @@ test(
   },
 )
 
-test('a keeper with a new disk elects no outdated one, and the status tells who is awaited', async () => {
+test('a keeper with a new disk elects no outdated one, and the status shows who is awaited', async () => {
   const { keepers, pass, ask, writers } = await elected()
   keepers.host('k3').crash()
   await pass(10_000)

@@ -142,7 +142,7 @@ describe('a monitor', () => {
     expect(cluster.getNodeHealth('a').failures).toBeGreaterThan(0)
   })
 
-  test('ends a recovery after 1.25 leases, and tells the others', async () => {
+  test('ends a recovery after 1.25 leases, and notifies the others', async () => {
     const env = new VirtualEnv()
     const { registry, pass } = await started({}, env, new EmbeddedRegistry(env, { shared: true }))
     const { cluster } = await started({ monitor: false }, env, registry)

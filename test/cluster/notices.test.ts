@@ -3,7 +3,7 @@ import { NoticeListeners } from '../../src/cluster/registry/notices.ts'
 import type { Notice } from '../../src/cluster/registry/registry.ts'
 
 test.each(['', '{', '7', 'null', '{"type":"party"}', '{"type":"ask","id":7}', '{"type":"ask"}'])(
-  'what is no notice is nobody’s: %s',
+  'a malformed notice reaches no listener: %s',
   (text) => {
     const listeners = new NoticeListeners()
     const heard: Notice[] = []
@@ -24,7 +24,7 @@ test('a notice reaches all who subscribed, and nobody who left', () => {
   expect(heard).toEqual(['first vouch', 'second vouch', 'second changed'])
 })
 
-test('what a listener throws is not taken for a malformed notice: it comes out', () => {
+test('an error that a listener throws is propagated, and not mistaken for a malformed notice', () => {
   const listeners = new NoticeListeners()
   listeners.subscribe(() => {
     throw new Error('a defect')

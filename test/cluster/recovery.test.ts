@@ -64,7 +64,7 @@ test('after a restart an old table is still stale, and epochs rise though the cl
   })
 })
 
-test('a registry from a backup takes no change, but a newer view, which it keeps on its disk', async () => {
+test('a registry from a backup accepts no change, but a newer view, which it keeps on its disk', async () => {
   const { env, again, tamper } = await stopped()
   await tamper((store) => supersedeEpochs(store, env, 1))
   const registry = await again()
@@ -152,7 +152,7 @@ test.each([
   ['cluster/members/0061', () => '{}', "member 'a' can't be read"],
   ['cluster/table', (text = '') => text.replace('0-3', '0-9'), "table of slots can't be read"],
 ])(
-  'a damaged %s is reported once, and the registry takes no change until it has recovered',
+  'a damaged %s is reported once, and the registry accepts no change until it has recovered',
   async (path, damaged, told) => {
     const { env, again, tamper } = await stopped()
     await tamper((store) => store.write([{ path, decide: (stored) => damaged(stored!.data!) }]))

@@ -43,7 +43,7 @@ describe('a worker', () => {
     expect(await registry.sessions()).toHaveLength(1)
   })
 
-  test('that stops keeps its lease until its job has saved and returned, and then tells the others', async () => {
+  test('that stops keeps its lease until its job has saved and returned, and then notifies the others', async () => {
     const { cluster, registry, pass } = await started({ handoverTimeoutMs: 5000 })
     await cluster.join(at('a'))
     await cluster.distribute(['k'])
@@ -218,7 +218,7 @@ describe('the keys that a worker holds', () => {
     return { env, registry, keys, head: await registry.head() }
   }
 
-  test('are read again when they change, or once a period from a registry that does not tell', async () => {
+  test('are read again when they change, or once a period from a registry that sends no notices', async () => {
     const { env, keys, head } = await holding()
     const { keysStamp, ...old } = head
     const follows = [await keys.follow(head), await keys.follow(head)]

@@ -72,7 +72,7 @@ test('a caller has 64 streams and a node 256, and a place that is given back is 
   expect(() => begin('e')).toThrow(refusal('SKERRY_SOCKETS_FULL'))
 })
 
-test('a writer waits for a slow reader until that reads or goes', async () => {
+test('a writer waits for a slow reader until it reads or disconnects', async () => {
   const { streams, over } = scene()
   const { socket, raw, reply, leave } = response()
   const stream = streams.begin(reply, over)

@@ -116,7 +116,7 @@ test.each([
   ['a slot of two owners', '[["a","0-3"],["b","3"]]'],
   ['words', '[["a","0-x"]]'],
   ['half of it', '[["a","0-'],
-])('a table that is none is refused, in no more time than its slots take: %s', (_what, text) => {
+])('an invalid table is refused, in no more time than its slots take: %s', (_what, text) => {
   expect(() => parseTable(text, 16)).toThrow()
   const { owners, faults } = readStoredTable(text, 16)
   expect(owners).toEqual(new Array(16).fill(NOBODY))

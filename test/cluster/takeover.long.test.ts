@@ -108,7 +108,7 @@ describe('a planned restart with a grace', () => {
     return { world, fleet, owners }
   }
 
-  test('who is back in time keeps its slots', async () => {
+  test('a member that is back in time keeps its slots', async () => {
     const { world, fleet, owners } = await stopped()
     await world.run(world.now + GRACE_MS * 0.9)
     expect(fleet.server.state.read().owners).toEqual(owners)
@@ -119,7 +119,7 @@ describe('a planned restart with a grace', () => {
     expect(heldIn(fleet)).toBe(SLOTS)
   })
 
-  test('who is not back by its end has its slots given to others', async () => {
+  test('a member that is not back by its end has its slots given to others', async () => {
     const { world, fleet } = await stopped()
     await world.run(world.now + GRACE_MS + 1_000)
     expect(fleet.server.state.read().owners).not.toContain('w1')

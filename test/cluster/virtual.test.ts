@@ -272,7 +272,7 @@ describe('a keeper', () => {
     expect(await grants(elect(3, 'b'))).toBe(false)
   })
 
-  test('takes no change out of order or from an old term, and elects nobody who lacks one', async () => {
+  test('accepts no change out of order or from an old term, and elects nobody who lacks one', async () => {
     const { grants, env, store } = await alone()
     await grants(follow(2, 1, 2, 4))
     expect(await grants(follow(1, 3))).toBe(false)

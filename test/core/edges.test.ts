@@ -39,7 +39,7 @@ test.each([
   [{}, []],
   [[], {}],
   [{ a: undefined }, { b: undefined }],
-])('a value %j is not taken for %j', (before, after) => {
+])('a value %j is not mistaken for %j', (before, after) => {
   const entry = (data: unknown) => ({ path: 'a', created: 1n, updated: 0n, data }) as never
   expect(sharedValue(entry(before), entry(after))).toStrictEqual(entry(after))
 })
@@ -56,7 +56,7 @@ test('a copy takes only the patch that follows its version, and reads times exac
   expect(copy.held).toEqual({ version: '2', value: { created: 9_007_199_254_740_993n } })
 })
 
-test('a closed watch ends once, and takes no listener', () => {
+test('a closed watch ends once, and accepts no listener', () => {
   const [subscribe, ended] = [vi.fn(), vi.fn()]
   const watch = new Watch(
     { value: 1, live: true, failure: undefined, ended: false, subscribe },

@@ -79,6 +79,6 @@ test.each([
   ['"\\u00G0"', 'character "G" at position 5'],
   ['"\\u000`"', 'character "`" at position 6'],
   ['["\\uaFf9\\/",1E+2,-', 'end of the text at position 18'],
-])('the fault of %s is named: %s', (text, fault) => {
+])('the fault of %s is reported: %s', (text, fault) => {
   expect(() => scanJson(text)).toThrow(`unexpected ${fault}`)
 })

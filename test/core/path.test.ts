@@ -58,7 +58,7 @@ describe('a path', () => {
 
   test.each([...narrow, ...wide])('may be %s', (path) => expect(pathFault(path)).toBeUndefined())
 
-  test('tells whether Go nodes and 0.1.0 take it', () => {
+  test('is checked for compatibility with Go nodes and 0.1.0', () => {
     expect(narrow.filter((path) => !isNarrow(path))).toEqual([])
     expect(wide.filter(isNarrow)).toEqual([])
   })
@@ -94,7 +94,7 @@ describe('a path', () => {
     expect(pathFault(path)).toContain(why)
   })
 
-  test('has parts', () => {
+  test('yields its last segment, depth and literal prefix, and whether it is a glob', () => {
     expect(lastSegment('a/b/c')).toBe('c')
     expect(lastSegment('a')).toBe('a')
     expect(depthOf('a')).toBe(1)

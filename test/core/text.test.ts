@@ -71,7 +71,7 @@ test.each([
   ]),
 ])('the time %s is read as %s', (text, moment) => expect(momentIn(text!)).toBe(moment))
 
-test('UTF-16 is told by its mark or its zeros, and Windows-1252 has its own signs', () => {
+test('UTF-16 is detected by its byte order mark or zero bytes, and Windows-1252 has its own characters', () => {
   const starts = [
     [0xff, 0xfe],
     [0x41, 0],

@@ -36,7 +36,7 @@ function flat(value: unknown): string[] {
   return Object.values(value).flatMap(flat)
 }
 
-test('what JSON can not say is refused, wherever it lies', () => {
+test('a value that JSON cannot represent is refused at any depth', () => {
   const faults = [
     new Map(),
     new Set(),

@@ -45,7 +45,7 @@ test('a script is sent again once an upgrade has changed it', async () => {
   ])
 })
 
-test('a missing dashboard is no error, but an unreadable one is', () => {
+test('a missing dashboard is not an error, but an unreadable one is', () => {
   const folder = folderWith({ file: '' })
   expect(builtIn(folder)).toBeUndefined()
   expect(() => builtIn(join(folder, 'file'))).toThrow(/ENOTDIR/)

@@ -177,7 +177,7 @@ test('in Chromium: what was asked for without a network comes once there is one'
   await expect.poll(() => page.locator('.failure').count()).toBe(0)
 })
 
-test('in Chromium: all that was deleted together is restored together, and a refusal is named', async (context) => {
+test('in Chromium: all that was deleted together is restored together, and a refusal is reported', async (context) => {
   const visitor = await Visitor.open(context)
   const { url, state } = await builtNode({ history: { '**': 2, 'guests/7': 0 } })
   const paths = [...Array.from({ length: 102 }, (_, n) => `guests/${n}`), 'other/1']

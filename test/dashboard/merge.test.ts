@@ -21,11 +21,14 @@ test.each([
   ['["open]', 1, 2, 'needs a "'],
   ['["a\n"]', 1, 4, 'needs a "'],
   [String.raw`["\x"]`, 1, 3, String.raw`written \\`],
-])('where %j is no JSON is told by line and column', (text, line, column, says) => {
-  const fault = faultOf(text)
-  expect(fault).toMatchObject({ line, column })
-  expect(fault!.says).toContain(says)
-})
+])(
+  'the JSON syntax error in %j is reported with its line and column',
+  (text, line, column, says) => {
+    const fault = faultOf(text)
+    expect(fault).toMatchObject({ line, column })
+    expect(fault!.says).toContain(says)
+  },
+)
 
 test('JSON has no fault, whatever is in it', () => {
   const text = String.raw` {"a\"\\\u00e9": [1.50, -2e+9, true, null, {}], "b": {"c": []}} `

@@ -85,7 +85,7 @@ test('the page of filters shows all that each is made of, limits and ttl include
   ])
 })
 
-test('who may read some paths is shown those, and nothing of the node', async () => {
+test('a user who may read some paths is shown those, and nothing of the node', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const token = 'ada-0123456789abcdef'
   const permissions = [{ verbs: ['read'], paths: ['users/*'] }]
@@ -117,7 +117,7 @@ test('who may read some paths is shown those, and nothing of the node', async ()
   }
 })
 
-test('what is browsed comes in groups with counts, and with the beginning of each value', async () => {
+test('browsed entries come in groups with counts, and with the beginning of each value', async () => {
   const { url, state } = await runningNode()
   for (const path of ['users/1', 'users/2', 'settings']) await state.text.set(path, '{"n":1.10}')
   await state.text.set('users/long', JSON.stringify('x'.repeat(5000)))
@@ -153,7 +153,7 @@ test('of a page with large values the first ones are read, and the others named'
   expect(entries[2]).toEqual({ path: 'c', unread: true })
 })
 
-test('what was deleted of late is told newest first, with what can be restored, to who may read it', async () => {
+test('recent deletes are listed newest first with their restorable values, for users who may read them', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const token = 'ada-0123456789abcdef'
   const permissions = [{ verbs: ['read'], paths: ['docs/*'] }]

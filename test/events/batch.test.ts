@@ -102,7 +102,7 @@ describe('many events in one put', () => {
     expect(coordinator.status()).toMatchObject({ hints: 0, underReplicated: 0 })
   })
 
-  test('count towards the limit of puts on their way, and those beyond it are named', async () => {
+  test('count towards the limit of puts in flight, and those beyond it are listed', async () => {
     const { env, coordinator, events } = await cluster(3, { maxInFlight: 30 })
     const results = await env.pass(coordinator.putMany(events(50)))
     const failed = results.flatMap((result, index) => (result.status === 'rejected' ? index : []))

@@ -31,7 +31,7 @@ async function reasons(coordinator: Coordinator): Promise<string[]> {
   return found
 }
 
-describe('what is beyond a bound is refused or listed, never lost', () => {
+describe('anything beyond a limit is refused or listed, never lost', () => {
   test('maxInFlight: one more put is refused, and taken again once another has ended', async () => {
     const { env, coordinator, peer } = pair({ maxInFlight: 2 })
     peer.answer = () => undefined
@@ -69,7 +69,7 @@ describe('what is beyond a bound is refused or listed, never lost', () => {
     await expect(coordinator.put('key2', 2)).resolves.toMatchObject({ acknowledged: true })
   })
 
-  test('hintWindowMs: a hint for who stays away is given up, and its event stays listed', async () => {
+  test('hintWindowMs: a hint for a peer that stays offline is dropped, and its event stays listed', async () => {
     const { env, coordinator } = pair({ hintWindowMs: 60_000 })
     coordinator.setAvailable('a', false)
     await coordinator.put('key', 1, 'ONE')

@@ -113,7 +113,7 @@ test('put, get, scan, intervals and export, whichever node is asked', MINUTES, a
   expect(other.stderr).toMatch(/^SKERRY_EVENTS_CONFLICT: .+\n$/)
 })
 
-test('a tail prints what there is and what comes, until it is told to stop', MINUTES, async () => {
+test('a tail prints existing and new events, until it is stopped', MINUTES, async () => {
   const [x, y] = await three(inProcess)
   const first = (await events(x, 'put', '1')).trim()
   const tail = new SkerryCommand(['events', 'tail', `--from=${first}`, `--url=${y.url}`])

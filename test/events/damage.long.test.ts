@@ -19,7 +19,7 @@ async function node(options: ServerOptions): Promise<Server> {
   return server
 }
 
-test('events that a disk has damaged or lost are told, and come back from other nodes', async () => {
+test('events that a disk has damaged or lost are reported, and come back from other nodes', async () => {
   const cluster = { heartbeatIntervalMs: 250, leaseMs: LONG_LEASE_MS }
   const first = await node({ id: 'a', memory: true, cluster })
   const options = {

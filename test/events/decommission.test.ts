@@ -76,7 +76,7 @@ test('a hint that can’t be delivered is kept, and fails the decommission', asy
   expect(site.holders(key)).toContain('a2')
 })
 
-test('it is refused below the replication factor, and while a member is silent', async () => {
+test('a decommission is refused below the replication factor, and while a member is silent', async () => {
   const site = await Site.of(ZONES, 'e1', 'w1')
   await expect(site.at('e1').decommission()).rejects.toThrow(/1 member would stay .* add a node/)
   await site.start('e2')
@@ -93,7 +93,7 @@ test('two nodes that begin at once do not go below the replication factor', asyn
   expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(left.length)
 })
 
-test('it fails while copies fail, and goes on when it is run again', async () => {
+test('a decommission fails while copies fail, and resumes when it is run again', async () => {
   const site = await Site.of({ replicationFactor: 1 }, 'a1', 'a2')
   const keys = await site.put('a1', 5)
   const full = vi.spyOn(site.log('a2'), 'writeReplica').mockRejectedValue(new Error('full'))
@@ -105,7 +105,7 @@ test('it fails while copies fail, and goes on when it is run again', async () =>
   for (const key of keys) expect(site.holders(key)).toContain('a2')
 })
 
-test('it does not give up an event that differs from its other replicas', async () => {
+test('a decommission does not drop an event that differs from its other replicas', async () => {
   const site = await Site.of({ replicationFactor: 1 }, 'a1', 'a2')
   const key = site.nextKey()
   for (const id of ['a1', 'a2']) await site.log(id).put(key, id)

@@ -192,7 +192,7 @@ describe('a read', () => {
     expect(asked.map(([{ id }]) => id)).toEqual(['c', 'c', 'c'])
   })
 
-  test('passes its range and subject to the peers, and takes no page beyond the range', async () => {
+  test('passes its range and subject to the peers, and accepts no page beyond the range', async () => {
     const { coordinator, transport, env, key } = await trio({ subject: 's' })
     const { timers } = env
     transport.range.mockResolvedValue({ rows: [[key(1), '{"s":"x"}']], more: false })

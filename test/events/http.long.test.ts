@@ -218,7 +218,7 @@ test('numbers beyond 53 bits come out as they went in', async () => {
   expect(await read.text()).toBe('{"id":12345678901234567890.0}')
 })
 
-test('what makes no sense is answered, with the code', async () => {
+test('an invalid request is answered with its error code', async () => {
   const [{ url }] = await cluster(3)
   const events = `${url}/_skerry/events`
   const codes = async (answer: Promise<{ status: number; json: unknown }>) => {

@@ -27,7 +27,7 @@ function transportOf(strictIds: boolean): HttpTransport {
   return transport
 }
 
-test('no put, read or page counts if another node answers', async () => {
+test('the answer to a put, read or page request is rejected if it comes from an unexpected node', async () => {
   const [transport, { url }] = [transportOf(true), await answering('new')]
   const peer = { id: 'old', url }
   const [refused, stored] = [peer, { id: 'new', url }].map((to) => transport.put(to, REPLICA))

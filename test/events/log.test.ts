@@ -58,7 +58,7 @@ describe('intervals', () => {
   })
 })
 
-test('the same event again is no matter; another one under its key is refused, even in flight', async () => {
+test('a repeated event is harmless, but a different event with the same key is refused, even in flight', async () => {
   const { log } = await openLog()
   const key = at(10, 0)
   const first = log.put(key, { a: 1, b: [2] })

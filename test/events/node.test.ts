@@ -252,7 +252,7 @@ describe('an export', () => {
     yield ['b', 'c'].map((key) => ({ key, text: '1' }))
   }
 
-  test('tells its progress, and is private even where a public part was left', async () => {
+  test('reports its progress, and is private even where a public part was left', async () => {
     const [file, onProgress] = [join(scratchDir(), 'events'), vi.fn()]
     writeFileSync(`${file}.part`, 'left', { mode: 0o644 })
     expect(await exportEvents(batches(), file, { onProgress })).toMatchObject({ events: 3 })

@@ -94,7 +94,7 @@ test('a member that returns with a new disk has its events again at once', async
   await until(async () => (await held()).join() === keys.join(), 'the events')
 })
 
-test('what is there can be read over HTTP while more nodes are away than an event may miss', async () => {
+test('available events can be read over HTTP while more nodes are offline than an event may miss', async () => {
   const { nodes } = await nodesOf(['a', 'b', 'c'], 1)
   const keys = await putAt(nodes, 9)
   await nodes[2]!.close()

@@ -58,7 +58,7 @@ describe('get', () => {
     expect(holders(key)).toHaveLength(3)
   })
 
-  test('never takes no answer for a no', async () => {
+  test('never treats an unanswered request as proof that an event is missing', async () => {
     const { env, nodes, network, put } = await cluster(5)
     const key = await put({})
     await env.advance(10_000)

@@ -109,7 +109,7 @@ test('retire does not wait for replicas that too few members can never hold', as
   expect([code, stdout]).toEqual([1, expect.stringMatching(/add a node.*Waiting does not help/)])
 })
 
-test('a node that keeps no events is told apart from a failure', async () => {
+test('a node that keeps no events is distinguished from a failure', async () => {
   const plain = await runningNode({ id: 'p', cluster: {} })
   expect((await skerry(plain, 'cluster decommission p')).stderr).toContain('use drain and leave')
   const host = await fleet(1).start('h')

@@ -58,7 +58,7 @@ test('on any map, every node plans the same copies, and with them the event is w
   )
 })
 
-test('a weight that is no number from 0 on is refused, for this node as for a peer', () => {
+test('a weight that is not a non-negative number is refused, for this node as for a peer', () => {
   const coordinator = new Coordinator({ put: () => undefined }, { env: new VirtualEnv() })
   for (const weight of [-1, Number.NaN, Infinity]) {
     const refused: unknown = expect.objectContaining({ code: 'SKERRY_EVENTS_PEER_INVALID' })

@@ -97,7 +97,7 @@ describe('the routes of events', () => {
     expect(last).toMatchObject(progress === '1' ? { report } : report)
   })
 
-  test('tell how far a long repair is, and how it failed', async () => {
+  test('report the progress of a long repair, and its failure', async () => {
     const { coordinator, logs } = await trio()
     let fail = (_error: Error) => {}
     vi.spyOn(coordinator, 'repair').mockImplementation((options) => {

@@ -157,7 +157,7 @@ test('a node leaves for good: what it stored is copied to others', async () => {
   }
 })
 
-test('a node that joins becomes a peer of all without being told', async () => {
+test('a node that joins becomes a peer of all automatically', async () => {
   const fleet = await Fleet.start('x1', 'y1')
   await expect(fleet.put('x1', {}, '?level=ALL')).rejects.toThrow('SKERRY_EVENTS_UNAVAILABLE')
   const cluster = { ...QUICK, registry: fleet.get('x1').url, zone: 'z' }
@@ -166,7 +166,7 @@ test('a node that joins becomes a peer of all without being told', async () => {
   expect((await fleet.put('y1', {}, '?level=ALL')).replicas.sort()).toEqual(['x1', 'y1', 'z1'])
 })
 
-test('a tail tells what there is and what comes, in order of arrival, once', async () => {
+test('a tail yields existing and new events, in order of arrival, once', async () => {
   const fleet = await Fleet.start('x1', 'y1', 'z1')
   const first = await fleet.put('x1', 1)
   const url = new URL('/_skerry/events/tail?from=2', fleet.get('y1').url)

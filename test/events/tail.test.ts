@@ -4,7 +4,7 @@ import { Tail } from '../../src/events/reading/tail.ts'
 import { turnEnd } from '../../src/runtime/event-loop.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
-test('a tail tells events that came while a look took long', async () => {
+test('a tail yields the events that arrived during a slow poll', async () => {
   const env = new VirtualEnv(1)
   const came: { key: string; text: string }[] = []
   let looks = 0

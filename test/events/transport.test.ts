@@ -50,7 +50,7 @@ test.each([
   { rows: [['k', 1]], more: false },
   { rows: [[1, '1']], more: false },
   { more: false },
-])('%j is no page of replicas', async (page) => {
+])('%j is refused as a page of replicas', async (page) => {
   const range = transport().range(await peerThat(() => page), { from: '', limit: 1 })
   await expect(range).rejects.toMatchObject({ code: 'SKERRY_JSON_INVALID' })
 })

@@ -15,7 +15,7 @@ const never = () => new Promise<never>(vi.fn())
 const failure = (code: string) => ({ code: `SKERRY_EVENTS_${code}` })
 
 describe('a coordinator', () => {
-  test('that is closed leaves no timer and takes no event', async () => {
+  test('that is closed leaves no timer and accepts no event', async () => {
     const scene = await trio({ retention: 'P1D', sweepIntervalMs: 1000 })
     const { coordinator, env, logs, away, key, pass } = scene
     const consumer = coordinator.consume('c', vi.fn())
@@ -114,7 +114,7 @@ describe('a coordinator', () => {
   })
 
   test.each(['is dropped', 'holds another event', 'has dropped the interval'])(
-    'gives up a hint for a peer that %s',
+    'drops a hint for a peer that %s',
     async (why) => {
       const { coordinator, logs, key } = await trio()
       coordinator.setAvailable('c', false)

@@ -141,7 +141,7 @@ test('deletes on a full disk wait for a long reader, instead of filling the rese
   await expect.poll(() => codeOrOk(node.state.set('after', 1))).toBe('ok')
 })
 
-test('what a flipped bit damaged is served to nobody, overwrites nothing, and comes back from a peer at once', async () => {
+test('data damaged by a flipped bit is served to nobody, overwrites nothing, and comes back from a peer at once', async () => {
   const data = scratchDir()
   const values = Array.from({ length: 20 }, (_, at) => distinctText(at))
   const leader = await createServer({ memory: true, port: 0 })

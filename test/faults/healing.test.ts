@@ -9,7 +9,7 @@ test.each([
   ['a log without its end', 'log', '-wal'],
   ['a database without its end', 'data.sqlite', ''],
 ] as const)(
-  '%s is told, and what is missing comes back from the leader at once',
+  '%s is reported, and the missing data comes back from the leader at once',
   async (_, named, ending) => {
     const [data, left] = [await directory(), join(await directory(), 'left')]
     const leader = await createServer({ memory: true, port: 0 })

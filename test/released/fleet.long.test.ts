@@ -150,7 +150,7 @@ describe.each([
   })
 })
 
-test('a depot of 0.3.0 admits its stored users until the office tells it of a removal', async () => {
+test('a depot of 0.3.0 admits its stored users until the office notifies it of a removal', async () => {
   const [folder, port] = [await countingDirectory('people', '26987e77'), await freePort()]
   const depot = await listening(
     createServer({

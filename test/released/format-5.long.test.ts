@@ -136,7 +136,7 @@ describe.each(COMMITS)('a PostgreSQL dump of %s', (commit) => {
   const expectedText = (name: string) => expected(name, `${commit}/`)
   const postgres = withPostgres()
 
-  test('opens with its store, which a server of that release goes on sharing', async () => {
+  test('opens together with its store, which a server of that release can still share', async () => {
     const url = await loaded(postgres, commit, 'store')
     const serve = (create: typeof createServer, store: typeof postgresStore) =>
       listening(create({ ...COMMON, id: 'office', store: store(url, { leaseMs, timeoutMs }) }))

@@ -9,7 +9,7 @@ import { releasedBuild } from './builds.ts'
 
 const textOf = async (url: string) => (await fetch(url)).text()
 
-test('what commit 7deacef stored comes out byte for byte: entries, events, history', async () => {
+test('data stored by commit 7deacef is read back byte for byte: entries, events, history', async () => {
   const node = await serve('--data', await laterDirectory(), ...RELEASED_FLAGS)
   expect(node.id).toBe('shop-1')
   const file = new URL('7deacef/expected.ndjson.gz', import.meta.url)

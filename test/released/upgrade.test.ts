@@ -7,7 +7,7 @@ import { expected, RELEASED_FLAGS, releasedDirectory } from './directory.ts'
 
 const textOf = async (url: string) => (await fetch(url)).text()
 
-test('what release 0.1.0 stored comes out byte for byte: entries, events, history, members', async () => {
+test('data stored by release 0.1.0 is read back byte for byte: entries, events, history, members', async () => {
   const node = await serve('--data', await releasedDirectory(), ...RELEASED_FLAGS)
   expect(node.id).toBe('shop-1')
   // Release 0.1.0 exported in the order of hashes.

@@ -31,7 +31,7 @@ async function authorOf(server: Server, path: string) {
   return { by, via }
 }
 
-test('each way to write or delete tells the principal to filters, and keeps it with the version', async () => {
+test('each way to write or delete passes the principal to filters, and stores it with the version', async () => {
   const told = new Set<string | undefined>()
   const shop = await shopWith({
     filters: {
@@ -69,7 +69,7 @@ test('each way to write or delete tells the principal to filters, and keeps it w
   }
 })
 
-test('the office tells who sold at which shop, also after a restart and an export', async () => {
+test("the leader reports the author and origin of a follower's write, also after a restart and an export", async () => {
   const disk = { memory: false, data: await directory() }
   const before = await runningNode(disk)
   const shop = await shopWith({ leader: before.url })
@@ -97,7 +97,7 @@ test('the office tells who sold at which shop, also after a restart and an expor
   expect(await authorOf(copy, 'sales/1')).toEqual({ by: 'bob', via: 'shop' })
 })
 
-test('a delete of more entries than one step takes names its author in each tombstone', async () => {
+test('a delete too large for one commit records its author in each tombstone', async () => {
   const shop = await shopWith({ history: {} })
   const lines = Array.from({ length: 2500 }, (_, n) => `{"path":"a/${n}","created":1,"data":1}\n`)
   await asAda(shop, 'POST', '_skerry/import', lines.join(''))

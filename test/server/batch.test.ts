@@ -19,7 +19,7 @@ async function refusal(response: Response): Promise<Refusal> {
   return { status: response.status, code, item }
 }
 
-test('a batch writes all in one step, each write on what those before it did', async () => {
+test('a batch is atomic, and each write sees the results of the earlier ones', async () => {
   const {
     url,
     state: { text: state },
@@ -74,7 +74,7 @@ test.each([
   [{ op: 'set', path: 'a', data: 1, ifMatch: 7 }, 400, 'SKERRY_BATCH_INVALID'],
   ['set', 400, 'SKERRY_BATCH_INVALID'],
 ] as const)(
-  'the bad write %j is named, and nothing of its batch is done',
+  'the invalid write %j is identified, and nothing of its batch is applied',
   async (bad, ...expected) => {
     const [status, code] = expected
     const { url, store } = nodeWithEntry()
@@ -88,7 +88,7 @@ test.each([
   },
 )
 
-test('what is not a batch, or too large a one, is refused', async () => {
+test('a malformed or oversized batch is refused', async () => {
   const { url, store } = await runningNode()
   const many = Array.from({ length: 1001 }, (_, n) => ({ op: 'set', path: `a/${n}`, data: n }))
   expect(await refusal(await post(url, many))).toMatchObject({
@@ -106,7 +106,7 @@ test('what is not a batch, or too large a one, is refused', async () => {
   expect(await (await post(url, '[]')).text()).toBe('[]')
 })
 
-test('each write of a batch takes its own permission: who may write but not delete deletes nothing with it', async () => {
+test('each write of a batch needs its own permission: the write permission does not allow a delete', async () => {
   const token = 'ada-0123456789abcdef'
   const tokenFile = `${await directory()}/tokens.json`
   const permissions = [{ verbs: ['read', 'write'], paths: ['users/*'] }]
@@ -129,7 +129,7 @@ test('each write of a batch takes its own permission: who may write but not dele
 })
 
 test.each(['', 'W/'])(
-  'a condition takes an ETag with its quotes and the prefix %j',
+  'a condition accepts an ETag with its quotes and the prefix %j',
   async (weak) => {
     const { url, state } = await runningNode()
     await state.set('a', 1)

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { TimeBudget } from '../../src/server/http/budget.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
-test('steps that hang take no longer together than there is time, and those that end take none', async () => {
+test('hanging steps together stay within the time budget, and finished steps use none of it', async () => {
   const env = new VirtualEnv(1)
   const budget = new TimeBudget(env, 9000)
   const hanging = new Promise<void>(() => undefined)

@@ -47,7 +47,7 @@ test('a caller gets an eighth of the heap, all callers a quarter, and one messag
   expect(capacity.maxMessageCharacters).toBe(200)
 })
 
-test('a large request that waits is not overtaken by small ones, and a caller gets back what it gave', async () => {
+test('a waiting large request is not overtaken by small ones, and a caller can reuse the share that it released', async () => {
   const shares = new FairSemaphore({ total: 4, each: 3 })
   const [first, second] = [await shares.take('a', 2), await shares.take('a', 1)]
   first()
@@ -60,7 +60,7 @@ test('a large request that waits is not overtaken by small ones, and a caller ge
 })
 
 test.each(['finish', 'close'])(
-  'a large response holds its size once, until its %s',
+  'a large response reserves its size once, until its %s',
   async (event) => {
     const [capacity, large] = [new Capacity(), reply()]
     await capacity.hold(reply(), 64 * KIB - 1)
@@ -93,7 +93,7 @@ test.each<[string, (capacity: Capacity, asked: FastifyReply) => unknown]>([
   expect(asked.raw.socket.setTimeout.mock.calls).toEqual([[60_000], [60_000]])
 })
 
-test('a caller has two scans of a route at a time, and one whose caller has gone is left out', async () => {
+test('a caller runs at most two scans of a route at a time, and a scan is skipped if its caller has left', async () => {
   const [capacity, { started, work, end }] = [new Capacity(), gates()]
   const gone = Object.assign(reply(true), { send: vi.fn() })
   for (const name of 'abcd') void capacity.scan(name === 'c' ? gone : reply(), work(name))
@@ -108,7 +108,7 @@ test.each([
   { heap: 304 * MIB, lists: [2, 3], scans: 5 },
   { heap: 1024 * MIB, lists: [4, 10], scans: 12 },
   { heap: 4096 * MIB, lists: [4, 16], scans: 16 },
-])('a heap of $heap bytes has places for $lists lists and $scans scans', async (places) => {
+])('a heap of $heap bytes allows $lists lists and $scans scans', async (places) => {
   const [capacity, { started, work }] = [new Capacity(places.heap), gates()]
   const held = ['one', undefined].map((caller) => {
     for (let at = 0; at < 20; at++) void capacity.lists.take(caller ?? `other ${at}`, 1)
@@ -148,7 +148,7 @@ test('a large entry waits for room, and a small or missing one does not', async 
 })
 
 test.each([[[0, 0]], [[0, 5]], [[0.1, 0.2, 0.3]]])(
-  'the shares %j are given back in full, and the whole quota is free again',
+  'the shares %j are released in full, and the whole quota is free again',
   async (amounts) => {
     const shares = new FairSemaphore({ total: 10, each: 10 })
     const releases = await Promise.all(amounts.map((amount) => shares.take('c', amount)))
@@ -158,7 +158,7 @@ test.each([[[0, 0]], [[0, 5]], [[0.1, 0.2, 0.3]]])(
   },
 )
 
-test('a message holds three times its size until its last request ends, except the first 64 KiB of a socket', async () => {
+test('a message reserves three times its size until its last request ends, except the first 64 KiB of a socket', async () => {
   const [capacity, refused] = [new Capacity(), vi.fn()]
   const inbox = new Inbox(capacity, 'c', { joined() {}, changed() {}, refused })
   const ping = (size: number) => '{"id":1,"op":"ping"}'.padEnd(size)
@@ -171,7 +171,7 @@ test('a message holds three times its size until its last request ends, except t
   expect(held).toEqual([joined.length + 30 * KIB, joined.length, joined.length, 0, 0])
 })
 
-test('a socket that closes gives back the memory of its messages, and leaves no watch', async () => {
+test('a socket that closes releases the memory of its messages, and leaves no watch', async () => {
   const node = await runningNode()
   const { requests } = node.app.capacity
   const releases = await Promise.all(['a', 'b'].map((name) => requests.take(name, Infinity)))
@@ -204,7 +204,7 @@ test('a large body keeps its memory while its write waits, even if its client ha
   await expect.poll(() => requests.held, SOON).toBe(0)
 })
 
-test('a large body holds three times its size until it is answered; one in chunks counts as the largest', async () => {
+test('a large body reserves three times its size until it is answered; one in chunks counts as the largest', async () => {
   const held: number[] = []
   const write = () => void held.push(node.app.capacity.requests.held)
   const node = await runningNode({ bodyLimitBytes: MIB, filters: { a: { write } } })
@@ -242,7 +242,7 @@ test.each([
   },
 )
 
-test('a large entry that was collected while it waited for room is read again', async () => {
+test('a large entry that was garbage-collected while it waited for room is read again', async () => {
   vi.stubGlobal(
     'WeakRef',
     class {

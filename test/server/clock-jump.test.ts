@@ -15,7 +15,7 @@ function settable() {
   return env
 }
 
-test('a sale after the clock of a till was set ahead is there at the office at once', async () => {
+test("a write made after a follower's clock jumped ahead is visible at the leader at once", async () => {
   const till = settable()
   const office = await runningNode({ id: 'office' })
   const node = await runningNode({ id: 'till', leader: office.url }, till)
@@ -29,7 +29,7 @@ test('a sale after the clock of a till was set ahead is there at the office at o
   }
 })
 
-test('versions that are timestamped ahead are counted where operators look', async () => {
+test('future-dated versions are counted for operators', async () => {
   const { url, store } = await runningNode({ id: 'office' })
   const created = machineEnv.now() + BigInt(HOUR_MS) * NS_PER_MS
   const ahead = { path: 'sales/1', created, updated: 0n, origin: 'till', data: '1' }
@@ -40,7 +40,7 @@ test('versions that are timestamped ahead are counted where operators look', asy
   expect(metrics).toMatch(/^skerry_deferred_versions 1$/m)
 })
 
-test('a jump counts from the next measurement on, or if none comes; sleep is none', () => {
+test('a clock jump takes effect at the next measurement or after a timeout, and sleep is not a jump', () => {
   const env = new ManualEnv()
   let [aheadNs, sleptMs] = [0n, 0]
   const machine: Env = {
@@ -78,15 +78,18 @@ test.each([
   [-60_000, 0],
   [60_001, 60_001],
   [-60_001, -60_001],
-])('of a step of %i ms, %i are hidden for up to 30 s after a measurement', (stepMs, hiddenMs) => {
-  const env = new VirtualEnv()
-  const clock = new SteadyClock(
-    guarded(env, () => undefined),
-    60_000,
-  )
-  env.advance(5000)
-  clock.measured()
-  env.advance(30_000)
-  env.stepClock(stepMs)
-  expect(env.now() - clock.env.now()).toBe(BigInt(hiddenMs) * NS_PER_MS)
-})
+])(
+  'of a clock step of %i ms, %i ms are hidden for up to 30 s after a measurement',
+  (stepMs, hiddenMs) => {
+    const env = new VirtualEnv()
+    const clock = new SteadyClock(
+      guarded(env, () => undefined),
+      60_000,
+    )
+    env.advance(5000)
+    clock.measured()
+    env.advance(30_000)
+    env.stepClock(stepMs)
+    expect(env.now() - clock.env.now()).toBe(BigInt(hiddenMs) * NS_PER_MS)
+  },
+)

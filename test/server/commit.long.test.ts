@@ -63,7 +63,7 @@ test('a write at QUORUM is answered once more than half of the nodes have it', a
   expect((await leader.state.get('b'))?.data).toBe(2)
 })
 
-test('a write that too few nodes have when time runs out is a 202 that names them, and stays', async () => {
+test('a write that reaches too few nodes before its timeout is kept, and gets a 202 that lists them', async () => {
   const { leader, near } = await oneStopped()
   const level = 'commit=ALL&timeoutMs=1'
   const all = (body: unknown) => {
@@ -91,7 +91,7 @@ test('a write that too few nodes have when time runs out is a 202 that names the
   await expect.poll(async () => (await near.state.get('a'))?.data).toEqual({ n: 1, m: 1 })
 })
 
-test('who comes back after it was away is waited for, and has the write', async () => {
+test('a write waits for an offline peer, and is confirmed once that peer returns and has it', async () => {
   const data = await directory()
   const leader = await node('leader')
   const options = { memory: false, data, id: 'node', leader: leader.url }
@@ -123,7 +123,7 @@ test('a delete of a glob waits for all that it deletes', async () => {
   expect((await write(leader, 'DELETE', '/users/*?commit=ALL&timeoutMs=1')).status).toBe(204)
 })
 
-test('who does not share the path, or keeps nothing on a disk, does not count', async () => {
+test('a peer that does not share the path, or has no disk, does not count towards a commit level', async () => {
   const leader = await node('leader')
   await node('some', { leader: leader.url, keys: ['users/*'] })
   await runningNode({ id: 'fleeting', leader: leader.url })
@@ -141,7 +141,7 @@ test('who does not share the path, or keeps nothing on a disk, does not count', 
   )
 })
 
-test('a node in memory has nothing durably, whatever it is asked', async () => {
+test('an in-memory node reaches no commit level, and answers 202', async () => {
   const { url } = await runningNode()
   for (const level of ['ONE', 'QUORUM', 'ALL']) {
     const target = `${url}/a?commit=${level}&timeoutMs=${LONG_MS}`
@@ -178,7 +178,7 @@ test.each([
   '?comit=ALL',
   '?Commit=ALL',
   '?commit=ONE&timeoutMS=5',
-])('what is no commit level is refused, and nothing is written: %s', async (query) => {
+])('an invalid commit level is refused, and nothing is written: %s', async (query) => {
   const server = emptyNode()
   const invalid = { status: 400, code: 'SKERRY_COMMIT_INVALID' }
   expect(await failure(await write(server, 'POST', `/a${query}`, 1))).toEqual(invalid)
@@ -189,7 +189,7 @@ test.each([
   expect(await server.state.keys()).toEqual([])
 })
 
-test('in the process, a write that did not come far enough rejects, and says who has it', async () => {
+test('an embedded write that misses its commit level rejects, and lists the nodes that have it', async () => {
   const { leader } = await oneStopped()
   const enough = await leader.state.set('a', 1, { commit: 'QUORUM', commitTimeoutMs: LONG_MS })
   expect(enough.data).toBe(1)
@@ -203,7 +203,7 @@ test('in the process, a write that did not come far enough rejects, and says who
   expect(result).toMatchObject({ entry: { data: '2' } })
 })
 
-test('a client of the live socket waits, and none of its other writes do', async () => {
+test("a write on a live socket waits for its commit level without delaying the client's other writes", async () => {
   const { leader } = await oneStopped()
   const client = connect(leader.url, { WebSocket })
   const waiting = client.set('a', 1, { commit: 'ALL', commitTimeoutMs: LONG_MS })
@@ -229,7 +229,7 @@ test('a client of the live socket waits, and none of its other writes do', async
   await offline.close()
 })
 
-test('a node that stops answers those that wait as things stand', async () => {
+test('a stopping node answers waiting writes with the acknowledgements so far', async () => {
   const { leader } = await oneStopped()
   const waiting = leader.state
     .set('a', 1, { commit: 'ALL', commitTimeoutMs: LONG_MS })

@@ -5,7 +5,7 @@ function send(url: string, method: string, headers: Record<string, string>, body
   return fetch(url, { method, headers, ...(body !== undefined && { body }) })
 }
 
-test('writes and reads tell the version, and a write asks for it', async () => {
+test('writes and reads return the version, and a conditional write checks it', async () => {
   const { url } = await runningNode()
   const created = await send(`${url}/a`, 'POST', { 'if-none-match': '*' }, '{"n":1}')
   const first = created.headers.get('etag')!
@@ -49,7 +49,7 @@ test('a version that a proxy made weak, as nginx does with gzip, is the same ver
   expect((await send(`${url}/a`, 'DELETE', { 'if-match': current })).status).toBe(204)
 })
 
-test('of many who compare and set at once, exactly one wins each round', async () => {
+test('of many concurrent compare-and-set writes, exactly one wins each round', async () => {
   const {
     url,
     state: { text: state },
@@ -68,7 +68,7 @@ test('of many who compare and set at once, exactly one wins each round', async (
   expect((await state.get('counter'))?.data).toBe('5')
 })
 
-test('a read of a version that the reader has is answered without it', async () => {
+test('a conditional read of the current version is answered without a body', async () => {
   const {
     url,
     state: { text: state },

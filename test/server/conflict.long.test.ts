@@ -36,7 +36,7 @@ function said({ winner, loser }: Conflict): unknown[] {
   return [winner, loser].map(({ path, origin, data }) => [path, origin, data])
 }
 
-test('what was written apart is told on both sides, with both versions, and counted', async () => {
+test('conflicting writes of disconnected nodes are reported on both sides with both versions, and counted', async () => {
   const { here, there } = await apart(async (server) => {
     await server.state.set('shared', server.id)
     await server.state.set(server.id, 1)
@@ -83,7 +83,7 @@ test.each([
     },
     'never',
   ],
-])('a hook of conflicts that %s is logged, and harms nothing', async (_, onConflict, message) => {
+])('a conflict hook that %s is logged, and harms nothing', async (_, onConflict, message) => {
   const { here, there } = await apart((server) => server.state.set('shared', server.id))
   const warned: unknown[] = []
   const ignore = (): void => undefined

@@ -43,7 +43,7 @@ function storeWith(given: Partial<DiskHealth> = {}) {
 test.each([
   [{}, 'the disk'],
   [{ medium: 'redis' }, 'Redis'],
-] as const)('the log tells when %j stops and resumes taking writes', (disk, name) => {
+] as const)('the log reports when %j stops and resumes accepting writes', (disk, name) => {
   const [{ logger, lines }, { store, become }] = [logbook(), storeWith(disk)]
   logDisk(logger, store)
   for (const trouble of [FULL, FAILED, undefined]) become(trouble)
@@ -54,7 +54,7 @@ test.each([
   ])
 })
 
-test('the log tells of a loss once, and of damage whenever it grows, with five records', () => {
+test('the log reports data loss once, and damage whenever it grows, listing five records', () => {
   const [{ logger, lines }, { store, damage }] = [logbook(), storeWith()]
   logDisk(logger, store)
   for (const next of [{ lost: 'rewound' }, { count: 6 }, { count: 6 }, { count: 0 }, { count: 1 }])
@@ -67,7 +67,7 @@ test('the log tells of a loss once, and of damage whenever it grows, with five r
   ])
 })
 
-test('the log tells of a conversion at its start, every 100,000 records, and at its end', () => {
+test('the log reports a conversion at its start, every 100,000 records, and at its end', () => {
   const { logger, lines } = logbook()
   const converted = logConversion(logger, 'store')
   for (const records of [0, 99_999, 100_000, 199_999]) converted(records, false)
@@ -79,7 +79,7 @@ test('the log tells of a conversion at its start, every 100,000 records, and at 
   ])
 })
 
-test('the status adds up the damage of all databases, and names twenty records', () => {
+test('the status adds up the damage of all databases, and lists twenty records', () => {
   const { store } = storeWith({ damage: damageOf(2, 'rewound'), trouble: FAILED })
   const events = Array.from({ length: 18 }, (_, n) => `events: ${n}`)
   const others = [['events', damageOf(30, 'emptied')] as const, ['hints', damageOf(1)] as const]
@@ -90,7 +90,7 @@ test('the status adds up the damage of all databases, and names twenty records',
   expect(storeStatus(storeWith().store, [])).toEqual({ disk: 'ok', damagedCount: 0, damaged: [] })
 })
 
-test('peers are told since when writes are refused, whatever the reason becomes', () => {
+test('the report to peers keeps the time since which writes are refused, even if the reason changes', () => {
   const [env, changed] = [new VirtualEnv(), vi.fn()]
   const nowMs = () => Number(env.now() / 1_000_000n)
   const space = { usedBytes: 2, freeBytes: 1 }
@@ -108,7 +108,7 @@ test('peers are told since when writes are refused, whatever the reason becomes'
   expect([disk.report?.refusingSinceMs, changed.mock.calls.length]).toEqual([nowMs(), 3])
 })
 
-test('the space of a data directory is that of its file system, and unknown if that does not tell', async () => {
+test('the space of a data directory is that of its file system, and unknown if the file system does not report it', async () => {
   const [env, dir] = [new VirtualEnv(), await directory()]
   const [there, missing, none] = [dir, `${dir}/missing`, undefined].map(
     (path) => new DiskSpace(env, storeWith().store, path, vi.fn()),

@@ -77,7 +77,7 @@ test('the origin * lets any page in, with the headers that it asks for', async (
   expect((await ask(closed, 'HEAD /healthz', undefined, { origin })).status).toBe(200)
 })
 
-test('a node that stops is healthy and not ready, and takes no request', async () => {
+test('a stopping node is healthy but not ready, and accepts no requests', async () => {
   const node = await runningNode()
   let found: unknown[] = []
   node.onClose('stopping', async () => {
@@ -91,7 +91,7 @@ test('a node that stops is healthy and not ready, and takes no request', async (
   expect(found).toEqual([200, 503, 503])
 })
 
-test('a node names its full disk when asked whether it is ready, and its damaged entries', async () => {
+test('a node reports its full disk in the readiness check, and lists its damaged entries', async () => {
   let damaged!: (key: string) => void
   const engine = Object.assign(new MemoryEngine(), {
     trouble: undefined as { kind: 'full'; why: string } | undefined,
@@ -123,7 +123,7 @@ describe('a live socket', () => {
     expect(node.state.text.subscribers).toBe(1000)
   })
 
-  test('is told that its watch has ended when the store cannot be read', async () => {
+  test('is notified that its watch has ended when the store cannot be read', async () => {
     const node = await runningNode()
     const { send, hears } = await live(node)
     vi.spyOn(node.store, 'visit').mockRejectedValueOnce(new Error('EIO'))
@@ -131,13 +131,16 @@ describe('a live socket', () => {
     await hears('1\n{"ended":true}')
   })
 
-  test.each(['version', 'client', 'path'])('is closed for a %s that is no text', async (name) => {
-    const { send, socket } = await live(await runningNode())
-    send({ id: 1, op: 'watch', path: 'a', [name]: [] })
-    expect((await once(socket, 'close'))[0]).toBe(1008)
-  })
+  test.each(['version', 'client', 'path'])(
+    'is closed for a %s that is not a string',
+    async (name) => {
+      const { send, socket } = await live(await runningNode())
+      send({ id: 1, op: 'watch', path: 'a', [name]: [] })
+      expect((await once(socket, 'close'))[0]).toBe(1008)
+    },
+  )
 
-  test('reports refused writes only in their form, until it closes', async () => {
+  test('accepts only well-formed reports of refused writes, which count until it closes', async () => {
     const node = await runningNode()
     const { send, hears, socket } = await live(node)
     const wrong = [

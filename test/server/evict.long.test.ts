@@ -24,7 +24,7 @@ const sales = async ({ state }: Server) => (await state.keys(SALES)).map((path) 
 const findings = (node: Server) => node.status().fleet[0]!.findings ?? []
 const kinds = (node: Server) => findings(node).map(({ kind }) => kind)
 
-test('an evicted sale leaves watches, indexes, history and devices, but is no delete', async () => {
+test('an evicted entry is removed from watches, indexes, history and devices, but does not count as deleted', async () => {
   const [office, onChange] = [await officeAt(), vi.fn()]
   const shop = await shopOf(office, {
     ...{ ...EVICTING, index: { [SALES]: ['till'] }, history: { [SALES]: 5 } },
@@ -46,7 +46,7 @@ test('an evicted sale leaves watches, indexes, history and devices, but is no de
   expect(shop.status().sync.eviction).toMatchObject([{ glob: SALES, ageMs: 1000, evicted: 1 }])
 })
 
-test('a shop sends a revert of evicted sales to its office, which takes the mistake back', async () => {
+test('a follower refers a revert of evicted entries to its leader, where it succeeds', async () => {
   const history = { [SALES]: 1 }
   const office = await officeAt({ history })
   const shop = await shopOf(office, { ...EVICTING, history })
@@ -66,7 +66,7 @@ test('a shop sends a revert of evicted sales to its office, which takes the mist
   expect((await office.state.get('sales/1'))!.data).toEqual({ cents: 100 })
 })
 
-test('a consumer of the feed that has missed an evicted sale is told to start over', async () => {
+test('a consumer of the feed that has missed an evicted entry has to start over', async () => {
   const shop = await shopOf(await officeAt(), EVICTING)
   const { cursor } = await shop.state.text.feed.page(SALES, {})
   await shop.state.set('sales/1', 1)
@@ -76,7 +76,7 @@ test('a consumer of the feed that has missed an evicted sale is told to start ov
   })
 })
 
-test('a sale stays and is reported while the office has deleted it or lacks its file', async () => {
+test('an entry is kept and reported while the leader has deleted it or lacks its file', async () => {
   const [office, data] = [await officeAt({ maxFileBytes: 100 }), await directory()]
   const first = await shopOf(office, { data })
   const photoOf = (size: number) => first.putFile(new Blob(['x'.repeat(size)]))
@@ -102,7 +102,7 @@ test('a sale stays and is reported while the office has deleted it or lacks its 
   await expect.poll(async () => [await sales(shop), finding()]).toEqual([[], undefined])
 })
 
-test('a restore to before evicted sales is reported until it is accepted, also across restarts', async () => {
+test('a restore from a backup that lacks evicted entries is reported until it is accepted, also across restarts', async () => {
   const [port, backup, data] = [await freePort(), `${await directory()}/b`, await directory()]
   let office = await officeAt({ port })
   const shop = await shopOf(office, EVICTING)
@@ -125,7 +125,7 @@ test('a restore to before evicted sales is reported until it is accepted, also a
   expect(await status()).not.toContain('evicted')
 })
 
-test('a shop whose disk is full sells again after a restart with --evict', async (context) => {
+test('a follower whose disk is full accepts writes again after a restart with --evict', async (context) => {
   const disk = smallDisk(32)
   if (disk === undefined) return context.skip('a small file system can only be mounted as root')
   const [office, data] = [await officeAt(), `${disk}/data`]
@@ -154,7 +154,7 @@ test('a shop whose disk is full sells again after a restart with --evict', async
   await expect.poll(async () => (await office.state.count(SALES)).count).toBe(sold + 50)
 })
 
-test('a new machine gets only the sales that it would keep', async () => {
+test('a replacement node fetches only the entries that it would not evict', async () => {
   const office = await officeAt()
   const old = await shopOf(office)
   await old.state.set('sales/new', 1)
@@ -213,7 +213,7 @@ test('nothing is evicted while another node shares the entries, until it is forg
   await expect.poll(() => sales(shop)).toEqual([])
 })
 
-test('additions of a device to an evicted count reach the office, and erase no earlier ones', async () => {
+test('additions of a device to an evicted counter reach the leader, and erase no earlier ones', async () => {
   let sleptMs = 0
   const env = {
     ...machineEnv,
@@ -248,7 +248,7 @@ test('additions of a device to an evicted count reach the office, and erase no e
 })
 
 test.each([EVICTING, { evict: { [SALES]: '1d' } }, {}])(
-  'an evicted sale that a forgotten node brings back is not deleted at the office, with %j',
+  'an evicted entry that a forgotten node brings back is not deleted at the leader, with %j',
   async (later) => {
     const [office, port] = [await officeAt(), await freePort()]
     const [data, spareData] = [await directory(), await directory()]
@@ -286,7 +286,7 @@ test.each([
 })
 
 test.each([{ ttlMs: 1000 }, { limit: { count: 5 } }])(
-  'the filter %o on a pushed key warns that it deletes at the leader too',
+  'the filter %o on a pushed pattern warns that it deletes at the leader too',
   async (filter) => {
     const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn(), debug: vi.fn() }
     await shopOf(await officeAt(), { logger, filters: { [SALES]: filter } })

@@ -104,7 +104,7 @@ async function sayRaw(url: string, path: string, hex: string): Promise<void> {
   await once(socket, 'close')
 }
 
-test('no message ends a node, whatever socket it comes by', async () => {
+test('no message crashes a node, on any kind of socket', async () => {
   const { url } = await runningNode({
     keys: ['users/*'],
     cluster: {},
@@ -122,7 +122,7 @@ test('no message ends a node, whatever socket it comes by', async () => {
   expect((await fetch(`${url}/healthz`)).status).toBe(200)
 })
 
-test('no answer ends a node that dials', async () => {
+test('no response to a dial crashes a node', async () => {
   const peer = new WebSocketServer({ host: '127.0.0.1', port: 0 })
   onTestFinished(() => peer.close())
   await once(peer, 'listening')
@@ -149,7 +149,7 @@ test('no answer ends a node that dials', async () => {
   })
 })
 
-test('no listener ends a node: what it throws is logged', async () => {
+test('a listener that throws is logged, and does not crash the node', async () => {
   const faults: string[] = []
   const error = ({ err }: { err?: Error }): void => void faults.push(err!.message)
   const logger: Logger = { info: () => undefined, warn: error, error }

@@ -52,7 +52,7 @@ test('routes of a feature are for operators, unless they name other permissions'
   expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([403, 200, 403])
 })
 
-test('features stop in reverse order with the store open, also behind one that fails or hangs', async () => {
+test('features stop in reverse order with the store open, also after one that fails or hangs', async () => {
   const steps: string[] = []
   const noting = (name: string, stop: () => unknown): Feature => ({
     name,

@@ -22,7 +22,7 @@ async function books(filters: Filters) {
   return { server, url: server.url, paths, send }
 }
 
-test('O6: a delete filter on one path holds against a delete of the glob, and the other way round', async () => {
+test('O6: a delete filter on one path applies to a delete of the glob, and the other way round', async () => {
   const one = await books({ 'books/protected': { delete: no } })
   expect(await failure(await one.send('DELETE', 'books/*'))).toEqual(REFUSED)
   expect(await failure(await one.send('DELETE', 'books/protected'))).toEqual(REFUSED)
@@ -95,7 +95,7 @@ test('a read filter changes what is shown, in lists and patches alike, and keeps
   expect(put.status).toBe(200)
 })
 
-test('a list filter holds for lists, single reads and views, whatever changes', async () => {
+test('a list filter applies to lists, single reads and views, whatever changes', async () => {
   const { url, paths, send } = await books({
     'box/*': { readList: (_path, entries) => entries.filter(({ data }) => (data as number) < 10) },
   })
@@ -134,7 +134,7 @@ test('a write filter checks or changes what is written by set, push, patch and b
   expect(await server.state.text.get('a')).toBeUndefined()
 })
 
-test('a schema holds for every write; the most specific one', async () => {
+test('the most specific schema applies to every kind of write', async () => {
   const object = { type: 'object', required: ['name'], properties: { mail: { format: 'email' } } }
   const { send } = await books({ 'users/*': { schema: object }, 'users/root': { schema: {} } })
   const violated = { status: 400, code: 'SKERRY_SCHEMA_VIOLATED' }
@@ -151,7 +151,7 @@ test('a schema holds for every write; the most specific one', async () => {
   expect((await send('POST', 'users/root', '7')).status).toBe(200)
 })
 
-test('of each kind the most specific match wins: a path, then the glob that names a segment first', async () => {
+test('for each kind of filter the most specific match wins: a path, then the glob that names a segment first', async () => {
   const asked: string[] = []
   const named = (name: string) => ({ write: () => void asked.push(name) })
   const { send } = await books({
@@ -203,7 +203,7 @@ test('a filter that throws refuses its request, is logged, and harms nothing els
   }
 })
 
-test('hooks are told of what happened', async () => {
+test('hooks are called for their events', async () => {
   const told: unknown[] = []
   const { send } = await books({
     'a/*': {
@@ -291,7 +291,7 @@ test.each([
   })
 })
 
-test('what a limit removes is gone for REST and subscribers alike', async () => {
+test('an entry that a limit removes disappears for REST and subscribers alike', async () => {
   const { url, paths, send } = await books({ 'log/*': { limit: { count: 2 } } })
   const client = await Client.open(url, 'log/*')
   for (const name of ['1', '2', '3', '4']) await send('POST', `log/${name}`, '1')

@@ -182,7 +182,7 @@ describe('cluster secrets', () => {
 })
 
 describe('capacity', () => {
-  test('is shared up to a total, in turns among those who wait', async () => {
+  test('is shared up to a total, in turns among waiting callers', async () => {
     const [shares, given] = [new FairSemaphore({ total: 2, each: 2 }), [] as string[]]
     const release = await shares.take('a', 2)
     for (const name of ['a', 'a', 'b']) void shares.take(name, 1).then(() => given.push(name))

@@ -8,7 +8,7 @@ import { directory } from './directory.ts'
 import { failure, runningNode } from './running.ts'
 import { freePort } from '../free-port.ts'
 
-test('a node says that it lives, that it is ready, and how it is', async () => {
+test('a node reports its liveness, readiness and status', async () => {
   const { url, id } = await runningNode({ keys: ['users/*'] })
   expect((await fetch(`${url}/healthz`)).status).toBe(200)
   expect((await fetch(`${url}/readyz`)).status).toBe(200)
@@ -18,7 +18,7 @@ test('a node says that it lives, that it is ready, and how it is', async () => {
   expect(status).toMatchObject({ sync: { nodeId: id, keys: ['users/*'], links: [] } })
 })
 
-test('a node that does not serve yet, or no more, is alive but not ready', async () => {
+test('a node that is starting or stopping is alive but not ready', async () => {
   const server = await createServer({ memory: true, port: 0 })
   expect((await server.app.inject('/healthz')).statusCode).toBe(200)
   const early = await server.app.inject('/readyz')
@@ -27,7 +27,7 @@ test('a node that does not serve yet, or no more, is alive but not ready', async
   await expect(server.listen()).rejects.toMatchObject({ code: 'SKERRY_NOT_READY' })
 })
 
-test('while a node stops, what is in flight is answered and what comes is not', async () => {
+test('a stopping node answers requests in flight, and refuses new ones', async () => {
   const server = await createServer({ memory: true, port: 0 })
   let release: () => void = () => undefined
   let entered: () => void = () => undefined
@@ -59,7 +59,7 @@ test('while a node stops, what is in flight is answered and what comes is not', 
   await expect(server.close()).resolves.toBeUndefined()
 })
 
-test('an error nobody foresaw is logged, not told, and harms nothing', async () => {
+test('an unexpected error is logged, is hidden from the caller, and does not affect the node', async () => {
   const logged: unknown[] = []
   const log = (fields: object): void => void logged.push(fields)
   const logger = { info: log, warn: log, error: log }
@@ -77,7 +77,7 @@ test('an error nobody foresaw is logged, not told, and harms nothing', async () 
   await server.close()
 })
 
-test('a new node is ready once it has had all from its leader, and then without it too', async () => {
+test('a new node is ready after its first full sync, and stays ready without its leader', async () => {
   const port = await freePort()
   const leader = `http://127.0.0.1:${port}`
   const options = { data: await directory(), port: 0, waitForSync: true, leader }
@@ -97,7 +97,7 @@ test('a new node is ready once it has had all from its leader, and then without 
   expect(await ready(offline)).toBe(200)
 })
 
-test('what peers lack is counted all the time, but only who looks has them give a sign of life', async () => {
+test('lag is measured periodically, but peers are probed only when fresh figures are requested', async () => {
   const env = new ManualEnv()
   const calls: string[] = []
   const watch = new LagWatch(env, {

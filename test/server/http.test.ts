@@ -94,7 +94,7 @@ test('answers are compressed from 16 KiB on, by Brotli if the caller has no pref
   expect([await ask(16_200), await ask(16_384)]).toEqual([undefined, 'br'])
 })
 
-test('each large read and list reserves its size, and gives all back', async () => {
+test('each large read and list reserves its size, and releases all of it', async () => {
   const { url, app, state } = await runningNode()
   await state.set('a/1', { name: 'x'.repeat(100_000) })
   const { answers, lists } = app.capacity

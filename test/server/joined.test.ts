@@ -23,7 +23,7 @@ class Counting extends WebSocket {
   }
 }
 
-test('what a client asks in one turn goes out in one message, and what is answered in one comes in one', async () => {
+test("a client's requests of one event loop turn share a message, and so do the answers of one turn", async () => {
   const server = await unslicedNode()
   const client = connected(server.url, { WebSocket: Counting })
   await untilOnline(client)

@@ -81,7 +81,7 @@ test('sockets share a timer until the last one closes, and one that is closing g
   expect(env.timers).toBe(0)
 })
 
-test('a link sends each new token once, outlasts an unreadable file, and stops looking when it closes', () => {
+test('a link sends each new token once, outlasts an unreadable file, and stops polling when it closes', () => {
   const [env, socket] = [new VirtualEnv(), scriptedSocket()]
   const found = ['Bearer old', 'Bearer new', 'Bearer new', 'unreadable', undefined, 'Bearer last']
   renewTokens(socket, env, 'Bearer old', () => {
@@ -143,7 +143,7 @@ test.each([
   expect(listener.closed.mock.calls).toEqual([[said]])
 })
 
-test('a link that is closed here says so once, and carries nothing more', () => {
+test('a link that is closed locally reports that once, and carries no more frames', () => {
   const { socket, listener, channel } = channelOn()
   channel.close('x'.repeat(200))
   Object.assign(socket, { readyState: 2 })
@@ -159,7 +159,7 @@ test.each([
   [{ remoteAddress: '::1', remotePort: 7, bytesRead: 3 }, ['[::1]:7', false, 3]],
   [{ remoteAddress: '192.0.2.1', remotePort: 7, bytesRead: 0 }, ['192.0.2.1:7', true, 0]],
   [{}, [undefined, false, undefined]],
-])('a link on %j tells its address, distance and bytes', (stream, told) => {
+])('a link on %j reports its address, whether it is remote, and its byte count', (stream, told) => {
   const { channel } = channelOn(stream)
   expect([channel.remoteAddress, channel.isRemote, channel.receivedBytes]).toEqual(told)
 })

@@ -54,7 +54,7 @@ test('the hooks of the application run first and in order, then those of feature
   expect(ran).toEqual(['1', '2', 'b', 'a'])
 })
 
-test('the status and the report to peers tell the age, version and address of a node', async () => {
+test('the status and the report to peers include the age, version and address of a node', async () => {
   const env = new VirtualEnv()
   env.advance(500)
   const startedMs = Number(env.now() / 1_000_000n)
@@ -119,7 +119,7 @@ test('the error of a timer is logged, or without a logger is a warning of the pr
   ])
 })
 
-test('the clocks of the machine reach a node unchanged, and a far timer does not fire at once', async () => {
+test('sleep time and uptime are passed through unchanged, and a very long timer does not fire at once', async () => {
   const uptime = { boot: 'b', ms: 5 }
   const env = guarded({ ...machineEnv, sleptMs: () => 7, uptime: () => uptime }, vi.fn())
   expect([env.sleptMs!(), env.uptime!()]).toEqual([7, uptime])
@@ -176,7 +176,7 @@ test('a node whose store is out of reach is not ready, and a listener that throw
   expect((await node.app.inject('/readyz')).json()).toMatchObject({ code: 'SKERRY_NOT_READY' })
 })
 
-test('a failed disk makes a node unready without telling why, and a failed count of the lag is logged', async () => {
+test('a failed disk makes a node unready without revealing why, and a failed count of the lag is logged', async () => {
   const [engine, { logger, lines }, err] = [new MemoryEngine(), logbook(), new Error('EIO')]
   const node = await runningNode({
     logger,

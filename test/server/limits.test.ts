@@ -14,13 +14,13 @@ test('requests beyond the rate are refused, upgrades and unknown tokens included
   expect(await refusal(url, 'a/*')).toEqual({ status: 429, code: 'SKERRY_RATE_LIMITED' })
 })
 
-test('nobody counts requests unless told to', async () => {
+test('requests are not rate-limited by default', async () => {
   const { url } = await runningNode()
   const all = await Promise.all(Array.from({ length: 200 }, () => fetch(`${url}/a/*`)))
   expect(new Set(all.map(({ status }) => status))).toEqual(new Set([200]))
 })
 
-test('a client has so many sockets and no more, and may open another when one is closed', async () => {
+test("a client's sockets are limited, and closing one allows another", async () => {
   const server = await runningNode({ maxSocketsPerClient: 2 })
   const first = await Client.open(server.url, 'a')
   await Client.open(server.url, 'b')
@@ -32,20 +32,20 @@ test('a client has so many sockets and no more, and may open another when one is
   await Client.open(server.url, 'c')
 })
 
-test('refused upgrades hold nothing', async () => {
+test('refused upgrades do not count towards the socket limit', async () => {
   const { url } = await runningNode({ maxSocketsPerClient: 1 })
   for (let n = 0; n < 5; n++) expect((await refusal(url, 'a//b')).status).toBe(400)
   await Client.open(url, 'a')
 })
 
-test('all sockets together have a bound too', async () => {
+test('the total number of sockets is limited too', async () => {
   const { url } = await runningNode({ maxSockets: 1 })
   await Client.open(url, 'a')
   expect(await refusal(url, 'b')).toEqual({ status: 503, code: 'SKERRY_SOCKETS_FULL' })
 })
 
 test.each([{ maxConnections: 2 }, { maxConnectionsPerAddress: 2 }])(
-  'connections beyond %j are cut off, and those before go on',
+  'connections beyond %j are closed, and existing ones keep working',
   async (options) => {
     const { url } = await runningNode(options)
     const { hostname, port } = new URL(url)
@@ -94,7 +94,7 @@ test.each([
   expect(addressOf(remote)).toBe(address)
 })
 
-test('who holds nothing is forgotten', () => {
+test('a client that has released its only slot can take one again', () => {
   const holdings = new ClientCounts(1)
   expect([holdings.take('a'), holdings.take('a'), holdings.take('b')]).toEqual([true, false, true])
   holdings.release('a')

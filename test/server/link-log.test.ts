@@ -18,7 +18,7 @@ function listening(): { lines: Line[]; logger: Logger } {
   return { lines, logger: { info: at('info'), warn: at('warn'), error: at('error') } }
 }
 
-test('a link is logged as it opens and as it is lost; what is tried in vain, once', async () => {
+test('a link is logged when it opens and when it is lost, and repeated failed dials are logged once', async () => {
   const leader = await runningNode({ id: 'leader' })
   const { lines, logger } = listening()
   const { url } = leader
@@ -35,7 +35,7 @@ test('a link is logged as it opens and as it is lost; what is tried in vain, onc
   ])
 })
 
-test('a copied data directory is logged where it is kept out and where it is told so, and is a metric', async () => {
+test('a cloned data directory is logged by the refusing and the refused node, and counted in a metric', async () => {
   const { lines, logger } = listening()
   const leader = await runningNode({ id: 'leader', logger })
   const told = listening()
@@ -55,7 +55,7 @@ test('a copied data directory is logged where it is kept out and where it is tol
   )
 })
 
-test('what is withheld of a node that was away is logged on both sides, and so is the end of that', () => {
+test('both sides log when versions of a returning node are withheld, and when that ends', () => {
   const { lines, logger } = listening()
   const log = new LinkLog(logger)
   for (const count of [2, 0]) {
@@ -81,7 +81,7 @@ function linkTo(peer: string, key?: string, done?: number): LinkStatus {
   return { peer, open: true, repairing, unrepaired } as unknown as LinkStatus
 }
 
-test('the log tells how far a repair is, each figure once, and how it ended', () => {
+test("the log reports a repair's progress, each figure once, and its outcome", () => {
   const { lines, logger } = listening()
   const log = new LinkLog(logger)
   const key = 'users/*'
@@ -108,7 +108,7 @@ test('the log tells how far a repair is, each figure once, and how it ended', ()
   expect(lines.at(-1)).toEqual(cut)
 })
 
-test('the log tells of the repairs of each peer by itself, and of a key when the next one begins', () => {
+test('the log reports repairs separately for each peer, and a pattern when the next one begins', () => {
   const { lines, logger } = listening()
   const log = new LinkLog(logger)
   log.follow([linkTo('a', 'x', 1), linkTo('b', 'x', 1)])

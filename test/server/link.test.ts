@@ -49,7 +49,7 @@ test.each(['http://', 'ws://', ''])('a peer is dialed as %shost:port', async (sc
   await shown(two, 'a', '1')
 })
 
-test('whoever does not speak the link is dropped, and harms nothing', async () => {
+test('a caller that does not speak the link protocol is disconnected, and does not affect the node', async () => {
   const node = await runningNode()
   const link = `${node.url.replace('http', 'ws')}/_skerry/link`
   const hostile = [Buffer.from('x'), Buffer.alloc(70_000, 0xc1), 'text', Buffer.alloc(0)]
@@ -67,7 +67,7 @@ test('whoever does not speak the link is dropped, and harms nothing', async () =
   expect((await fetch(`${node.url}/a`)).status).toBe(200)
 })
 
-test('a dial that comes to nothing says why', async () => {
+test('a failed dial reports its cause', async () => {
   const dial = (url: string) => socketTransport(() => ({}), machineEnv).dial(url)
   const node = await runningNode()
   const unreachable = { code: 'SKERRY_PEER_UNREACHABLE' }

@@ -44,7 +44,7 @@ async function live({ url }: Server) {
   }
 }
 
-test('a client is greeted with all that it needs, and told the time on request', async () => {
+test('a client is greeted with all that it needs, and gets the time on request', async () => {
   const node = await runningNode({ id: 'n', maxClockDriftMs: 7 }, new VirtualEnv())
   const { heard, send, answer } = await live(node)
   const all = ['**']
@@ -69,7 +69,7 @@ test('a client is greeted with all that it needs, and told the time on request',
   expect(await answer(1)).toEqual({ result: time })
 })
 
-test('a client hears once that its node has lost its leader', async () => {
+test('a client is notified once that its node has lost its leader', async () => {
   const office = await runningNode({ id: 'office' })
   const node = await runningNode({ leader: office.url })
   const links = () => node.status().sync.links.map(({ open, unrepaired }) => [open, unrepaired])
@@ -127,7 +127,7 @@ test('a small request does not overtake a large one, and nothing stays reserved 
   expect([take.mock.calls.length, requests.held, answers.held, lists.held]).toEqual([2, 0, 0, 0])
 })
 
-test('a large message that is no request closes the socket', async () => {
+test('a large message that is not a request closes the socket', async () => {
   const { send, closed } = await live(await runningNode())
   send({ op: 'set', path: 'a', data: LARGE })
   expect(await closed).toBe(1008)
@@ -219,7 +219,7 @@ test('a list that is read in pieces comes whole, unless it outgrows a message', 
   expect(await answer(2)).toMatchObject({ error: { code: 'SKERRY_WATCH_TOO_LARGE' } })
 })
 
-test('a delete of a glob and a batch take their place among the writes of their socket', async () => {
+test('a delete of a glob and a batch keep their order among the writes of their socket', async () => {
   const node = await runningNode()
   const { send, answer } = await live(node)
   send({ id: 1, op: 'set', path: 'a/1', data: LARGE })

@@ -55,7 +55,7 @@ test.each<[ServerConfig, object]>([
   expect(resolveOptions(options)).toMatchObject(resolved)
 })
 
-test('keys that are only pulled keep one old version, unless the history or the store says otherwise', () => {
+test('pulled patterns keep one old version, unless the history or the store says otherwise', () => {
   const options = { leader, pullKey: ['a/*', 'b/*'], pushKey: 'c' }
   const { history, allKeys } = resolveOptions({ ...options, history: ['b/**=3', 'b/**=0'] })
   expect(history).toEqual({ 'a/*': 1, 'b/**': 0 })
@@ -81,7 +81,7 @@ test('flags are parsed to their type', () => {
   expect(() => nested().read('n', [])).toThrow('an object with options')
 })
 
-test('each option of replication reaches it, with the keys of each leader', () => {
+test('each replication option is passed on, with the patterns of each leader', () => {
   const same = {
     ...{ leader, otherLeaders: ['b:1'], peers: ['c:1'], leaderWins: ['a'], first: ['a'] },
     ...{ tombstoneTtlMs: 60_001, maxClockDriftMs: 7, compress: 'never' as const, metered: true },

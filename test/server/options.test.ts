@@ -79,7 +79,7 @@ test.each([
   expect((error as Error).message).toContain(named)
 })
 
-test('a form of id that no node may have is refused, and the directory is free again', async () => {
+test('an invalid node id is refused, and the data directory is unlocked again', async () => {
   const data = await directory()
   await expect(createServer({ data, id: 'a b' })).rejects.toMatchObject({
     code: 'SKERRY_OPTION_INVALID',
@@ -89,10 +89,13 @@ test('a form of id that no node may have is refused, and the directory is free a
   await server.close()
 })
 
-test.each(['127.0.0.2', '::1', 'localhost'])('loopback as %s needs no leave', async (host) => {
-  const { url } = await runningNode({ host })
-  expect((await fetch(`${url}/healthz`)).status).toBe(200)
-})
+test.each(['127.0.0.2', '::1', 'localhost'])(
+  'listening on the loopback address %s needs no extra option',
+  async (host) => {
+    const { url } = await runningNode({ host })
+    expect((await fetch(`${url}/healthz`)).status).toBe(200)
+  },
+)
 
 test('every address can be listened on if the network is trusted', async () => {
   const { url } = await runningNode({ host: '0.0.0.0', insecure: true })
@@ -113,7 +116,7 @@ test('data and id survive a restart; a second node can not have the directory', 
   expect(await (await fetch(`${again.url}/a`)).text()).toContain('"data":{"kept":true}')
 })
 
-test('a data directory that can not be one is named, and left as it is', async () => {
+test('an unusable data directory is reported, and left unchanged', async () => {
   const parent = await directory()
   const file = join(parent, 'file')
   await writeFile(file, 'precious')
@@ -123,7 +126,7 @@ test('a data directory that can not be one is named, and left as it is', async (
   expect(await readdir(parent)).toEqual(['file'])
 })
 
-test('a port that is taken is named', async () => {
+test('startup reports a port that is in use', async () => {
   const other = createTcpServer()
   onTestFinished(() => void other.close())
   await once(other.listen(0, '127.0.0.1'), 'listening')

@@ -28,7 +28,7 @@ async function crowd(count: number) {
   return { pacer, order, ends, refusals, ask, pass, finish }
 }
 
-test('eight handshakes begin at once, and each end lets in the next, once', async () => {
+test('eight handshakes run at a time, and each one that ends admits exactly one more', async () => {
   const { order, ends } = await crowd(20)
   expect(order).toHaveLength(8)
   for (let times = 0; times < 3; times++) ends[0]!()
@@ -36,7 +36,7 @@ test('eight handshakes begin at once, and each end lets in the next, once', asyn
   expect(order).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8])
 })
 
-test('an idle server lets in more while handshakes are slow, and begins small again with the next crowd', async () => {
+test('an idle server admits more handshakes while they are slow, and resets the limit for the next burst', async () => {
   const { ends, ask, pass, finish } = await crowd(100)
   await pass(1000)
   expect(ends).toHaveLength(28)
@@ -45,7 +45,7 @@ test('an idle server lets in more while handshakes are slow, and begins small ag
   expect(ends).toHaveLength(8)
 })
 
-test('a server whose event loop is late lets in fewer, but never none', async () => {
+test('a server whose event loop is late admits fewer handshakes, but never none', async () => {
   const { ends, pass, finish } = await crowd(100)
   const running = []
   for (let round = 0; round < 3; round++) {

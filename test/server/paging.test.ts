@@ -93,7 +93,7 @@ test('pages skip and repeat nothing while others write and delete', async () => 
   expect(found.flat()).toEqual(before)
 })
 
-test('pages are full of what read filters show', async () => {
+test('pages are full even if read filters hide entries', async () => {
   const { url } = await filled(30, {
     filters: { 'log/*': { read: (path, { data }) => (path.endsWith('1') ? undefined : { data }) } },
   })
@@ -102,7 +102,7 @@ test('pages are full of what read filters show', async () => {
   expect(found.flat()).toEqual(await whole(`${url}/log/*`))
 })
 
-test('a page leads on with the permissions that it was read with, and no further', async () => {
+test("the link to the next page gives no access beyond the caller's permissions", async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const anonymous = [{ verbs: ['read'], paths: ['log/*'] }]
   await writeFile(tokenFile, JSON.stringify({ tokens: [], anonymous }))
@@ -124,7 +124,7 @@ test('a page is read by the index of creations, where that has the glob', async 
   expect(all).toHaveBeenCalledTimes(3)
 })
 
-test('a list goes on behind an entry in the same process too', async () => {
+test('an embedded list can also continue after a given entry', async () => {
   const { state } = await filled(30)
   const all = await state.list('log/*')
   const after = all[9]!

@@ -17,7 +17,7 @@ async function filled() {
   return { ...server, url: server.url, list }
 }
 
-test('a list can be cut by number and by time, to the nanosecond', async () => {
+test('a list can be limited by number and by time, to the nanosecond', async () => {
   const { list } = await filled()
   expect(await list('limit=3')).toEqual([999, 998, 997])
   expect(await list('limit=3&order=asc')).toEqual([0, 1, 2])

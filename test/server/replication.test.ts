@@ -142,7 +142,7 @@ test.each([
     [],
     behind,
   ],
-])('with the links %j and the addresses %j, clients hear %j', (links, waiting, standing) => {
+])('with the links %j and the addresses %j, clients receive %j', (links, waiting, standing) => {
   const peers = [
     { peer: 'shop', endedMs: 1 },
     { peer: 'office', endedMs: 7 },
@@ -207,7 +207,7 @@ function lagWatch(measure: () => Promise<unknown>) {
   return { env, calls, watch: new LagWatch(env, { asked: vi.fn(), measure, measured, failed }) }
 }
 
-test('a failure to measure the lag is told once until a measurement succeeds, and not after the stop', async () => {
+test('a failure to measure the lag is reported once until a measurement succeeds, and not after the stop', async () => {
   const outcomes = [false, false, true, false, true, false]
   const { env, calls, watch } = lagWatch(async () => {
     if (!outcomes.shift()) throw new Error('EIO')

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parseRequest } from '../../src/server/sockets/operations.ts'
 
-test('a request is read the same however it is written', () => {
+test('the fast and the general parser read a request alike', () => {
   const rest = fc.constantFrom(
     '',
     ' ',

@@ -94,7 +94,7 @@ test('a glob lists exactly its segments, newest first', async () => {
   expect(await paths('none/*')).toEqual([])
 })
 
-test('a delete by glob takes all that match, and nothing else', async () => {
+test('a delete by glob removes all matching entries, and nothing else', async () => {
   const { url, store } = await runningNode()
   for (let n = 0; n < 20; n++) await post(`${url}/box/${n}`, '1')
   await post(`${url}/box/1/deep`, '1')
@@ -220,7 +220,7 @@ test('a request that is not HTTP is answered, and its connection is closed', asy
   expect((await fetch(`${url}/healthz`)).status).toBe(200)
 })
 
-test('a target that names its host in front is taken, and the header Host is not', async () => {
+test('the host in an absolute request target overrides the Host header', async () => {
   const { url } = await runningNode()
   const ask = (target: string, host: string) =>
     raw(url, `GET ${target} HTTP/1.1\r\nhost: ${host}\r\nconnection: close\r\n\r\n`)
@@ -315,7 +315,7 @@ test('only permitted pages may write', async () => {
   expect(read.headers.get('access-control-allow-origin')).toBeNull()
 })
 
-test('large answers are compressed for who takes that, small ones never', async () => {
+test('large answers are compressed for clients that accept it, small ones never', async () => {
   const {
     url,
     state: { text: state },
@@ -355,7 +355,7 @@ test('an answer that could be compressed says so to caches, compressed or not', 
   expect(await head.text()).toBe('')
 })
 
-test('an answer that is kept is that of the version which is there, as filters show it now', async () => {
+test('a cached response always matches the current version and the current filter result', async () => {
   let asked = 0
   const { url } = await runningNode({
     filters: { 'counted/*': { read: () => ({ data: { asked: ++asked } }) } },

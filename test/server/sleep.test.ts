@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { sleepMeter } from '../../src/server/machine/env.ts'
 
-test('a sleep of the machine is measured, and a clock that somebody sets is none', () => {
+test("the machine's sleep is measured, and a manual clock change does not count as sleep", () => {
   const [clock, asked] = [{ monotonic: 1000, wall: 5_000_000, uptime: 70_000 }, { times: 0 }]
   const sleptMs = sleepMeter({
     monotonicMs: () => clock.monotonic,

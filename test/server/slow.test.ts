@@ -43,7 +43,7 @@ test('a head that never ends is refused with 408', async () => {
   expect(await untilCutOff(url, POST)).toMatch(CUT_OFF)
 })
 
-test('a connection that waits for its next request is not one that is slow', async () => {
+test('an idle keep-alive connection does not time out as a slow request', async () => {
   const { url } = await runningNode({ requestTimeoutMs: 1500 })
   const { hostname, port } = new URL(url)
   const idle = connect(Number(port), hostname)
@@ -57,7 +57,7 @@ test('a connection that waits for its next request is not one that is slow', asy
   expect(answer.match(/HTTP\/1\.1 200/g)).toHaveLength(2)
 })
 
-test('how long a request may take decides how often it is looked at', () => {
+test('the request timeout determines the header timeout and the check interval', () => {
   expect(httpTimeouts(300_000)).toEqual({
     requestTimeout: 300_000,
     headersTimeout: 60_000,

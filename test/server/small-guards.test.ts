@@ -5,7 +5,7 @@ import { acceptsDeflate, writeDeflated } from '../../src/server/sockets/deflate.
 import { Payload } from '../../src/server/sockets/fragments.ts'
 import { checkSignedBodies, ClusterPrincipal } from '../../src/server/trust/signed.ts'
 
-test('a request whose signed body was taken off is refused', async () => {
+test('a request whose signed body was removed is refused', async () => {
   const app = Fastify()
   app.addHook('onRequest', (request, _reply, done) => {
     Object.assign(request, { principal: new ClusterPrincipal('of a body') })

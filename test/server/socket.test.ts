@@ -73,7 +73,7 @@ test('subscribers that join while others write, read and delete end equal to the
   }
 })
 
-test('the clock tells nanoseconds at once and then each second', async () => {
+test('the clock socket sends the time in nanoseconds at once, and then each second', async () => {
   const env = new ManualEnv()
   const server = await runningNode({}, env)
   const socket = new WebSocket(server.url.replace('http', 'ws'))
@@ -90,7 +90,7 @@ test('the clock tells nanoseconds at once and then each second', async () => {
   socket.terminate()
 })
 
-test('a client that is gone without a word is dropped', async () => {
+test('a client that vanishes without closing its socket is dropped', async () => {
   const env = new ManualEnv()
   const server = await runningNode({}, env)
   const living = await Client.open(server.url, 'a')

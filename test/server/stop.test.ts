@@ -19,7 +19,7 @@ function connected(url: string): { socket: Socket; told: () => string } {
   return { socket, told: () => told }
 }
 
-test('a stop answers a slow body, and lets go of idle connections and open sockets', async () => {
+test('a stop answers a slow body, and closes idle connections and open sockets', async () => {
   const server = await runningNode()
   const watching = await Client.open(server.url, 'notes/*')
   await watching.watcher.frames(1)

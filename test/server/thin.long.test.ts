@@ -51,7 +51,7 @@ async function costlyOffice(): Promise<Server> {
   return office
 }
 
-test('skerry status shows the cost of a metered link, the costliest key first', async () => {
+test('skerry status shows the cost of a metered link, the costliest pattern first', async () => {
   const { stdout } = await run(['status', '--url', (await costlyOffice()).url])
   expect(stdout).toMatch(
     /^metered +van +9\d kB today, 9\d kB in 31 days: prices\/\* 9\d kB, \(link\) \d kB$/m,
@@ -59,7 +59,7 @@ test('skerry status shows the cost of a metered link, the costliest key first', 
 })
 
 test(
-  'in Chromium: the Sync page shows bytes by key and day',
+  'in Chromium: the Sync page shows bytes by pattern and day',
   { timeout: 120_000 },
   async (context) => {
     const why = whyNoChromium()
@@ -72,7 +72,7 @@ test(
 )
 
 test.each(RELEASES)(
-  'thin links stay in step with %s, as its node and as its leader',
+  'thin links stay in sync with %s, as its follower and as its leader',
   async (commit) => {
     const start = async (create: typeof createServer, options: ServerOptions) => {
       const node = await create({ port: 0, memory: true, ...options })

@@ -125,7 +125,7 @@ test('nodes that ask for certificates link with each other, and with nobody who 
 })
 
 test.each([true, false])(
-  'what nodes tell each other by HTTP goes over TLS with certificates too: pivot alone %s',
+  'HTTP requests between nodes use TLS with certificates too: pivot alone %s',
   async (alone) => {
     const tls = await files(first)
     const strict = { ...tls, ca: tls.cert, requestClientCertificate: true }
@@ -139,7 +139,7 @@ test.each([true, false])(
   },
 )
 
-test('a leader calls the nodes of the pivot protocol by HTTPS if it is told to', async () => {
+test('a leader calls the nodes of the pivot protocol by HTTPS if it is configured to', async () => {
   const tls = await files(first)
   const shared = { keys: ['users/*'], nativeLink: false, tls: { ...tls, ca: tls.cert } }
   const leader = await runningNode({ ...shared, nodesKey: 'things/*', nodeHttps: true })
@@ -195,7 +195,7 @@ test('plain HTTP on the port of HTTPS harms nothing', async () => {
   expect((await ask(url, { ca: first.cert })).status).toBe(200)
 })
 
-test('a node with an authority of its own still trusts the usual ones, and tells of a certificate that breaks', async () => {
+test('a node with an authority of its own still trusts the usual ones, and reports a certificate that becomes invalid', async () => {
   const [env, tls, extra] = [new ManualEnv(), await files(first), await files(second)]
   vi.stubEnv('NODE_EXTRA_CA_CERTS', extra.cert)
   onTestFinished(() => void vi.unstubAllEnvs())

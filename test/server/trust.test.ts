@@ -111,7 +111,7 @@ async function post(
 
 const UNAUTHENTICATED = { status: 401, code: 'SKERRY_UNAUTHENTICATED' }
 
-test('the pivot protocol takes signed requests only, once, in their time, as they were signed', async () => {
+test('the pivot protocol accepts a request only if it is signed, unmodified, recent and not replayed', async () => {
   const server = await node([OLD], { keys: ['users/*'] })
   expect(await failure(await post(server, undefined))).toEqual(UNAUTHENTICATED)
   expect(await failure(await post(server, 'Bearer whatever-token-it-may-be'))).toEqual(
@@ -133,7 +133,7 @@ test('the pivot protocol takes signed requests only, once, in their time, as the
   expect(await text(server, 'users/1')).toBe('{"name":"Ada"}')
 })
 
-test('whoever a node calls can not use its signed request at another node, nor at the sender', async () => {
+test('the recipient of a signed request cannot replay it at another node or at the sender', async () => {
   const server = await node([OLD], { keys: ['users/*'], advertise: 'shop.example:80' })
   for (const called of ['127.0.0.1:9', '10.0.0.7:8800', 'localhost', null]) {
     expect(await failure(await post(server, signed(), { called }))).toEqual(UNAUTHENTICATED)
@@ -150,7 +150,7 @@ test('whoever a node calls can not use its signed request at another node, nor a
   }
 })
 
-test('a fleet is upgraded node by node: older signatures open links, and all else by a switch', async () => {
+test('in a rolling upgrade, older signatures open links, and other requests need allowUnboundSignatures', async () => {
   const asked = { method: 'GET', target: '/_pivot/version' }
   const version = async (server: Server) => {
     const headers = { authorization: signature(secret!, asked, Date.now()) }
@@ -200,7 +200,7 @@ test('over the pivot protocol servers sign for each other', async () => {
   await expect.poll(() => text(leader, 'users/1')).toBe('{"name":"Ada"}')
 })
 
-test('a rogue address in the list of nodes is told nothing', async () => {
+test('a rogue address in the list of nodes receives no data', async () => {
   const heard: { url: string | undefined; headers: IncomingHttpHeaders; body: string }[] = []
   const rogue = createHttpServer((request, response) => {
     const pieces: Buffer[] = []

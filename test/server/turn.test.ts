@@ -13,7 +13,7 @@ const CALLER = {
   room: () => Promise.resolve(),
 }
 
-test('writes that arrive in one turn of the event loop share a group of the store', async () => {
+test('writes that arrive in one turn of the event loop share a group commit', async () => {
   const { app, store } = await unslicedNode()
   const groups: number[] = []
   store.watch(({ changes }) => groups.push(changes.length))
@@ -65,7 +65,7 @@ test('writes of one client to one path, or to one glob, share a group and take e
   expect((await state.text.list('log/*')).map(({ data }) => data)).toEqual(['6', '5', '4'])
 })
 
-test('the messages of a socket that arrive in one turn share a group too', async () => {
+test('the messages of a socket that arrive in one turn share a group commit too', async () => {
   const { url, store } = await unslicedNode()
   const groups: number[] = []
   store.watch(({ changes }) => groups.push(changes.length))

@@ -81,7 +81,7 @@ test.each([
   ['HTTPS_PROXY', true, { path: 'prices/*' }],
   ['HTTP_PROXY', false, { path: 'prices/*' }],
   ['HTTPS_PROXY', true, { path: 'prices/*', direction: 'pull' as const }],
-])('a shop links through %s (TLS: %s, key %o)', async (variable, isSecure, key) => {
+])('a follower links through %s (TLS: %s, key %o)', async (variable, isSecure, key) => {
   const [proxy, { url, tls }] = [await webProxy(), await office(isSecure)]
   setEnvironment({ [variable]: proxy.url, NODE_USE_ENV_PROXY: '1' })
   const shop = await runningNode({ leader: url, keys: [key], tls })
@@ -89,7 +89,7 @@ test.each([
   expect(proxy.asked).toContain(`CONNECT ${new URL(url).host}`)
 })
 
-test.each([true, false])('commands take --use-env-proxy (TLS: %s)', async (isSecure) => {
+test.each([true, false])('commands accept --use-env-proxy (TLS: %s)', async (isSecure) => {
   const [proxy, { node, url, tls }] = [await webProxy(), await office(isSecure)]
   // Without a scheme, the proxy speaks HTTP whatever the target does.
   setEnvironment({ [isSecure ? 'https_proxy' : 'http_proxy']: proxy.url.replace('http://', '') })
@@ -195,7 +195,7 @@ test.each(['se#cret', '4711#cret', '4711/cret', 'se?cret'])(
   },
 )
 
-test('NO_PROXY takes IPv6 addresses without brackets, and ranges', () => {
+test('NO_PROXY accepts IPv6 addresses without brackets, and ranges', () => {
   const NO_PROXY =
     'a-b.example, 2001:DB8:0::1,[2001:db8::2],192.0.2.9-192.0.2.20,192.0.2.99-192.0.2.1'
   setEnvironment({ HTTP_PROXY: 'http://127.0.0.1:1', NODE_USE_ENV_PROXY: '1', NO_PROXY })

@@ -10,7 +10,7 @@ test.each([flapping, unforgotten])('the scenario $name keeps its rule', async (s
   expect(await failures(scenario, RUNS)).toEqual([])
 })
 
-test('a node that dials without a pause is found out', () => {
+test('a node that dials without a pause is detected', () => {
   const ended = Reflect.get(Dialer.prototype, 'ended')
   vi.spyOn(Dialer.prototype, 'ended').mockImplementation(function (this: Dialer, error) {
     ended.call(this, error)
@@ -19,7 +19,7 @@ test('a node that dials without a pause is found out', () => {
   return expectFoundOut(flapping, 'dials')
 })
 
-test('a node that takes old news of forgotten nodes for new is found out', () => {
+test('a node that takes old news of forgotten nodes for new is detected', () => {
   const forget = Reflect.get(KnownPeers.prototype, 'forget')
   vi.spyOn(KnownPeers.prototype, 'forget').mockImplementation(function (
     this: KnownPeers,

@@ -15,18 +15,18 @@ function foundOut(spy: { mockRestore(): void }): Promise<void> {
   return expectFoundOut(evictionScenario(), 'eviction')
 }
 
-test('a leader that confirms what it has deleted: found out', () =>
+test('a leader that confirms what it has deleted: detected', () =>
   foundOut(
     vi.spyOn(Confirmations.prototype, 'confirm').mockImplementation(async ({ wire }, asked) => {
       wire.send({ kind: 'confirmed', id: asked.id, held: [...asked.versions.keys()] })
     }),
   ))
 
-test('a leader that does not look for evicted entries: found out', () =>
+test('a leader that does not look for evicted entries: detected', () =>
   foundOut(vi.spyOn(Confirmations.prototype, 'check').mockResolvedValue()))
 
-test('entries that keep their age when they are sent again: found out', () =>
+test('entries that keep their age when they are sent again: detected', () =>
   foundOut(vi.spyOn(LocalEvictor.prototype, 'resending').mockResolvedValue()))
 
-test('a shop that does not say how far it has evicted: found out', () =>
+test('a shop that does not say how far it has evicted: detected', () =>
   foundOut(vi.spyOn(EvictedRanges.prototype, 'announce').mockReturnValue()))

@@ -5,14 +5,14 @@ import { OLD, PATH, Stage, version } from './stage.ts'
 
 // What the history excuses, and that it still finds what is broken next to each excuse.
 
-test('an acknowledged write that is gone is found out', async () => {
+test('the checker detects the loss of an acknowledged write', async () => {
   const stage = new Stage('a', 'b')
   await stage.writes('a', version(5, 'a'))
   await stage.drops('a')
   expect(await stage.verdict()).toBe('loss')
 })
 
-test('a delete that no client asked for is found out', async () => {
+test('a delete that no client asked for is detected', async () => {
   const stage = new Stage('a', 'b')
   await stage.writes('a', version(5, 'a'))
   await stage.has('b', version(5, 'a'), 'a')
@@ -43,7 +43,7 @@ test.each<[how: string, forget: (stage: Stage) => void | Promise<void>]>([
   expect(await stage.verdict()).toBe(undefined)
 })
 
-test('a delete of what is back with an old disk is found out, though it was asked for before', async () => {
+test('a delete of what is back with an old disk is detected, though it was asked for before', async () => {
   const stage = new Stage('a', 'b')
   await stage.has('a', version(5, 'a'))
   const backup = stage.witness('a').disk.copy()
@@ -53,7 +53,7 @@ test('a delete of what is back with an old disk is found out, though it was aske
   expect(await stage.verdict()).toBe('absence')
 })
 
-test('a delete that was asked for, and lost with the run of the node, is found out in a later run', async () => {
+test("the checker detects a delete in a later run if its request was lost with the node's earlier run", async () => {
   const stage = new Stage('a')
   await stage.has('a', version(5, 'a'))
   stage.history.deleting(stage.witness('a'), PATH)
@@ -104,7 +104,7 @@ test('a delete of which nothing is left anywhere is done', async () => {
   expect(await stage.verdict()).toBe(undefined)
 })
 
-test('a delete that is gone while another node has what it deleted is found out', async () => {
+test('a delete that is gone while another node has what it deleted is detected', async () => {
   const stage = new Stage('a', 'b')
   await stage.has('a', version(5, 'a'))
   await stage.has('b', version(5, 'a'), 'a')
@@ -131,14 +131,14 @@ test('an older delete may come to where the newer one is forgotten', async () =>
   expect(await stage.verdict()).toBe(undefined)
 })
 
-test('an older delete beside a node that has what the newer one deleted is found out', async () => {
+test('an older delete beside a node that has what the newer one deleted is detected', async () => {
   const stage = await olderDelete()
   await stage.collects('a')
   await stage.has('a', version(4, 'c', null), 'c')
   expect(await stage.verdict()).toBe('loss')
 })
 
-test('an older delete in the place of a newer one that is not collected is found out', async () => {
+test('an older delete in the place of a newer one that is not collected is detected', async () => {
   const stage = await olderDelete()
   await stage.has('b', version(10, 'a', null), 'a')
   await stage.has('a', version(4, 'c', null), 'c')
@@ -237,7 +237,7 @@ test('a delete may be lost to who had not heard of it with the disk that was to 
   expect(await (await lostOnTheWay('b')).verdict()).toBe(undefined)
 })
 
-test('a delete collected though its node knew who lacks it is found out, whatever disk went with it', async () => {
+test('a delete collected though its node knew who lacks it is detected, whatever disk went with it', async () => {
   expect(await (await lostOnTheWay('a')).verdict()).toBe('loss')
 })
 
@@ -265,7 +265,7 @@ test.each([true, false])(
 )
 
 test.each(['a', 'c'])(
-  'a delete collected while c has what it deleted is found out, though %s lost its disk before any of it',
+  'a delete collected while c has what it deleted is detected, though %s lost its disk before any of it',
   async (name) => {
     const stage = new Stage('a', 'b', 'c')
     stage.loses(name)
@@ -277,7 +277,7 @@ test.each(['a', 'c'])(
   },
 )
 
-test('an acknowledged write that is gone is found out, though its node lost its disk and wrote anew below it', async () => {
+test('an acknowledged write that is gone is detected, though its node lost its disk and wrote anew below it', async () => {
   const stage = new Stage('a', 'b')
   await stage.writes('a', version(50, 'a'))
   await stage.has('b', version(50, 'a'), 'a')

@@ -10,7 +10,7 @@ test('of two writes further apart than clocks may drift the later one stands, af
   expect(await failures(laterScenario(), RUNS)).toEqual([])
 })
 
-test('a node that leaves what it timestamped by a wrong clock is found out', () =>
+test('a node that leaves what it timestamped by a wrong clock is detected', () =>
   expectFoundOut(
     laterScenario({
       open: async (...given) =>

@@ -39,6 +39,6 @@ const broken: Readonly<Record<string, Partial<ClusterPlan>>> = {
   },
 }
 
-test.each(Object.entries(broken))('%s: found out', (_, plan) =>
+test.each(Object.entries(broken))('%s: detected', (_, plan) =>
   expectFoundOut(oneWayScenario(plan), 'direction'),
 )

@@ -6,10 +6,10 @@ import { Mirror } from '../../src/sync/retention/mirror/mirror.ts'
 import { replaced } from './canary.ts'
 import { expectFoundOut } from './seeds.ts'
 
-test('tombstones that go once all peers have them: found out', () =>
+test('tombstones that go once all peers have them: detected', () =>
   expectFoundOut(restoresScenario({ sync: { keepTombstones: 0 } }), 'recovery'))
 
-test('a shop that goes back with its leader: found out', () => {
+test('a shop that goes back with its leader: detected', () => {
   const open = replaced({
     async merge(store, entries: readonly Entry[], source: MergeSource) {
       const merged = await store.merge(entries, source)
@@ -23,7 +23,7 @@ test('a shop that goes back with its leader: found out', () => {
   return expectFoundOut(restoresScenario({ open }), 'recovery')
 })
 
-test('a shop that does not report what it keeps: found out', () => {
+test('a shop that does not report what it keeps: detected', () => {
   const spy = vi.spyOn(Mirror.prototype, 'surplus', 'get').mockReturnValue(undefined)
   onTestFinished(() => spy.mockRestore())
   return expectFoundOut(restoresScenario(), 'recovery')

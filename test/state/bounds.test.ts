@@ -5,7 +5,7 @@ import { applyOperations } from '../../src/state/writes/operations.ts'
 const patched = (data: string, operations: object[]) =>
   applyOperations(data, JSON.stringify(operations), 100)
 
-test('the whole can be moved to itself', () => {
+test('a JSON Patch that moves the root to itself changes nothing', () => {
   expect(patched('{"a":1,"b":2}', [{ op: 'move', from: '', path: '' }])).toBe('{"a":1,"b":2}')
 })
 

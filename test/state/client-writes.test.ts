@@ -56,7 +56,7 @@ async function delivering() {
   return { ...made, write }
 }
 
-test('a refused batch stores nothing and names its write, and the writes around it keep their order', async () => {
+test('a refused batch stores nothing and identifies the refused write, and the writes around it keep their order', async () => {
   const { state, write, paths } = await delivering()
   const results = await state.deliver(CLIENT, [
     write('set', 'a'),

@@ -12,7 +12,7 @@ function set(path: string, data: string, stamp: bigint): ClientWrite {
   return { kind: 'set', path, data, stamp }
 }
 
-test('a delivery takes the place in time that its timestamp gives it, under the origin of its client', async () => {
+test('a delivered write is ordered by its own timestamp, and has its client as origin', async () => {
   const {
     state: { text: state },
   } = await runningNode({}, new ManualEnv())
@@ -33,7 +33,7 @@ test('a delivery takes the place in time that its timestamp gives it, under the 
   })
 })
 
-test('what is delivered twice changes nothing, even if it was deleted in between', async () => {
+test('a repeated delivery changes nothing, even if its entry was deleted in between', async () => {
   const {
     state: { text: state },
     store,
@@ -47,7 +47,7 @@ test('what is delivered twice changes nothing, even if it was deleted in between
   expect(await state.get('a')).toBeUndefined()
 })
 
-test('a refused write of a delivery keeps no other one back', async () => {
+test('a refused write of a delivery does not block the others', async () => {
   const {
     state: { text: state },
   } = await runningNode({}, new ManualEnv())
@@ -66,7 +66,7 @@ test('a refused write of a delivery keeps no other one back', async () => {
   expect((await state.list('*')).map(({ path }) => path)).toEqual(['good'])
 })
 
-test('a delete by glob deletes what is older, and what the same delivery wrote before it', async () => {
+test('a delivered glob delete removes older entries, and earlier writes of the same delivery', async () => {
   const {
     state: { text: state },
   } = await runningNode({}, new ManualEnv())
@@ -80,7 +80,7 @@ test('a delete by glob deletes what is older, and what the same delivery wrote b
   expect((await state.list('x/*')).map(({ path }) => path)).toEqual(['x/newer', 'x/b'])
 })
 
-test('a delivery by no client, or with timestamps that do not grow, is refused whole', async () => {
+test('a delivery without a valid client id, or whose timestamps do not increase, is refused entirely', async () => {
   const {
     state: { text: state },
   } = await runningNode()
@@ -94,7 +94,7 @@ test('a delivery by no client, or with timestamps that do not grow, is refused w
   expect(await state.get('a')).toBeUndefined()
 })
 
-test('what a client delivers too late is kept in the history of its path, and its name is told to nobody', async () => {
+test('an overruled delivered write is kept in the history of its path, without revealing the client id', async () => {
   const node = await runningNode({ history: { '**': 5 } }, new ManualEnv())
   const { text } = node.state
   await text.set('a', '{"n":1}')

@@ -156,7 +156,7 @@ describe.each(Object.entries(WAYS))('a delete of many entries %s', (_way, remove
     expect(await state.list('a/*')).toEqual([])
   })
 
-  test('is whole after a crash that follows its first commit', async () => {
+  test('is complete after a crash that follows its first commit', async () => {
     const disk = new MemoryEngine()
     const engine = new GatedEngine(disk)
     const { store, state } = await filled(engine)
@@ -230,7 +230,7 @@ test('a store that closes before the tombstones are written reports the deletes,
   )
 })
 
-test('a repeated offline delete is known, and spares older entries that came since', async () => {
+test('a repeated offline delete is recognised, and spares older entries that came since', async () => {
   const { env, store, state } = await node(3)
   const old = (at: string) => ({ path: at, created: 1n, updated: 0n, origin: 'peer', data: '1' })
   const write = { kind: 'delete', path: 'a/*', data: '', stamp: store.time() } as const
@@ -242,7 +242,7 @@ test('a repeated offline delete is known, and spares older entries that came sin
   expect(await state.list('a/*')).toHaveLength(9)
 })
 
-test('a repeated offline delete of many tells again that it spared a newer entry', async () => {
+test('a repeated offline delete of many entries reports again that it spared a newer entry', async () => {
   const { env, store, state } = await node(3)
   for (const at of pathsOf('a', 9)) await state.set(at, '1')
   env.advance(1000)

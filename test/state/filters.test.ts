@@ -63,7 +63,7 @@ test('filters before a list run for each pattern in it, up to the first that cov
   expect(called).toEqual(['a/1', 'a/*'])
 })
 
-test('filters with a schema judge what the write filter returns, in a batch too', async () => {
+test('filters with a schema validate what the write filter returns, in a batch too', async () => {
   const { values } = await scene({
     filters: { a: { write: () => 'text', schema: { type: 'number' } } },
   })
@@ -227,7 +227,7 @@ test.each<[string, unknown, string]>([
   ['1.0', 2, '2'],
   [nested(7, 1), JSON.parse(nested(7, 2)), nested(7, 2)],
   [nested(8, 1), JSON.parse(nested(8, 2)), nested(8, 2).replace('993', '992')],
-])('a filter that makes of %s the value %j stores %s', (text, value, stored) => {
+])('a filter that turns %s into %j stores %s', (text, value, stored) => {
   expect(printLike(text, value)).toBe(stored)
 })
 

@@ -11,7 +11,7 @@ function texts(history: ReplayBuffer, version: string, worth = Infinity): string
   return history.since(version, worth)?.map(({ text }) => text.trim())
 }
 
-test('what came after a version comes in order', () => {
+test('the patches after a version are replayed in order', () => {
   const history = filled(5, 10)
   expect(texts(history, 'v2')).toEqual(['2', '3', '4'])
   expect(texts(history, 'v4')).toEqual(['4'])
@@ -19,13 +19,13 @@ test('what came after a version comes in order', () => {
   expect(texts(history, '')).toBeUndefined()
 })
 
-test('patches longer than a snapshot are not worth it', () => {
+test('patches that are longer than a snapshot are not replayed', () => {
   const history = filled(5, 10)
   expect(texts(history, 'v2', 30)).toHaveLength(3)
   expect(texts(history, 'v2', 29)).toBeUndefined()
 })
 
-test('after a snapshot, no patch leads on from the versions before', () => {
+test('after a snapshot, no patches are replayed from earlier versions', () => {
   const history = filled(5, 10)
   history.clear()
   expect(texts(history, 'v4')).toBeUndefined()
@@ -33,7 +33,7 @@ test('after a snapshot, no patch leads on from the versions before', () => {
   expect([texts(history, 'v4'), texts(history, 'v5')]).toEqual([undefined, ['next']])
 })
 
-test('the history is bounded in patches, in characters and by what a snapshot is worth', () => {
+test('the replay buffer is limited by patch count, characters and snapshot size', () => {
   const many = filled(1500, 1)
   expect([texts(many, 'v499'), texts(many, 'v500')?.length]).toEqual([undefined, 1000])
   const long = filled(20, 100_000)

@@ -123,14 +123,11 @@ test('each list filter gets its own entries, as the read filter shows them, newe
   expect(await outcomeOf(() => state.assertUnfiltered('c/1'))).toBe('NODE_UNPROVEN')
 })
 
-test.each(['read', 'readList'])(
-  'a text of a peer that is no JSON fails a %s filter',
-  async (hook) => {
-    const { state, take } = await scene({ filters: { a: { [hook]: () => [] } } })
-    await take('a', 1n, '{')
-    expect(await outcomeOf(() => state.get('a'))).toBe('FILTER_REFUSED')
-  },
-)
+test.each(['read', 'readList'])('invalid JSON from a peer fails a %s filter', async (hook) => {
+  const { state, take } = await scene({ filters: { a: { [hook]: () => [] } } })
+  await take('a', 1n, '{')
+  expect(await outcomeOf(() => state.get('a'))).toBe('FILTER_REFUSED')
+})
 
 test('onChange runs before its write is answered, and yields between changes', async () => {
   const [env, seen] = [new HurriedEnv(), [] as string[]]

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
 
-test('JSON.stringify takes each entry that an embedded node returns', async () => {
+test('JSON.stringify accepts each entry that an embedded node returns', async () => {
   const { state } = await runningNode()
   const written = await state.set('a/1', { n: 1 })
   const entries = [

@@ -35,7 +35,7 @@ async function fetchAll(state: State): Promise<Record<string, string | null>> {
   return Object.fromEntries(entries.map(([path, , , data]) => [path, data]))
 }
 
-test('a kept glob may be far larger than the memory for watches', async () => {
+test('a synced glob may be far larger than the memory for watches', async () => {
   const { state } = await scene({ maxWatchedCharacters: 10_000 })
   const text = JSON.stringify('x'.repeat(5000))
   const paths = Array.from({ length: 100 }, (_, n) => `a/${n}`)
@@ -44,7 +44,7 @@ test('a kept glob may be far larger than the memory for watches', async () => {
   expect(await fetchAll(state)).toEqual(Object.fromEntries(paths.map((path) => [path, text])))
 })
 
-test('the tree follows changes while no device is connected, and is dropped after a week', async () => {
+test('the hash tree of a synced glob follows changes while no device is connected, and is dropped after a week', async () => {
   const { state, store, fill, pass } = await scene()
   await fill(2)
   const visit = vi.spyOn(store, 'visit')
@@ -59,7 +59,7 @@ test('the tree follows changes while no device is connected, and is dropped afte
   expect(state.watched).toBe(0)
 })
 
-test('closed watches do not evict the tree of a kept glob', async () => {
+test('closed watches do not evict the hash tree of a synced glob', async () => {
   const { state } = await scene()
   ;(await keep(state)).close()
   for (let n = 0; n < 100; n++)

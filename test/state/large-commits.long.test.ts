@@ -108,7 +108,7 @@ test.each([
   },
 )
 
-test('each of many watched globs gets its changes, also after others were given up', async () => {
+test('each of many watched globs gets its changes, also after others were dropped', async () => {
   const env = new HurriedEnv()
   const state = new State({ store: await LocalStore.open(new MemoryEngine(), env), env })
   const frames = new Map<string, number>()
@@ -176,7 +176,7 @@ test('a glob beyond the first 128 that is watched behind a queued delete keeps i
     .toMatchObject(['a/3', 'a/2', 'a/1'].map((path) => ({ path })))
 })
 
-test('in memory, the first digest of a key is built in slices', async () => {
+test('in memory, the first digest of a pattern is built in slices', async () => {
   const env = new HurriedEnv()
   const store = await LocalStore.open(new MemoryEngine(env), env)
   onTestFinished(() => store.close())

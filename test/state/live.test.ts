@@ -51,7 +51,7 @@ test('a list begins with a snapshot, and then patches follow, newest first', asy
   expect([...new Set(versions)].sort()).toEqual(versions)
 })
 
-test('a single entry is watched through its absence', async () => {
+test('a watch of one entry continues while the entry does not exist', async () => {
   const { state } = await opened()
   const watcher = await watching(state, 'box/a')
   const missing = { created: 0, updated: 0, index: '', data: {} }
@@ -158,7 +158,7 @@ test('a change that readers do not see sends nothing', async () => {
   expect(watcher.copy).toMatchObject({ data: 2 })
 })
 
-test('who comes back gets nothing if nothing was missed, and a snapshot for a version unknown', async () => {
+test('a resuming subscriber gets nothing if it missed nothing, and a snapshot if its version is unknown', async () => {
   const { env, state } = await opened()
   await state.set('box/a', '1')
   const first = await watching(state, 'box/*')
@@ -179,7 +179,7 @@ test('who comes back gets nothing if nothing was missed, and a snapshot for a ve
   expect(state.watched).toBe(1)
 })
 
-test('who comes back gets exactly the patches that were missed, as the others got them', async () => {
+test('a resuming subscriber gets exactly the patches that were missed, as the others got them', async () => {
   const { env, state } = await opened()
   for (let n = 0; n < 30; n++) await state.set(`box/${n}`, `${n}`)
   const first = new Watcher()
@@ -237,7 +237,7 @@ test('a snapshot comes instead of missed patches that are longer together', asyn
   expect(back.copy).toEqual(first.copy)
 })
 
-test('who falls behind while patches are made up for gets the rest as one snapshot', async () => {
+test('a subscriber that falls behind during a replay gets the rest as one snapshot', async () => {
   const { state } = await opened()
   for (let n = 0; n < 30; n++) await state.set(`box/${n}`, `${n}`)
   const first = await watching(state, 'box/*')
@@ -253,7 +253,7 @@ test('who falls behind while patches are made up for gets the rest as one snapsh
   expect(back.copy).toEqual(first.copy)
 })
 
-test('a version of an earlier run is never taken for the newest', async () => {
+test('a version of an earlier run is never mistaken for the newest', async () => {
   const env = new ManualEnv()
   const engine = new MemoryEngine()
   const { state, store } = await opened(env, engine)
@@ -314,7 +314,7 @@ test('one change is one frame, the same for 1,000 subscribers', async () => {
   expect(frames.size).toBe(3)
 })
 
-test('a subscriber that stays stuck is given up; one that moves is not', async () => {
+test('a stuck subscriber is dropped, and one that makes progress is kept', async () => {
   const { env, state } = await opened()
   const stuck = await watching(state, 'a')
   const moving = await watching(state, 'a')
@@ -327,7 +327,7 @@ test('a subscriber that stays stuck is given up; one that moves is not', async (
   expect([stuck.reason, moving.reason]).toEqual(['stuck', undefined])
 })
 
-test('a subscriber that throws ends its own subscription, and no write suffers', async () => {
+test('a subscriber that throws ends its own subscription, and no write fails', async () => {
   const { state } = await opened()
   const calm = await watching(state, 'a')
   const refuse = (): never => {
@@ -344,7 +344,7 @@ test('a subscriber that throws ends its own subscription, and no write suffers',
   expect(calm.copy).toMatchObject({ data: 1 })
 })
 
-test('a view that can not be put together is given up, and no write suffers', async () => {
+test('a view that cannot be built is dropped, and no write fails', async () => {
   const { state, store } = await opened()
   const watcher = await watching(state, 'a')
   const impossible = { path: 'a', created: 1n, updated: 0n, origin: 'x', data: '1' }
@@ -436,6 +436,6 @@ async function play(script: readonly Step[]): Promise<void> {
   }
 }
 
-test('whatever happens, what a subscriber holds ends equal to what the server has', async () => {
+test('after random operations, a subscriber’s copy equals the server’s data', async () => {
   await fc.assert(fc.asyncProperty(fc.array(steps, { maxLength: 60 }), play), { numRuns: 300 })
 })

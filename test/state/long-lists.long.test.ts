@@ -49,7 +49,7 @@ async function listed(state: State, glob: string): Promise<unknown> {
   return JSON.parse(`[${(await state.list(glob)).map(entryJson).join(',')}]`)
 }
 
-test('others have their turns while a long list is put together, and what they write follows it', async () => {
+test('building a long list does not block writes, and their changes are sent after it', async () => {
   const { env, state } = await long()
   const writes: Promise<unknown>[] = []
   env.onTurn = (turn) => {
@@ -67,7 +67,7 @@ test('others have their turns while a long list is put together, and what they w
   expect(watcher.copy).toEqual(await listed(state, 's/*/*'))
 })
 
-test('a long list is put together anew if most of it is deleted meanwhile', async () => {
+test('a long list is rebuilt if most of it is deleted meanwhile', async () => {
   const { env, state } = await long()
   const deletes: Promise<unknown>[] = []
   env.onTurn = (turn) => {
@@ -83,7 +83,7 @@ test('a long list is put together anew if most of it is deleted meanwhile', asyn
   expect(watcher.copy).toEqual(await listed(state, 's/*/*'))
 })
 
-test('a long list that is emptied while it is put together arrives as an empty list', async () => {
+test('a long list that is emptied while it is built arrives as an empty list', async () => {
   const { env, state } = await long()
   const [first, second] = [new Watcher(), new Watcher()]
   state.watch('s/*/*', first)
@@ -99,7 +99,7 @@ test('a long list that is emptied while it is put together arrives as an empty l
   expect(JSON.parse(second.texts[0]!)).toMatchObject({ snapshot: true, data: [] })
 })
 
-test('who joins while a long list is put together shares it, and who leaves gets nothing', async () => {
+test('a subscriber that joins while a long list is built shares it, and one that leaves gets nothing', async () => {
   const { env, state } = await long()
   const first = new Watcher()
   const second = new Watcher()

@@ -29,7 +29,7 @@ function isAccepted(check: () => unknown): boolean {
   }
 }
 
-test('long strings, numbers and blanks are judged as JSON.parse judges them', () => {
+test('long strings, numbers and blanks are accepted or refused as by JSON.parse', () => {
   const piece = fc.constantFrom(
     ...['x'.repeat(40), '1'.repeat(40), ' '.repeat(40), '\\n'.repeat(1100)],
     ...['"', '\\', '\\"', '\\u00e9', '\\u00g9', '\\x', '\n', 'é😀', ']', '[', ',', '.', 'e'],

@@ -29,7 +29,7 @@ test.each([
   ['{"a":[1,2]}', '{"a":{"01":2}}'],
   ['{"a":[1,2]}', '{"a":{"1.0":2}}'],
   ['{"a":[1,2]}', '{"a":{" 1":2}}'],
-])('merging into %s what does not fit, %s, is refused', (data, patch) => {
+])('merging into %s the incompatible value %s is refused', (data, patch) => {
   expect(() => mergeData(data, patch)).toThrow(
     expect.objectContaining({ code: 'SKERRY_PATCH_INVALID' }),
   )

@@ -28,12 +28,12 @@ test.each([
   ['{"a":{"x":1,"y":[2]}}', [{ op: 'test', path: '/a', value: { y: [2], x: 1 } }], undefined],
   ['{"toString":1}', [{ op: 'remove', path: '/toString' }], '{}'],
   ['{"constructor":"x"}', [{ op: 'replace', path: '/constructor', value: 'y' }], undefined],
-])('%s patched by %j', (data, operations, expected) => {
+])('%s patched by %j gives the expected result', (data, operations, expected) => {
   const patched = apply(data, operations)
   if (expected !== undefined) expect(patched).toBe(expected)
 })
 
-test('what is not touched keeps its digits', () => {
+test('numbers that a patch does not touch keep their digits', () => {
   const data = '{"big":9007199254740993,"n":{"x":1.50,"y":12345678901234567890},"l":[1e2,2]}'
   const patched = apply(data, [
     { op: 'replace', path: '/n/x', value: 2 },
@@ -148,7 +148,7 @@ test('each add, replace and remove gives the result of a library, or is refused 
   }
 })
 
-test('whatever comes as a patch is applied or refused with a Skerry error', () => {
+test('arbitrary patch input is applied or refused with a Skerry error', () => {
   const operation = fc.record(
     {
       op: fc.constantFrom('add', 'remove', 'replace', 'move', 'copy', 'test', 'x'),

@@ -33,7 +33,7 @@ test.each(Object.entries(WAYS))('no later write overtakes a %s', async (_, first
   }
 })
 
-test('a delete by glob takes the writes before it, and spares those after it', async () => {
+test('a delete by glob removes earlier writes, and spares later ones', async () => {
   const { values } = await indexed({})
   await Promise.allSettled([
     values.set('a/before', 1),

@@ -22,7 +22,7 @@ test('a small difference in large data makes a small patch', () => {
   ])
 })
 
-test('numbers beyond what JavaScript counts keep their digits', () => {
+test("numbers beyond JavaScript's precision keep their digits", () => {
   const before = `{"filler":"${large.filler}","n":9223372036854775806}`
   const after = `{"filler":"${large.filler}","n":9223372036854775807}`
   expect(dataPatch('/3/data', before, after)).toEqual([
@@ -40,7 +40,7 @@ test('small or quite different data is replaced whole', () => {
   expect(dataPatch('/data', JSON.stringify(large), after)).toHaveLength(1)
 })
 
-test('names that libraries refuse in a path are never in one', () => {
+test('a patch path never contains a field name that JSON Patch libraries refuse', () => {
   for (const name of ['__proto__', 'constructor', 'prototype']) {
     const before = `{"filler":"${large.filler}","deep":{"${name}":{"x":1}}}`
     const after = `{"filler":"${large.filler}","deep":{"${name}":{"x":2}}}`

@@ -8,7 +8,7 @@ import { once } from 'node:events'
 
 const SUBSCRIBER: Subscriber = { frame: () => undefined, bufferedBytes: 0, ended: () => undefined }
 
-test('filters are told when subscriptions begin and end, those of sockets and of programs', async () => {
+test('filters are notified when subscriptions of sockets and programs begin and end', async () => {
   const told: string[] = []
   const filters = {
     '**': { onSubscribe: () => told.push('never') },

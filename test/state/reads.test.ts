@@ -76,7 +76,7 @@ test('a page by time of creation reads no further than its end', async () => {
   expect(read).toHaveBeenCalledTimes(2)
 })
 
-test('a count takes a period of creation', async () => {
+test('a count can be limited to a range of creation times', async () => {
   const { values } = await tied()
   const counted = await values.count('x/*', { from: 2n, to: 8n, sum: 'n' })
   expect(counted).toEqual({ count: 3, sum: 6, source: 'index' })
@@ -157,7 +157,7 @@ test('a list too large for memory comes in pieces, without entries that have lef
   expect([sizes, last]).toEqual([[...Array<number>(17).fill(1), 500, 100], undefined])
 })
 
-test('a selection holds its entries if those that stay fit, and names where the next page begins', () => {
+test('a selection keeps its entries in memory if the selected ones fit, and marks where the next page begins', () => {
   const selection = new Selection(newestFirst, 2, 500)
   const entries = [1, 2, 3, 4, 0].map((created) => entryOf(`p${created}`, created))
   for (const entry of entries.slice(0, 2)) selection.add(entry, entry)
@@ -245,7 +245,7 @@ test('a history is cleared once the features have dropped their copies too', asy
   expect(await outcomeOf(() => values.clearHistory('a//b'))).toBe('PATH_INVALID')
 })
 
-test('a version names its times, its author and the last change of each field', async () => {
+test('a version lists its times, its author and the last change of each field', async () => {
   const { state, values } = await scene({ versions: 9, merge: ['a'] })
   const by = { name: 'ada', authenticated: true, may: () => true }
   const { created } = await values.set('a', { n: 1 })

@@ -61,7 +61,7 @@ test('a revert does not delete an entry that is edited while it runs', async () 
   expect(await all()).toEqual({ lamp: { cents: 1, name: 'Lamp' } })
 })
 
-test('the copy of an entry stays if another unique value keeps the original from coming back', async () => {
+test('the copy of an entry is kept if another unique value keeps the original from coming back', async () => {
   const { env, node, put, all } = await office({ unique })
   await during(env, put('x', { code: 1, name: 'Lamp' }), put('y', { code: 2 }))
   const mistake = await during(env, put('*', null), put('a', { code: 1 }), put('b', { code: 2 }))
@@ -75,7 +75,7 @@ test('the copy of an entry stays if another unique value keeps the original from
   expect(await all()).toEqual({ a: { code: 1 }, y: { code: 2 }, z: { name: 'Lamp' } })
 })
 
-test('the copy of an entry stays if the history is too short for the original', async () => {
+test('the copy of an entry is kept if the history is too short for the original', async () => {
   const { env, node, put, all } = await office({ unique, history: { 'stock/*': 1 } })
   await during(env, put('x', { code: 1 }))
   const mistake = await during(
@@ -174,7 +174,7 @@ test.each([
   { steps: 'sale officeSale mistake link', left: 8, fails: true },
   { steps: 'sale mistake revert link', left: 10, fails: true },
 ])(
-  'a sale that crosses a patch of its counter is restored or reported: $steps',
+  'an addition concurrent with a patch of its counter is restored or reported: $steps',
   async ({ steps, left, fails }) => {
     const { env, node } = await office()
     const north = await shop('north', env)
@@ -195,7 +195,7 @@ test.each([
 )
 
 test.each(['set', 'patch'] as const)(
-  'the revert of a %s names the numbers that it removes',
+  'the revert of a %s lists the numbers that it removes',
   async (op) => {
     const { env, node } = await office()
     await node.set('{}')
@@ -204,7 +204,7 @@ test.each(['set', 'patch'] as const)(
   },
 )
 
-test('the sales of many shops that cross a counter reset leave the older versions in the history', async () => {
+test('additions of many nodes concurrent with a counter reset leave the older versions in the history', async () => {
   const { env, node } = await office({ history: { 'stock/*': 6 } })
   const shops = await Promise.all([...'abcdefgh'].map((id) => shop(id, env)))
   const entry = await node.set('{"cents":10,"left":50}')
@@ -240,7 +240,7 @@ test.each(['set', 'patch'] as const)(
   },
 )
 
-test('a revert fails if the sale of a device has lost to the patch', async () => {
+test("a revert fails if a device's addition has lost to the patch", async () => {
   const { env, node } = await office()
   await node.set('{"left":10}')
   const { since: stamp } = await during(env)

@@ -41,7 +41,7 @@ test('one caller gets half of the memory for watches, and its views count until 
   expect(fill('one', 'b')).toBe(2)
 })
 
-test('what would take more memory than there is for watching is refused, whoever asks, and when it grows', async () => {
+test('a watch that exceeds the memory for watches is refused for any caller, also when it grows later', async () => {
   const env = new ManualEnv()
   const store = await LocalStore.open(new MemoryEngine(), env)
   // About 100 characters an entry.

@@ -22,13 +22,13 @@ test.each<[string, Required<Filter>['schema']]>([
     z.toJSONSchema(z.object({ user: z.object({ email: z.string() }) })),
   ],
   ['valibot', v.object({ user: v.strictObject({ email: v.string() }) })],
-])('%s names a field that must not be there', (_, given) => {
+])('%s reports a forbidden field by name', (_, given) => {
   const schema = new Schema('schema', given)
   expect(schema.faultOf('{"user":{"email":"a"}}')).toBeUndefined()
   expect(schema.faultOf('{"user":{"email":"a","emial":"a"}}')).toMatch(/'\/user.*emial/)
 })
 
-test('a check that throws or is asynchronous lets nothing in', () => {
+test('a schema check that throws or is asynchronous refuses the write', () => {
   const fail = () => {
     throw new Error('broken')
   }

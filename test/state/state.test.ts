@@ -23,7 +23,7 @@ test('two nodes never push the same index, not even at the same moment', async (
   expect(renewed.path.slice(18)).not.toBe(first.path.slice(18))
 })
 
-test('an index is minted again if its path is taken', async () => {
+test('a push generates another index if its path exists', async () => {
   const { state, store } = await opened('one', 1)
   const { path, created } = await state.push('a/*', '1')
   const taken = path.replace(created.toString(16), (created + 1n).toString(16))
@@ -75,7 +75,7 @@ test('text that is well formed is kept, surrogate pairs and escapes included', a
   }
 })
 
-test('what is not a pattern can not be watched', async () => {
+test('a watch of an invalid pattern is refused', async () => {
   const { state } = await opened('one', 1)
   const subscriber = { frame: () => undefined, bufferedBytes: 0, ended: () => undefined }
   expect(() => state.watch('a//b', subscriber)).toThrow(

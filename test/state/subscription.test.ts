@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Subscription } from '../../src/state/live/subscription.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
-test('a subscriber that was slow once and has caught up stays', () => {
+test('a subscriber that was slow once and has caught up stays subscribed', () => {
   const env = new VirtualEnv(1)
   let bufferedBytes = 0
   const ended: string[] = []

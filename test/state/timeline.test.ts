@@ -11,7 +11,7 @@ function entryOf(id: number, created: bigint): Entry {
   return { path: `p${id}`, created, updated: 0n, origin: '', data: '1' }
 }
 
-test('whoever follows the positions of removals and additions has the list', () => {
+test('applying the reported positions of removals and additions reproduces the list', () => {
   fc.assert(
     fc.property(entries, entries, fc.nat(60), (first, second, gone) => {
       const timeline = new Timeline(first)

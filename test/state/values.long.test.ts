@@ -34,7 +34,7 @@ test('values go in and come out, with path, index, exact times and version', asy
   expect(await state.get('users/eve')).toBeNull()
 })
 
-test('a write insists on the version that was read', async () => {
+test('a conditional write succeeds only on the version that was read', async () => {
   const { state } = await runningNode()
   const { version } = await state.set('stock', 3, { ifNoneMatch: '*' })
   await state.set('stock', 2, { ifMatch: version })
@@ -58,7 +58,7 @@ test('patches are merge patches, unless the form says otherwise', async () => {
   })
 })
 
-test('a batch of values is one step, and names the write that it is refused for', async () => {
+test('a batch of values is atomic, and its error identifies the refused write', async () => {
   const { state } = await runningNode()
   await state.set('a', { n: 1, gone: true })
   const results = await state.batch([
@@ -79,7 +79,7 @@ test('a batch of values is one step, and names the write that it is refused for'
   expect(await state.get('b')).toBeNull()
 })
 
-test('what JSON has no form for is refused, and nothing is written', async () => {
+test('a value that JSON cannot represent is refused, and nothing is written', async () => {
   const { state } = await runningNode()
   const cyclic: { self?: unknown } = {}
   cyclic.self = cyclic
@@ -103,7 +103,7 @@ test('what JSON has no form for is refused, and nothing is written', async () =>
   expect(written.data).toEqual({ at: '1970-01-01T00:00:00.000Z', none: null, '': '' })
 })
 
-test('the text of the same state keeps digits that values round', async () => {
+test('state.text keeps the digits that the value API rounds', async () => {
   const { state } = await runningNode()
   await state.text.set('big', '{"n":9007199254740993}')
   expect((await state.get('big'))?.data).toEqual({ n: 9007199254740992 })
@@ -129,7 +129,7 @@ test('a watch calls back with each value, and shares what did not change', async
   expect([seen.length, late.length]).toEqual([2, 2])
 })
 
-test('a watch of a path is null where nothing is', async () => {
+test('a watch of a path yields null if there is no entry', async () => {
   const { state } = await runningNode()
   const seen: unknown[] = []
   state.watch<User>('users/ada', (user) => seen.push(user && user.data))
@@ -185,7 +185,7 @@ test('watches share one subscription, which ends with the last of them', async (
   await expect.poll(() => shown(again)).toEqual([1])
 })
 
-test('the end of the node ends iterators, after what they have not seen', async () => {
+test('closing the node ends iterators after they have yielded their pending value', async () => {
   const server = await runningNode()
   const { state } = server
   const values = state.watch<number>('counter')[Symbol.asyncIterator]()
@@ -200,7 +200,7 @@ test('the end of the node ends iterators, after what they have not seen', async 
   expect((await last).done).toBe(true)
 })
 
-test('what can not be shown fails its watches, and what is closed or no path is refused', async () => {
+test('a throwing read filter fails its watches, and a watch of a closed or invalid path is refused', async () => {
   const filters = {
     'broken/*': {
       read: () => {

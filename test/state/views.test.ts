@@ -27,7 +27,7 @@ const shown = ({ copy }: Watcher) => pathsOf(copy as { path: string }[]).join()
 const kinds = ({ texts }: Watcher) =>
   texts.map((text) => (text.startsWith('{"snapshot":true') ? 'snapshot' : 'patch')).join()
 
-test('globs beyond the first 128 follow too, and keep their one view when others go', async () => {
+test('watched globs beyond the first 128 get changes too, and keep their view when others are dropped', async () => {
   const { state, values, watch, pass } = await watched()
   const watchers = Array.from({ length: 130 }, (_, n) => watch(`g${n}/*`))
   watch('g127/*')
@@ -40,7 +40,7 @@ test('globs beyond the first 128 follow too, and keep their one view when others
   expect(watchers.slice(127).map(shown)).toEqual(['g127/a', 'g128/a', 'g129/a', 'g129/a'])
 })
 
-test('of the views without subscribers the oldest goes first, and none leaves a timer', async () => {
+test('of the views without subscribers the oldest is dropped first, and none leaves a timer', async () => {
   const { env, state, store, watch, pass } = await watched()
   const { timers } = env
   for (let n = 0; n <= 64; n++) watch(`a/${n}`).own.close()
@@ -109,7 +109,7 @@ test.each([{}, { limit: 5 }])(
   },
 )
 
-test('a range delete sends nothing to the views that it takes nothing from', async () => {
+test('a range delete sends nothing to the views that it does not affect', async () => {
   const { values, fill, watch, pass } = await watched()
   await fill(3)
   await values.set('b/9', 1)
@@ -263,7 +263,7 @@ test('a long snapshot is built once for all subscribers, in parts that make up i
   }
 })
 
-test('a closed state follows the store no more', async () => {
+test('a closed state no longer listens to the store', async () => {
   const { store, state, values, watch, pass } = await watched()
   state.close()
   const watcher = watch('a')

@@ -95,7 +95,7 @@ describe('a watch', () => {
     expect(state.watched).toBe(1)
   })
 
-  test('takes options only for a glob, and a limit of at most 10,000', async () => {
+  test('accepts options only for a glob, and a limit of at most 10,000', async () => {
     const { values, state } = await scene()
     for (const limit of [1, 10_000]) values.watch('a/*', { limit })
     expect(() => values.watch('a/*', { limit: 10_001 })).toThrow(/10000/)

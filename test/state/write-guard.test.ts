@@ -131,7 +131,7 @@ test('a refused caller without a token is asked for one', async () => {
   expect(await outcomeOf(() => write(set('own', {}), anonymous))).toBe('UNAUTHENTICATED')
 })
 
-test('a damaged entry, or one with a future-dated version, is not taken for missing', () => {
+test('a damaged entry, or one with a future-dated version, is not treated as missing', () => {
   const guard = WriteGuard.of({ ...set('new', STORED.own), by: ada(OWN) })!
   expect(() => guard.assertStored(undefined)).not.toThrow()
   expect(() => guard.assertStored(undefined, true, false)).toThrow(/ada/)
@@ -161,7 +161,7 @@ test.each<[string, Permission[], string, boolean, boolean]>([
   ["another user's readable entry", [OWN, { verbs: ['read'] }], 'other', true, false],
   ['an own entry that its user may not read', [{ ...OWN, verbs: ['delete'] }], 'own', true, false],
 ])(
-  'a queued delete takes %s for absent or not',
+  'a queued delete treats only a missing or hidden entry as absent: %s',
   async (...[, permissions, path, isShown, isAbsent]) => {
     const { store } = await visits()
     const guard = WriteGuard.of({ ...remove(path), by: ada(...permissions) })!

@@ -94,7 +94,7 @@ async function uncommitted() {
   return { ...(await scene({ committer: { reserve }, versions: 9 })), place, reserve }
 }
 
-test('every way to write passes its commit level on, and names who is missing', async () => {
+test('every way to write passes its commit level on, and lists the missing nodes', async () => {
   const { values, reserve } = await uncommitted()
   const { version } = await values.set('a/1', {})
   const from = { caller: 'till', ended: new Set<() => void>() }
@@ -116,7 +116,7 @@ test('every way to write passes its commit level on, and names who is missing', 
   }
 })
 
-test('a write waits for the last change of each path, and gives its place back if it is refused', async () => {
+test('a write waits for the last change of each path, and releases its slot if it is refused', async () => {
   const { state, store, place } = await uncommitted()
   const set = (path: string) => ({ op: 'set', path, data: '1' }) as const
   await state.performAll([set('b'), set('a'), { op: 'delete', path: 'none' }, set('a')], {
@@ -252,7 +252,7 @@ test.each<[WriteRequest, string]>([
   [{ op: 'set', path: 'a', data: '1', ifNoneMatch: '*' }, 'ENTRY_DAMAGED'],
   [{ op: 'delete', path: 'a', ifMatch: '*' }, 'ENTRY_DAMAGED'],
   [{ op: 'patch', path: 'a', data: '{}' }, 'ENTRY_DAMAGED'],
-])('of a damaged entry, %j ends as %s', async (request, outcome) => {
+])('on a damaged entry, the write %j results in %s', async (request, outcome) => {
   const { store, state } = await scene()
   const write = store.write.bind(store)
   vi.spyOn(store, 'readNow').mockImplementation(() => expect.unreachable())
@@ -269,7 +269,7 @@ test('a JSON Patch of a merged entry changes the fields that it names, but not t
   expect([...edit!]).toEqual([['b/~1', new Map([['c', undefined]])]])
 })
 
-test('what a write filter makes of an addition is an addition too', async () => {
+test('an addition that a write filter has changed is still merged as an addition', async () => {
   const write = (_: string, { left, kept }: Record<string, number>) => ({
     left: Math.max(0, left!),
     kept,
@@ -314,7 +314,7 @@ test('a long patch of an entry that is deleted before its commit finds nothing',
   expect(await outcomeOf(() => state.batch([patch]))).toBe('NOT_FOUND')
 })
 
-test('a merging patch makes an object of data that is none', async () => {
+test('a merging patch turns non-object data into an object', async () => {
   const { values } = await scene({ merge: ['a'] })
   await values.set('a', 7)
   expect((await values.patch('a', { n: 1 })).data).toEqual({ n: 1 })

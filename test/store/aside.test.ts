@@ -12,7 +12,7 @@ async function turns(): Promise<void> {
   for (let i = 0; i < 5; i++) await new Promise((resolve) => setImmediate(resolve))
 }
 
-test('a store opens though its disk has damaged a version that is due', async () => {
+test('a store opens even if a deferred version that is due is damaged', async () => {
   const env = new VirtualEnv()
   const engine = new MemoryEngine()
   const store = await LocalStore.open(engine, env, { nodeId: 'node' })
@@ -27,7 +27,7 @@ test('a store opens though its disk has damaged a version that is due', async ()
   await again.close()
 })
 
-test('a version due when the clock is put back is not forgotten: it is shown in its time', async () => {
+test('a deferred version that was due when the clock was set back still becomes visible at its time', async () => {
   const env = new VirtualEnv()
   const engine = new GatedEngine(new MemoryEngine())
   const store = await LocalStore.open(engine, env, { nodeId: 'node' })

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { ClockCache } from '../../src/store/reads/cache.ts'
 
 describe('a cache', () => {
-  test('gives back what was put last', () => {
+  test('returns the value that was put last', () => {
     const cache = new ClockCache<number>(100)
     cache.set('a', 1, 10)
     cache.set('a', 2, 10)
@@ -11,7 +11,7 @@ describe('a cache', () => {
     expect(cache.get('b')).toBeUndefined()
   })
 
-  test('keeps what is used, drops what is not', () => {
+  test('keeps recently used values, and drops unused ones', () => {
     const cache = new ClockCache<number>(100)
     cache.set('used', 1, 10)
     cache.set('unused', 1, 10)
@@ -22,7 +22,7 @@ describe('a cache', () => {
     expect(cache.get('unused')).toBeUndefined()
   })
 
-  test('never holds an old value of what grew too large for it', () => {
+  test('drops the old value of a key whose new value is too large to cache', () => {
     const cache = new ClockCache<number>(100)
     cache.set('a', 1, 10)
     cache.set('a', 2, 90)

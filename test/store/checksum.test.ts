@@ -8,7 +8,7 @@ import { checkedValue, withChecksum } from '../../src/store/disk/checksum.ts'
 const KEY = 'e02users/ada'
 const VALUE = Uint8Array.from(pack([['users/ada', 1n, 0n, 'node', '"Ada"'], 7, '']))
 
-test('one bit that flips, in the value or in its key, is found out', () => {
+test('a flipped bit in a value or its key is detected', () => {
   const record = withChecksum(KEY, VALUE, crc32)
   expect(checkedValue(KEY, record, crc32)).toEqual(VALUE)
   for (let bit = 0; bit < record.length * 8; bit++) {
@@ -25,7 +25,7 @@ test('one bit that flips, in the value or in its key, is found out', () => {
   }
 })
 
-test('a decoder that knows no checksums reads the value behind it', () => {
+test('a decoder without checksum support still reads a checksummed value', () => {
   fc.assert(
     fc.property(fc.oneof(fc.string(), fc.array(fc.string()), fc.integer()), (value) => {
       const packed = pack(value)

@@ -31,7 +31,7 @@ async function edited(store: LocalStore, data: string): Promise<bigint> {
   return timestampOf(written!.entry!)
 }
 
-test('O9: a clock that was a month behind is right with the first timestamp after it was set, not years later', async () => {
+test('O9: after a clock that was a month behind is set, the very next timestamp is correct', async () => {
   const env = new SteppingEnv(1, NOON)
   env.offsetMs = -MONTH_MS
   const store = await opened(env)
@@ -40,7 +40,7 @@ test('O9: a clock that was a month behind is right with the first timestamp afte
   expect(await edited(store, '2')).toBe(NOON)
 })
 
-test('O9: a node that learns of its leader that it is a month off timestamps by the right time at once', async () => {
+test('O9: a node that learns from its leader that its clock is a month off uses the correct time at once', async () => {
   for (const wrongMs of [-MONTH_MS, MONTH_MS]) {
     const env = new SteppingEnv(1, NOON)
     env.offsetMs = wrongMs
@@ -71,7 +71,7 @@ test('O9: a later edit wins after a restart with a clock put back, and over a pe
   expect((await store.read('a'))?.data).toBe('4')
 })
 
-test('what was written before a restart gets the time at which it was made, however slow the clock was then', async () => {
+test('a write from before a restart gets its real time, however slow the clock was then', async () => {
   const env = new SteppingEnv(1, NOON)
   env.offsetMs = -MONTH_MS
   const engine = new MemoryEngine()

@@ -61,7 +61,7 @@ describe.each(['memory', 'SQLite'])('group commit on %s', (kind) => {
     expect(digest.root()).not.toBe(before)
   })
 
-  test('what waits while one group is on its way shares the next one', async () => {
+  test('writes that arrive during one commit share the next one', async () => {
     const { writes } = gate
     const arrived = gate.hold()
     const first = set(store, 'n', '0')
@@ -122,7 +122,7 @@ describe.each(['memory', 'SQLite'])('group commit on %s', (kind) => {
     expect(entry!.created).toBeLessThanOrEqual(entry!.updated)
   })
 
-  test('a release that failed is tried again a second later, not at once', async () => {
+  test('a failed release of a deferred version is tried again a second later, not at once', async () => {
     await store.merge([version('a', HOUR_MS, '1')], { peer: 'p' })
     const { writes } = gate
     gate.fail(noSpace)
@@ -142,7 +142,7 @@ describe.each(['memory', 'SQLite'])('group commit on %s', (kind) => {
     expect((await store.read('a'))?.data).toBe('1')
   })
 
-  test('a listener that throws makes no durable write fail, and is heard of', async () => {
+  test('a listener that throws is reported, and does not fail a durable write', async () => {
     const told: number[] = []
     store.watch(() => {
       throw noSpace
@@ -154,7 +154,7 @@ describe.each(['memory', 'SQLite'])('group commit on %s', (kind) => {
     expect((await store.read('a'))?.data).toBe('1')
   })
 
-  test('a group takes in no more than its bound in characters', async () => {
+  test('a group stays within its size limit in characters', async () => {
     const { writes } = gate
     const arrived = gate.hold()
     const first = set(store, 'n', '0')
@@ -168,7 +168,7 @@ describe.each(['memory', 'SQLite'])('group commit on %s', (kind) => {
 })
 
 describe('the queue of writes', () => {
-  test('refuses what goes beyond its bound, and does what it took', async () => {
+  test('refuses writes beyond its limit, and completes those that it accepted', async () => {
     const gate = new GatedEngine(new MemoryEngine())
     const store = await LocalStore.open(gate, new VirtualEnv(1))
     const arrived = gate.hold()
@@ -182,7 +182,7 @@ describe('the queue of writes', () => {
     await store.close()
   })
 
-  test('takes one call of very many writes', async () => {
+  test('accepts a single call with very many writes', async () => {
     const store = await LocalStore.open(new MemoryEngine(), new VirtualEnv(1))
     await store.write(Array.from({ length: 150_000 }, (_, i) => put(`x/${i}`, '1')))
     expect(store.seq).toBe(150_000)

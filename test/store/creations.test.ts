@@ -13,7 +13,7 @@ async function pathsOf(store: LocalStore, glob: string, range = {}): Promise<str
   return paths
 }
 
-test('what a glob lists comes in the order of creation, from either end and within times', async () => {
+test('a glob is listed in creation order, in either direction and within a time range', async () => {
   const store = await open()
   for (const path of ['a/z', 'a/m', 'a/b', 'a/b/c', 'b/a', 'top', 'a/gone']) {
     await store.write([put(path)])
@@ -28,7 +28,7 @@ test('what a glob lists comes in the order of creation, from either end and with
   await store.close()
 })
 
-test('entries in the order of creation are those of one moment, whatever is written meanwhile', async () => {
+test('a listing in creation order is a snapshot, unaffected by concurrent writes', async () => {
   const store = await open()
   await store.write([put('a/1'), put('a/2'), put('a/3')])
   const found: string[] = []

@@ -27,7 +27,7 @@ class DamagedEngine extends MemoryEngine {
   }
 }
 
-test('a peer gives back what was damaged, though the leader had it and its deletes win', async () => {
+test("a leader accepts a peer's copy of a damaged entry, and does not treat the entry as deleted", async () => {
   const engine = new DamagedEngine()
   const first = await LocalStore.open(engine, new VirtualEnv(), { nodeId: 'office' })
   await first.merge([version('prices/1', 10, '1')], { peer: 'shop' })
@@ -43,7 +43,7 @@ test('a peer gives back what was damaged, though the leader had it and its delet
 })
 
 for (const key of [FORMAT_KEY, IDENTITY_KEY, CLOCK_KEY]) {
-  test(`a store whose ${key.slice(1)} was damaged goes on behind its newest change, in a new history`, async () => {
+  test(`a store whose ${key.slice(1)} was damaged continues after its newest change, in a new history`, async () => {
     const engine = new MemoryEngine()
     const first = await LocalStore.open(engine, new VirtualEnv(1), { nodeId: 'office' })
     await first.write([{ path: 'a', decide: () => '1' }])

@@ -90,14 +90,14 @@ test('a version that becomes visible outlives an earlier range delete, under a n
   expect([await dataAt(store, 'a'), store.seq]).toEqual(['1', 2])
 })
 
-test('a hidden version pushes a tombstone into the history, but not a visible entry', async () => {
+test('a hidden version moves a tombstone into the history, but not a visible entry', async () => {
   const store = await openWithHistory({ '*': 9 })
   await merge(store, version('gone', 1, null), version('there', 1, '1'))
   await merge(store, version('gone', HOUR_MS, '2'), version('there', HOUR_MS, '2'))
   expect([await kept(store, 'gone'), await kept(store, 'there')]).toEqual([['null superseded'], []])
 })
 
-test('a write stays above a purged tombstone, also after an older version was hidden and shown', async () => {
+test('a write is timestamped later than a purged tombstone, also after an older version was hidden and shown', async () => {
   const { env, store } = await scene()
   const purged = version('a', 2 * HOUR_MS, '1').created
   await store.raiseHorizons([{ key: '*', stamp: purged }])

@@ -21,7 +21,7 @@ test.each([
   expect(joined(spansOf('2-4 8-10'), spansOf(added)[0]!)).toEqual(spansOf(all))
 })
 
-test('a span has its end but not its start, and beyond 10,001 spans the oldest is dropped', () => {
+test('a span includes its end but not its start, and beyond 10,001 spans the oldest is dropped', () => {
   const full = Array.from({ length: 10_001 }, (_, n): Span => [BigInt(3 * n), BigInt(3 * n + 2)])
   const spans = joined(full, [40_000n, 40_001n])
   expect([2n, 3n, 4n, 5n, 6n, 40_001n].filter((timestamp) => includes(spans, timestamp))).toEqual([
@@ -56,7 +56,7 @@ test('a delivery may be timestamped ahead by the allowed drift, and no further',
   expect(await outcomes('first', queued(last, last + 1n))).toEqual(['written'])
 })
 
-test('a skipped write is told from a repeated one, and is taken under a new client id', async () => {
+test('a skipped write is distinguished from a repeated one, and is accepted under a new client id', async () => {
   const { outcomes } = await scene()
   const [one, skipped, three] = [queued(0n, 1n), queued(1n, 2n), queued(2n, 3n)]
   expect(await outcomes('first', one, three)).toEqual(['written', 'written'])
@@ -86,7 +86,7 @@ test('a delivery that is repeated within one commit takes effect once', async ()
   expect(await Promise.all(both)).toEqual([['written'], ['known']])
 })
 
-test('a loss is told again under a new client id, and to a client that names no outbox', async () => {
+test('an overruled write is reported as overruled again under a new client id, and to a client without an outbox id', async () => {
   const { outcomes } = await scene()
   await outcomes('other', { path: 'a/1', stamp: 5n, decide: () => '2' })
   for (const origin of ['first', 'second']) {

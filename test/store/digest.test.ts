@@ -24,7 +24,7 @@ describe('a digest', () => {
   const digest = new Digest(hash)
   for (const entry of entries) digest.add(entry)
 
-  test('sums up below each node what stands below it', () => {
+  test('has at each tree node the sum of the hashes below it', () => {
     for (let level = 0; level < 2; level++) {
       for (let index = 0; index < DIGEST_FANOUT ** level; index++) {
         const children = Array.from({ length: DIGEST_FANOUT }, (_, i) => index * DIGEST_FANOUT + i)
@@ -70,7 +70,7 @@ describe('a digest', () => {
     }
   })
 
-  test('is empty again once everything is taken back, in whatever order', () => {
+  test('is empty again once all versions are removed, in whatever order', () => {
     const other = new Digest(hash)
     const empty = other.root()
     for (const entry of entries) other.remove(entry)
@@ -79,7 +79,7 @@ describe('a digest', () => {
   })
 })
 
-test('paths of one hash are never parted by the end of a page', async () => {
+test('paths with the same hash are never split across pages', async () => {
   const env = Object.assign(new VirtualEnv(1), {
     hash: (text: string) => (text < 'x/5' ? 'a' : 'b').repeat(64),
   })
@@ -96,7 +96,7 @@ test('paths of one hash are never parted by the end of a page', async () => {
 test.each([
   [20, 'without the index by hash', 0],
   [300, 'by path once the index gives more of the others', 1000],
-])('a key of %d entries among 4,000 is paged by hash %s', async (size, _how, mostByHash) => {
+])('a pattern of %d entries among 4,000 is paged by hash %s', async (size, _how, mostByHash) => {
   const engine = new MemoryEngine()
   const store = await LocalStore.open(engine, new VirtualEnv(1))
   const paths = Array.from({ length: 4000 }, (_, i) => `sales/${i < size ? 'a' : 'b'}/${i}`)

@@ -45,7 +45,7 @@ describe('a data directory', () => {
     expect(await readFile(dir, 'utf8')).toBe('precious')
   })
 
-  test('from a newer version is refused, unchanged, and let go of', async () => {
+  test('from a newer version is refused, unchanged, and unlocked again', async () => {
     const engine = await openEngine(dir)
     await engine.write([{ key: FORMAT_KEY, value: pack(FORMAT + 1) }])
     await engine.close()
@@ -56,7 +56,7 @@ describe('a data directory', () => {
     await again.close()
   })
 
-  test('with tables of a newer version is refused, and not taken for damaged', async () => {
+  test('with tables of a newer version is refused, and not mistaken for damaged', async () => {
     await (await open()).close()
     const newer = openDatabase(join(dir, DATABASE))
     newer.exec(`PRAGMA user_version = ${DATABASE_FORMAT + 1}; DROP TABLE progress`)
@@ -83,7 +83,7 @@ describe('a data directory', () => {
     expect(await readFile(join(dir, DATABASE))).toEqual(before)
   })
 
-  test('with records that are no store is refused', async () => {
+  test('with records that do not belong to a store is refused', async () => {
     const engine = await openEngine(dir)
     await engine.write([{ key: 'their key', value: pack('their value') }])
     await engine.close()

@@ -6,7 +6,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { GatedEngine } from './gate.ts'
 
-test('a disk that stays full is told once, however often that is found', async () => {
+test('a disk that stays full is reported once, however often that is detected', async () => {
   let tell: TroubleListener = () => undefined
   const engine = Object.assign(new MemoryEngine(), {
     watchTrouble: (listener: TroubleListener) => void (tell = listener),
@@ -20,7 +20,7 @@ test('a disk that stays full is told once, however often that is found', async (
   await store.close()
 })
 
-test('listeners learn that their copies are void when a running store loses data', async () => {
+test('listeners are notified of a rollback when a running store loses data', async () => {
   let report: LossListener = () => undefined
   const engine = Object.assign(new MemoryEngine(), {
     watchLoss: (listener: LossListener) => void (report = listener),
@@ -34,7 +34,7 @@ test('listeners learn that their copies are void when a running store loses data
   await store.close()
 })
 
-test('a write that is under way is not given up once the disk works again', async () => {
+test('a write that is under way is not aborted once the disk works again', async () => {
   let tell: TroubleListener = () => undefined
   const watchTrouble = (listener: TroubleListener) => void (tell = listener)
   const engine = Object.assign(new GatedEngine(new MemoryEngine()), { watchTrouble })
@@ -65,7 +65,7 @@ test('a delivery that a full disk refused is not confirmed when it is repeated i
   await store.close()
 })
 
-test('a disk that hangs is a finding after 30 s, until it answers', async () => {
+test('a disk that hangs is reported as a finding after 30 s, until it answers', async () => {
   const [engine, env] = [new GatedEngine(new MemoryEngine()), new VirtualEnv()]
   const store = await LocalStore.open(engine, env)
   const findingsAfter = (ms: number) => (env.advance(ms), diagnoseDisk('a', store.disk).findings)

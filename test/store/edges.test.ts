@@ -45,7 +45,7 @@ async function scene() {
 }
 
 describe('a store whose disk', () => {
-  test('is full takes only deletes, and reports each new trouble once', async () => {
+  test('is full accepts only deletes, and reports each new problem once', async () => {
     const { store, engine } = await scene()
     const told = vi.fn()
     store.disk.watch(told)
@@ -72,7 +72,7 @@ describe('a store whose disk', () => {
   })
 
   test.each([0, 2000])(
-    'hangs gives up the write after 2 s, and closes (asked after %d ms)',
+    'hangs fails the write after 2 s, and closes (asked after %d ms)',
     async (ms) => {
       const { store, engine, pass } = await scene()
       vi.spyOn(engine, 'write').mockReturnValue(new Promise(vi.fn()))
@@ -94,7 +94,7 @@ describe('a store whose disk', () => {
     expect(answered).not.toHaveBeenCalled()
   })
 
-  test('has a damaged entry says so, and forgets it once it is replaced or readable', async () => {
+  test('has a damaged entry reports it, and forgets it once it is replaced or readable', async () => {
     const { store, engine, pass } = await scene()
     await set(store, 'whole')
     const [{ epoch }, { damage }, told] = [store, store.disk, vi.fn()]
@@ -116,7 +116,7 @@ describe('a store whose disk', () => {
     expect([damage.count, store.withheldCount, (await store.read('b'))?.data]).toEqual([0, 1, '1'])
   })
 
-  test('is damaged all over remembers 10,000 keys, and stops mending at its close', async () => {
+  test('is damaged all over remembers 10,000 keys, and stops repairing at its close', async () => {
     const { store, engine, env } = await scene()
     for (let n = 0; n <= 10_000; n++) engine.damaged(`n${n}`)
     await store.close()
@@ -268,7 +268,7 @@ describe('deferred versions', () => {
   )
 })
 
-test('a delivered write that comes again is known, and one that loses a tie is kept in the history', async () => {
+test('a repeated delivered write is recognised, and one that loses a tie is kept in the history', async () => {
   const env = new VirtualEnv()
   const store = await openWithHistory({ a: 9 }, { env })
   await store.merge([version('a', env.now(), '"first"', 'client.m')], { peer: 'b' })
@@ -292,7 +292,7 @@ test('the history of many paths is cleared in several steps', async () => {
   expect([await store.clearHistory('*'), await kept(store, '99')]).toEqual([600, []])
 })
 
-test('a collection removes at most 500 tombstones, and none that was written since it looked', async () => {
+test('a purge removes at most 500 tombstones, and none that was written since its scan', async () => {
   const { store } = await scene()
   await store.merge(
     Array.from({ length: 502 }, (_, n) => version(`a/${n}`, 1n, null)),
@@ -307,7 +307,7 @@ test('a collection removes at most 500 tombstones, and none that was written sin
   ])
 })
 
-test('of two withheld versions of a path the newer one stays', async () => {
+test('of two withheld versions of a path the newer one is kept', async () => {
   const { store } = await scene()
   await store.raiseHorizons([{ key: '**', stamp: 100n }])
   for (const [peer, timestamp] of [

@@ -94,7 +94,7 @@ describe('an identity', () => {
   })
 })
 
-describe('the ledger of peers', () => {
+describe('the record of peer positions', () => {
   const acknowledged = (ledger: PeerPositions, path = 'a/1') =>
     [1, 2, 3, 4, 5, 6, 7, 8, 9].filter((seq) => ledger.wasAcknowledged(path, seq))
 

@@ -12,7 +12,7 @@ function publish(feed: Feed, seq: number, path: string, data = '1'): void {
 const seqs = (feed: Feed, seq: number, limit = 100_000) =>
   feed.after(seq, limit)?.changes.map((change) => change.seq)
 
-test('memory knows what came since the store opened, and says so of what came before', () => {
+test('the in-memory feed serves changes since the store opened, and returns undefined for earlier positions', () => {
   const feed = new Feed(new VirtualEnv(), 10)
   expect(feed.after(10, 5)).toEqual({ changes: [], upTo: 10 })
   expect(feed.after(9, 5)).toBeUndefined()
@@ -21,7 +21,7 @@ test('memory knows what came since the store opened, and says so of what came be
   expect(feed.after(9, 5)).toBeUndefined()
 })
 
-test('of each path only the newest change is given, and a page still moves forward', () => {
+test('the feed returns only the newest change of each path, and a page still advances', () => {
   const feed = new Feed(new VirtualEnv(), 0)
   for (let seq = 1; seq <= 6; seq++) publish(feed, seq, seq % 3 === 0 ? `x${seq}` : 'hot')
   expect(seqs(feed, 0)).toEqual([3, 5, 6])
@@ -42,7 +42,7 @@ test('the number of changes in memory is bounded', () => {
   expect(changes).toEqual(Array.from({ length: 8192 }, (_, i) => 20_000 - 8191 + i))
 })
 
-test('a feed that skips numbers gives each change once, and forgets those beyond its reach', () => {
+test('a feed with gaps in its sequence numbers returns each change once, and drops the oldest from memory', () => {
   const feed = new Feed(new VirtualEnv(), 0)
   const all = [1, 2, 70, 5000, 8193, 8200, 13_000, 13_001, 30_000]
   for (const [at, seq] of all.entries()) {
@@ -66,7 +66,7 @@ test('the characters in memory are bounded, and so are those of a page', () => {
   expect(seqs(feed, 41)).toEqual([42])
 })
 
-test('a path that changed again is still given once its first change is forgotten', () => {
+test('a path that changed again is still returned after its first change is forgotten', () => {
   const feed = new Feed(new VirtualEnv(), 0)
   publish(feed, 1, 'hot')
   publish(feed, 2, 'hot')
@@ -84,7 +84,7 @@ test('a change that is gone from the store is left out, but not a newer one of i
   expect(feed.after(0, 9)).toMatchObject({ changes: [{ seq: 2 }], upTo: 3 })
 })
 
-test('after a restart only what comes then is known', () => {
+test('after a restart, the in-memory feed has only the changes made since', () => {
   const feed = new Feed(new VirtualEnv(), 0)
   for (let seq = 1; seq <= 5; seq++) publish(feed, seq, `x/${seq}`)
   feed.restart(20)
@@ -94,7 +94,7 @@ test('after a restart only what comes then is known', () => {
   expect(seqs(feed, 20)).toEqual([21])
 })
 
-test('every listener is told, also behind one that throws, until it stops listening', () => {
+test('every listener is notified until it unsubscribes, even after another listener throws', () => {
   const env = new VirtualEnv()
   const feed = new Feed(env, 0)
   const told: string[] = []

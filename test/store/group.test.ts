@@ -35,13 +35,13 @@ function collecting(): Group {
   return group
 }
 
-test('a write in the step that collects a delete at its path is timestamped above that', () => {
+test('a write in the commit that purges its path’s tombstone gets a later timestamp than that tombstone', () => {
   const group = collecting()
   const written = group.write({ path: tombstone.path, decide: () => '1' })
   expect(timestampOf(written.entry!)).toBeGreaterThan(ahead)
 })
 
-test('what may be from before a delete is withheld also in the step that collects it', async () => {
+test('a version that may predate a delete is withheld even in the commit that purges the tombstone', async () => {
   const group = collecting()
   const { path } = tombstone
   const older = { path, created: ahead - 1n, updated: 0n, origin: 'q', data: '1' }
@@ -52,7 +52,7 @@ test('what may be from before a delete is withheld also in the step that collect
   })
 })
 
-test('a request that is rolled back leaves what is collected as it was', () => {
+test('a rolled-back request does not affect the tombstone purge', () => {
   const group = collecting()
   const { path } = tombstone
   const rollBack = group.savepoint()

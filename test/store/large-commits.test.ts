@@ -85,7 +85,7 @@ test('digests change only when a large commit is durable, also one that is asked
   ])
 })
 
-test('a losing version of a peer makes nobody hash the winner again', async () => {
+test("a peer's losing version does not cause the winning version to be hashed again", async () => {
   const { store } = await scene()
   await set(store, 'a', text(MEBI / 2))
   const digest = await store.digest('*')
@@ -127,7 +127,7 @@ test.each([
   expect(merged.contests.map(({ loser }) => loser.path)).toEqual(['a', 'b', 'own'])
 })
 
-test('each kind of page ends once it has 256 KiB, and the next goes on behind it', async () => {
+test('each kind of page ends once it has 256 KiB, and the next continues after it', async () => {
   const { env, memory, store: writer } = await scene()
   await merge(writer, ...times(3, (n) => version(`a/${n}`, n, text(MAX_PAGE_CHARACTERS / 2))))
   // A reopened store reads its feed from the engine.

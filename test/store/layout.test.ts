@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { escapePath, unescapePath } from '../../src/store/layout.ts'
 
-test('paths are ASCII in keys, in the same order, begin alike, and come back', () => {
+test('escaped paths are ASCII, keep their order and prefixes, and unescape to the original', () => {
   const paths = fc.string({
     unit: fc.constantFrom('a', 'Z', '~', '/', ' ', 'é', '日', '🎈', '\uffee'),
   })

@@ -45,7 +45,7 @@ function sql(dir: string, statement: string): unknown {
 
 const partsOf = ({ data, members }: Entry) => [data, Buffer.from(members ?? []).toString('hex')]
 
-test('a sale on a long ledger writes at most twice the bytes of a plain write', async () => {
+test('an addition to a long addition log writes at most twice the bytes of a plain write', async () => {
   const { dir, state, sell } = await busy()
   const bytesOf = async (write: () => Promise<unknown>): Promise<number> => {
     const size = () => statSync(join(dir, 'data.sqlite-wal')).size
@@ -58,7 +58,7 @@ test('a sale on a long ledger writes at most twice the bytes of a plain write', 
   expect(await bytesOf(() => sell(1))).toBeLessThanOrEqual(2 * plain)
 })
 
-test('the disk has the whole ledger after each kind of change, and no chunk of an ended one', async () => {
+test('the disk has the whole addition log after each kind of change, and no chunk of an ended one', async () => {
   const { dir, env, engine, store, state, first, sell } = await busy()
   const other = await shop('b', env)
   await other.take(first)
@@ -79,7 +79,7 @@ test('the disk has the whole ledger after each kind of change, and no chunk of a
   }
 })
 
-test('a salvage keeps the chunks of a ledger', async () => {
+test('a salvage keeps the chunks of an addition log', async () => {
   const { dir, store } = await busy()
   const entry = (await store.newest(PATH))!
   await store.close()
@@ -91,7 +91,7 @@ test.each([
   ['changed', 'UPDATE records SET value = zeroblob(1920)'],
   ['missing', 'DELETE FROM records'],
 ])(
-  'a %s chunk counts as damage of its entry, and the next write mends it',
+  'a %s chunk counts as damage of its entry, and the next write repairs it',
   async (_, statement) => {
     const { dir, store } = await busy()
     const { entry, seq } = (await store.placed(PATH))!

@@ -70,7 +70,7 @@ test('a loss is repaired once, and one that is found meanwhile is repaired after
   ])
 })
 
-test('a loss at the start leaves no timer, and is told to listeners that come later', async () => {
+test('data loss at startup leaves no timer, and is reported to listeners that come later', async () => {
   const { env, engine, damage } = scene()
   engine.loss = lossOf()
   await damage.open()
@@ -79,7 +79,7 @@ test('a loss at the start leaves no timer, and is told to listeners that come la
   expect([damage.lost, told.mock.calls.length, env.timers]).toEqual(['cut', 1, 0])
 })
 
-test('a merge takes no damaged path for a deleted one, and still suspects the others', () => {
+test('a merge does not treat a damaged path as deleted, and still checks the other paths', () => {
   const { engine, damage } = scene()
   engine.damaged(versionKey('a'))
   const [both, other] = [new Set(['a', 'b']), new Set(['b'])]
@@ -107,7 +107,7 @@ test.each([
   ['an old clock', [{ key: CLOCK_KEY, value: pack([1, 0n]) }]],
   ['no record of its own', [FORMAT_KEY, IDENTITY_KEY, CLOCK_KEY].map((key) => ({ key }))],
 ])(
-  'a store that a salvage left with %s goes on behind its entries, in a new epoch',
+  'a store that a salvage left with %s continues after its entries, in a new epoch',
   async (_, ops) => {
     const [env, engine] = [new VirtualEnv(), new ReportingEngine()]
     const before = await LocalStore.open(engine, env, { nodeId: 'here' })
@@ -127,7 +127,7 @@ test.each([
   },
 )
 
-test('a decision is told whether its path is damaged', async () => {
+test('the decide callback of a write learns whether its path is damaged', async () => {
   const engine = new ReportingEngine()
   const store = await LocalStore.open(engine, new VirtualEnv())
   await set(store, 'whole', '1')

@@ -67,7 +67,7 @@ test.each(['ends', 'goes on'])(
   },
 )
 
-test('a salvage gives up a page that stays unreadable, and keeps the others', async () => {
+test('a salvage skips a page that stays unreadable, and keeps the others', async () => {
   const { dir, page } = await filled()
   await salvageWhile(dir, (at) => at === page)
   expect(await countIn(dir)).toSatisfy((count: number) => count < ENTRIES && count >= ENTRIES - 8)

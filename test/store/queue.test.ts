@@ -103,7 +103,7 @@ test.each([
   ['slow', (env: VirtualEnv) => (env.advance(GATHER_MS), '1')],
   ['slow and refused', (env: VirtualEnv) => (env.advance(GATHER_MS), expect.fail('refused'))],
 ])(
-  'a caller with many %s writes keeps their order, and lets another go between',
+  'a caller with many %s writes keeps their order, and does not block another caller',
   async (_, work) => {
     const { store, env } = await scene()
     Object.assign(env, { nextSlice: async () => undefined })
@@ -120,7 +120,7 @@ test.each([
   },
 )
 
-test('only other callers go between the commits of a large merge', async () => {
+test('only writes of other callers run between the commits of a large merge', async () => {
   const { engine, store, commits } = await scene()
   await store.write([put('a', text(17 * MEBI))])
   const later: Promise<unknown>[] = []
@@ -135,7 +135,7 @@ test('only other callers go between the commits of a large merge', async () => {
   expect(commits.slice(1)).toEqual(['a', 'other,b,same'])
 })
 
-test('callers take turns also across groups, and none loses its order', () => {
+test('callers take turns across group commits, and each caller’s writes stay in order', () => {
   const callers = fc.array(fc.constantFrom('a', 'b', 'c'), { maxLength: 30, size: 'max' })
   const check = fc.property(callers, fc.integer({ min: 1, max: 8 }), (names, most) => {
     const queue = new FairQueue<{ caller: string; round: number }>()

@@ -57,8 +57,8 @@ async function follow(store: Store, replica: Store, from: number): Promise<numbe
   }
 }
 
-describe('a delete of more than one step', () => {
-  test('is there for every reader at once, before any tombstone is', async () => {
+describe('a delete too large for one commit', () => {
+  test('is visible to every reader at once, before any tombstone is written', async () => {
     const engine = new GatedEngine(new MemoryEngine())
     const store = await open(engine)
     await fill(store, 10)
@@ -104,7 +104,7 @@ describe('a delete of more than one step', () => {
     await store.close()
   })
 
-  test('goes to peers as tombstones, and what is written after it stays', async () => {
+  test('replicates as tombstones, and spares later writes', async () => {
     const [store, replica] = [
       await open(new MemoryEngine()),
       await open(new MemoryEngine(), 3, 'b'),
@@ -121,7 +121,7 @@ describe('a delete of more than one step', () => {
     expect((await replica.digest('**')).root()).toBe((await store.digest('**')).root())
   })
 
-  test('decides conflicts as of its moment', async () => {
+  test('resolves conflicts by its own timestamp', async () => {
     const engine = new GatedEngine(new MemoryEngine())
     const store = await open(engine)
     await fill(store, 10)
@@ -138,7 +138,7 @@ describe('a delete of more than one step', () => {
     expect(seen(await store.list('s/*'))).toEqual({ 's/2': '"theirs"' })
   })
 
-  test('is refused as a whole for one path, also for one that comes while it looks', async () => {
+  test('is refused entirely if one path is refused, even a path written during its scan', async () => {
     const engine = new GatedEngine(new MemoryEngine())
     const store = await open(engine)
     await fill(store, 10)
@@ -155,7 +155,7 @@ describe('a delete of more than one step', () => {
     expect(await store.deleteAll('s/*', allowed)).toBe(11)
   })
 
-  test('goes on after a write that failed', async () => {
+  test('continues after a failed write', async () => {
     const engine = new GatedEngine(new MemoryEngine())
     const env = new VirtualEnv(1)
     const store = await LocalStore.open(engine, env, { deletesPerStep: PER_STEP })
@@ -174,7 +174,7 @@ describe('a delete of more than one step', () => {
     expect(live).toBe(2)
   })
 
-  test('is in a backup, and done after it is restored', async () => {
+  test('is included in a backup, and completed after a restore', async () => {
     const store = await open(new MemoryEngine())
     await fill(store, 10)
     const engine = new MemoryEngine()
@@ -208,7 +208,7 @@ class EndingEngine extends GatedEngine {
   }
 }
 
-test('a node that ends after any step has deleted all or nothing, and finishes that after its start', async () => {
+test('a range delete is all or nothing after a crash at any step, and is completed at the next start', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'skerry-ranges-'))
   const steps: number[] = []
   try {
@@ -240,7 +240,7 @@ test('a node that ends after any step has deleted all or nothing, and finishes t
 type Model = Map<string, string>
 
 test.for(Array.from({ length: 20 }, (_, at) => at + 1))(
-  'whatever happens beside it, readers see what a simple map holds (seed %i)',
+  'during range deletes and concurrent operations, reads match a simple map (seed %i)',
   async (seed) => {
     const chance = new VirtualEnv(seed)
     const pick = <T>(of: readonly T[]): T => of[Math.floor(chance.random() * of.length)]!

@@ -114,7 +114,7 @@ test('a write that shares the commit of the correction is corrected too', async 
   expect([await store.restamp(), await timestampIn(store, 'b')]).toEqual([2, env.now() + 1n])
 })
 
-test('own fields keep their timestamps once they have come back from a peer', async () => {
+test('locally written fields keep their timestamps once they have come back from a peer', async () => {
   const [{ env, store }, other] = [await scene(), await scene()]
   await set(other.store, 'a', '{}')
   other.env.stepClock(HOUR_MS)

@@ -127,7 +127,7 @@ test.each([
   ['UPDATE versions SET more = NULL'],
   ...['created', 'updated', 'seq'].map((column) => [`UPDATE versions SET ${column} = 77`]),
   ...['origin', 'source', 'data'].map((column) => [`UPDATE versions SET ${column} = '77'`]),
-])('the checksums notice: %s', async (sql) => {
+])('the checksums detect: %s', async (sql) => {
   const dir = await directory()
   const { engine, damaged } = await opened(dir)
   await write(engine, { ...stored('a', 2), visibleEntry: version('a', 1, '0') })
@@ -135,7 +135,7 @@ test.each([
   expect([engine.held('a'), damaged]).toEqual([undefined, [versionKey('a')]])
 })
 
-test('a lone surrogate is stored as the replacement character, and is no damage', async () => {
+test('a lone surrogate is stored as the replacement character, and does not count as damage', async () => {
   const { engine, damaged } = await opened(await directory())
   await write(engine, { ...stored('a', 2, '"\ud800"'), visibleEntry: version('a', 1, '"\udc00"') })
   expect([engine.held('a'), damaged]).toMatchObject([

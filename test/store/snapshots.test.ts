@@ -94,7 +94,7 @@ test.each<[string, (cursor: Cursor<number>, snapshots: Snapshots) => Promise<unk
   expect([isLogFree(), snapshots.cursors.size, chunks.next().done]).toEqual([true, 0, true])
 })
 
-test('an evicted cursor frees its snapshot at once, and goes on with its old rows from a nameless file', async () => {
+test('an evicted cursor frees its snapshot at once, and reads its remaining rows from a temporary file', async () => {
   const { dir, snapshots, count, isLogFree, cursor } = await scene()
   const [names, open] = [await readdir(dir), cursor(counts(snapshots.current))]
   count()

@@ -60,7 +60,7 @@ test('a directory stays locked after its own process has copied it, and the copy
 })
 
 test.each([true, false])(
-  "another process's write is not taken for one's own, and ends all writing (after a disk error: %s)",
+  "another process's write is not mistaken for a local one, and stops all writing (after a disk error: %s)",
   async (fails) => {
     const dir = await directory()
     const { engine } = await opened(dir)
@@ -85,7 +85,7 @@ test('a node starts on a copy by VACUUM INTO, which has another journal mode', a
   expect(await salesIn(copy)).toEqual(['sales/1'])
 })
 
-test('a start on a disk that takes no write ends with the reason, and loses nothing', async (context) => {
+test('startup on a disk that refuses writes fails with the reason, and loses nothing', async (context) => {
   if (process.platform !== 'linux') return context.skip('only Linux has prlimit')
   const [data, killed] = [await directory(), await directory()]
   await nodeWithSale(data)
@@ -116,7 +116,7 @@ test('the connections of readers can neither write nor make a checkpoint', async
   }
 })
 
-test('a new data directory and a backup are synced, with the directories that name them', async () => {
+test('a new data directory and a backup are synced, together with their parent directories', async () => {
   const root = await realpath(await directory())
   const [data, backup] = [join(root, 'a/data'), join(root, 'b/monday')]
   // A directory is opened only to be synced.

@@ -62,7 +62,7 @@ test('a chunk ends at 1,000 records or 256 KiB, and a limit counts over all chun
   expect(between.map(([key]) => key)).toEqual(['y'])
 })
 
-test('a walk of one path finds it, unless it starts behind it', async () => {
+test('a scan for one path finds it, unless the scan starts after that path', async () => {
   const { engine } = await scene()
   await engine.write(steps(12))
   const found = (after?: string) => chunkSizes(engine.walk({ by: 'path', pattern: 'a/1', after }))
@@ -105,7 +105,7 @@ test.each([0, 299])(
   },
 )
 
-test('an engine whose writer thread has ended reopens its database, and says so meanwhile', async () => {
+test('an engine whose writer thread has ended reopens its database, and reports that meanwhile', async () => {
   const { engine, losses } = await scene()
   await engine.write([step('a')])
   const call = vi.spyOn(WriterThread.prototype, 'call')
@@ -145,7 +145,7 @@ test('a closed engine has finished its write, and refuses reads, writes and open
   expect((await opened(dir)).engine.held('last')?.seq).toBe(1002)
 })
 
-test('a compaction gives back the room of removed records and of the log', async () => {
+test('a compaction frees the space of removed records and of the log', async () => {
   const { engine, sizeOf } = await scene()
   const written = steps(3, '1'.repeat(MEBIBYTE))
   await engine.write(written)
@@ -201,7 +201,7 @@ test('the index by hash has each row once for walks that overlap, and sheds remo
   expect([pathsOf(walk()).length, session.hashes.size]).toEqual([599, 599])
 })
 
-test('the inspection finds a row that any index hides, and passes a whole database', async () => {
+test('the inspection finds a row that any index hides, and passes an intact database', async () => {
   // A text stands first in its table, and then in the indexes in the order of the schema.
   const places = [['needle/', 1], ['needle/', 2], ['thread', 1], undefined] as const
   const outcomes = places.map(async (place) => {

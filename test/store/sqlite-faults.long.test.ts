@@ -68,7 +68,7 @@ async function copy(): Promise<{ dir: string; file: string }> {
 const code = (name: string) => expect.objectContaining({ code: `SKERRY_${name}` }) as Error
 
 describe('a flipped bit', () => {
-  test('in an entry is told by its path, and readers get the others', async () => {
+  test('in an entry is reported with its path, and readers get the others', async () => {
     const { dir, file } = await copy()
     await flipAll(file, distinctText(7))
     const { engine, damaged, losses } = await opened(dir)
@@ -89,7 +89,7 @@ describe('a flipped bit', () => {
     expect(engine.held(pathOf(7))?.seq).toBe(COUNT + 1)
   })
 
-  test('in a record is told by its key', async () => {
+  test('in a record is reported with its key', async () => {
     const { dir, file } = await copy()
     await flipAll(file, distinctText(-1))
     const { engine, damaged } = await opened(dir)
@@ -139,7 +139,7 @@ describe('writes that were acknowledged', () => {
     return { dir: left, log: join(left, 'data.sqlite-wal') }
   }
 
-  test('are there after the process was ended', async () => {
+  test('survive a kill of the process', async () => {
     const { dir } = await cutOff(5)
     const { engine, losses } = await opened(dir)
     for (let at = 0; at < COUNT + 5; at++) expect(engine.held(pathOf(at))?.seq).toBe(at + 1)
@@ -151,7 +151,7 @@ describe('writes that were acknowledged', () => {
     ['a bit of the log is flipped', (log: Buffer) => flipAt(log, log.length - 100)],
     ['the log is empty', (log: Buffer) => log.subarray(0, 0)],
     ['the log is noise', (log: Buffer) => Buffer.alloc(log.length, 'noise')],
-  ])('and are missing are told until it is made good: %s', async (_, change) => {
+  ])('but lost are reported at each start until the loss is settled: %s', async (_, change) => {
     const { dir, log } = await cutOff(5)
     await edit(log, change)
     const first = await opened(dir)
@@ -175,7 +175,7 @@ describe('writes that were acknowledged', () => {
   }
 
   test.each(['data.sqlite-shm', 'data.mark', 'data.lock', 'data.reserve', 'CURRENT'])(
-    'are there if %s is flipped, cut or gone',
+    'survive if %s is corrupted, truncated or missing',
     async (name) => {
       const left = (await cutOff(2)).dir
       await writeFile(join(left, 'data.reserve'), randomBytes(100))
@@ -190,7 +190,7 @@ describe('writes that were acknowledged', () => {
     },
   )
 
-  test('are there after starts that could not open one of the files', async () => {
+  test('survive starts that could not open one of the files', async () => {
     const { dir } = await cutOff(2)
     for (const name of ['data.sqlite', 'data.sqlite-wal', 'data.lock', 'CURRENT', 'data.mark']) {
       const file = join(dir, name)
@@ -205,7 +205,7 @@ describe('writes that were acknowledged', () => {
     expect([(await pathsIn(engine)).length, losses]).toEqual([COUNT + 2, []])
   })
 
-  test('are missing if the log is, and that is told', async () => {
+  test('are reported as lost if the log is missing', async () => {
     const { dir, log } = await cutOff(5)
     await rm(log)
     const { losses } = await opened(dir)
@@ -217,7 +217,7 @@ describe('a database', () => {
   test.each([
     ['half of it', 0.5],
     ['its last page', 0.99],
-  ])('without %s has all that can be read, and it is told', async (_, part) => {
+  ])('without %s keeps all readable records, and reports the loss', async (_, part) => {
     const { dir, file } = await copy()
     await truncate(file, Math.floor((await stat(file)).size * part))
     const { engine, losses } = await opened(dir)
@@ -240,7 +240,7 @@ describe('a database', () => {
     ['is missing', (file: string) => rm(file)],
     ['is empty', (file: string) => truncate(file, 0)],
     ['is noise', (file: string) => edit(file, (bytes) => Buffer.alloc(bytes.length, 'noise'))],
-  ])('that %s is not begun anew', async (_, change) => {
+  ])('that %s is not replaced by an empty one', async (_, change) => {
     const { dir, file } = await copy()
     await change(file)
     await expect(openEngine(dir)).rejects.toThrow(code('DATA_DIR_DAMAGED'))
@@ -259,14 +259,14 @@ describe('a database', () => {
 })
 
 describe('a check', () => {
-  test('finds no fault in what is whole, and leaves it as it is', async () => {
+  test('finds no fault in an intact database, and leaves it unchanged', async () => {
     const { dir, file } = await copy()
     const before = await readFile(file)
     expect(await checkSqlite(dir)).toEqual({ files: [], keys: [] })
     expect((await readFile(file)).equals(before)).toBe(true)
   })
 
-  test('tells damaged records by their keys, and a file without its end', async () => {
+  test('reports damaged records with their keys, and a truncated file', async () => {
     const { dir, file } = await copy()
     for (const at of [3, 9, -1]) await flipAll(file, distinctText(at))
     expect(await checkSqlite(dir)).toEqual({
@@ -312,7 +312,7 @@ describe('a running engine', () => {
     await expect(openEngine(dir)).rejects.toThrow(code('DATA_DIR_IN_USE'))
   })
 
-  test('finds a feed that hides an entry, and makes it anew', async () => {
+  test('detects a feed that omits an entry, and rebuilds it', async () => {
     const { dir, file } = await copy()
     const database = openDatabase(file)
     database.exec('UPDATE changes SET id = id + 1 WHERE seq = 8')
@@ -338,7 +338,7 @@ describe('a running engine', () => {
   })
 })
 
-test('slow readers keep their snapshots, and the log its bound, also if they overlap', async () => {
+test('slow readers keep their snapshots and the log stays bounded, even if the readers overlap', async () => {
   const { dir } = await copy()
   const { engine } = await opened(dir)
   // More than fits into the first chunk.
@@ -374,7 +374,7 @@ test('slow readers keep their snapshots, and the log its bound, also if they ove
   }
 })
 
-test('a full disk goes on being read and takes deletes, which make room for writes', async (context) => {
+test('a full disk still serves reads and accepts deletes, which make room for writes', async (context) => {
   const disk = smallDisk(40)
   if (disk === undefined) return context.skip('a small file system can only be mounted as root')
   await writeFile(join(disk, 'foreign'), randomBytes(24 * 1024 * 1024))
@@ -405,7 +405,7 @@ test('a full disk goes on being read and takes deletes, which make room for writ
   expect(engine.held(pathOf(500))?.seq).toBe(2000)
 })
 
-test('an engine opens on a disk that has filled up while it was closed, and takes deletes', async (context) => {
+test('an engine opens on a disk that has filled up while it was closed, and accepts deletes', async (context) => {
   const disk = smallDisk(12)
   if (disk === undefined) return context.skip('a small file system can only be mounted as root')
   await cp(made, disk, { recursive: true })

@@ -22,7 +22,7 @@ test.each([
   expect(isDamage(sqliteError(message, code))).toBe(expected)
 })
 
-test('missing writes are put in words', () => {
+test('missing writes are described in a readable message', () => {
   expect([-1, 0, 1, 2].map(missingWrites)).toEqual([
     undefined,
     undefined,
@@ -31,7 +31,7 @@ test('missing writes are put in words', () => {
   ])
 })
 
-test('a count of writes whose checksum fails counts as none', async () => {
+test('a write counter with a bad checksum is treated as absent', async () => {
   const file = join(await directory(), 'mark')
   await writeFile(file, markText(41))
   expect(await readMark(file)).toBe(41)

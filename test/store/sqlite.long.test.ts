@@ -69,7 +69,7 @@ test('the list of changes stays in proportion to the data, and in order, however
   expect(Math.max(...listed)).toBeLessThan(2 * 500 + 4096)
 })
 
-test('collected deletes leave nothing but a bounded rest in the list of changes', async () => {
+test('purged tombstones leave only a bounded remainder in the list of changes', async () => {
   const dir = await directory()
   const engine = await openEngine(dir)
   for (let first = 1; first < 6000; first += 300) {

@@ -21,7 +21,7 @@ test.each([
   ['it has acknowledged in another epoch', { keys: ['a/*'], epoch: 'new' }, 0],
   ['it can not store the path', { keys: ['a/*'], takes: () => false }, 0],
   ['it neither shares nor can store the path', { keys: ['b/*'], takes: () => false }, 1],
-])('a tombstone waits for a peer or not, if %s', async (_, peer, collected) => {
+])('a tombstone is purged only if no peer needs it: %s', async (_, peer, collected) => {
   const { store } = await scene()
   await merge(store, version('a/1', 1, null))
   await store.saveAcknowledgements([said('p', 'a/*', 1)])
@@ -37,7 +37,7 @@ test('a tombstone expires exactly at the timestamp of the rule', async () => {
   expect(await store.collect({ ...rule, expired: timestampAt(1) })).toBe(1)
 })
 
-test('a tombstone stays if a peer that needs it links during the scan', async () => {
+test('a tombstone is kept if a peer that needs it links during the scan', async () => {
   const { store } = await scene()
   await merge(store, version('a', 1, null))
   let isLinked = false
@@ -45,7 +45,7 @@ test('a tombstone stays if a peer that needs it links during the scan', async ()
   expect(await store.collect({ ...NOBODY, isOwed: () => isLinked, stays })).toBe(0)
 })
 
-test('a whole batch of own deletes that must stay does not hold up later tombstones', async () => {
+test('a full batch of local tombstones that must be kept does not block the purge of later ones', async () => {
   const { store } = await scene()
   for (const data of ['1', null]) {
     await store.write(Array.from({ length: 1000 }, (_, n) => put(`own/${n}`, data)))
@@ -55,7 +55,7 @@ test('a whole batch of own deletes that must stay does not hold up later tombsto
   expect(await store.newest('theirs')).toBeUndefined()
 })
 
-test('each horizon has the highest timestamp and number among the tombstones of its own key', async () => {
+test('each GC horizon has the highest timestamp and sequence number among the tombstones of its pattern', async () => {
   const { store } = await scene()
   await merge(store, version('a/1', 9, null), version('a/2', 3, null), version('b/1', 5, null))
   await store.collect({ ...NOBODY, keys: ['a/*', 'b/*', 'c/*'] })
@@ -65,14 +65,14 @@ test('each horizon has the highest timestamp and number among the tombstones of 
   ])
 })
 
-test('a horizon does not fall on the disk when one commit raises it twice', async () => {
+test('a stored GC horizon does not decrease when one commit raises it twice', async () => {
   const { store, open } = await scene()
   await Promise.all([9n, 5n].map((stamp) => store.raiseHorizons([{ key: '**', stamp }])))
   const horizons = [{ key: '**', stamp: 9n, seq: 1 }]
   expect([store.horizons(), (await open()).horizons()]).toEqual([horizons, horizons])
 })
 
-test('a version is withheld though the same merge ends the wait of an older one', async () => {
+test('a version is withheld even if the same commit supersedes an older withheld version', async () => {
   const { store, open } = await scene()
   await store.raiseHorizons([{ key: '**', stamp: timestampAt(100) }])
   const source = { peer: 'p', doubted: new Set(['a']) }
@@ -111,7 +111,7 @@ test('withheld versions are listed in pages by path', async () => {
   ])
 })
 
-test('a tombstone stays while a consumer of the feed may need it', async () => {
+test('a tombstone is kept while a consumer of the feed may need it', async () => {
   const { store } = await scene()
   await merge(store, version('a', 1, null))
   expect(await store.collect({ ...NOBODY, keptAfter: store.seq - 1 })).toBe(0)

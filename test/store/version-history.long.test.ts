@@ -28,7 +28,7 @@ test('the last versions of a path are kept, newest first, and no more of them th
   expect(versions[0]!.keptAt).toBe(new VirtualEnv(1).now())
 })
 
-test('a page goes on where the one before it ended, whatever is written meanwhile', async () => {
+test('a history page continues where the one before it ended, whatever is written meanwhile', async () => {
   const store = await open({ a: 10 })
   for (let n = 0; n <= 6; n++) await set(store, 'a', `${n}`)
   const first = await store.history('a', { limit: 2 })
@@ -41,7 +41,7 @@ test('a page goes on where the one before it ended, whatever is written meanwhil
   expect(last.next).toBeUndefined()
 })
 
-test('the most specific path or glob says how many; 0 keeps none', async () => {
+test('the most specific pattern sets the number of versions kept, and 0 keeps none', async () => {
   const store = await open({ '**': 1, 'docs/*': 2, 'docs/draft': 0 })
   for (const path of ['x', 'docs/a', 'docs/draft']) {
     for (const n of [1, 2, 3, 4]) await set(store, path, `${n}`)
@@ -81,7 +81,7 @@ test('where nothing is configured, a write reads and writes the very same as wit
 })
 
 describe('merges', () => {
-  test('an own write that nobody had acknowledged is kept as overruled, one that was as superseded', async () => {
+  test('keep a replaced local write as overruled if it was unacknowledged, and otherwise as superseded', async () => {
     const store = await open({ '**': 5 })
     const mine = await set(store, 'a', '"mine"')
     await set(store, 'b', '"mine"')
@@ -100,7 +100,7 @@ describe('merges', () => {
     expect(await present(store, 'a')).toBe('1')
   })
 
-  test('versions that were stored here, or that their writer replaced, are no news when they come late', async () => {
+  test('do not record late versions that were already stored here, or that their writer has replaced', async () => {
     const store = await open({ a: 2 })
     const theirs = [1, 2, 3, 4].map((n) => version('a', n, `${n}`))
     await store.merge(theirs.slice(3), { peer: 'there' })
@@ -109,7 +109,7 @@ describe('merges', () => {
     expect(await kept(store, 'a')).toEqual(['6 superseded', '5 superseded'])
   })
 
-  test('of peers that name nobody each write is told apart', async () => {
+  test('record each write of a peer that sends no origin separately', async () => {
     const store = await open({ a: 5 })
     const nameless = (ms: number, data: string) => version('a', ms, data, '')
     await store.merge([nameless(-10, '"shown"')], { peer: 'go' })
@@ -118,7 +118,7 @@ describe('merges', () => {
     expect(await kept(store, 'a')).toEqual(['"late" overruled', '"shown" superseded'])
   })
 
-  test('a deferred version leaves what readers see in place; what comes of both is kept', async () => {
+  test('leave the visible version in place under a deferred one, and record the outcome of both', async () => {
     const env = new VirtualEnv(1)
     const store = await open({ a: 5 }, { env })
     await set(store, 'a', '1')
@@ -132,7 +132,7 @@ describe('merges', () => {
     expect(await present(store, 'b')).toBe('1')
   })
 
-  test('a deferred version that is released supersedes what readers saw', async () => {
+  test('a deferred version that is released supersedes the visible version', async () => {
     const env = new VirtualEnv(1)
     const store = await open({ a: 5 }, { env })
     await set(store, 'a', '1')
@@ -142,7 +142,7 @@ describe('merges', () => {
     expect(await kept(store, 'a')).toEqual(['1 superseded'])
   })
 
-  test('timestamping anew what a wild clock timestamped makes no version', async () => {
+  test('add no version when the timestamps of a wrong clock are corrected', async () => {
     const env = new VirtualEnv(1)
     const store = await open({ a: 5 }, { env })
     env.stepClock(3_600_000)
@@ -197,7 +197,7 @@ describe('one atomic step', () => {
 })
 
 describe('bounds', () => {
-  test('the history of a path takes no more than so many bytes, but for its newest version', async () => {
+  test('the history of a path stays within its byte limit, except for its newest version', async () => {
     const store = await open({ a: 10 })
     const large = (letter: string, share: number) =>
       JSON.stringify(letter.repeat(MAX_HISTORY_BYTES * share))
@@ -209,7 +209,7 @@ describe('bounds', () => {
     expect(await letters()).toEqual(['e'])
   })
 
-  test('what is left of a deleted path stays when its tombstone goes, and goes when that would have expired', async () => {
+  test('the history of a deleted path survives the tombstone’s purge, until the tombstone would have expired', async () => {
     const env = new VirtualEnv(1)
     const store = await open({ '**': 5 }, { env })
     await set(store, 'a', '1')
@@ -229,7 +229,7 @@ describe('bounds', () => {
     expect(await kept(store, 'back')).toEqual(['null superseded', '1 superseded'])
   })
 
-  test('a history of one keeps the last value when the tombstone goes', async () => {
+  test('a history of one version keeps the last value when the tombstone is purged', async () => {
     const store = await open({ '**': 1 })
     for (const value of ['1', '2']) {
       await set(store, 'a', value)
@@ -239,7 +239,7 @@ describe('bounds', () => {
     }
   })
 
-  test('with a smaller number the rest goes with the next write', async () => {
+  test('after the version limit is lowered, the next write removes the excess versions', async () => {
     const engine = new MemoryEngine()
     const before = await open({ a: 5 }, { engine })
     for (const n of [1, 2, 3, 4, 5]) await set(before, 'a', `${n}`)
@@ -249,12 +249,12 @@ describe('bounds', () => {
   })
 })
 
-describe('what ends by a rule', () => {
+describe('expiry', () => {
   const filters: Filters = { 'a/*': { ttlMs: 1000 }, 'b/*': { limit: { count: 2 } } }
   const expire = (store: Store, path: string) =>
     store.write([{ path, inferred: true, decide: () => null }])
 
-  test('an entry that a ttl or limit of this node deletes takes its history along, here and by a peer', async () => {
+  test('an entry deleted under a ttl or limit of this node loses its history, even if a peer sends the delete', async () => {
     const store = await open({ '**': 5 }, { filters })
     for (const path of ['a/1', 'b/1', 'c/1']) {
       for (const data of ['1', '2']) await set(store, path, data)
@@ -272,7 +272,7 @@ describe('what ends by a rule', () => {
     expect(await kept(store, 'c/1')).toEqual(['2 superseded', '1 superseded'])
   })
 
-  test('no version outlives the ttl of its path: it is not shown, and goes with the next write', async () => {
+  test('no version outlives the ttl of its path: it is not shown, and is removed by the next write', async () => {
     const env = new VirtualEnv(1)
     const store = await open({ '**': 5 }, { filters, env })
     await set(store, 'a/1', '1')
@@ -285,8 +285,8 @@ describe('what ends by a rule', () => {
   })
 })
 
-describe('another start', () => {
-  test('without the option what is kept stays readable, nothing is added, and it goes when it is cleared', async () => {
+describe('after a restart', () => {
+  test('without the history option, stored versions stay readable until cleared, and none are added', async () => {
     const engine = new MemoryEngine()
     const before = await open({ '**': 5 }, { engine })
     for (const path of ['a', 'b/1', 'b/2']) {
@@ -318,7 +318,7 @@ describe('another start', () => {
     expect(await kept(after, 'a')).toEqual([])
   })
 
-  test('a copy has the history of its original, and goes on by itself', async () => {
+  test('a copy has the history of its original, and continues it independently', async () => {
     const engine = new MemoryEngine()
     const original = await open({ a: 5 }, { engine })
     for (const data of ['1', '2']) await set(original, 'a', data)
@@ -343,7 +343,7 @@ test('history is no part of feed, digest or listing', async () => {
 })
 
 test.each(Array.from({ length: 20 }, (_, n) => n + 1))(
-  'whatever happens, what is kept is what was replaced, in order, and no key of it is left over (seed %i)',
+  'after random operations, the history has the replaced versions in order, and no orphaned keys (seed %i)',
   async (seed) => {
     const engine = new MemoryEngine()
     const chance = new VirtualEnv(seed)

@@ -41,7 +41,7 @@ async function scene(engine = new MemoryEngine()) {
   return { env, store, changes, write, deliver }
 }
 
-test('a version names only an authenticated author, cut to length, and listeners get the caller', async () => {
+test('a version records only an authenticated author, cut to length, and listeners get the caller', async () => {
   const { store, changes, deliver } = await scene()
   const long = { ...ada, name: 'x'.repeat(MAX_AUTHOR_LENGTH + 1) }
   const guest = { ...ada, authenticated: false }

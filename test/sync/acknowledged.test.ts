@@ -74,7 +74,7 @@ test('an acknowledgement that settles during the last save of a repair is saved 
   expect(node.store.acknowledged('peer', 'users/*')?.seq).toBe(1)
 })
 
-test('nothing is settled while a repair brings older versions, nor ever if the disk did not take them', async () => {
+test('no acknowledgement is settled while a repair merges older versions, nor after their write has failed', async () => {
   for (const outcome of ['done', 'failed'] as const) {
     const { engine, peer, tick, settled } = await scene()
     engine.slow = true

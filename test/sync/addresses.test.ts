@@ -16,7 +16,7 @@ async function pass(loop: Loop, ms: number, nodes: readonly LoopNode[]): Promise
   }
 }
 
-test("one list of addresses for all nodes, each one's own included: ALL is reached, and tombstones go", async () => {
+test('with an address list that includes the node itself, commit level ALL is reached and tombstones are purged', async () => {
   const loop = new Loop()
   const peers = ['a', 'bb', 'ccc']
   const nodes = await Promise.all(peers.map((id) => loopNode(loop, id, { peers, engine: disk() })))
@@ -39,7 +39,7 @@ test("one list of addresses for all nodes, each one's own included: ALL is reach
   expect(await store.newest('users/1')).toBeUndefined()
 })
 
-test('a peer with two addresses keeps one link, and tombstones go', async () => {
+test('a peer with two addresses keeps one link, and tombstones are purged', async () => {
   const loop = new Loop()
   const peer = await loopNode(loop, 'peer', { engine: disk() })
   loop.serve('alias', peer.sync)

@@ -13,7 +13,7 @@ function answer(peer: HandPeer, refusal?: string): Message {
   return { kind: 'relocation-answer', stamp: peer.all('relocation').at(-1)!.stamp, refusal }
 }
 
-test('a move is told to followers only, and the status lists those that are not forgotten', async () => {
+test('a leader announces its move to followers only, and the status lists those that are not forgotten', async () => {
   const { node, linked, loop } = await alone()
   await (await linked({ nodeId: 'gone', ...FOLLOWER })).hangUp()
   await node.sync.forget('gone')
@@ -34,7 +34,7 @@ test('a move is told to followers only, and the status lists those that are not 
   })
 })
 
-test('each new answer is logged once and outlives a restart, but not the next announcement', async () => {
+test('each new answer to an announced move is logged once, and is kept across restarts until the next announcement', async () => {
   const { node, linked, loop, told, start } = await alone()
   const peer = await linked(FOLLOWER)
   const states = async () => {
@@ -67,7 +67,7 @@ test.each([
   expect([told('linked').length, told('relocation').length]).toEqual([2, 1])
 })
 
-test('a follower keeps eight announced addresses, until an operator names others', async () => {
+test('a follower keeps eight announced addresses, until an operator configures others', async () => {
   const { store } = (await alone()).node
   const addresses = new LeaderAddresses(store, ['own'])
   const take = (url: string, linked: string) =>
@@ -86,7 +86,7 @@ test.each([
   ['a named host in capitals', 'https://OLD:2', false, true],
   ['a named IPv6 address', 'https://[::1]:2', false, true],
   ['another IPv6 address', 'https://[::2]', false, false],
-])('a node with a token judges %s', (_, to, sealed, follows) => {
+])('a node with a token decides whether to follow a move, given %s', (_, to, sealed, follows) => {
   const named = ['https://old', 'https://[::1]']
   expect(refusalOf(to, 'https://old', named, { sealed, tokenHosts: [] }) === undefined).toBe(
     follows,

@@ -52,7 +52,7 @@ test('changes that arrive during a merge are merged together, and each is acknow
   expect(node.store.checkpoint('peer', 'users/*')?.seq).toBe(3)
 })
 
-test('a node stops though its disk takes no more progress', async () => {
+test('a node stops even if it cannot save its sync progress', async () => {
   const { engine, node, peer } = await meet()
   await peer.say({ kind: 'changes', since: 0, upTo: 5, entries: [] })
   const stopped = node.sync.stop()

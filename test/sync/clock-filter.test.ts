@@ -37,7 +37,7 @@ test.each<[string, number | undefined, ClockSample[]]>([
   expect(filter.offsetNs).toBe(expected === undefined ? undefined : BigInt(expected) * NS_PER_MS)
 })
 
-test('the best answer counts among the latest eight only', () => {
+test('only the latest eight clock samples are considered for the best one', () => {
   const filter = new ClockFilter()
   filter.note(sample(0, 3, 2))
   for (let i = 1; i < 8; i++) filter.note(sample(i, 50, 200))

@@ -22,7 +22,7 @@ function offsets({ sync }: LoopNode): Record<string, number | undefined> {
   return Object.fromEntries(links.map(({ peer, clockOffsetMs }) => [peer!, clockOffsetMs]))
 }
 
-test('a peer whose clock jumps while the link stands is noticed, and so is its correction', async () => {
+test('a jump of a linked peer’s clock is detected, and so is its correction', async () => {
   const loop = new Loop()
   const events: SyncEvent[] = []
   const lead = await loopNode(loop, 'lead')
@@ -51,7 +51,7 @@ test('a peer whose clock jumps while the link stands is noticed, and so is its c
   ])
 })
 
-test('a node whose own clock jumps while links stand goes by its leader, and corrects its timestamps', async () => {
+test('a node whose clock jumps while linked uses its leader’s time, and corrects its timestamps', async () => {
   const loop = new Loop()
   const lead = await loopNode(loop, 'lead', { keys: ['users/*'] })
   const node = await loopNode(loop, 'node', { leader: 'lead' })
@@ -74,7 +74,7 @@ test('a node whose own clock jumps while links stand goes by its leader, and cor
   expect(await lead.store.read('users/1')).toBeDefined()
 })
 
-test('what a peer has just acknowledged is not timestamped anew', async () => {
+test('writes that a peer has just acknowledged keep their timestamps', async () => {
   const loop = new Loop()
   const lead = await loopNode(loop, 'lead')
   const node = await loopNode(loop, 'node', { leader: 'lead' })
@@ -89,7 +89,7 @@ test('what a peer has just acknowledged is not timestamped anew', async () => {
   expect(await node.store.newest('users/1')).toEqual(written)
 })
 
-test('a peer whose answers say nothing about its clock is asked again so many times, and let go in the end', async () => {
+test('a peer whose clock samples are unusable is pinged a limited number of times, and then disconnected', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = new HandPeer(loop, node)
@@ -107,7 +107,7 @@ test('a peer whose answers say nothing about its clock is asked again so many ti
   expect(peer.bye).toBe('SKERRY_LINK_TIMEOUT')
 })
 
-test('a peer whose answer says something at last is let in, however many said nothing before', async () => {
+test('a peer is admitted at its first usable clock sample, after many unusable ones', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = new HandPeer(loop, node)
@@ -123,7 +123,7 @@ test('a peer whose answer says something at last is let in, however many said no
   expect(peer.all('resume')).toHaveLength(1)
 })
 
-test('a slow handshake is no offset: neither what the greeting took nor half of what an answer takes', async () => {
+test('the latency of a slow handshake is not mistaken for a clock offset', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = new HandPeer(loop, node)
@@ -146,7 +146,7 @@ test('a slow handshake is no offset: neither what the greeting took nor half of 
   expect(offsets(node)).toEqual({ peer: -200 })
 })
 
-test('an answer on the way while this node sets its clock does not count; the next one does', async () => {
+test('a clock sample in flight while the local clock is set is ignored, and the next one is used', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = new HandPeer(loop, node)
@@ -163,7 +163,7 @@ test('an answer on the way while this node sets its clock does not count; the ne
   expect(offsets(node)).toEqual({ peer: -HOUR_MS })
 })
 
-test('a leader tells the time that it goes by, others their clocks as they are', async () => {
+test('a node reports its corrected time to followers, and its uncorrected clock to other peers', async () => {
   const loop = new Loop()
   const top = await loopNode(loop, 'top')
   const middle = await loopNode(loop, 'middle', { leader: 'top' })
@@ -215,7 +215,7 @@ test.each([
   ['an hour fast', HOUR_MS],
   ['an hour slow', -HOUR_MS],
 ])(
-  'of two writes while a node is cut off the later one stands: its clock is %s',
+  'the later of two writes wins after a disconnect, if the node’s clock is %s',
   async (_, offMs) => {
     const loop = new Loop()
     loop.cut()

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { HandPeer, hello } from './hand.ts'
 import { Loop, loopNode } from './loop.ts'
 
-test('of a node that runs twice the status names both, with their addresses, until one is gone', async () => {
+test('the status lists both running copies of a node with their addresses, until one stops', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { keys: ['users/*'] })
   const real = new HandPeer(loop, node, undefined, '10.0.0.7:4001')

@@ -3,7 +3,11 @@ import type { CommitAsked } from '../../src/core/commitment.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { EntryCarrier } from '../../src/sync/protocol/carrier.ts'
-import { type CommitGroup, Commits, MAX_WAITING_COMMITS } from '../../src/sync/commit-levels/commits.ts'
+import {
+  type CommitGroup,
+  Commits,
+  MAX_WAITING_COMMITS,
+} from '../../src/sync/commit-levels/commits.ts'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Changes } from '../../src/sync/protocol/messages.ts'
 import { Outgoing } from '../../src/sync/stream/outgoing.ts'
@@ -34,7 +38,7 @@ function group(nodes: readonly string[], changes: Record<string, number> = { a: 
 
 const sharingOf = (...keys: string[]) => new Sharing(bothWays(keys), bothWays(keys))
 
-test('a level is reached once enough nodes have all changes of each group', async () => {
+test('a commit level is reached once enough nodes have all changes of each group', async () => {
   const had = new Map<string, number>([['one', 9]])
   const commits = new Commits(new VirtualEnv(1), (node, _, seq) => (had.get(node) ?? 0) >= seq)
   const groups = [group(['one', 'two', 'three'], { a: 1, b: 3 }), group(['one', 'two'], { c: 2 })]
@@ -51,7 +55,7 @@ test('a level is reached once enough nodes have all changes of each group', asyn
   expect(commits.waiting).toBe(0)
 })
 
-test('when time runs out, and when it stops, a wait is answered as things stand', async () => {
+test('at a timeout or shutdown, a waiting write is answered with the acknowledgements so far', async () => {
   const env = new VirtualEnv(1)
   const commits = new Commits(env, (node) => node === 'one')
   const late = commits.wait(ALL, [group(['one', 'two'])])
@@ -64,7 +68,7 @@ test('when time runs out, and when it stops, a wait is answered as things stand'
   expect(await commits.wait(ALL, [group(['one', 'two'])])).toEqual(short)
 })
 
-test('no more writes wait than the bound, and each place is given back once', () => {
+test('the number of waiting writes is limited, and each slot is released once', () => {
   const commits = new Commits(new VirtualEnv(1), () => false)
   const releases = Array.from({ length: MAX_WAITING_COMMITS }, () => commits.reserve())
   expect(() => commits.reserve()).toThrow('writes wait for other nodes already')
@@ -74,7 +78,7 @@ test('no more writes wait than the bound, and each place is given back once', ()
   expect(() => commits.reserve()).toThrow('writes wait for other nodes already')
 })
 
-test('a change that was left out of a page for a newer one is not had before that one is', async () => {
+test('a change that a newer one replaced in a page counts as replicated only once the newer one is', async () => {
   const env = new VirtualEnv(1)
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'here' })
   const sent: Changes[] = []
@@ -110,7 +114,7 @@ test('a change that was left out of a page for a newer one is not had before tha
   expect(outgoing.has(changes, written!.seq)).toBe(true)
 })
 
-test('what a repair is to bring does not count as streamed', async () => {
+test('changes that are left to a repair do not count as streamed', async () => {
   const env = new VirtualEnv(1)
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'here' })
   const [written] = await store.write([{ path: 'users/1', decide: () => '1' }])
@@ -130,7 +134,7 @@ test('what a repair is to bring does not count as streamed', async () => {
   expect(outgoing.has(new Map([['users/1', written!.seq]]), written!.seq)).toBe(false)
 })
 
-test('what a peer does not show counts as hidden, also beyond what is remembered of it', () => {
+test('a change that a peer hides still counts as hidden after its path is dropped from the bounded list', () => {
   const notShown = new HiddenChanges()
   notShown.note(['a'], 5)
   expect(notShown.hides(new Map([['a', 5]]))).toBe(true)
@@ -144,7 +148,7 @@ test('what a peer does not show counts as hidden, also beyond what is remembered
   expect(notShown.hides(new Map([['p/0', 7]]))).toBe(true)
 })
 
-test('an address counts until its node is let in, so ALL is not confirmed after a handshake that broke off', async () => {
+test('ALL is not confirmed after an aborted handshake: an address counts until its node is admitted', async () => {
   const loop = new Loop()
   let pings = 0
   loop.watcher = (frame) => {

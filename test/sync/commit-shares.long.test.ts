@@ -11,7 +11,7 @@ import { failure, runningNode } from '../server/running.ts'
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
 const headersOf = (name: string) => ({ authorization: `Bearer ${tokenOf(name)}` })
 
-test('one caller takes a share of the places only, and gives them back with its connection', async () => {
+test('one caller gets only a share of the slots for waiting writes, and releases them on disconnect', async () => {
   const commits = new Commits(new VirtualEnv(1), () => false)
   const places = Array.from({ length: MAX_WAITING_OF_CALLER }, () => commits.reserve('one'))
   expect(() => commits.reserve('one')).toThrow('writes of yours wait')
@@ -28,7 +28,7 @@ test('one caller takes a share of the places only, and gives them back with its 
   expect(from.ended.size).toBe(0)
 })
 
-test('a shop whose node hangs takes no places of others, and none once it is gone', async () => {
+test("a caller's writes that wait for a hung node use no slots of other callers, and none after it disconnects", async () => {
   // A node that takes connections and never says anything.
   const hanging = createServer().listen(0, '127.0.0.1')
   await once(hanging, 'listening')

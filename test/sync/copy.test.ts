@@ -12,7 +12,7 @@ async function filled(loop: Loop) {
   return leader
 }
 
-test('a new node asks for all that there is, page by page, and tells of nothing that it has', async () => {
+test('a new node copies all entries page by page, without exchanging item lists', async () => {
   const loop = new Loop()
   const leader = await filled(loop)
   const kinds: Message['kind'][] = []
@@ -24,7 +24,7 @@ test('a new node asks for all that there is, page by page, and tells of nothing 
   expect(kinds).not.toContain('items')
 })
 
-test('what changes while a new node is filled arrives too, also if the link is lost', async () => {
+test('changes made during the first copy reach a new node, even if the link is lost', async () => {
   const loop = new Loop()
   const leader = await filled(loop)
   let pages = 0

@@ -53,7 +53,7 @@ async function dialing(urls = ['a']) {
   return { env, dialer, line, channel, link, whenUnlinked, pauses, connect }
 }
 
-test('pauses double up to 25 s, and up to 10 s of a failed attempt count as pause', async () => {
+test('pauses between dials double up to 25 s, and up to 10 s of a failed attempt count as pause', async () => {
   const { dialer, line, pauses } = await dialing()
   expect(await pauses(9)).toEqual([250, 500, 1000, 2000, 4000, 8000, 16_000, 25_000, 25_000])
   expect(dialer).toMatchObject({ failures: 10, lastError: 'refused' })
@@ -81,7 +81,7 @@ test.each([
   expect(await pauses(1)).toEqual([pauseMs])
 })
 
-test('a reason is reported again once a link was open, and the loss of that link is not', async () => {
+test('a dial failure is reported again after a link was open, but the loss of that link is not', async () => {
   const { dialer, line, pauses, connect } = await dialing(['a', 'b'])
   await pauses(1)
   await connect()
@@ -90,7 +90,7 @@ test('a reason is reported again once a link was open, and the loss of that link
   expect(line.reported).toEqual(['refused', 'refused', 'refused', 'refused'])
 })
 
-test('a peer is not dialed while its own link to this node stands', async () => {
+test('a peer is not dialed while its own link to this node is open', async () => {
   const { env, dialer, line, link, whenUnlinked, connect } = await dialing()
   await connect()
   whenUnlinked.mockImplementation(() => undefined)
@@ -116,7 +116,7 @@ test('a hurried dialer skips its pause, unless it is linked or stopped', async (
   expect([line.dialed.length, env.timers]).toEqual([2, 0])
 })
 
-test('new addresses end the link only if they lack its own, and are tried from the first', async () => {
+test('new addresses close the link only if they omit its address, and are tried from the first', async () => {
   const { env, dialer, line, link, connect } = await dialing()
   dialer.readdress(['b', 'a'])
   await passTime(env, 0)
@@ -128,15 +128,18 @@ test('new addresses end the link only if they lack its own, and are tried from t
   expect(link.close).toHaveBeenCalledOnce()
 })
 
-test.each([true, false])('an attempt that ends after a stop leaves nothing: %s', async (isUp) => {
-  const { env, dialer, line, channel } = await dialing()
-  line.isUp = isUp
-  dialer.hurry()
-  dialer.stop()
-  await passTime(env, 0)
-  expect([dialer.link, env.timers]).toEqual([undefined, 0])
-  expect(channel.close).toHaveBeenCalledTimes(Number(isUp))
-})
+test.each([true, false])(
+  'a dial that ends after a stop leaves nothing behind: %s',
+  async (isUp) => {
+    const { env, dialer, line, channel } = await dialing()
+    line.isUp = isUp
+    dialer.hurry()
+    dialer.stop()
+    await passTime(env, 0)
+    expect([dialer.link, env.timers]).toEqual([undefined, 0])
+    expect(channel.close).toHaveBeenCalledTimes(Number(isUp))
+  },
+)
 
 test('the failure of an attempt that a later one has replaced does not count', async () => {
   const { env, dialer } = await dialing()

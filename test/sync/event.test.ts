@@ -16,7 +16,7 @@ function collect(): { events: SyncEvent[]; onEvent: (event: SyncEvent) => void }
   return { events, onEvent: (event) => events.push(event) }
 }
 
-test('whoever dials in vain is told once, of the link once, and of its loss once', async () => {
+test('repeated failed dials, the opened link and its loss are each reported once', async () => {
   const loop = new Loop()
   const { events, onEvent } = collect()
   const node = await loopNode(loop, 'node', { leader: 'lead', onEvent })
@@ -38,7 +38,7 @@ test('whoever dials in vain is told once, of the link once, and of its loss once
   expect(events.splice(0)).toMatchObject([lost, nobody])
 })
 
-test('a link that the peer refuses is told of once, with the reason', async () => {
+test('a link that the peer refuses is reported once, with the reason', async () => {
   const loop = new Loop()
   const { events, onEvent } = collect()
   const node = await loopNode(loop, 'node', { leader: 'mirror', onEvent })
@@ -51,7 +51,7 @@ test('a link that the peer refuses is told of once, with the reason', async () =
   expect(events[0]).toHaveProperty('reason', expect.stringContaining("can't be its own peer"))
 })
 
-test('of two links that two nodes open to each other the one that goes is not told as a loss', async () => {
+test('when two nodes dial each other, closing the duplicate link is not reported as a lost link', async () => {
   const loop = new Loop()
   const [atA, atB] = [collect(), collect()]
   const a = await loopNode(loop, 'a', { peers: ['b'], onEvent: atA.onEvent })
@@ -67,7 +67,7 @@ test('of two links that two nodes open to each other the one that goes is not to
   }
 })
 
-test('a clone is told of once, however often it tries', async () => {
+test('a clone is reported once, however often it tries', async () => {
   const loop = new Loop()
   const { events, onEvent } = collect()
   const node = await loopNode(loop, 'node', { onEvent })
@@ -81,7 +81,7 @@ test('a clone is told of once, however often it tries', async () => {
   expect(events[1]).toMatchObject({ peer: 'peer' })
 })
 
-test('a new epoch is told of', async () => {
+test('a new epoch is reported', async () => {
   const loop = new Loop()
   const { events, onEvent } = collect()
   const node = await loopNode(loop, 'node', { onEvent })
@@ -90,7 +90,7 @@ test('a new epoch is told of', async () => {
   expect(events).toEqual([{ type: 'renewed', epoch: node.store.epoch }])
 })
 
-test('a node that stops tells of nothing: the end of its links is no news', async () => {
+test('a stopping node does not report its links as lost', async () => {
   const loop = new Loop()
   const { events, onEvent } = collect()
   await loopNode(loop, 'lead')

@@ -41,7 +41,7 @@ async function chain(loop: Loop, lastOptions = { about }): Promise<LoopNode[]> {
   ]
 }
 
-test('each node of a chain knows of all, and who is linked with whom', async () => {
+test('each node of a chain learns of all nodes and their links', async () => {
   const loop = new Loop()
   const nodes = await chain(loop)
   const [harbour, , engine] = nodes.map(({ sync }) => sync)
@@ -52,7 +52,7 @@ test('each node of a chain knows of all, and who is linked with whom', async () 
   expect(harbour!.fleet.reports.map(({ version }) => version)).toEqual(Array(3).fill('1.2.3'))
 })
 
-test('a fleet in which nothing changes says nothing', async () => {
+test('a fleet in which nothing changes sends no reports', async () => {
   const loop = new Loop()
   const nodes = await chain(loop)
   for (let round = 0; round < 4; round++) await passing(loop, nodes)
@@ -63,7 +63,7 @@ test('a fleet in which nothing changes says nothing', async () => {
   expect(Math.max(...kinds)).toBeLessThan(40)
 })
 
-test('a node that is away is told with the end of its link, its clock and its version', async () => {
+test('an offline node is reported with its disconnect time, clock offset and version', async () => {
   const loop = new Loop()
   const engine = new MemoryEngine()
   const first = await loopNode(loop, 'office', { about, engine })
@@ -88,7 +88,7 @@ test('a node that is away is told with the end of its link, its clock and its ve
   expect(again.sync.status().peers[0]).toMatchObject({ linked: false, endedMs })
 })
 
-test('until when a node was linked is known after a stop or a power cut of this one', async () => {
+test("the time of a peer's last link survives a stop or power failure of this node", async () => {
   for (const isStopped of [true, false]) {
     const loop = new Loop()
     const engine = new MemoryEngine()
@@ -106,7 +106,7 @@ test('until when a node was linked is known after a stop or a power cut of this 
   }
 })
 
-test('a node that hangs counts as away for who looks, until it answers', async () => {
+test('the fleet status shows a hung node as offline until it answers', async () => {
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { about })
   const shop = await greeted(new HandPeer(loop, office))
@@ -122,7 +122,7 @@ test('a node that hangs counts as away for who looks, until it answers', async (
   expect(await seen(0)).toMatchObject({ linked: true })
 })
 
-test('a node that ends its link as its disk is full is told with that, until it reports again', async () => {
+test('a node that disconnects because its disk is full is shown with that reason until it reports again', async () => {
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { about })
   const diskOf = () => office.sync.fleet.reports.find(({ id }) => id === 'peer')?.disk
@@ -141,7 +141,7 @@ test('a node that ends its link as its disk is full is told with that, until it 
   expect(diskOf()).toEqual(disk)
 })
 
-test('a node found at the address of another one is told to have replaced it', async () => {
+test('a node found at the address of another one is reported as its replacement', async () => {
   const loop = new Loop()
   const before = await loopNode(loop, 'office-old', { about })
   const shop = await loopNode(loop, 'shop', { about, leader: 'office-old' })
@@ -160,7 +160,7 @@ test('a node found at the address of another one is told to have replaced it', a
   expect(namesOf(office.sync)).toEqual(['office', 'shop'])
 })
 
-test('what a node told with a clock that was ahead is outdone by what it tells after', async () => {
+test("a node's report made with a fast clock is superseded by its next report", async () => {
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { about })
   const engine = new MemoryEngine()
@@ -174,7 +174,7 @@ test('what a node told with a clock that was ahead is outdone by what it tells a
   expect(office.sync.fleet.reports[1]).toMatchObject({ id: 'shop', version: '2.0.0' })
 })
 
-test('a peer that does not take reports is sent none, and one without reports is known by its link', async () => {
+test('a peer that does not support reports is sent none, and one without reports is known by its link', async () => {
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { about })
   const old = await loopNode(loop, 'old', { leader: 'office' })
@@ -185,7 +185,7 @@ test('a peer that does not take reports is sent none, and one without reports is
   expect(old.sync.status().links).toHaveLength(1)
 })
 
-test('who may share some keys only reports itself only, and learns of this node only', async () => {
+test("a peer limited to some patterns may report only on itself, and receives only this node's report", async () => {
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { about })
   const depot = await loopNode(loop, 'depot', { about, leader: 'office' })
@@ -200,7 +200,7 @@ test('who may share some keys only reports itself only, and learns of this node 
   for (const text of heard) expect(JSON.parse(text)).toMatchObject({ id: 'office', peers: [] })
 })
 
-test('in a large fleet those who link to a node learn of that node only', async () => {
+test("in a large fleet, a follower receives only its leader's report", async () => {
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { about })
   const shop = await loopNode(loop, 'shop', { about, leader: 'office' })

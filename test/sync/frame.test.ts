@@ -119,13 +119,13 @@ function plain(message: Message): object {
   return Object.fromEntries(copied) as object
 }
 
-test.each(messages)('$kind comes out as it went in', (message) => {
+test.each(messages)('$kind is unchanged by encoding and decoding', (message) => {
   const { frame, message: decoded } = decodeFrame(encodeFrame(300, message))
   expect(frame).toBe(300)
   expect(plain(decoded)).toEqual(message)
 })
 
-test('frames that nodes of before sent are read as they were meant', async () => {
+test('frames of earlier releases are decoded correctly', async () => {
   const text = await readFile(new URL('frames.json', import.meta.url), 'utf8')
   const recorded = JSON.parse(text) as string[]
   const decoded = recorded.map((frame) => decodeFrame(Buffer.from(frame, 'base64')).message)
@@ -143,7 +143,7 @@ test('random bytes are refused with a Skerry error, never another', () => {
   )
 })
 
-test('a frame with a byte changed is decoded or refused, never worse', () => {
+test('a frame with one changed byte is either decoded or cleanly refused', () => {
   const arbitrary = fc.record({
     message: fc.constantFrom(...messages),
     at: fc.nat(),

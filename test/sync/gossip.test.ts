@@ -8,7 +8,7 @@ import { NO_UNLINKED_PEERS } from '../../src/sync/peers/unlinked.ts'
 import { Metadata } from '../../src/sync/protocol/records.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
-test('one shop can not report for another', async () => {
+test('one peer cannot send a fleet report for another', async () => {
   const env = new VirtualEnv(1)
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'office' })
   const metadata = new Metadata(store)

@@ -120,7 +120,7 @@ describe('a link ends', () => {
 })
 
 describe('a node', () => {
-  test('counts all refused entries, and names ten', async () => {
+  test('counts all refused entries, and lists ten', async () => {
     const { node, linked } = await alone()
     const peer = await linked()
     await peer.say({
@@ -132,7 +132,7 @@ describe('a node', () => {
     expect(node.sync.status().links[0]!.refused).toMatchObject({ count: 11, named: { length: 10 } })
   })
 
-  test('forgets by gossip neither itself, a linked peer, a later link, nor a malformed id', async () => {
+  test('ignores gossip that asks it to forget itself, a linked peer, a peer that linked since, or a malformed id', async () => {
     const { node, linked } = await alone()
     await (await linked({ nodeId: 'recent' })).hangUp()
     const [peer, later] = [await linked(), 2n ** 62n]
@@ -172,7 +172,7 @@ describe('a node', () => {
     expect(node.sync.status().clones).toEqual([])
   })
 
-  test('shows a failed collection until the next one works', async () => {
+  test('shows a failed tombstone purge until the next one works', async () => {
     const { node, pass } = await alone({ collectIntervalMs: 1000 })
     vi.spyOn(node.store, 'collect').mockRejectedValueOnce(new Error('EIO'))
     await pass(1500)
@@ -185,7 +185,7 @@ describe('a node', () => {
     expect([collect.mock.calls.length <= 201, node.env.timers]).toEqual([true, 0])
   })
 
-  test('counts the withheld versions of a peer beyond one page, and names 100 to it', async () => {
+  test('counts the withheld versions of a peer beyond one page, and lists 100 of them to that peer', async () => {
     const { node, linked, pass } = await alone()
     const peer = await linked({ features: ['withheld'] })
     const entries = many(1001, (n) => entry(`users/${n}`))
@@ -211,7 +211,7 @@ describe('a node', () => {
     expect([node.store.withheldCount, peer.all('withheld')]).toEqual([1, []])
   })
 
-  test('shares each key with the leader of its branch only', async () => {
+  test('shares each pattern with the leader of its branch only', async () => {
     const loop = new Loop()
     const leaders = [await loopNode(loop, 'office'), await loopNode(loop, 'depot')]
     const branches = [{ url: 'depot', keys: ['b'] }]
@@ -246,7 +246,7 @@ describe('a node', () => {
     expect([dial.mock.calls.flat(), close.mock.calls.length]).toEqual([['old:1', 'h:1'], 1])
   })
 
-  test('with a leader has had its first sync only after one with that leader', async () => {
+  test('with a leader counts its first sync as done only after syncing with that leader', async () => {
     const { loop, node, pass } = await alone({ leader: 'office' })
     const other = await loopNode(loop, 'till', { leader: 'node' })
     await loop.settled()
@@ -279,7 +279,7 @@ describe('known peers', () => {
   })
   const open = () => LocalStore.open(new MemoryEngine(), new VirtualEnv())
 
-  test('are at most 1,000: the oldest that does not count makes room', async () => {
+  test('are limited to 1,000: the oldest forgotten or in-memory peer is dropped to make room', async () => {
     const store = await open()
     const known = new KnownPeers(store, ['a'], new Metadata(store))
     await Promise.all(many(998, (n) => known.save(peer(`${n}`))))
@@ -296,7 +296,7 @@ describe('known peers', () => {
     expect(await store.notes('peer/')).toHaveLength(1000)
   })
 
-  test('come back whole from the disk, and hold no tombstone once forgotten', async () => {
+  test('are reloaded intact from the disk, and block no tombstone purge once forgotten', async () => {
     const store = await open()
     const saved = peer('b', {
       receiveOnlyKeys: ['c'],
@@ -358,7 +358,7 @@ describe('parts of large texts', () => {
   })
 })
 
-test('measured offsets move with the own clock', () => {
+test('measured clock offsets are adjusted when the local clock is set', () => {
   const offsets = new ClockOffsets()
   offsets.note('a', 10n, false)
   offsets.note('b', 20n, false)
@@ -373,15 +373,21 @@ test.each([
   ['https://new', undefined, undefined],
   ['https://new', ['NEW'], undefined],
   ['https://renew', ['new'], /token/],
-])('a move to %s with the token hosts %j is judged', (to, tokenHosts, why) => {
-  const refusal = refusalOf(to, 'https://old', [], { sealed: false, tokenHosts })
-  expect(refusal).toEqual(why && expect.stringMatching(why))
-})
+])(
+  'a move to %s with the token hosts %j is allowed only to a valid, permitted address',
+  (to, tokenHosts, why) => {
+    const refusal = refusalOf(to, 'https://old', [], { sealed: false, tokenHosts })
+    expect(refusal).toEqual(why && expect.stringMatching(why))
+  },
+)
 
 test.each([
   [['a/*'], ['a/1'], { keys: ['a/*', 'a/1'], sent: ['a/*', 'a/1'], taken: ['a/1'] }],
   [['a/1'], ['a/*'], { keys: ['a/*', 'a/1'], sent: ['a/1'], taken: ['a/*', 'a/1'] }],
-])('a node that sends %j and takes %j keeps both keys apart', (sends, takes, sharing) => {
-  const all = { sends: ['**'], takes: ['**'], follows: [] }
-  expect(new Sharing({ sends, takes, follows: [] }, all)).toMatchObject(sharing)
-})
+])(
+  'a node that sends %j and receives %j tracks the direction of each pattern separately',
+  (sends, takes, sharing) => {
+    const all = { sends: ['**'], takes: ['**'], follows: [] }
+    expect(new Sharing({ sends, takes, follows: [] }, all)).toMatchObject(sharing)
+  },
+)

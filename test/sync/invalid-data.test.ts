@@ -56,7 +56,7 @@ describe.each<[string, Partial<SyncOptions>]>([
     await expectRefused(line, to)
   })
 
-  test("as a leader's older version of a key that is only pulled", async () => {
+  test("when it is the leader's older version of an entry under a pulled pattern", async () => {
     const pulled = { keys: ['prices/*'], directions: new Map([['prices/*', 'pull' as const]]) }
     const line = await unlinked({ ...options, ...pulled }, options)
     await write(line, 'office', PATH, INVALID)

@@ -5,7 +5,7 @@ import { itemOf, newer, packItems, unpackItems } from '../../src/sync/repair/ite
 const { hash } = machineEnv
 const entry = { path: 'a', created: 5n, updated: 2n ** 62n, origin: 'x', data: '1' }
 
-test('items come out as they went in', () => {
+test('repair items are unchanged by encoding and decoding', () => {
   const hashed = [
     { hash: '00000000000000ff', entry, seq: 1, from: '' },
     { hash: '0000000000000fff', entry: { ...entry, data: null }, seq: 3, from: '' },
@@ -17,7 +17,7 @@ test('items come out as they went in', () => {
   expect([...items.values()].map(({ settled }) => settled)).toEqual([false, true, false])
 })
 
-test('bytes that are no whole items are refused', () => {
+test('bytes that do not decode to complete repair items are refused', () => {
   expect(() => unpackItems(new Uint8Array(21))).toThrow(
     expect.objectContaining({ code: 'SKERRY_CODEC_INVALID' }),
   )
@@ -35,7 +35,7 @@ test.each([
   expect(newer(item, theirs)).toEqual(expected)
 })
 
-test('a tombstone that the peer acknowledged and lacks was collected there: it is not sent again', () => {
+test('a tombstone that the peer has acknowledged and purged is not sent again', () => {
   expect(newer({ ...item, settled: true }, undefined)).toEqual({ mine: false, theirs: false })
   const older = { ...item, stamp: 4n }
   expect(newer({ ...item, settled: true }, older)).toEqual({ mine: true, theirs: false })

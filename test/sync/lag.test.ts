@@ -31,7 +31,7 @@ async function inStep(loop: Loop, node: LoopNode, nodeId = 'peer'): Promise<Hand
   return peer
 }
 
-test('a peer that hangs lacks each path that changed, as old as the oldest of them', async () => {
+test('the lag of a hung peer counts each changed path, and has the age of the oldest change', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = await inStep(loop, node)
@@ -50,7 +50,7 @@ test('a peer that hangs lacks each path that changed, as old as the oldest of th
   expect(await lagOf(node, 'peer')).toEqual([{ key: 'users/*', ...NONE }])
 })
 
-test('a peer that went away lacks what was written since, and nothing once it is back', async () => {
+test('the lag of an offline peer counts the writes since it left, and is zero once it is back', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = await inStep(loop, node)
@@ -69,7 +69,7 @@ test('a peer that went away lacks what was written since, and nothing once it is
   expect(back.closed).toBe(false)
 })
 
-test('each peer lacks of each key what it shares, and nothing that came from it', async () => {
+test('lag is counted per peer and shared pattern, without the changes that came from that peer', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { keys: ['users/*', 'rooms/*'] })
   await inStep(loop, node)
@@ -95,7 +95,7 @@ test('each peer lacks of each key what it shares, and nothing that came from it'
   expect(await lagged('peer')).toEqual([['users/*', 1]])
 })
 
-test('a peer that is unknown here, or was wiped, lacks all until it is repaired', async () => {
+test('the lag of an unknown or wiped peer covers all entries until it is repaired', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   await put(node, 'users/1', 1)
@@ -110,7 +110,7 @@ test('a peer that is unknown here, or was wiped, lacks all until it is repaired'
   expect(await lagOf(node, 'peer')).toMatchObject([{ key: 'users/*', entries: 1, more: false }])
 })
 
-test('nothing is told of a peer that was forgotten, or that is away and keeps nothing', async () => {
+test('no lag is reported for a forgotten peer, or for an offline peer without a disk', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = await inStep(loop, node)
@@ -127,7 +127,7 @@ test('nothing is told of a peer that was forgotten, or that is away and keeps no
   expect(await lagOf(node, 'peer')).toEqual([])
 })
 
-test('a node that starts again tells from its disk what a peer that is away lacks', async () => {
+test('a restarted node computes the lag of an offline peer from its disk', async () => {
   const loop = new Loop()
   const engine = new MemoryEngine()
   const node = await loopNode(loop, 'node', { engine })
@@ -173,7 +173,7 @@ function paths(of: string, count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${of}/${i}`)
 }
 
-test('beyond the bound a lag is told as at least', async () => {
+test('lag beyond the counting limit is reported as a lower bound', async () => {
   const { write, look, standing, store } = await surveyed()
   await write(paths('rows', MAX_LAG_CHANGES + 1))
   expect(await look()).toMatchObject({ entries: MAX_LAG_CHANGES, more: true })
@@ -183,7 +183,7 @@ test('beyond the bound a lag is told as at least', async () => {
   expect(await look()).toEqual({ key: '**', ...NONE })
 })
 
-test('a key of which little changes is counted to the end, look by look', async () => {
+test('the lag of a rarely changed pattern is counted completely over several scans', async () => {
   const { write, look } = await surveyed('rare/*')
   await write(paths('rows', 2 * MAX_LAG_CHANGES))
   await write(['rare/1'])
@@ -192,7 +192,7 @@ test('a key of which little changes is counted to the end, look by look', async 
   expect(await look()).toMatchObject({ entries: 1, more: false })
 })
 
-test('however often somebody asks, the feed is read no more often than the pause allows', async () => {
+test('however often lag is requested, scans of the feed keep their minimum interval', async () => {
   const { env, write, survey, counted, look } = await surveyed()
   await write(paths('rows', 3))
   await Promise.all(Array.from({ length: 100 }, () => survey.measure()))
@@ -210,7 +210,7 @@ test('however often somebody asks, the feed is read no more often than the pause
   expect(counted.reads).toBe(2)
 })
 
-test('what was not counted yet is never told as nothing', async () => {
+test('lag that has not been counted yet is never reported as zero', async () => {
   const { write, look, survey, standing } = await surveyed('rare/*')
   await write(['rows/1'])
   expect(survey.of(standing)).toEqual({ key: 'rare/*', ...NONE, more: true })
@@ -220,7 +220,7 @@ test('what was not counted yet is never told as nothing', async () => {
   expect(await look()).toMatchObject({ entries: 1, more: false })
 })
 
-test('a peer that was taken back behind what was counted counts anew', async () => {
+test('the lag of a peer is recounted after the peer was rolled back', async () => {
   const { write, look, standing, survey, store } = await surveyed()
   await write(paths('rows', 3))
   standing.position = 2
@@ -232,14 +232,14 @@ test('a peer that was taken back behind what was counted counts anew', async () 
   expect(survey.of(standing)).toMatchObject({ entries: 0, more: true })
 })
 
-test('a timestamp ahead of the clock is no negative age', async () => {
+test('a future timestamp does not give the lag a negative age', async () => {
   const { env, write, look } = await surveyed()
   await write(['rows/1'])
   env.stepClock(-3_600_000)
   expect(await look()).toMatchObject({ entries: 1, seconds: 0 })
 })
 
-test('a feed that can not be read leaves the figures as they were', async () => {
+test('the lag figures stay unchanged if the feed cannot be read', async () => {
   const { env, store, write, look, survey, standing } = await surveyed()
   await write(['rows/1'])
   expect(await look()).toMatchObject({ entries: 1, more: false })
@@ -250,7 +250,7 @@ test('a feed that can not be read leaves the figures as they were', async () => 
   expect(survey.of(standing)).toMatchObject({ entries: 1, more: true })
 })
 
-test('the feed of a store on Redis is counted alike, read from there or remembered', async (context) => {
+test('lag on Redis is the same whether the feed is read from Redis or from memory', async (context) => {
   const why = whyNoRedis()
   if (why !== undefined) context.skip(why)
   const server = await RedisServer.start()

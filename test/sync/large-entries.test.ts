@@ -18,7 +18,7 @@ function paths(message: Message): string[] {
   return 'entries' in message ? message.entries.map(({ path }) => path) : []
 }
 
-test('large data travels in parts, and what is written after it does not wait', async () => {
+test('large data is sent in parts, and does not delay later writes', async () => {
   const loop = new Loop()
   const leader = await loopNode(loop, 'leader', { partsFrom: 100 })
   const node = await loopNode(loop, 'node', { leader: 'leader', partsFrom: 100 })
@@ -77,7 +77,7 @@ test('entries with equal large data travel without a break of the link', async (
   expect(await rootOf(node)).toBe(await rootOf(leader))
 })
 
-test('what a peer has of a text another one goes on with', async () => {
+test('a transfer that one peer began is continued by another', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { partsFrom: 100 })
   const text = JSON.stringify(LARGE)
@@ -104,7 +104,7 @@ function halves(text: string, id: string) {
   return [first, { ...part, at: 500, bytes: packed.subarray(500) }] as const
 }
 
-test('a text that is damaged, or that never came, ends the link and is not taken', async () => {
+test('a damaged or missing large value closes the link and is not stored', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const damaged = new HandPeer(loop, node)
@@ -120,7 +120,7 @@ test('a text that is damaged, or that never came, ends the link and is not taken
   expect(await node.store.read('users/1')).toBe(undefined)
 })
 
-test('towards a peer that takes no parts only what fits no frame waits, and the status names it', async () => {
+test('for a peer without transfers in parts, only entries larger than a frame wait, and the status lists them', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { partsFrom: 100 })
   const peer = new HandPeer(loop, node)
@@ -150,7 +150,7 @@ test('towards a peer that takes no parts only what fits no frame waits, and the 
   expect(node.sync.status().links[0]?.oversized.count).toBe(0)
 })
 
-test('on a thin line each byte that arrives is a sign of life', async () => {
+test('on a slow connection, each received byte keeps the link alive', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = new HandPeer(loop, node)

@@ -84,7 +84,7 @@ test('a streamed version that a repair has overtaken is not reported as lost by 
   expect([mirror.surplus, (await store.read('a'))?.data]).toEqual([undefined, '2'])
 })
 
-test('traffic is counted for 32 keys and the rest together, and leaves the disk after 31 idle days', async () => {
+test('traffic is counted for 32 patterns plus one total for the rest, and is deleted after 31 idle days', async () => {
   const env = new VirtualEnv()
   const store = await opened(env)
   const traffic = new Traffic(store, env)
@@ -104,7 +104,7 @@ test('traffic is counted for 32 keys and the rest together, and leaves the disk 
   }
 })
 
-test('a sealed channel holds 16 frames back until it is agreed, and ends once', () => {
+test('a sealed channel buffers 16 frames until its handshake is done, and closes once', () => {
   const inner = {
     listen:
       vi.fn<(listener: { frame(bytes: Uint8Array): void; closed(why: string): void }) => void>(),

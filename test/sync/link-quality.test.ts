@@ -21,7 +21,7 @@ test('the lost links of each peer count for 15 minutes, up to 100', () => {
 })
 
 test.each(['LINK_REPLACED', 'NODE_REWOUND', 'STORE_FULL', 'REDIS_FULL'])(
-  'a link that either side ends with %s is no loss',
+  'a link that either side ends with %s does not count as a lost link',
   (name) => {
     const quality = new LinkQuality(new VirtualEnv())
     const code = `SKERRY_${name}`
@@ -31,7 +31,7 @@ test.each(['LINK_REPLACED', 'NODE_REWOUND', 'STORE_FULL', 'REDIS_FULL'])(
   },
 )
 
-test('a peer is late from when any key lags by 30 s, until none does or its link ends', () => {
+test('a peer is late from when any pattern lags by 30 s, until none does or its link ends', () => {
   const env = new VirtualEnv()
   const quality = new LinkQuality(env)
   const lateAfter = (...ages: number[]) => {
@@ -45,7 +45,7 @@ test('a peer is late from when any key lags by 30 s, until none does or its link
   expect(quality.of('a').lateMs).toBe(0)
 })
 
-test('the status has the lateness of a linked peer, and the losses of one that is away', async () => {
+test('the status shows the lateness of a linked peer, and the lost links of an offline one', async () => {
   const { node, inStep, write, hold, pass } = await alone()
   const peer = await inStep()
   await write(['users/1', 'users/2'])

@@ -17,7 +17,7 @@ async function meet(
   return { loop, node, peer: new HandPeer(loop, node) }
 }
 
-test('the handshake agrees on the intersection of keys, and changes flow both ways', async () => {
+test('the handshake agrees on the intersection of the shared patterns, and changes flow both ways', async () => {
   const { loop, node, peer } = await meet()
   await peer.shakeHands()
   await put(node, 'users/2', 2)
@@ -80,7 +80,7 @@ test.each<[string, Message]>([
     'digests that do not fit the nodes',
     { kind: 'compare', id: 1, key: 0, level: 1, live: false, parents: [0], sums: none },
   ],
-])('an open link ends, and nothing is taken: %s', async (_, message) => {
+])('an open link is closed, and nothing is stored: %s', async (_, message) => {
   const { node, peer } = await meet()
   await peer.shakeHands()
   await peer.say(message)
@@ -88,7 +88,7 @@ test.each<[string, Message]>([
   expect(await node.store.read('users/1')).toBeUndefined()
 })
 
-test('a frame that is not one ends the link', async () => {
+test('a malformed frame closes the link', async () => {
   const { peer } = await meet()
   await peer.sayRaw(new Uint8Array([0xc1, 0xff, 0x00]))
   expect(peer.bye).toBe('SKERRY_CODEC_INVALID')
@@ -112,7 +112,7 @@ test('a frame that is missing ends the link', async () => {
   expect(await node.store.read('users/1')).toBeUndefined()
 })
 
-test('an entry that this node must not take is refused by name, the others are taken', async () => {
+test('a forbidden entry is refused with its path, and the other entries are accepted', async () => {
   const { peer, node } = await meet()
   await peer.shakeHands()
   const broken = { ...user, path: 'users/2', data: '{"n":' }
@@ -155,7 +155,7 @@ test('nothing is acknowledged before it is durable', async () => {
   expect(peer.all('ack').map(({ upTo }) => upTo)).toEqual([9, 12])
 })
 
-test('a new link waits for what the old one is still merging, or its repair would not see it', async () => {
+test("a new link waits for the old link's merges, so that its repair sees them", async () => {
   const engine = new HeldEngine()
   const { loop, node, peer } = await meet(engine)
   await peer.shakeHands()
@@ -171,7 +171,7 @@ test('a new link waits for what the old one is still merging, or its repair woul
   expect(again.all('resume')).toEqual([{ kind: 'resume', positions: [position], seen: position }])
 })
 
-test('a peer that sends more than the window ends its link, and what it sent stays due', async () => {
+test('a peer that exceeds the send window is disconnected, and the checkpoint excludes the excess changes', async () => {
   const engine = new HeldEngine()
   const { loop, node, peer } = await meet(engine)
   await peer.shakeHands()
@@ -203,7 +203,7 @@ test('a peer that opens and says nothing is dropped, and so is one that falls si
   expect(second.bye).toBe('SKERRY_LINK_TIMEOUT')
 })
 
-test('a peer that comes back takes the place of its old link', async () => {
+test("a reconnecting peer's new link replaces its old one", async () => {
   const { loop, node, peer } = await meet()
   await peer.shakeHands()
   const again = new HandPeer(loop, node)
@@ -222,7 +222,7 @@ test('another run of a node whose old link still answers is a clone, and refused
   expect(peer.bye).toBeUndefined()
 })
 
-test('another run of a node whose old link is dead takes its place', async () => {
+test("a restarted node's new link replaces its dead one", async () => {
   const { loop, node, peer } = await meet()
   await peer.shakeHands()
   const restarted = new HandPeer(loop, node)
@@ -250,7 +250,7 @@ test('two nodes that dial each other keep one link', async () => {
   expect(await rootOf(a)).toBe(await rootOf(b))
 })
 
-test('of a leader that offers everything a node knows what it shares with it', async () => {
+test('a follower records the patterns that it really shares with a leader that offers everything', async () => {
   const loop = new Loop()
   await loopNode(loop, 'core')
   const keys = ['users/*', 'log/*']
@@ -259,7 +259,7 @@ test('of a leader that offers everything a node knows what it shares with it', a
   expect(edge.sync.status().peers).toMatchObject([{ peer: 'core', keys: ['users/*'] }])
 })
 
-test('no tombstone waits for a peer that offers its key but may not share it', async () => {
+test('no tombstone waits for a peer that offers its pattern but may not share it', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { collectIntervalMs: 1000 })
   const peer = new HandPeer(loop, node, { read: ['users/*'], write: ['users/*'] })
@@ -280,7 +280,7 @@ test('no tombstone waits for a peer that offers its key but may not share it', a
   expect(new Set(sent)).toEqual(new Set(['users/1']))
 })
 
-test('a new epoch ends every link of the old one, even if the link that brought it about is gone', async () => {
+test('a new epoch closes every link of the old epoch, even if the link that caused it is gone', async () => {
   const engine = new HeldEngine()
   const { loop, node, peer } = await meet(engine)
   await peer.shakeHands()
@@ -297,7 +297,7 @@ test('a new epoch ends every link of the old one, even if the link that brought 
   expect(peer.bye).toBe('SKERRY_NODE_REWOUND')
 })
 
-test('who offers what is older than the delete that it has forgotten gets the delete again', async () => {
+test('a peer that sends a version older than a tombstone it has purged receives the tombstone again', async () => {
   const { loop, node, peer } = await meet()
   await peer.shakeHands()
   await put(node, 'users/1', 1)
@@ -320,7 +320,7 @@ test('who offers what is older than the delete that it has forgotten gets the de
   expect(peer.all('changes')).toHaveLength(after)
 })
 
-test('a late write that its nodes hold against a forgotten delete goes where the delete is known', async () => {
+test('an old write that arrives after its tombstone was purged is deleted by a peer that still has the tombstone', async () => {
   const loop = new Loop()
   const leader = await loopNode(loop, 'leader')
   const node = await loopNode(loop, 'node', { leader: 'leader' })

@@ -18,7 +18,7 @@ test.each([
   expect(offsets(...peers).correction()).toBe(expected)
 })
 
-test('the leader decides, whatever the peers say', () => {
+test("the leader's clock decides the correction, whatever the offsets of other peers", () => {
   const clocks = offsets(0n, 0n, 0n)
   clocks.note('leader', 7200n, true)
   expect(clocks.correction()).toBe(7200n)

@@ -44,7 +44,7 @@ async function meetAgain(loop: Loop, ...nodes: LoopNode[]): Promise<void> {
   }
 }
 
-test('what comes and what goes', async () => {
+test('pulled entries reach the follower, pushed entries reach the leader, and other entries stay local', async () => {
   const { loop, office, shop } = await chain()
   await put(office, 'prices/1', 199)
   await put(office, 'wages/1', 1)
@@ -58,7 +58,7 @@ test('what comes and what goes', async () => {
   expect(office.sync.status().links[0]).toMatchObject({ pulled: ['sales/*'], pushed: ['prices/*'] })
 })
 
-test('nothing goes the other way, by stream or by repair', async () => {
+test('a one-way pattern never replicates in the opposite direction, by stream or by repair', async () => {
   const { loop, office, shop } = await chain()
   await put(shop, 'sales/1', 2)
   await loop.settled()
@@ -73,27 +73,30 @@ test('nothing goes the other way, by stream or by repair', async () => {
 test.each([
   ['a backup', true],
   ['a snapshot of its disk', false],
-])('a shop that starts from %s gets back what it has pushed since, once', async (_, isRestore) => {
-  const { loop, office, shop } = await chain()
-  await put(shop, 'sales/1', 1)
-  await loop.settled()
-  const backup = shop.engine.copy()
-  await put(shop, 'sales/2', 2)
-  await loop.settled()
-  await shop.sync.stop()
-  if (isRestore) await (await LocalStore.open(backup, new VirtualEnv(99))).renewEpoch()
-  const options = { leader: 'office', keys, directions, engine: backup.copy() }
-  const again = await loopNode(loop, 'shop', options)
-  await meetAgain(loop, office, again)
-  expect(await contents(again)).toEqual({ 'sales/1': '1', 'sales/2': '2' })
-  await put(office, 'sales/2', 0)
-  await put(again, 'sales/3', 3)
-  await meetAgain(loop, office, again)
-  expect(await contents(again)).toEqual({ 'sales/1': '1', 'sales/2': '2', 'sales/3': '3' })
-  expect(await contents(office)).toEqual({ 'sales/1': '1', 'sales/2': '0', 'sales/3': '3' })
-})
+])(
+  'a follower that starts from %s gets back the entries that it has pushed since, once',
+  async (_, isRestore) => {
+    const { loop, office, shop } = await chain()
+    await put(shop, 'sales/1', 1)
+    await loop.settled()
+    const backup = shop.engine.copy()
+    await put(shop, 'sales/2', 2)
+    await loop.settled()
+    await shop.sync.stop()
+    if (isRestore) await (await LocalStore.open(backup, new VirtualEnv(99))).renewEpoch()
+    const options = { leader: 'office', keys, directions, engine: backup.copy() }
+    const again = await loopNode(loop, 'shop', options)
+    await meetAgain(loop, office, again)
+    expect(await contents(again)).toEqual({ 'sales/1': '1', 'sales/2': '2' })
+    await put(office, 'sales/2', 0)
+    await put(again, 'sales/3', 3)
+    await meetAgain(loop, office, again)
+    expect(await contents(again)).toEqual({ 'sales/1': '1', 'sales/2': '2', 'sales/3': '3' })
+    expect(await contents(office)).toEqual({ 'sales/1': '1', 'sales/2': '0', 'sales/3': '3' })
+  },
+)
 
-test('what the receiver deletes stays deleted there, however often it is offered again', async () => {
+test('an entry that the receiver deletes stays deleted there, however often it is offered again', async () => {
   const { loop, office, shop } = await chain()
   for (const path of ['sales/1', 'sales/2', 'sales/3']) await put(shop, path, 2)
   await loop.settled()
@@ -112,7 +115,7 @@ test('what the receiver deletes stays deleted there, however often it is offered
   expect(await office.store.newest('sales/1')).toBeUndefined()
 })
 
-test('what was written before a key became one-way gives way to what the leader has', async () => {
+test("a version written before its pattern became one-way is replaced by the leader's version", async () => {
   const loop = new Loop()
   const office = await loopNode(loop, 'office')
   const shop = await loopNode(loop, 'shop', {
@@ -137,7 +140,7 @@ test('what was written before a key became one-way gives way to what the leader 
   expect(await contents(shop)).toEqual({ 'prices/1': '189', 'prices/2': '5' })
 })
 
-test('what the leader lacks is deleted nowhere', async () => {
+test('an entry that the leader lacks is not deleted on any node', async () => {
   const loop = new Loop()
   const shop = await loopNode(loop, 'shop', {
     leader: 'office',
@@ -153,7 +156,7 @@ test('what the leader lacks is deleted nowhere', async () => {
   expect(await contents(office)).toEqual({})
 })
 
-test('others get from a shop what comes from its leader, and can not change it', async () => {
+test('a follower forwards pulled entries to its peers, and does not accept their changes to them', async () => {
   const { loop, office, shop } = await chain()
   const till = await loopNode(loop, 'till', { peers: ['shop'] })
   await put(office, 'prices/1', 199)
@@ -167,7 +170,7 @@ test('others get from a shop what comes from its leader, and can not change it',
   expect(await contents(shop)).toEqual({ 'prices/1': '199', 'sales/1': '2' })
 })
 
-test('a node of before shares no key that goes one way, and all others', async () => {
+test('a node of an earlier release shares two-way patterns, but no one-way patterns', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { keys: ['users/*', 'logs/**'] })
   const peer = new HandPeer(loop, node)
@@ -176,7 +179,7 @@ test('a node of before shares no key that goes one way, and all others', async (
   expect(node.sync.status().links).toMatchObject([{ keys: ['users/*'], unshared: ['logs/**'] }])
 })
 
-test('a key that goes both ways again is the same on both sides after the next repair', async () => {
+test('a pattern that becomes two-way again converges with the next repair', async () => {
   const loop = new Loop()
   const engine = new MemoryEngine()
   const office = await loopNode(loop, 'office', { collectIntervalMs: 1000 })

@@ -52,7 +52,7 @@ async function streaming(greeting: Partial<Hello> = {}) {
   return { ...scene, peer, takeParts, overwrite, commit, doubt }
 }
 
-test('changes that a link does not carry move its position with the next ping, once', async () => {
+test('changes that a link does not share advance its position with the next ping, once', async () => {
   const { node, peer, write, hold } = await streaming()
   await write(['other/1'])
   expect(framesOf(peer)).toEqual([])
@@ -66,7 +66,7 @@ test('changes that a link does not carry move its position with the next ping, o
   expect([framesOf(peer).length, node.sync.status().links[0]!.unacknowledged]).toEqual([2, 0])
 })
 
-test('on a metered link they move it every 12 minutes', async () => {
+test('on a metered link, unshared changes advance the position every 12 minutes', async () => {
   const { peer, write, hold } = await streaming({ features: ['metered'] })
   await hold(10_000, peer).then(() => write(['other/1']))
   await hold(710_000, peer)
@@ -86,7 +86,7 @@ test('a write that waits for a peer gets an empty frame if its last page was emp
   expect([framesOf(peer).length, answers]).toEqual([2, [true]])
 })
 
-test('a version from the future is acknowledged as hidden, and such a one counts for no commit', async () => {
+test('a future-dated version is acknowledged as hidden, and does not count towards a commit level', async () => {
   const { node, peer, write, commit, pass } = await streaming()
   await write(['users/a'])
   const answers = await commit('users/a')
@@ -112,7 +112,7 @@ test('at most 1,000 lost versions are sent again at once, 256 in a frame', async
   expect(framesOf(peer).map(({ length }) => length)).toEqual([256, 256, 256, 232])
 })
 
-test('a peer that offers less than it sent before gets its own version back', async () => {
+test('a peer that sends an older version than before gets its newer version back', async () => {
   const { peer } = await streaming()
   const newer = { ...entry('users/a', '2'), updated: 9n }
   await peer.say({ kind: 'changes', since: 0, upTo: 1, entries: [newer] })
@@ -120,7 +120,7 @@ test('a peer that offers less than it sent before gets its own version back', as
   expect(peer.all('changes')).toMatchObject([{ entries: [newer] }])
 })
 
-test('an acknowledgement is settled as far as the changes of its peer have arrived', async () => {
+test("an acknowledgement is settled only once the peer's changes up to that point are merged", async () => {
   const acknowledged = new Acknowledged(1)
   const saved: number[][] = []
   const saveAcknowledgements = ([{ seq, ever }]: [{ seq: number; ever: number }]) =>
@@ -137,7 +137,7 @@ test('an acknowledgement is settled as far as the changes of its peer have arriv
   expect(saved.map(String)).toEqual(['1,4', '2,4', '4,4'])
 })
 
-describe('a large entry on its way', () => {
+describe('a large entry in transfer', () => {
   test.each([
     ['a small version', '1', [['1']]],
     ['a large version', `${LARGE} `, [[LARGE]]],
@@ -149,7 +149,7 @@ describe('a large entry on its way', () => {
     expect(peer.all('changes').map(({ entries }) => entries.map(({ data }) => data))).toEqual(ids)
   })
 
-  test('holds the position, and counts for a commit only once it is acknowledged', async () => {
+  test('holds back the stream position, and counts towards a commit level only once it is acknowledged', async () => {
     const { peer, write, hold, takeParts, commit } = await streaming()
     await write(['users/a'], LARGE)
     await write(['users/b']).then(() => peer.say(ack(0)))
@@ -162,7 +162,7 @@ describe('a large entry on its way', () => {
     expect(answers).toEqual([true])
   })
 
-  test('is in conflict with a write of the peer, unlike what overtook it', async () => {
+  test('conflicts with a write of the peer, unlike the changes that overtook it', async () => {
     const { peer, write, overwrite } = await streaming()
     await write(['users/a'], LARGE)
     await write(['users/b']).then(() => peer.say(ack(0)))
@@ -180,7 +180,7 @@ describe('a large entry on its way', () => {
   test.each([
     [999, [['small']]],
     [1000, []],
-  ])('is overtaken unless it is one of 1,000: %d', async (count, frames) => {
+  ])('is overtaken by small changes unless 1,000 large entries wait: %d', async (count, frames) => {
     const { peer, write } = await streaming()
     await write(users(count), LARGE).then(() => write(['users/small']))
     expect(framesOf(peer)).toEqual(frames)
@@ -195,7 +195,7 @@ describe('a large entry on its way', () => {
   })
 })
 
-describe('changes of first keys', () => {
+describe('changes under priority patterns', () => {
   /** Links a peer that takes one frame at a time, and has one on its way. */
   async function behind() {
     const first = ['users/x', 'users/y']
@@ -204,7 +204,7 @@ describe('changes of first keys', () => {
     return scene
   }
 
-  test('overtake a backlog of more than 16 in the order of the keys, and are sent once', async () => {
+  test('overtake a backlog of more than 16 in the order of the patterns, and are sent once', async () => {
     const { peer, write } = await behind()
     await write([...users(15), 'users/y', 'users/x'])
     await peer.say(ack(1)).then(() => peer.say(ack(1)).then(() => peer.say(ack(1))))
@@ -235,7 +235,7 @@ describe('changes of first keys', () => {
     expect(framesOf(peer)).toEqual([['sent'], many(20, String)])
   })
 
-  test('are in no conflict with a write of the peer once they are acknowledged', async () => {
+  test('do not conflict with a write of the peer once they are acknowledged', async () => {
     const { peer, write, overwrite } = await behind()
     await write([...users(20), 'users/x'])
     await peer.say(ack(1)).then(() => peer.say(ack(1)))
@@ -243,7 +243,7 @@ describe('changes of first keys', () => {
   })
 })
 
-test('a conflict is counted once, and equal data or damaged merge metadata make none', async () => {
+test('a conflict is counted once, and equal data or damaged merge metadata cause no conflict', async () => {
   const { node, peer, write, overwrite } = await streaming()
   await write(['users/a']).then(() => write(['users/same'], '2'))
   expect(await overwrite('users/a', 'users/same')).toEqual(['users/a'])
@@ -252,7 +252,7 @@ test('a conflict is counted once, and equal data or damaged merge metadata make 
   expect(node.sync.status()).toMatchObject({ conflicts: 1, links: [{ refused: { count: 1 } }] })
 })
 
-test('a version that a peer has lost is not sent again under a key that it only sends', async () => {
+test('a version that a peer has lost is not sent again under a pattern that the peer only sends', async () => {
   const offer = { sends: ['users/*'], takes: [], follows: [] }
   const { node, peer } = await streaming({ keys: [], features: [], offer })
   await peer.say({
@@ -268,12 +268,15 @@ test('a version that a peer has lost is not sent again under a key that it only 
 test.each([
   ['1', 256],
   [JSON.stringify('x'.repeat(100_000)), 3],
-])('a frame of first keys is as limited as any other: %#', async (data, length) => {
-  const { node, write } = await alone()
-  await write(users(length + 1), data)
-  const lanes = new Lanes(node.store, ['users/*'], () => true)
-  expect(await lanes.next(0)).toMatchObject({ changes: { length }, upTo: length })
-})
+])(
+  'a frame for priority patterns has the same limits as other frames: %#',
+  async (data, length) => {
+    const { node, write } = await alone()
+    await write(users(length + 1), data)
+    const lanes = new Lanes(node.store, ['users/*'], () => true)
+    expect(await lanes.next(0)).toMatchObject({ changes: { length }, upTo: length })
+  },
+)
 
 test('a page of a store that exceeds 256 Ki characters goes out in several frames', async () => {
   const { node, linked, write } = await alone()

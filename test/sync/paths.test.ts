@@ -5,7 +5,7 @@ import { Loop, loopNode, put } from './loop.ts'
 
 const MAIL = 'users/mia@example.org'
 
-test('a path that an older peer can’t take is not sent, never counts as had, and the status names it', async () => {
+test('a path that an older peer cannot store is not sent, never counts as replicated, and is listed in the status', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = new HandPeer(loop, node)
@@ -29,7 +29,7 @@ test('a path that an older peer can’t take is not sent, never counts as had, a
   expect((await wait).missing).toEqual(['peer'])
 })
 
-test('a delete at such a path is kept until it expires, whatever the older peer acknowledges', async () => {
+test('a tombstone at a path that an older peer cannot store is kept until it expires, despite acknowledgements', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { tombstoneTtlMs: 3_600_000 })
   const peer = new HandPeer(loop, node)
@@ -52,7 +52,7 @@ test('a delete at such a path is kept until it expires, whatever the older peer 
   await expect.poll(deletes).toEqual([])
 })
 
-test('nodes that take any path keep such entries in sync, also below keys that hold them', async () => {
+test('current nodes sync paths with special characters, also under patterns that contain such characters', async () => {
   const loop = new Loop()
   const keys = ['users/*', 'straße/**', 'é']
   const leader = await loopNode(loop, 'leader', { keys })

@@ -14,7 +14,7 @@ import { HandPeer, hello } from './hand.ts'
 import { loopNode } from './loop.ts'
 
 describe('configured addresses', () => {
-  test('keep who answered there and the first sync over a restart, until they are taken out', async () => {
+  test('keep their node id and first-sync state across a restart, until they are removed', async () => {
     const { loop, node, pass, restart } = await alone({ peers: ['there'] })
     const peer = await loopNode(loop, 'peer')
     loop.serve('there', peer.sync)
@@ -97,7 +97,7 @@ describe('a second link with a peer', () => {
     expect(node.sync.status().clones).toEqual([])
   })
 
-  test('that ends while the first is probed is not let in', async () => {
+  test('that ends while the first is probed is not admitted', async () => {
     const { loop, node, linked, pass } = await alone()
     await linked()
     const second = new HandPeer(loop, node)
@@ -121,7 +121,7 @@ describe('a write that waits for other nodes', () => {
     [true, ['peer']],
     [false, []],
   ])(
-    'misses a peer that refuses its path for lack of permissions: %s',
+    'lists a peer as missing only if it lacks the permission for the path: %s',
     async (bounded, missing) => {
       const { node, linked, write } = await alone()
       const keys = ['users/1']
@@ -135,7 +135,7 @@ describe('a write that waits for other nodes', () => {
     },
   )
 
-  test('takes one of the places of its caller until it is answered', () => {
+  test("occupies one of its caller's slots until it is answered", () => {
     const commits = new Commits(new VirtualEnv(), () => false)
     const releases = many(MAX_WAITING_OF_CALLER, () => commits.reserve('a'))
     for (const release of releases.slice(0, 2)) {
@@ -164,7 +164,7 @@ describe('a write that waits for other nodes', () => {
   })
 })
 
-describe('a count of lag', () => {
+describe('a lag measurement', () => {
   /** Surveys so many peers that have nothing of the store. */
   async function surveyed(peers: number) {
     const { node, write } = await alone()
@@ -182,7 +182,7 @@ describe('a count of lag', () => {
     expect(survey.of(positions.at(-1)!)).toMatchObject({ entries, more: true })
   })
 
-  test('covers 10,000 pairs of a peer and a key', async () => {
+  test('covers 10,000 pairs of a peer and a pattern', async () => {
     const { write, positions, survey } = await surveyed(10_001)
     await write(['a']).then(() => survey.measure())
     expect(positions.slice(-2).map((one) => survey.of(one).more)).toEqual([false, true])
@@ -223,7 +223,7 @@ test('the bytes of a frame are divided by the sizes of its entries, and parts co
   ])
 })
 
-test('a peer that is away lacks nothing that it acknowledged, unless it was rolled back meanwhile', async () => {
+test('the lag of an offline peer excludes acknowledged changes, unless it was rolled back meanwhile', async () => {
   const { node, inStep, linked, write, pass } = await alone()
   const peer = await inStep()
   const lacked = async () => {

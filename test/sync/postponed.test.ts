@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { SequencedEntry } from '../../src/store/store.ts'
 import { PostponedEntries } from '../../src/sync/stream/postponed.ts'
 
-test('an acknowledged version does not stand for a later one of its path that is still on its way', () => {
+test('the acknowledgement of a version does not cover a later version of its path that is still in transfer', () => {
   const version = (seq: number) => ({ entry: { path: 'a' }, seq }) as SequencedEntry
   const postponed = new PostponedEntries()
   postponed.add('a', 1)

@@ -42,7 +42,7 @@ const linkedAt = ({ sync }: LoopNode) => sync.status().links.map(({ url, open })
 const knowing = ({ sync }: LoopNode) =>
   sync.status().relocation?.nodes.map(({ node, state }) => `${node} ${state}`)
 
-test('a leader tells its nodes where it moves: now, at their next link, and over restarts of both sides', async () => {
+test('a leader announces its new address to followers at once or at their next link, and across restarts', async () => {
   const { loop, office, shops, below } = await openFleet(sealed, 'shop1', 'shop22')
   const [shop1, shop2] = shops as [LoopNode, LoopNode]
   await shop2.sync.stop()
@@ -69,7 +69,7 @@ test('a leader tells its nodes where it moves: now, at their next link, and over
   expect((await late.store.read('prices/1'))?.data).toBe('1')
 })
 
-test('a mistyped address strands nobody, not even where another node answers, and can be taken back', async () => {
+test('a mistyped new address strands no follower, even if another node answers there, and can be withdrawn', async () => {
   const { loop, office, shops } = await openFleet(sealed, 'shop1', 'shop22')
   const nodes = [office, ...shops]
   for (const wrong of ['nowhere', 'shop22']) {
@@ -87,7 +87,7 @@ test('a mistyped address strands nobody, not even where another node answers, an
   expect(office.sync.status().relocation).toBeUndefined()
 })
 
-test('an address that is taken back stays where it is the one that leads to the leader', async () => {
+test('a follower keeps a withdrawn address if that is where it reaches the leader', async () => {
   const { loop, office, shops } = await openFleet(sealed, 'shop1')
   await office.sync.leadership.announce('new')
   await pass(loop, 5000, [office, ...shops])
@@ -104,7 +104,7 @@ test('an address that is taken back stays where it is the one that leads to the 
   expect(shops[0]!.sync.status().leader?.addresses).toEqual(['newer', 'new', 'old'])
 })
 
-test('the leader may come back under another id, if it says so', async () => {
+test('a leader may return under another id if it has announced that', async () => {
   const { loop, office, shops } = await openFleet(sealed, 'shop1')
   await office.sync.leadership.announce('new', 'office2')
   await pass(loop, 5000, [office, ...shops])
@@ -119,26 +119,29 @@ test.each<[string, string, string, Partial<SyncOptions>]>([
   ['over a link that proves nobody', 'old', 'new', {}],
   ['to an address without TLS', 'https://old', 'http://new', sealed],
   ['to a host that may not get its token', 'https://old', 'https://new', { tokenHosts: [] }],
-])('a node does not follow its leader %s, and both sides say so', async (_, from, to, options) => {
-  const events: SyncEvent[] = []
-  const onEvent = (event: SyncEvent): void => void events.push(event)
-  const loop = new Loop()
-  const office = await loopNode(loop, 'office', { ...options, engine: disk(), onEvent })
-  loop.serve(from, office.sync)
-  const shop = await loopNode(loop, 'shop', { ...options, leader: from, engine: disk(), onEvent })
-  await pass(loop, 5000, [office, shop])
-  await office.sync.leadership.announce(to)
-  await pass(loop, 5000, [office, shop])
-  expect(shop.sync.status().leader?.addresses).toEqual([from])
-  expect(knowing(office)).toEqual(['shop refuses'])
-  const refusal = expect.stringContaining('SKERRY_RELOCATION_REFUSED') as string
-  expect(events.filter(({ type }) => type.startsWith('relocation'))).toEqual([
-    { type: 'relocation', peer: 'office', url: to, refusal },
-    { type: 'relocation-known', peer: 'shop', url: to, refusal },
-  ])
-})
+])(
+  'a node does not follow its leader %s, and both sides report it',
+  async (_, from, to, options) => {
+    const events: SyncEvent[] = []
+    const onEvent = (event: SyncEvent): void => void events.push(event)
+    const loop = new Loop()
+    const office = await loopNode(loop, 'office', { ...options, engine: disk(), onEvent })
+    loop.serve(from, office.sync)
+    const shop = await loopNode(loop, 'shop', { ...options, leader: from, engine: disk(), onEvent })
+    await pass(loop, 5000, [office, shop])
+    await office.sync.leadership.announce(to)
+    await pass(loop, 5000, [office, shop])
+    expect(shop.sync.status().leader?.addresses).toEqual([from])
+    expect(knowing(office)).toEqual(['shop refuses'])
+    const refusal = expect.stringContaining('SKERRY_RELOCATION_REFUSED') as string
+    expect(events.filter(({ type }) => type.startsWith('relocation'))).toEqual([
+      { type: 'relocation', peer: 'office', url: to, refusal },
+      { type: 'relocation-known', peer: 'shop', url: to, refusal },
+    ])
+  },
+)
 
-test('a token may go to further hosts that the operator named', async () => {
+test('a token may be sent to additional hosts that the operator has listed', async () => {
   const options = { tokenHosts: ['*.example.com'] }
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { ...options, engine: disk() })
@@ -154,7 +157,7 @@ test('a token may go to further hosts that the operator named', async () => {
   expect(taken).toEqual(['https://a.example.com', 'https://a.example.com', 'https://old:81'])
 })
 
-test('the addresses of a leader change without a restart, and hold until it is started with others', async () => {
+test("a follower's leader addresses change without a restart, and apply until it is started with different ones", async () => {
   const { loop, office, shops, below } = await openFleet(sealed, 'shop1')
   const [shop] = shops as [LoopNode]
   loop.serve('new', office.sync)
@@ -176,7 +179,7 @@ test('the addresses of a leader change without a restart, and hold until it is s
   await expect(office.sync.leadership.readdress(['new'])).rejects.toThrow(/follows no leader/)
 })
 
-test('who does not lead a node can not tell it where to look for its leader', async () => {
+test("only a node's leader can announce a new leader address to it", async () => {
   const { loop, office, shops } = await openFleet(sealed, 'shop1')
   const plain = await loopNode(loop, 'plain', { leader: 'old' })
   const peer = new HandPeer(loop, plain)
@@ -191,13 +194,16 @@ test('who does not lead a node can not tell it where to look for its leader', as
   expect(linkedAt(shops[0]!)).toEqual(['old'])
 })
 
-test.each(['', 'ftp://office', 'https://office?x'])('%j is no address to move to', async (url) => {
-  const { office, shops } = await openFleet(sealed, 'shop1')
-  await expect(office.sync.leadership.announce(url)).rejects.toThrow(/movesTo/)
-  await expect(shops[0]!.sync.leadership.readdress([url])).rejects.toThrow(/addresses/)
-})
+test.each(['', 'ftp://office', 'https://office?x'])(
+  '%j is refused as the address of a move',
+  async (url) => {
+    const { office, shops } = await openFleet(sealed, 'shop1')
+    await expect(office.sync.leadership.announce(url)).rejects.toThrow(/movesTo/)
+    await expect(shops[0]!.sync.leadership.readdress([url])).rejects.toThrow(/addresses/)
+  },
+)
 
-test('a token goes to hosts below a domain, not to those whose names end alike', () => {
+test('a token is sent to subdomains of an allowed domain, but not to hosts that only share its suffix', () => {
   const trust = { sealed: false, tokenHosts: ['*.example.com'] }
   const why = (to: string) => refusalOf(to, 'https://office.example.com', [], trust)
   expect(why('https://shop.example.com')).toBeUndefined()

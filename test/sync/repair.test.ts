@@ -83,7 +83,7 @@ describe('a node that answers a repair', () => {
     return { keys: [], features: [], offer: { sends: [], takes: [], follows: [], ...offer } }
   }
 
-  test('calls no item lacking that lies beyond the page that it has read', async () => {
+  test('reports no item as missing that lies beyond the page that it has read', async () => {
     const { node, linked, write } = await alone()
     await write(many(1001, (n) => `users/${n}`))
     const { entries } = await node.store.hashed('users/*', '0', 'g', 2000)
@@ -95,7 +95,7 @@ describe('a node that answers a repair', () => {
     expect(peer.all('entries')[0]!.upTo < entries.at(-1)!.hash).toBe(true)
   })
 
-  test('gives nothing to a peer that only sends', async () => {
+  test('sends nothing to a peer that only sends', async () => {
     const { linked, write } = await alone()
     await write(['users/1'])
     const peer = await linked(oneWay({ sends: ['users/*'] }))
@@ -105,7 +105,7 @@ describe('a node that answers a repair', () => {
   })
 
   test.each(['push', 'changes'] as const)(
-    'wants nothing of a peer that only takes, and ends the link on its %s',
+    'requests nothing from a peer that only receives, and closes the link on its %s',
     async (kind) => {
       const { node, linked } = await alone()
       await node.store.merge([entry('users/1')], { peer: 'other' })
@@ -171,16 +171,19 @@ test.each([
   [['progress'], 1000, [10, 20]],
   [['progress'], 999, []],
   [[], 1000, []],
-])('a peer with %j is told of each percent of %d entries: %j', async (features, total, told) => {
-  const { node, linked } = await alone()
-  const peer = await linked({ features })
-  const { repairs } = node.sync.context.admitted.get('peer')!.session!
-  for (let round = 0; round < 2; round++) {
-    for (const done of [9, 10, 19, 20]) repairs.progressed('users/*', done, total)
-    await peer.say({ kind: 'repaired', key: 0 })
-  }
-  expect(peer.all('progress').map(({ done }) => done)).toEqual([...told, ...told])
-})
+])(
+  'a peer with the features %j gets repair progress for %d entries at: %j',
+  async (features, total, told) => {
+    const { node, linked } = await alone()
+    const peer = await linked({ features })
+    const { repairs } = node.sync.context.admitted.get('peer')!.session!
+    for (let round = 0; round < 2; round++) {
+      for (const done of [9, 10, 19, 20]) repairs.progressed('users/*', done, total)
+      await peer.say({ kind: 'repaired', key: 0 })
+    }
+    expect(peer.all('progress').map(({ done }) => done)).toEqual([...told, ...told])
+  },
+)
 
 test('an answer of the wrong kind ends the link, and fails the requests that wait', async () => {
   const { node, linked } = await alone()
@@ -195,15 +198,18 @@ test('an answer of the wrong kind ends the link, and fails the requests that wai
 test.each([
   [[], ['2 b/1', '3 b/2', '1 b/*', '0 a/*']],
   [undefined, ['1 b/*', '0 a/*']],
-])('parts of a key are repaired ahead only with a peer that names first keys: %j', (own, order) => {
-  const first = ['b/1', 'c', 'b/2', 'b/*', 'b/3']
-  const targets = repairOrder({
-    ...{ sharing: { keys: ['a/*', 'b/*'] }, first, peer: { first: own } },
-  } as never)
-  expect(targets.map(({ index, paths }) => `${index} ${paths}`)).toEqual(order)
-})
+])(
+  'parts of a pattern are repaired first only with a peer that supports priority patterns: %j',
+  (own, order) => {
+    const first = ['b/1', 'c', 'b/2', 'b/*', 'b/3']
+    const targets = repairOrder({
+      ...{ sharing: { keys: ['a/*', 'b/*'] }, first, peer: { first: own } },
+    } as never)
+    expect(targets.map(({ index, paths }) => `${index} ${paths}`)).toEqual(order)
+  },
+)
 
-test('under a pulled key a streamed version of the leader replaces a newer one at once', async () => {
+test('under a pulled pattern a streamed version of the leader replaces a newer one at once', async () => {
   const { loop, node, write } = await alone()
   const directions = new Map([['users/*', 'pull' as const]])
   const shop = await loopNode(loop, 'shop', { leader: 'node', keys: ['users/*'], directions })

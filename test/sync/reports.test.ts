@@ -22,7 +22,7 @@ async function reporting() {
   return { ...scene, facts, join }
 }
 
-test('each change of what a node reports goes out within 30 s, and nothing else does', async () => {
+test("each change of a node's report is sent within 30 s, and an unchanged report is not sent", async () => {
   const { facts, join, hold } = await reporting()
   const peer = await join('peer')
   await hold(1000, peer)
@@ -184,7 +184,7 @@ test('a crash loses at most 10 minutes of the traffic count and of the time link
   expect(sync.status().traffic.map(({ peer }) => peer)).toEqual(['early', 'peer'])
 })
 
-test('a stopped node has no timer left, and takes no link', async () => {
+test('a stopped node has no timer left, and accepts no link', async () => {
   const { node, join, write } = await reporting()
   await join('peer')
   await node.sync.stop()

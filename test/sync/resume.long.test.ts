@@ -37,7 +37,7 @@ test.each([
   { what: 'a first sync from the leader', full: 'leader' },
   { what: 'a first sync to a leader that is empty', full: 'node' },
 ])(
-  '$what, cut at half, goes on at the point reached',
+  '$what, interrupted halfway, resumes where it stopped',
   async ({ full }) => {
     const loop = new Loop()
     const leader = await loopNode(loop, 'leader')
@@ -58,7 +58,7 @@ test.each([
   60_000,
 )
 
-test('a first sync tells on both sides how far it is, in entries of so many', async () => {
+test('a first sync reports its progress on both sides, as entries done and total', async () => {
   const loop = new Loop()
   const leader = await loopNode(loop, 'leader')
   await fill(leader, [0, ENTRIES], padding)
@@ -82,7 +82,7 @@ test('a first sync tells on both sides how far it is, in entries of so many', as
 })
 
 test.each(['leader', 'node'])(
-  'a catch-up with the %s, cut at half, goes on at the point reached',
+  'a catch-up with the %s, interrupted halfway, resumes where it stopped',
   async (full) => {
     const loop = new Loop()
     const leader = await loopNode(loop, 'leader')
@@ -104,7 +104,7 @@ test.each(['leader', 'node'])(
   60_000,
 )
 
-test('a repair counts no further than its total, though the node has entries of its own', async () => {
+test("a repair's progress never exceeds its total, even if the node has entries of its own", async () => {
   const loop = new Loop()
   await fill(await loopNode(loop, 'leader'), [0, 100], '')
   const node = await loopNode(loop, 'node', { leader: 'leader' })

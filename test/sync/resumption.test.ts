@@ -46,7 +46,7 @@ function* allFacts(): Generator<ResumptionFacts> {
                 }
 }
 
-test('the stream goes on only with a peer that has all that was acknowledged and collected', () => {
+test('the stream resumes only with a peer that has all acknowledged changes and purged deletes', () => {
   let resumed = 0
   for (const facts of allFacts()) {
     const { staleness, resumes } = judgeResumption(facts)

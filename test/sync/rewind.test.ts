@@ -13,7 +13,7 @@ async function meet(): Promise<{ loop: Loop; node: LoopNode; peer: HandPeer }> {
   return { loop, node, peer: new HandPeer(loop, node) }
 }
 
-test('a peer back under an epoch of which nothing is known here is repaired: it may lack its own writes', async () => {
+test('a peer that returns with an unknown epoch is repaired, since it may lack its own writes', async () => {
   const { loop, node, peer } = await meet()
   await peer.shakeHands()
   await peer.say({ kind: 'changes', since: 0, upTo: 9, entries: [user] })
@@ -32,7 +32,7 @@ test('a peer back under an epoch of which nothing is known here is repaired: it 
   expect(restored.all('stream').map(({ resumed }) => resumed)).toEqual([[false]])
 })
 
-test('a peer that names a run too old to be remembered is repaired: the node may have been taken back since', async () => {
+test('a peer that resumes from a forgotten run is repaired, since this node may have been rolled back', async () => {
   const engine = new MemoryEngine()
   const first = await loopNode(new Loop(), 'node', { engine })
   await put(first, 'users/1', 1)
@@ -65,7 +65,7 @@ test('a position that this store lacks proves that it was rolled back: a new epo
   expect(node.store.epoch).not.toBe(epoch)
 })
 
-test('a peer is shown how far it was seen, though the repair that brought it was interrupted', async () => {
+test('a reconnecting peer is sent its high watermark, even one from an interrupted repair', async () => {
   const { loop, node, peer } = await meet()
   await peer.say(hello, { kind: 'resume', positions: [undefined] }, streamFrom(4, false))
   await peer.say({ kind: 'push', id: 1, key: 0, entries: [user], fresh: [0], seq: 9 })
@@ -78,7 +78,7 @@ test('a peer is shown how far it was seen, though the repair that brought it was
   expect(again.all('resume')).toEqual([{ kind: 'resume', positions: [undefined], seen }])
 })
 
-test('a peer is shown how far it was seen, though a large entry kept its stream behind that', async () => {
+test('a reconnecting peer is sent its high watermark, even if a large entry held back its stream position', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node')
   const peer = new HandPeer(loop, node)
@@ -97,7 +97,7 @@ test('a peer is shown how far it was seen, though a large entry kept its stream 
   })
 })
 
-test('what is sent while a large entry is on its way names how far the node is', async () => {
+test("changes sent during the transfer of a large entry carry the sender's latest sequence number", async () => {
   const loop = new Loop()
   const leader = await loopNode(loop, 'leader', { partsFrom: 100 })
   await loopNode(loop, 'node', { leader: 'leader', partsFrom: 100 })
@@ -113,7 +113,7 @@ test('what is sent while a large entry is on its way names how far the node is',
   expect(told).toEqual([leader.store.seq])
 })
 
-test('a store that lacks what it was seen with was taken back: a new epoch begins', async () => {
+test('a store that is behind a peer’s high watermark was rolled back: a new epoch begins', async () => {
   const { node, peer } = await meet()
   const { epoch, run } = node.store
   await peer.say(hello)
@@ -122,7 +122,7 @@ test('a store that lacks what it was seen with was taken back: a new epoch begin
   expect(node.store.epoch).not.toBe(epoch)
 })
 
-test('a peer back under an epoch that it had left is told that it was taken back', async () => {
+test('a peer that returns with a former epoch is notified that it was rolled back', async () => {
   const { loop, node, peer } = await meet()
   await peer.shakeHands()
   await peer.say({ kind: 'changes', since: 0, upTo: 9, entries: [user] })
@@ -141,7 +141,7 @@ test('a peer back under an epoch that it had left is told that it was taken back
   expect(position).toEqual({ epoch: 'epoch', run: 'next', seq: Number.MAX_SAFE_INTEGER })
 })
 
-test('a node that was taken back itself still tells a peer that it is back under an epoch that it had left', async () => {
+test('a node that was rolled back itself still notifies a peer that returns with a former epoch', async () => {
   const { loop, node, peer } = await meet()
   await peer.shakeHands()
   await peer.say({ kind: 'repaired', key: 0 })
@@ -158,7 +158,7 @@ test('a node that was taken back itself still tells a peer that it is back under
   expect(back.all('resume')[0]!.positions).toMatchObject([{ epoch: 'epoch', run: 'next' }])
 })
 
-test('a copy that timestamped its writes anew before it met anybody is found out by its former epoch', async () => {
+test('a copied node that corrected its timestamps before its first link is detected by its former epoch', async () => {
   const loop = new Loop()
   const engine = new MemoryEngine()
   const original = await loopNode(loop, 'node', { engine })

@@ -38,7 +38,7 @@ function lastErrors({ sync }: LoopNode): (string | undefined)[] {
   return sync.status().waiting.map(({ lastError }) => lastError)
 }
 
-test('nodes with the same secret converge, and nothing that they write can be read on the way', async () => {
+test('nodes with the same secret converge, and nothing that they write can be read in transit', async () => {
   const loop = new Wiretap()
   const leader = await loopNode(loop, 'leader', sealedWith(OLD))
   await put(leader, 'private/1', 'the name of the rose')
@@ -51,7 +51,7 @@ test('nodes with the same secret converge, and nothing that they write can be re
   for (const text of ['private', 'rose', 'island', 'leader']) expect(all).not.toContain(text)
 })
 
-test('who has another secret, or none, gets no link and learns nothing', async () => {
+test('a node with another secret, or none, gets no link and learns nothing', async () => {
   const loop = new Wiretap()
   const leader = await loopNode(loop, 'leader', sealedWith(OLD))
   await put(leader, 'private/1', 'the name of the rose')
@@ -65,7 +65,7 @@ test('who has another secret, or none, gets no link and learns nothing', async (
   expect(Buffer.concat(loop.seen).toString('latin1')).not.toContain('rose')
 })
 
-test('a node with a secret tells a rogue address that it dials no more than ids of its secrets', async () => {
+test('a node that dials a rogue address reveals only the ids of its secrets', async () => {
   const loop = new Wiretap()
   await loopNode(loop, 'rogue')
   const node = await loopNode(loop, 'node', { peers: ['rogue'], ...sealedWith(OLD) })
@@ -77,7 +77,7 @@ test('a node with a secret tells a rogue address that it dials no more than ids 
   for (const text of ['private', 'rose', OLD]) expect(told).not.toContain(text)
 })
 
-test('a secret is replaced without an interruption: both, then the new one first, then only that', async () => {
+test('a secret is rotated without an interruption: add the new one, put it first, remove the old one', async () => {
   const loop = new Loop()
   const held = { leader: [OLD], node: [OLD] }
   const options = (name: 'leader' | 'node') => ({ secrets: () => secretsOf(...held[name]) })
@@ -120,7 +120,7 @@ function pairOf(left: readonly Secret[], right: readonly Secret[]) {
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
-test('a frame that comes twice is taken once; one that was changed ends the channel', async () => {
+test('a duplicated frame is accepted once, and a modified frame closes the channel', async () => {
   const { raw, dialer } = pairOf(secretsOf(OLD), secretsOf(OLD))
   dialer.sealed.listen(dialer.listener)
   const [secret] = secretsOf(OLD)
@@ -143,7 +143,7 @@ test('a frame that comes twice is taken once; one that was changed ends the chan
   expect(dialer.told.closed).toContain('LINK_UNTRUSTED')
 })
 
-test('what was recorded on one link opens on no other', async () => {
+test('frames recorded on one sealed link cannot be replayed on another', async () => {
   const [secret] = secretsOf(OLD)
   const nonce = (fill: number) => new Uint8Array(32).fill(fill)
   const recorded = new Seal(linkKeys(secret!.key, nonce(1), nonce(2)).dialer).close(

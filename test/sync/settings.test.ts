@@ -38,7 +38,7 @@ test.each<[Wishes, Wishes, string]>([
   expect([termsOf(a, b).compress, termsOf(b, a).compress]).toEqual([compress, compress])
 })
 
-test("both sides put the dialer's first keys before the other's, and name at most 16", async () => {
+test("both sides put the dialer's priority patterns first, and send at most 16", async () => {
   const { loop, node } = await alone({ first: ['users/1', 'users/2'] })
   const shop = await loopNode(loop, 'shop', { leader: 'node', first: ['users/3', 'users/1'] })
   await loop.settled()
@@ -48,7 +48,7 @@ test("both sides put the dialer's first keys before the other's, and name at mos
   expect(firstWithin(['a', 'b'], { sends: ['a'], takes: ['b'], follows: [] })).toEqual(['a', 'b'])
 })
 
-test('a metered node has only the link with its leader metered, and without a leader all', async () => {
+test('a metered node meters only the link to its leader, or all links if it has no leader', async () => {
   const { loop, node } = await alone({ metered: true })
   const middle = await loopNode(loop, 'middle', { leader: 'node', metered: true })
   await loopNode(loop, 'till', { leader: 'middle' })
@@ -63,7 +63,7 @@ test('a metered node has only the link with its leader metered, and without a le
   ])
 })
 
-test('one-way keys hold towards every leader, and peers can not change a pulled key', () => {
+test('one-way patterns apply to every leader, and peers cannot change pulled entries', () => {
   const keys = ['in', 'out']
   const directions = new Map(Object.entries({ in: 'pull', out: 'push' } as const))
   const options = { leader: 'l', branches: [{ url: 'b', keys }], peers: ['p'], directions }
@@ -75,14 +75,14 @@ test('one-way keys hold towards every leader, and peers can not change a pulled 
   ])
 })
 
-test('a peer with a token is offered only what it asks for and has the permission to', () => {
+test('a peer with a token is offered only the patterns that it requests and has permission for', () => {
   const theirs = { sends: ['a', 'b'], takes: ['c', 'd'], follows: ['c'] }
   const permissions = { read: ['a', 'c', 'x'], write: ['b', 'd', 'x'] }
   const offer = { sends: ['c'], takes: ['b'], follows: [] }
   expect(offerWithin(bothWays(['**']), theirs, permissions)).toEqual(offer)
 })
 
-test('a peer with a token greets first, and can not have nodes forgotten', async () => {
+test('a peer with a token greets first, and cannot make this node forget others', async () => {
   const { loop, node } = await alone()
   const peer = new HandPeer(loop, node, { read: ['users/1'], write: ['users/1'] })
   await peer.say()
@@ -99,16 +99,19 @@ test.each<Message>([
   },
   { kind: 'changes', since: 1, upTo: 1, entries: [], heard: [], reached: 9 },
   { kind: 'push', id: 1, key: 0, entries: [entry('a')], fresh: [], seq: 2, had: [0] },
-])('the optional fields of $kind come out as they went in', (message) => {
+])('the optional fields of $kind are unchanged by encoding and decoding', (message) => {
   expect(decodeFrame(encodeFrame(0, message)).message).toEqual(message)
 })
 
-test.each(['sends', 'takes', 'follows', 'first'])('a bad key in %s ends a link', async (name) => {
-  const { linked } = await alone()
-  const bad = { [name]: ['a//b'] }
-  const offer = { sends: ['a'], takes: ['a'], follows: [], ...bad }
-  expect((await linked({ features: [], offer, ...bad })).bye).toBe('SKERRY_PATH_INVALID')
-})
+test.each(['sends', 'takes', 'follows', 'first'])(
+  'an invalid pattern in %s ends a link',
+  async (name) => {
+    const { linked } = await alone()
+    const bad = { [name]: ['a//b'] }
+    const offer = { sends: ['a'], takes: ['a'], follows: [], ...bad }
+    expect((await linked({ features: [], offer, ...bad })).bye).toBe('SKERRY_PATH_INVALID')
+  },
+)
 
 test('only frames with text, from 48 bytes to 4 MiB, are compressed', () => {
   const isWorth = (kind: string, length = 48) =>
@@ -143,7 +146,7 @@ test('a send window doubles below 0.5 s and halves above 2 s, within its bounds'
   expect(new SendWindow(10, 4).bytes).toBe(4)
 })
 
-test('of what an old peer can not take, 10,000 paths are counted and ten named', () => {
+test('up to 10,000 paths that an old peer cannot store are counted, and ten are listed', () => {
   const carrier = new EntryCarrier({ partsFrom: 1, upload: () => undefined }, {})
   for (let n = 0; n < 10_001; n++) carrier.fits(entry(`é/${n}`))
   expect(carrier.unsupportedPaths).toEqual({ count: 10_000, named: many(10, (n) => `é/${n}`) })

@@ -7,7 +7,7 @@ const HOUR_MS = 3_600_000
 /** A window of 1 MiB takes about so long at 8 kB/s. */
 const QUEUE_S = 130
 
-test('a slow, full link is no wrong clock, and a wrong clock is still noticed over it', async () => {
+test('a slow, saturated link is not mistaken for a wrong clock, and a wrong clock is still detected over it', async () => {
   const loop = new Loop()
   const queue: { dueS: number; send: () => void }[] = []
   let nowS = 0

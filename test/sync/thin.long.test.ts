@@ -53,7 +53,7 @@ test.each([
   ['at rest', {}, 0, LONGEST_METERED_SILENCE_MS],
   ['after a write', {}, 1, LONGEST_SILENCE_MS + 1000],
   ['where tombstones expire soon', { tombstoneTtlMs: 60_000 }, 0, LONGEST_SILENCE_MS],
-])('a dead metered link is given up %s', async (_when, options, writes, limitMs) => {
+])('a dead metered link is closed %s', async (_when, options, writes, limitMs) => {
   const line = await ThinLine.linked({ metered: true, ...options })
   await line.world.run(1000)
   line.network.block('office', 'shop')
@@ -65,7 +65,7 @@ test.each([
   ['shop', FIRST, {}],
   ['office', {}, FIRST],
 ])(
-  'first keys of the %s overtake a backlog, and each change crosses once',
+  'priority patterns of the %s overtake a backlog, and each change is sent once',
   async (_side, shop, office) => {
     const line = await ThinLine.linked({ ...shop, ...PLAIN }, office)
     const crossings = new Crossings(line.network)
@@ -80,7 +80,7 @@ test.each([
   },
 )
 
-test('a link that breaks after first keys went ahead loses nothing of the backlog', async () => {
+test('a link that breaks after priority changes were sent loses nothing of the backlog', async () => {
   const line = await ThinLine.linked(FIRST)
   await line.write('office', 'sales', 2000)
   await line.write('office', 'prices', 1)
@@ -92,7 +92,7 @@ test('a link that breaks after first keys went ahead loses nothing of the backlo
 })
 
 test.each([[['**']], [['prices/*', 'sales/*']]])(
-  'a new node that shares %j gets its first keys first',
+  'a new node that shares %j gets its priority patterns first',
   async (keys) => {
     const line = new ThinLine()
     await line.start('office')
@@ -106,11 +106,11 @@ test.each([[['**']], [['prices/*', 'sales/*']]])(
   },
 )
 
-test('a peer is told only of first keys that it may share', () => {
+test('a peer learns only of the priority patterns that it may share', () => {
   expect(firstWithin(['wages/*', 'sales/**'], bothWays(['sales/7/*']))).toEqual(['sales/7/*'])
 })
 
-test('the traffic by key adds up to the bytes on the line, and outlives a restart', async () => {
+test('the traffic per pattern adds up to the bytes on the connection, and survives a restart', async () => {
   const line = await ThinLine.linked(FIRST)
   await line.write('office', 'prices', 20)
   await line.write('office', 'sales', 20)
@@ -124,7 +124,7 @@ test('the traffic by key adds up to the bytes on the line, and outlives a restar
   expect(line.sync('shop').status().traffic).toEqual(traffic)
 })
 
-test('traffic is counted by key and day, and forgotten after 31 days', async () => {
+test('traffic is counted by pattern and day, and forgotten after 31 days', async () => {
   const { store, env } = await loopNode(new Loop(), 'office')
   const traffic = new Traffic(store, env)
   const count = traffic.counter('shop', ['**'])

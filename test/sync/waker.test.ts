@@ -70,7 +70,7 @@ test('a delete by glob wakes the link that shares it', async () => {
   expect(await shops[3]!.store.read('stock/3/tea')).toBeUndefined()
 })
 
-test('a commit that does not list all its changes wakes every stream, at the number before it', () => {
+test('a commit that does not list all its changes wakes every stream, at the previous sequence number', () => {
   const waker = new Waker()
   const woken: string[] = []
   const add = (key: string) =>

@@ -12,7 +12,7 @@ import { passTime } from '../rules/time.ts'
 import { ack, alone, entry } from './alone.ts'
 import { loopNode } from './loop.ts'
 
-test('both sides count the same bytes of a link, and tell why it ended', async () => {
+test('both sides count the same bytes of a link, and report why it ended', async () => {
   const { loop, node, write, told } = await alone()
   const shop = await loopNode(loop, 'shop', { leader: 'node' })
   await write(['users/1'])
@@ -36,7 +36,7 @@ test('a link that the peer ends for an error is logged with its code and message
   expect(told('unlinked')[0]).toHaveProperty('reason.message', message)
 })
 
-test('a look at the fleet pings a peer that has been quiet for 2 s, once', async () => {
+test('reading the fleet status pings a peer that has been quiet for 2 s, once', async () => {
   const { node, linked, pass } = await alone()
   const peer = await linked()
   const pings: number[] = []
@@ -89,13 +89,13 @@ test('the parts of a value go out in a window that grows with quick answers', as
   expect([ends.at(-1), ...[0, 0, 1000, 3000].map(inFlightAfter)]).toEqual([20, 40, 80, 80, 40])
 })
 
-test('a sealed channel shows the address and the bytes of the one below, and refuses a stub', () => {
+test('a sealed channel exposes the address and byte count of its connection, and refuses a truncated frame', () => {
   const facts = { receivedBytes: 7, remoteAddress: 'a:1', isRemote: true }
   expect(new SealedChannel(facts as never, new VirtualEnv(), [], true)).toMatchObject(facts)
   expect(() => new Opener(new Uint8Array(32)).open(new Uint8Array(7))).toThrow(/not sealed/)
 })
 
-test('a slow answer keeps the known clock offset if it allows that', () => {
+test('a slow clock sample keeps the known offset if that is within its margin of error', () => {
   const filter = new ClockFilter()
   filter.note({ offsetNs: 900_000_000n, roundTripMs: 2000, atMs: 0 })
   filter.note({ offsetNs: 0n, roundTripMs: 2001, atMs: 1 })
@@ -112,7 +112,7 @@ test('a clock is reported once beyond the allowed drift, and as steady below hal
   expect(events).toEqual(['drifted a -101', 'steadied a 49', 'drifted a 101'])
 })
 
-test('a jump of the own clock is corrected once the first of several peers is measured', async () => {
+test('a jump of the local clock is corrected once the first of several peers is measured', async () => {
   const { store, env } = (await alone()).node
   let jumpNs = 0n
   const options = { store, env, transport: undefined as never, onClockMeasured: () => jumpNs }
@@ -134,7 +134,7 @@ test('a part of a value that is complete already is answered with its whole size
   expect(receiver.take(part).upTo).toBe(9)
 })
 
-test('a node stops, and says so, though it can not save what a peer has acknowledged', async () => {
+test("a node stops and notifies its peer, even if it cannot save the peer's acknowledgements", async () => {
   const { node, inStep, write } = await alone()
   const peer = await inStep()
   await write(['users/1']).then(() => peer.say(ack(1)))

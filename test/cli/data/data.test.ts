@@ -29,7 +29,7 @@ test('set, get, patch, delete: the data goes in and comes out as the very text',
   expect(gone.stderr).toMatch(/^SKERRY_NOT_FOUND: .*settings.*\n$/)
 })
 
-test('add counts, and history and status tell of it', async () => {
+test('add changes a counter, and history and status show it', async () => {
   const { url, state } = await runningNode({ id: 'north' })
   const skerry = async (...args: string[]) => (await run(args, { SKERRY_URL: url })).stdout
   await state.set('stock/lamp', { left: 0 })
@@ -82,7 +82,7 @@ test('the value - is read from stdin', async () => {
   expect((await run(['get', 'notes', '--url', url])).stdout).toBe('"from stdin"\n')
 })
 
-test('what the node refuses ends with exit 1 and its code, on one line', async () => {
+test('a request that the node refuses ends with exit 1 and its code, on one line', async () => {
   const { skerry } = await node()
   const cases: [string[], RegExp][] = [
     [['set', 'users//1', '1'], /^SKERRY_PATH_INVALID: /],

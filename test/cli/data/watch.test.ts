@@ -3,7 +3,7 @@ import { runningNode } from '../../server/running.ts'
 import { SkerryCommand } from '../command.ts'
 import { run } from '../in-process.ts'
 
-test('watch of a glob prints what is there, then each change, and ends with 0 when told to', async () => {
+test('watch of a glob prints the current entries, then each change, and exits with 0 when stopped', async () => {
   const { url } = await runningNode()
   const skerry = (...args: string[]) => run([...args, '--url', url])
   await skerry('set', 'users/ada', '{"born":1815}')
@@ -31,7 +31,7 @@ test('watch of a path that holds nothing says so; with --json times are exact', 
   await watch.prints(`{"path":"settings","created":${created},"updated":0,"data":"dark"}\n`)
 })
 
-test('watch of what is no path ends with exit 1 and the code', async () => {
+test('watch of an invalid path ends with exit 1 and the code', async () => {
   const { url } = await runningNode()
   const { code, stderr } = await run(['watch', 'a//b', '--url', url])
   expect(stderr).toMatch(/^SKERRY_PATH_INVALID: /)

@@ -35,7 +35,7 @@ test('a photo reaches the node although storage, locks and channels are refused'
   expect(client.sync.state.storage).toBe('memory')
 })
 
-test('a tab takes no entries from one that has a storage of its own', async () => {
+test('a tab adopts no entries from one that has a storage of its own', async () => {
   const listeners: [string, (event: { data: unknown }) => void][] = []
   function Channel(name: string): Broadcast {
     let own: unknown

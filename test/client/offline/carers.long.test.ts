@@ -11,17 +11,17 @@ test('after random reassignments, each phone has exactly its own visits, and no 
   expect(await failures(carersScenario, 2 * STORY_RUNS)).toEqual([])
 })
 
-test('a node that ignores conditions is found out', () => {
+test('the checker detects a node that ignores conditions', () => {
   vi.spyOn(Query.prototype, 'permits').mockReturnValue(true)
   return expectFoundOut(carersScenario, 'privacy')
 })
 
-test('a phone that keeps revoked visits is found out', () => {
+test('the checker detects a phone that keeps revoked visits', () => {
   vi.spyOn(Intake.prototype, 'evict').mockReturnValue()
   return expectFoundOut(carersScenario, 'visits')
 })
 
-test('a node that acknowledges reports without storing them is found out', () => {
+test('the checker detects a node that acknowledges reports without storing them', () => {
   vi.spyOn(Group.prototype, 'deliver').mockReturnValue('written')
   return expectFoundOut(carersScenario, 'reports')
 })

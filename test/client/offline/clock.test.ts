@@ -52,7 +52,7 @@ const sale = (n: number) =>
   ] as const
 
 test.each(['answered', 'unanswered'])(
-  'after a fast clock is set right, a till with %s sales delivers each sale once',
+  'after a fast clock is corrected, a device with %s sales delivers each sale once',
   async (before) => {
     const { env, node, status, connect, dataAt } = await shop()
     await node.state.set('stock', { sold: 0 })
@@ -74,7 +74,7 @@ test.each(['answered', 'unanswered'])(
   },
 )
 
-test('after a fast clock is corrected, a till changes the entries of the fast hour', async () => {
+test('after a fast clock is corrected, a device can change the entries written while it was fast', async () => {
   const { env, node, connect, dataAt } = await shop()
   await node.state.set('stop', { status: 'open' })
   const fast = await connect()
@@ -122,7 +122,7 @@ test.each([
   },
 )
 
-test('a stocktake that waited through the fast hour keeps the sales since', async () => {
+test('a counter reset that was queued while the clock was fast keeps the later additions', async () => {
   const { env, node, status, connect, dataAt } = await shop()
   await node.state.set('stock', { left: 0 })
   env.advance(1000)
@@ -137,7 +137,7 @@ test('a stocktake that waited through the fast hour keeps the sales since', asyn
   expect(await dataAt('stock')).toEqual({ left: 7 })
 })
 
-test('a till waits at a node of an earlier release, which would take its sales for repeats', async () => {
+test('after a clock correction, a write stays pending at an older node, which would mistake it for a repeat', async () => {
   const { env, status, connect } = await shop()
   await (await connect('works', false)).write([{ op: 'set', path: 'a', data: 1 }])
   env.aheadNs = 0n
@@ -145,7 +145,7 @@ test('a till waits at a node of an earlier release, which would take its sales f
   expect(status.state).toMatchObject({ pending: 1, lastError: { code: 'SKERRY_STAMP_AHEAD' } })
 })
 
-test('after a fast clock is corrected, sales that waited offline count, and the status tells of the dates ahead', async () => {
+test('after a fast clock is corrected, sales that waited offline count, and the status reports the future timestamps', async () => {
   const { env, node, status, connect, dataAt } = await shop()
   await node.state.set('stock', { sold: 0 })
   expect(node.status().fleet[0]!.findings ?? []).toEqual([])
@@ -162,7 +162,7 @@ test('after a fast clock is corrected, sales that waited offline count, and the 
   ])
 })
 
-test('a write of a till whose clock is as fast as the node’s was replaces what that clock has dated', async () => {
+test("a write by a device whose clock is as fast as the node's was replaces that node's future-dated entry", async () => {
   const { env, node, status, connect, dataAt } = await shop()
   const tillMs = Number(env.now() / 1_000_000n)
   const wallClock = vi.spyOn(system, 'nowMs').mockReturnValue(tillMs)

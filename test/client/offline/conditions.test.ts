@@ -56,7 +56,7 @@ test.each([2, 150])(
   },
 )
 
-test('an entry stays while a watch or another kept list has it', async () => {
+test('an entry stays on the device while a watch or another synced list includes it', async () => {
   const node = await runningNode()
   for (const id of ['watched', 'moved']) await node.state.set(`visits/${id}`, { day: 1 })
   const client = await tablet({ keep: [...keep, { glob: 'visits/*', where: { day: 2 } }] }).visit(
@@ -101,7 +101,7 @@ test('a node of 0.3.0 serves a keep with conditions as a watch', async () => {
   }
 })
 
-test('a mistake in keep is reported', async () => {
+test('an invalid keep option is reported', async () => {
   for (const list of [{ glob: 'visits/*', limit: 1 }, { glob: 'visits/a', ...TODAY }, TODAY, null])
     expect(() =>
       connect('127.0.0.1:1', { offline: true, keep: [list as never], WebSocket: Object as never }),
@@ -112,7 +112,7 @@ test('a mistake in keep is reported', async () => {
   expect(client.sync.state.complete).toBe(false)
 })
 
-test('a cached entry that is not kept goes at the next connection once it is revoked', async () => {
+test('a revoked entry that is cached but not synced is removed at the next connection', async () => {
   const { node, state } = await office()
   for (const id of ['a', 'b']) await state.set(`visits/${id}`, { carer: 'ada' })
   const device = tablet({ token })
@@ -153,7 +153,7 @@ test('entries that a changed permission hides return unchanged when it is change
   }
 })
 
-test('a revoked entry takes its fetched file along, and a refused report keeps its own', async () => {
+test("a revoked entry's fetched file is removed with it, but the file of a refused write is kept", async () => {
   const { node, state, limit } = await office()
   const plan = await node.putFile(new Blob(['plan']))
   await state.set('visits/a', { carer: 'ada', plan })

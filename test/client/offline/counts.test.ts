@@ -58,7 +58,7 @@ test('an offline client goes on at a node that lacks its earlier additions, afte
 })
 
 test.each([false, true])(
-  'an addition for an earlier node is refused and holds up nothing, with offline: %s',
+  'an addition for a node of an earlier release is refused and holds up nothing, with offline: %s',
   async (offline) => {
     const node = await (await releasedBuild('7deacef')).createServer({ port: 0, memory: true })
     onTestFinished(() => node.close())
@@ -150,7 +150,7 @@ test.each([
   ['filter', 'SKERRY_FILTER_REFUSED'],
   ['schema', 'SKERRY_SCHEMA_VIOLATED'],
 ] as const)(
-  'a %s judges the rest of such a sale at once, and each addition when its entry arrives',
+  'a %s checks a batch at once, and its addition to a missing entry when that entry arrives',
   async (rule, code) => {
     const { sell, arrive, shown, refusals } = await selling(NOT_BELOW_ZERO[rule])
     await sell(-11)
@@ -163,7 +163,7 @@ test.each([
 )
 
 test.each([1, 2])(
-  '%i additions that a fast node took unanswered count once under their corrected timestamps',
+  '%i additions that a fast node stored without answering count once under their corrected timestamps',
   async (length) => {
     const envs = [new VirtualEnv(), new VirtualEnv()] as const
     const [fast, right] = [await shop('fast', envs[0]), await shop('right', envs[1])]

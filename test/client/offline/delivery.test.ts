@@ -162,7 +162,7 @@ describe('a delivery', () => {
     ])
   })
 
-  test('names the write before each one in its own outbox, refused ones too', () => {
+  test("identifies each write's predecessor in its own outbox, refused ones too", () => {
     const write = (stamp: bigint, more = {}): PendingWrite => {
       return { kind: 'delete', path: 'a', stamp, ...more }
     }
@@ -184,7 +184,7 @@ describe('a delivery', () => {
 })
 
 test.each(['append', 'rewrite'] as const)(
-  'a failed %s of the storage is the last error',
+  'a failed %s of the storage is reported as lastError',
   async (step) => {
     const { outbox, storage, status, connect } = await outboxOf(() => WRITTEN)
     const cause = new RangeError('full')
@@ -195,7 +195,7 @@ test.each(['append', 'rewrite'] as const)(
   },
 )
 
-test('a storage that fails at an automatic retry is the last error', async () => {
+test('a storage that fails at an automatic retry is reported as lastError', async () => {
   const { outbox, storage, status, pass } = await outboxOf(() => refusal('FORBIDDEN', 403))
   await outbox.write(set('a')).catch(String)
   vi.spyOn(storage, 'requeue').mockRejectedValueOnce('gone')

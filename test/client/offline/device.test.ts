@@ -21,7 +21,7 @@ async function nodeWith(tokens: object[]) {
   return runningNode({ tokenFile })
 }
 
-test('a till that signs in as a device delivers what was left by the users before, with its own permissions', async () => {
+test('a client that signs in as a device delivers the unsent writes of earlier users, with its own permissions', async () => {
   const directory = scratchDir()
   const tokenFile = `${directory}/tokens.json`
   const tokens = [

@@ -20,7 +20,7 @@ async function cutLine() {
   return { server, cutter }
 }
 
-test('in Node what waits is on the disk, and goes out when the program is there again', async () => {
+test('in Node, pending writes are stored on disk and delivered after a restart', async () => {
   const { server, cutter } = await cutLine()
   const directory = scratchDir()
   const before = connected(cutter.host, { offline: true, directory })
@@ -90,7 +90,7 @@ const TILL = `
   }
 `
 
-test('a program that is killed while it writes loses no sale that was kept, and its directory is free at once', async () => {
+test('a program that is killed while it writes loses no stored write, and its directory is free at once', async () => {
   const { server, cutter } = await cutLine()
   const directory = scratchDir()
   const till = spawn(process.execPath, ['--input-type=module', '-', cutter.host, directory], {
@@ -185,7 +185,7 @@ test('a compaction that fills the disk gives the space back', async () => {
   expect(await stamps()).toEqual([1n])
 })
 
-test('a write that the disk does not take is refused and not kept, and the next one is', async () => {
+test('a write that the disk refuses fails and is not kept, and the next write succeeds', async () => {
   const { cutter } = await cutLine()
   const directory = scratchDir()
   const client = connected(cutter.host, { offline: true, directory })
@@ -201,7 +201,7 @@ test('a write that the disk does not take is refused and not kept, and the next 
   await expect(after.get('sales/2')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
 })
 
-test('close delivers what waits, and says how many writes no node has', async () => {
+test('close delivers pending writes, and returns how many remain undelivered', async () => {
   const { server, cutter } = await cutLine()
   const directory = scratchDir()
   const away = connected(cutter.host, { offline: true, directory })
@@ -226,7 +226,7 @@ test('erase refuses while writes are on this device only, unless it is told to r
   await expect(client.get('sales/1')).rejects.toMatchObject({ code: 'SKERRY_CLIENT_CLOSED' })
 })
 
-test('another process can not use the directory meanwhile, and says so', async () => {
+test('a second process cannot use a directory that is in use, and reports that', async () => {
   const { cutter } = await cutLine()
   const directory = scratchDir()
   const first = connected(cutter.host, { offline: true, directory })

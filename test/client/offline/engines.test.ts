@@ -33,7 +33,7 @@ describe('the file of a storage', () => {
     return engine
   }
 
-  test('is private, and has a name that every system takes', async () => {
+  test('is private, and has a name that every system accepts', async () => {
     const directory = `${scratchDir()}/new/till`
     await open(directory, 'a/*')
     const modes = [directory, `${directory}/a%2F%2A.log`].map(
@@ -42,7 +42,7 @@ describe('the file of a storage', () => {
     expect((await Promise.all(modes)).map((mode) => mode & 0o777)).toEqual([0o700, 0o600])
   })
 
-  test('takes new rows after a torn end, which is no damage', async () => {
+  test('accepts new rows after a torn end, which does not count as damage', async () => {
     const directory = scratchDir()
     for (const key of ['a', 'b']) {
       const engine = await diskEngine(directory, 'till')
@@ -113,7 +113,7 @@ describe('IndexedDB that fails to open', () => {
     expect(await opened(new DOMException(message, name))).toMatch(expected)
   })
 
-  test("gives no memory to the next user after the first one's storage was durable", async () => {
+  test("does not fall back to memory for the next user if the first user's storage was durable", async () => {
     const browser = new BrowserDatabases({ ...system, globals: { indexedDB: {} } })
     vi.spyOn(IndexedEngine, 'connect').mockResolvedValueOnce(new MemoryEngine() as never)
     await storageOf(system, 'first', '', { browser }).open()
@@ -189,7 +189,7 @@ test('users get numbered storages, also if the choice can not be saved', async (
   expect([...names, await choose('td')]).toEqual(['s', 's 2', 's 3', 's 2', 's 4'])
 })
 
-test('a lock waits for its holder to let go', async () => {
+test('a lock waits for its holder to release it', async () => {
   const path = `${scratchDir()}/till.log`
   const unlock = await lock(path)
   const paused = vi.spyOn(globalThis, 'setTimeout')
@@ -203,7 +203,7 @@ test('a lock waits for its holder to let go', async () => {
   await waiting
 })
 
-test('IndexedDB is asked to sync all but repeatable changes, and to undo one that fails', async () => {
+test('IndexedDB transactions use strict durability unless the change is repeatable, and abort on failure', async () => {
   const transaction = { abort: vi.fn(), oncomplete: () => {} }
   const database = { transaction: vi.fn(() => transaction), close: vi.fn(), onversionchange() {} }
   const engine = new IndexedEngine(database as never)

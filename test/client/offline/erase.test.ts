@@ -135,7 +135,7 @@ test('erase closes a second tab, which then shows and saves nothing', async () =
   expect([watch.value, await found('adalind')]).toEqual([undefined, []])
 })
 
-test('a tab that has not heard of an erase stores nothing, also once the next user is there', async () => {
+test('a tab that has not been notified of an erase stores nothing, also once the next user is there', async () => {
   const engine = new MemoryEngine()
   const [first, second] = [1, 2].map(() => new Storage(system, (begin) => begin(engine))) as [
     Storage,

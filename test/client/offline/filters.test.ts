@@ -17,7 +17,7 @@ async function delivering(filters: Filters, options: ServerOptions = {}) {
   return { server, client }
 }
 
-test('what a client delivers goes through write filters and schemas, under its own timestamp', async () => {
+test('a delivered write goes through write filters and schemas, under its own timestamp', async () => {
   const told: string[] = []
   const { server, client } = await delivering({
     'log/*': { write: (_path, line: unknown) => ({ line }), afterWrite: (path) => told.push(path) },
@@ -41,7 +41,7 @@ test('what a client delivers goes through write filters and schemas, under its o
   expect(await server.state.text.keys()).toEqual(['log/a', 'users/ada'])
 })
 
-test('a delete filter refuses a delivered delete, of a glob whole', async () => {
+test('a delete filter refuses a delivered delete, and a glob delete entirely', async () => {
   const { server, client } = await delivering({ 'box/kept': { delete: no } })
   for (const name of ['a', 'kept', 'z']) await server.state.text.set(`box/${name}`, '1')
   // A delete is sure to be newer than a write of the same moment only if the client has read that write.
@@ -53,7 +53,7 @@ test('a delete filter refuses a delivered delete, of a glob whole', async () => 
   expect(await server.state.text.keys()).toEqual(['box/kept', 'box/z'])
 })
 
-test('a static node takes in no delivery to what no filter opens', async () => {
+test('a static node refuses a delivery to a path that no filter opens', async () => {
   const { server, client } = await delivering({ 'open/*': { open: true } }, { static: true })
   const closed = { code: 'SKERRY_ROUTE_CLOSED', status: 403 }
   await expect(client.set('shut/a', 1)).rejects.toMatchObject(closed)

@@ -37,7 +37,7 @@ test('offline, the whole list answers any query, own writes included, after a re
   })
 })
 
-test('offline, a part of a list is never taken for the whole', async () => {
+test('offline, a partial list is never treated as complete', async () => {
   const node = await shop()
   const client = connected(node.url, { offline: true })
   await client.list('articles/*', LOW)

@@ -30,7 +30,7 @@ describe('a file', () => {
 
 describe('a map of texts', () => deviceStorageSuite({ test, storage: mapStorage() }))
 
-test('the suite notices a storage that forgets', async () => {
+test('the storage test suite detects a storage that loses data', async () => {
   const runs: Promise<void>[] = []
   deviceStorageSuite({
     test: (_, body) => runs.push(body()),

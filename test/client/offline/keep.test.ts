@@ -27,7 +27,7 @@ async function expectSameAnswers(client: Client, { state }: Server): Promise<voi
   }
 }
 
-test('a kept glob loads in pages, resumes after a cut, and then fetches only what differs', async () => {
+test('a synced glob loads in pages, resumes after a disconnect, and then fetches only what differs', async () => {
   const node = await runningNode()
   await addArticles(node, 3000)
   const [line, device] = [await lineTo(node), tablet({ keep })]
@@ -57,7 +57,7 @@ test('a kept glob loads in pages, resumes after a cut, and then fetches only wha
   await expectSameAnswers(await device.start(), node)
 })
 
-test('watches and indexes of a kept glob follow changes and large deletes, over one subscription', async () => {
+test('watches and indexes of a synced glob follow changes and large deletes, over one subscription', async () => {
   const node = await runningNode()
   await addArticles(node, 300)
   const client = await tablet({ keep }).visit(node)
@@ -75,7 +75,7 @@ test('watches and indexes of a kept glob follow changes and large deletes, over 
   expect([cheapest.live, node.state.text.subscribers]).toEqual([true, 1])
 })
 
-test('a device keeps what the filters show, also of its own writes', async () => {
+test('a device stores entries as the filters show them, including its own writes', async () => {
   const node = await runningNode({
     filters: {
       'articles/*': { read: (_, entry) => (entry.data === 'secret' ? undefined : entry) },
@@ -87,7 +87,7 @@ test('a device keeps what the filters show, also of its own writes', async () =>
   await expect.poll(async () => dataOf(await client.list('articles/*'))).toEqual({ plain: 'plain' })
 })
 
-test('while a kept glob fails, the device and the status say so, and reads go to the node', async () => {
+test('while a synced glob fails, the device and the status report it, and reads go to the node', async () => {
   const read = (_: string, entry: { data: unknown }) => {
     if (entry.data === 'broken') throw new Error('the filter has a fault')
     return entry
@@ -112,7 +112,7 @@ test('while a kept glob fails, the device and the status say so, and reads go to
   expect(dataOf(await client.list('articles/*'))).toEqual({ lamp: 200, desk: 300 })
 })
 
-test('a user lists, watches and keeps what the token may read, and loses it with the permission', async () => {
+test('a user lists, watches and syncs what the token may read, and loses it with the permission', async () => {
   const token = 'ada-0123456789abcdef'
   const nodeFor = async (...paths: string[]) => {
     const tokenFile = `${scratchDir()}/tokens.json`
@@ -155,7 +155,7 @@ test('a user lists, watches and keeps what the token may read, and loses it with
   await expect(device.visit(await nodeFor('other'))).rejects.toMatchObject({ status: 403 })
 })
 
-test.each(RELEASES)('a glob is kept from a node of %s too', async (commit) => {
+test.each(RELEASES)('a glob is synced from a node of %s too', async (commit) => {
   const node = await (await releasedBuild(commit)).createServer({ memory: true, port: 0 })
   await node.listen()
   const ask = (method: string, id: string) =>

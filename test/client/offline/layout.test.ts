@@ -62,7 +62,7 @@ function browser(options: current.ClientOptions = {}) {
   return { open, visit, offline, rows, blocksWith, engines }
 }
 
-test('what 0.3.0 has saved opens offline, is regrouped by the next save, and stays whole for both releases', async () => {
+test('data saved by 0.3.0 opens offline, is regrouped by the next save, and stays intact for both releases', async () => {
   const [node, { visit, offline, blocksWith }] = [await shop(), browser()]
   await visit(released, node, 'notes/*')
   expect(await offline(current, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
@@ -75,7 +75,7 @@ test('what 0.3.0 has saved opens offline, is regrouped by the next save, and sta
     expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
 })
 
-test('an open tab of 0.3.0 sells and erases beside a new one that has regrouped the blocks', async () => {
+test('an open tab of 0.3.0 writes and erases beside a new one that has regrouped the blocks', async () => {
   const [node, { open, offline, blocksWith }] = [await shop(), browser()]
   const old = open(released, node.url)
   await old.sync.caughtUp()
@@ -95,7 +95,7 @@ test('an open tab of 0.3.0 sells and erases beside a new one that has regrouped 
   expect(await blocksWith('')).toEqual([])
 })
 
-test('what a tab of 0.3.0 has forgotten for lack of a permission does not come back', async () => {
+test('an entry that a tab of 0.3.0 has removed for lack of a permission does not come back', async () => {
   const before = await shop({ tokenFile: await reading('**') })
   const after = await shop({ tokenFile: await reading('articles/*') })
   const { open, visit, offline, blocksWith } = browser({ token: tokenOf('ada') })
@@ -160,7 +160,7 @@ test('a device without room for the new layout evicts nothing for it', async () 
     expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])
 })
 
-test('entries move when they become kept, and stay where they are for a page that keeps less', async () => {
+test('entries move in the storage when they become synced, and do not move back for a page that syncs less', async () => {
   const [node, { open, visit, offline, blocksWith }] = [await shop(), browser()]
   await visit(current, node, 'notes/*')
   for (const [turn, keep] of [['notes/*'], ['articles/*'], []].entries()) {
@@ -173,7 +173,7 @@ test('entries move when they become kept, and stay where they are for a page tha
   }
 })
 
-test('a delivery of many sales rewrites no row with a kept entry', async () => {
+test('a delivery of many writes rewrites no row with a synced entry', async () => {
   const [node, { open, rows }] = [await shop(), browser()]
   const tab = open(current, node.url)
   await tab.sync.caughtUp()
@@ -186,7 +186,7 @@ test('a delivery of many sales rewrites no row with a kept entry', async () => {
   )
 })
 
-test('a backlog is saved at its end, so that its sales share blocks', async () => {
+test('a backlog is saved at its end, so that its writes share blocks', async () => {
   const [node, { open, engines }] = [await shop(), browser({ keep: [] })]
   const sales = Array.from({ length: 600 }, (_, n) => n)
   const till = open(current)

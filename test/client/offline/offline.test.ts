@@ -44,7 +44,7 @@ function dataOf(entries: readonly Entry[] | undefined): Record<string, unknown> 
   return entries && Object.fromEntries(entries.map(({ path, data }) => [path, data]))
 }
 
-test('what is written while disconnected shows at once, and is delivered in order with its own timestamps', async () => {
+test('offline writes are visible at once, and are delivered in order with their own timestamps', async () => {
   const here = await scene()
   const { server, client } = here
   await client.set('box/a', { n: 1 })
@@ -68,7 +68,7 @@ test('what is written while disconnected shows at once, and is delivered in orde
   expect(stored.every((entry) => /^client\.[0-9a-f]{32}$/.test(timestampOrigin(entry)))).toBe(true)
 })
 
-test('a write of before loses against one that was made after it, though it comes later', async () => {
+test('an offline write loses to a newer write, even though it arrives later', async () => {
   const here = await scene()
   const { server, client } = here
   await cutOff(here)
@@ -81,7 +81,7 @@ test('a write of before loses against one that was made after it, though it come
   expect((await client.get('b'))?.data).toBe('from the device')
 })
 
-test('a delete by glob takes what is older than itself', async () => {
+test('a delete by glob removes only entries older than the delete', async () => {
   const here = await scene()
   const { server, client } = here
   await client.set('box/old', 1)
@@ -96,7 +96,7 @@ test('a delete by glob takes what is older than itself', async () => {
   expect(paths.sort()).toEqual(['box/after', 'box/newer'])
 })
 
-test('reads while disconnected come from what was watched, read or listed, and else fail at once', async () => {
+test('offline reads are served from entries that were watched, read or listed, and otherwise fail at once', async () => {
   const here = await scene()
   const { client } = here
   await client.set('box/a', 1)
@@ -130,7 +130,7 @@ test('a delivery whose answer is lost is repeated, and changes nothing though it
   expect(commits).toBe(2)
 })
 
-test('the outbox goes on through cuts at any moment, and each write takes effect once', async () => {
+test('the outbox survives disconnects at any moment, and each write takes effect once', async () => {
   const here = await scene()
   const { server, cutter, client } = here
   let seen = 0
@@ -159,7 +159,7 @@ test('the outbox goes on through cuts at any moment, and each write takes effect
   expect([...paths.values()].every((count) => count === 1)).toBe(true)
 })
 
-test('a refused write leaves the outbox with its error, and holds nothing back', async () => {
+test('a refused write leaves the outbox with its error, and blocks no other write', async () => {
   const here = await scene()
   const { client } = here
   await cutOff(here)
@@ -179,7 +179,7 @@ test('a refused write leaves the outbox with its error, and holds nothing back',
   await expect(client.set('bad//path', 1)).rejects.toMatchObject({ code: 'SKERRY_PATH_INVALID' })
 })
 
-test('what is written after reading is newer than what was read, however slow the clock of the device', async () => {
+test("a write after a read is newer than the version read, however slow the device's clock", async () => {
   const here = await scene()
   const { server, client } = here
   for (let n = 0; n < 20; n++) {
@@ -190,7 +190,7 @@ test('what is written after reading is newer than what was read, however slow th
 })
 
 // Use a long delay, since a stall of the machine skews the estimate of the clock by half its length.
-test('over a line on which messages take 1.2 s, what is written or deleted 1 s after another write wins', async () => {
+test('with a latency of 1.2 s, a write or delete made 1 s after another write wins', async () => {
   const server = await runningNode()
   const { host } = await Cutter.open(Number(new URL(server.url).port), 1200)
   const client = connected(host, { offline: true })
@@ -246,7 +246,7 @@ test('a device whose clock is far ahead timestamps its outbox anew, in order, an
   expect((await client.set('a', 4)).outcome).toBe('written')
 })
 
-test('a device whose clock is far behind loses what it wrote before it met the node, not what it writes then', async () => {
+test('writes of a device with a very slow clock lose if made before its first connection, but not after', async () => {
   const server = await runningNode({}, new ManualEnv(1, 2_500_000_000_000_000_000n))
   await server.state.text.set('a', '"held"')
   const cutter = await Cutter.open(Number(new URL(server.url).port))
@@ -259,7 +259,7 @@ test('a device whose clock is far behind loses what it wrote before it met the n
   expect((await client.set('a', 'of now')).outcome).toBe('written')
 })
 
-test('a read that was asked before the first connection failed ends with it', async () => {
+test('a read that waits for the first connection fails with SKERRY_OFFLINE when that connection fails', async () => {
   const { cutter } = await scene()
   cutter.cut()
   vi.useFakeTimers({ toFake: ['setTimeout'] })
@@ -268,7 +268,7 @@ test('a read that was asked before the first connection failed ends with it', as
   await expect(client.get('a')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
 })
 
-test('what is kept can be read and written while the token of a device does not come', async () => {
+test('stored entries can be read and written while the device waits for its token', async () => {
   const { server, cutter } = await scene()
   cutter.cut()
   const token = () => new Promise<string>(() => undefined)
@@ -319,7 +319,7 @@ test('where the browser refuses IndexedDB, reads and writes go on in memory, onl
   expect((await server.state.text.get('a'))?.data).toBe('2')
 })
 
-test('a storage that fails stays the last error once there is a connection, and nothing is said of what waits', async () => {
+test('a storage failure remains lastError after the client connects, and the sync state is not ready', async () => {
   const { server } = await scene()
   const failing = vi.spyOn(OutboxStore.prototype, 'outgoing')
   onTestFinished(() => failing.mockRestore())

@@ -60,7 +60,7 @@ async function outboxWith(
   return { outbox, storage, deliveries, node, status }
 }
 
-test('a write that is timestamped anew is above all that was delivered, or the node would take it for known', async () => {
+test('a corrected timestamp is later than all delivered ones, so that the node does not see a repeat', async () => {
   // Half a minute ahead of the node is let through; the hour that the clock then went ahead is not.
   const delivered = NOW + 30n * SECOND
   const early: [string, bigint] = ['a', NOW + 3600n * SECOND]
@@ -74,7 +74,7 @@ test('a write that is timestamped anew is above all that was delivered, or the n
   expect(written.stamp).toBeLessThan(NOW + 60n * SECOND)
 })
 
-test('what the node can not take now stays, with all behind it, and goes out again in order', async () => {
+test('a write that the node cannot accept yet stays queued with all later ones, and they are resent in order', async () => {
   const { outbox, storage, deliveries, node } = await outboxWith({}, [
     ['a', NOW - 3n],
     ['b', NOW - 2n],
@@ -95,7 +95,7 @@ test('what the node can not take now stays, with all behind it, and goes out aga
   ])
 })
 
-test('of writes from before and after the clock went ahead the early keep their timestamps, and all go out in order', async () => {
+test('writes from before the clock jumped ahead keep their timestamps, and all writes are sent in order', async () => {
   const ahead = NOW + 3600n * SECOND
   const { outbox, deliveries } = await outboxWith({}, [
     ['a', NOW - 2n * SECOND],
@@ -114,7 +114,7 @@ test('of writes from before and after the clock went ahead the early keep their 
   expect(d).toBeLessThan(NOW + 60n * SECOND)
 })
 
-test('a long outbox goes out in messages that the node takes, in order', async () => {
+test("a long outbox is sent in order, in messages within the node's limits", async () => {
   const writes = Array.from({ length: 250 }, (_, n): [string, bigint] => [
     `w/${n}`,
     NOW + BigInt(n),
@@ -145,7 +145,7 @@ test.each([
   ['for a moment', 0],
   ['from then on', 3_600_000],
 ])(
-  'what was written once the clock was set ahead, %s, is timestamped anew after the node has refused it',
+  'a write made after the clock was set ahead, %s, is timestamped anew after the node has refused it',
   async (_, laterMs) => {
     const { outbox, deliveries, node } = await outboxWith({}, [])
     await outbox.opened(hello)
@@ -165,7 +165,7 @@ test.each([
   },
 )
 
-test('what is written after the clock was set back is as new as it is', async () => {
+test('a write made after the clock was set back gets its real time as timestamp', async () => {
   const { outbox, deliveries } = await outboxWith({}, [])
   await outbox.opened(hello)
   vi.setSystemTime(NOW_MS - 3_600_000)
@@ -174,7 +174,7 @@ test('what is written after the clock was set back is as new as it is', async ()
   expect(deliveries.flat()).toEqual([{ path: 'a', stamp: NOW + SECOND }])
 })
 
-test('an outbox of more than 16 MiB goes out in small messages, and a kept write that no node takes is refused', async () => {
+test('an outbox over 16 MiB is sent in small messages, and a stored write too large for any node is refused', async () => {
   const large = 'x'.repeat(400_000)
   const writes = Array.from({ length: 45 }, (_, n): [string, bigint, unknown] => [
     `w/${n}`,
@@ -221,7 +221,7 @@ const failing = (status: number): string =>
   JSON.stringify({ error: { code: 'SKERRY_OTHER', status, message: 'no' } })
 
 test.each([400, 403, 409, 499])(
-  'a write that the node refuses with %d leaves, and its writer is told',
+  'a write that the node refuses with %d leaves the outbox, and its writer gets the error',
   async (code) => {
     const { outbox, storage, node, status } = await outboxWith({}, [])
     await outbox.opened(hello)
@@ -236,16 +236,19 @@ test.each([400, 403, 409, 499])(
   },
 )
 
-test.each([408, 429, 500])('a write that the node answers with %d waits', async (code) => {
-  const { outbox, node, status } = await outboxWith({}, [])
-  await outbox.opened(hello)
-  node.answer = () => [failing(code)]
-  const written = await outbox.write([{ op: 'set', path: 'a', data: 1 }])
-  expect(written).toEqual({ paths: ['a'], outcome: 'pending' })
-  expect(status.state).toMatchObject({ pending: 1, refused: [], lastError: { status: code } })
-})
+test.each([408, 429, 500])(
+  'a write that the node answers with %d stays in the outbox',
+  async (code) => {
+    const { outbox, node, status } = await outboxWith({}, [])
+    await outbox.opened(hello)
+    node.answer = () => [failing(code)]
+    const written = await outbox.write([{ op: 'set', path: 'a', data: 1 }])
+    expect(written).toEqual({ paths: ['a'], outcome: 'pending' })
+    expect(status.state).toMatchObject({ pending: 1, refused: [], lastError: { status: code } })
+  },
+)
 
-test('a write is later than what was read, whatever the clock says', async () => {
+test('a write is timestamped later than the versions read before it, whatever the clock says', async () => {
   const { outbox } = await outboxWith({}, [])
   outbox.observe(NOW + 5n * SECOND)
   outbox.observe(NOW)
@@ -253,7 +256,7 @@ test('a write is later than what was read, whatever the clock says', async () =>
   expect(outbox.writes[0]!.stamp).toBeGreaterThan(NOW + 5n * SECOND)
 })
 
-test('an outbox takes 10,000 writes, and no more', async () => {
+test('an outbox accepts at most 10,000 writes', async () => {
   const writes = Array.from({ length: 9999 }, (_, n): [string, bigint] => ['a', NOW + BigInt(n)])
   const { outbox } = await outboxWith({}, writes)
   await outbox.write([{ op: 'set', path: 'a', data: 1 }])
@@ -262,7 +265,7 @@ test('an outbox takes 10,000 writes, and no more', async () => {
   })
 })
 
-test('a delivery that is not answered in full goes out again', async () => {
+test('a delivery that is not answered in full is sent again', async () => {
   const { outbox, deliveries, node, status } = await outboxWith({}, [
     ['a', NOW],
     ['b', NOW + 1n],

@@ -97,7 +97,7 @@ test('an own patch stays once a node that was merely behind gets a later change'
   await expect.poll(shown).toEqual({ ...FIRST, engine: true, rafts: true })
 })
 
-test('a later patch at the other node overrules the own one', async () => {
+test("a later patch at the other node overrules the device's own patch", async () => {
   const { office, shown } = await moved(tick, 'keep')
   await office.state.patch(PATH, { engine: 'broken' })
   await expect.poll(shown).toMatchObject({ engine: 'broken' })

@@ -95,7 +95,7 @@ test('in Chromium: of two users who sign in on one device each reads and deliver
   expect(await again.call('get', 'notes/ada/1')).toMatchObject([{ data: 'read by Ada only' }])
 })
 
-test('in Chromium: erased at the sign-out, a storage gives nothing back and delivers nothing', async (context) => {
+test('in Chromium: a storage erased at sign-out returns no data and delivers no writes', async (context) => {
   const device = await Device.start(context)
   const ada = await device.signIn(ADA, true)
   await ada.call('set', 'notes/ada/1', 'read')
@@ -110,7 +110,7 @@ test('in Chromium: erased at the sign-out, a storage gives nothing back and deli
   expect(await device.held('notes/ada/*')).toEqual(['read'])
 })
 
-test('in Chromium: what release 0.1.0 kept goes to who signs in first, with the writes that wait, and to nobody else', async (context) => {
+test('in Chromium: entries and pending writes stored by release 0.1.0 go only to the first user who signs in', async (context) => {
   const device = await Device.start(context)
   const before = await device.signIn(ADA, true, '2a2224f')
   await before.call('set', 'notes/ada/1', 'read')

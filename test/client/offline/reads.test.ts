@@ -116,7 +116,7 @@ describe('the device', () => {
     expect(list.map(({ index }) => index)).toEqual(['1', '2', '3'])
   })
 
-  test('ends a read at once that has nothing to go by when the first connection fails', async () => {
+  test('fails a read of uncached data as soon as the first connection fails', async () => {
     const { client, socket } = await scriptedClient({ offline: true })
     const reading = read(client, 'a')
     await pass()
@@ -259,7 +259,7 @@ describe('the storage of a user', () => {
     expect(await read(client, 'seen')).toBe('SKERRY_OFFLINE')
   })
 
-  test('is kept from an anonymous connection with its expired token, and returns after it', async () => {
+  test('is not used while an expired token makes the connection anonymous, and is used again afterwards', async () => {
     const { client, socket, back } = await online({ token: 't' }, { principal: 'ada' })
     await socket().end()
     await client.set('a', 1)
@@ -269,7 +269,7 @@ describe('the storage of a user', () => {
     expect([client.sync.state.pending, socket().all('deliver').length]).toEqual([1, 1])
   })
 
-  test('is not used online by a connection that ends before the node told its time', async () => {
+  test('is not used online by a connection that ends before the node has sent its time', async () => {
     const { client, socket } = await scriptedClient({ offline: true })
     await socket().say(0, { hello: { node: 'n', maxClockDriftMs: 1 }, time: NOW })
     expect(client.sync.state.online).toBe(false)
@@ -292,15 +292,18 @@ describe('a storage that fails', () => {
   test.each([
     ['save', 'watch'],
     ['save', 'get'],
-  ] as const)('at %s is the last error, and a %s has its value all the same', async (step, op) => {
-    const { client, answer } = await online()
-    fail(step)
-    const asked = client[op]('a')
-    await answer(op, op === 'get' ? { result: entry('a', 1) } : snapshot(entry('a', 1)))
-    await pass(500)
-    expect('value' in asked ? asked.value : await asked).toMatchObject({ data: 1 })
-    expect(client.sync.state.lastError).toMatchObject(FAILED)
-  })
+  ] as const)(
+    'at %s is reported as lastError, and a %s has its value all the same',
+    async (step, op) => {
+      const { client, answer } = await online()
+      fail(step)
+      const asked = client[op]('a')
+      await answer(op, op === 'get' ? { result: entry('a', 1) } : snapshot(entry('a', 1)))
+      await pass(500)
+      expect('value' in asked ? asked.value : await asked).toMatchObject({ data: 1 })
+      expect(client.sync.state.lastError).toMatchObject(FAILED)
+    },
+  )
 
   test.each(['outgoing', 'erase'] as const)('at %s fails the erasing', async (step) => {
     const { client } = await online()

@@ -20,7 +20,7 @@ async function tokensFor(path: string, glob: string): Promise<void> {
   await rename(`${path}.new`, path)
 }
 
-test('of 151 sales that a typo in a permission refuses all stay, and go to the node by themselves once it is fixed', async () => {
+test('151 writes refused because of a typo in a permission are all kept, and are delivered once it is fixed', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   await tokensFor(tokenFile, 'sale/*')
   const server = await runningNode({ tokenFile })
@@ -57,7 +57,7 @@ test('of 151 sales that a typo in a permission refuses all stay, and go to the n
   await expect.poll(() => server.status().refusedWrites.count).toBe(0)
 })
 
-test('what a filter refuses is tried again with growing pauses, and keeps its place in time', async () => {
+test('a write that a filter refuses is retried with backoff, and keeps its timestamp', async () => {
   let isClosed = true
   let tries = 0
   const write = (_path: string, data: unknown): unknown => {
@@ -81,7 +81,7 @@ test('what a filter refuses is tried again with growing pauses, and keeps its pl
   expect((await server.state.get('sales/2'))?.data).toBe('late')
 })
 
-test('refused writes are tried again or dismissed one by one, and what nobody can fix is not tried by itself', async () => {
+test('refused writes can be retried or dismissed individually, and permanent refusals are not retried automatically', async () => {
   const server = await runningNode()
   const client = connected(server.url, { offline: true })
   await untilOnline(client)
@@ -109,7 +109,7 @@ test('refused writes are tried again or dismissed one by one, and what nobody ca
   expect(refused()).toEqual([])
 })
 
-test('a sale that a filter refuses is not taken for delivered when the answer is lost', async () => {
+test('a write that a filter refuses is not treated as delivered when the answer is lost', async () => {
   const write = (): never => {
     cutter.cut()
     throw new Error('not this one')
@@ -126,7 +126,7 @@ test('a sale that a filter refuses is not taken for delivered when the answer is
     .toMatchObject({ pending: 0, refused: [{ write: { path: 'sales/1', data: 1 } }] })
 })
 
-test('a sale arrives whose refusal was lost, though a later one was taken and the filter is fixed since', async () => {
+test('a write whose refusal was lost arrives once the filter is fixed, though a later write was accepted', async () => {
   let isBroken = true
   const write = (): void => {
     if (!isBroken) return

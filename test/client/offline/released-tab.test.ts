@@ -16,7 +16,7 @@ test.each(
       ] as const,
   ),
 )(
-  'what a tab of %s stores offline is shown and delivered by a tab of %s, and erased by it',
+  'a write that a tab of %s stores offline is shown and delivered by a tab of %s, and erased by it',
   async (...names) => {
     const [writer, sender] = await Promise.all(
       names.map(async (name) => (name === 'this version' ? current : releasedClient(name))),

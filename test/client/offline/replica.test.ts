@@ -20,7 +20,7 @@ const READS: Record<string, (client: Client) => Promise<unknown>> = {
 }
 
 test.each(Object.keys(READS))(
-  'what a %s has learnt, every read shows after a reload',
+  'data received by a %s is visible to every kind of read after a reload',
   async (way) => {
     const [node, device] = [await runningNode(), tablet()]
     for (const path of ['a/1', 'a/2']) await node.state.set(path, { n: 1 })
@@ -70,7 +70,7 @@ test('an entry that a filter keeps out of lists stays out of them', async () => 
 })
 
 test.each([{}, { keep: ['a/*'] }])(
-  'a node that is behind takes nothing back, with %j',
+  "a lagging node does not roll back a device's newer data, with %j",
   async (options) => {
     const office = await runningNode()
     const link = await lineTo(office)
@@ -113,7 +113,7 @@ test('a write whose answer one node loses goes to the next, and counts once', as
   await expect.poll(async () => (await client.get('stock'))?.data).toEqual({ left: 6, sold: 2 })
 })
 
-test('a lone node that replaces another is believed', async () => {
+test('a device adopts the data of a standalone node that replaces another, even if it is older', async () => {
   const [first, second, device] = [
     await runningNode(),
     await runningNode(),
@@ -125,7 +125,7 @@ test('a lone node that replaces another is believed', async () => {
   expect(dataOf(await (await device.start()).list('a/*'))).toEqual({ 1: 'older' })
 })
 
-test('a write that lost stays in the sync state until it is dismissed', async () => {
+test('an overruled write stays in the sync state until it is dismissed', async () => {
   const [node, device] = [await runningNode(), tablet()]
   await node.state.set('b', {})
   await (await device.visit(node)).get('b')
@@ -189,7 +189,7 @@ test.each(['never', 'always'] as const)(
 )
 
 describe.each([false, true])('with offline: %s', (offline) => {
-  test('conditions hold, in the order of the writes', async () => {
+  test('conditions are checked in the order of the writes', async () => {
     const node = await runningNode()
     const client = connected(node.url, { offline })
     const outcomes = await Promise.allSettled([

@@ -39,7 +39,7 @@ async function sellUntilFull(client: Client, size = 1000) {
   }
 }
 
-test('files, read entries and kept entries give way to sales in that order, and come back', async () => {
+test('files, cached entries and synced entries are evicted for writes in that order, and are fetched again', async () => {
   const [node, quota] = [await shop(), new Quota(70_000)]
   const device = tablet({ keep: KEEP, storage: quota.storage })
   const online = await device.visit(node)
@@ -89,7 +89,7 @@ test('an uploaded file stays on a full device until its write, which may go to a
   await (await device.start()).set('large', 'l'.repeat(quota.bytes - 4000))
 })
 
-test('kept entries that do not fit are reported, and sales go on without an end', async () => {
+test('synced entries that do not fit are reported, and writes continue to succeed', async () => {
   const [node, quota] = [await shop(), new Quota(8000)]
   const client = await tablet({ keep: KEEP, storage: quota.storage }).start(node)
   await expect(client.sync.caughtUp()).rejects.toMatchObject(FAILED)
@@ -98,7 +98,7 @@ test('kept entries that do not fit are reported, and sales go on without an end'
   expect(await node.state.keys('sales/*')).toHaveLength(20)
 })
 
-test('kept entries are saved if room is freed while an earlier save is still evicting', async () => {
+test('synced entries are saved if room is freed while an earlier save is still evicting', async () => {
   const [node, quota] = [await shop(), new Quota(Infinity)]
   const client = await tablet({ keep: ['notes/*'], storage: quota.storage }).visit(node)
   quota.bytes = quota.used
@@ -172,7 +172,7 @@ test('a file that is too large keeps no smaller one from being fetched', async (
   expect(client.sync.state).toMatchObject({ noRoomFor: ['files'], complete: true })
 })
 
-test("another user's entries and files give way, but not their unsent writes", async () => {
+test("another user's entries and files are evicted, but not their unsent writes", async () => {
   const permissions = [{ verbs: ['read', 'write'] }]
   const node = await shop({ tokenFile: await tokenFileOf({ ada: permissions, bob: permissions }) })
   const quota = new Quota(50_000)
@@ -205,7 +205,7 @@ test('a write that waits for room is not overtaken, and one that never fits fail
 })
 
 test(
-  'on a disk that another program has filled, files and entries give way',
+  'on a disk that another program has filled, files and entries are evicted',
   PATIENT,
   async (context) => {
     const directory = smallDisk(6) ?? context.skip('no file system can be mounted')

@@ -23,7 +23,7 @@ function deafSocket(missed: () => void) {
 
 /** @param servers starts two servers of one store */
 function deviceTests(servers: (options: ServerOptions) => Promise<[Server, Server]>): void {
-  test('a lost answer changes nothing of what a device is told', async () => {
+  test('a lost answer does not change the outcomes that a device receives', async () => {
     const afterWrite = vi.fn()
     const [one, other] = await servers({ filters: { 'a/*': { afterWrite } } })
     const device = tablet({ keep: ['a/*'] })
@@ -56,7 +56,7 @@ function deviceTests(servers: (options: ServerOptions) => Promise<[Server, Serve
       .toEqual({ won: 2, lost: 2, patched: { x: 2, y: 1 }, count: { x: 1, y: 0 }, new: 1 })
   })
 
-  test('a kept glob follows the writes at another server, also after an absence', async () => {
+  test('a synced glob follows the writes at another server, also after an absence', async () => {
     const [[one, other], device] = [await servers({}), tablet({ keep: ['a/*'] })]
     await one.state.batch(
       Array.from({ length: 600 }, (_, n) => ({ op: 'set', path: `a/${n}`, data: { n } })),

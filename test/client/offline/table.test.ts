@@ -76,7 +76,7 @@ test('waiting additions show once, whether or not a newer version has them', () 
   expect(overlay.get('a/1')?.data).toBe('{"n":108}')
 })
 
-test('a list that a limit has cut is complete only up to its last entry', () => {
+test('a list that a limit has truncated is complete only up to its last entry', () => {
   const table = new EntryTable(system.nowMs)
   const [overlay, selector] = [new Overlay(table), new Selector('a/*\n{"limit":2}', table)]
   const find = () => new Answers(table, overlay).find(selector)
@@ -89,7 +89,7 @@ test('a list that a limit has cut is complete only up to its last entry', () => 
   expect(find()).toMatchObject({ complete: true, versions: [{}, { path: 'a/1' }] })
 })
 
-test('eviction spares what is in use, was lately, or is unsent, and ends the claim to a whole list', () => {
+test('eviction keeps active, recent and unsent entries, and marks lists incomplete', () => {
   const table = new EntryTable(system.nowMs)
   const eviction = new Eviction(table, 1000)
   for (const name of ['kept', 'lately', 'listed', 'unsent']) {
@@ -103,7 +103,7 @@ test('eviction spares what is in use, was lately, or is unsent, and ends the cla
   expect([hasAll(table, 'kept/*'), hasAll(table, 'listed/*')]).toEqual([true, false])
 })
 
-test('the hash tree of a kept glob follows the table from one comparison to the next', () => {
+test('the hash tree of a synced glob follows the table from one comparison to the next', () => {
   const table = new EntryTable(system.nowMs)
   const [trees, selector] = [new KeptTrees(table), new Selector('a/*', table)]
   for (const path of ['a/changed', 'a/deleted', 'a/forgotten', 'a/same']) put(table, path)

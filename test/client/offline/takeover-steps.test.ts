@@ -96,14 +96,14 @@ test.each([
   },
 )
 
-test('nothing moves onto another write with the same timestamp', async () => {
+test('a takeover does not overwrite another write with the same timestamp', async () => {
   const [from, into] = [await storageWith(pending(1, 'ada')), await storageWith(pending(1, 'bob'))]
   expect(await move(from, into)).toBe(0)
   expect(await rowsOf(from, 'outbox')).toMatchObject([{ data: 'ada' }])
   expect(await rowsOf(into, 'outbox')).toMatchObject([{ data: 'bob' }])
 })
 
-test('writes that are made during a takeover stay, and a moved one that is stored again goes', async () => {
+test('writes made during a takeover stay with their author, and a second copy of a moved write is removed', async () => {
   const [from, into] = [await storageWith(pending(1)), await storageWith()]
   await move(from, into, { meanwhile: () => put(from, pending(1), pending(2), refused(3)) })
   expect(await writesOf(from)).toEqual({ pending: [2], refused: [3] })
@@ -140,7 +140,7 @@ test.each([
   expect(await rowsOf(into, 'claims')).toMatchObject(paths.map((path) => ({ path })))
 })
 
-test('the taker gets the report of refused writes, and a clock above all moved writes', async () => {
+test('the storage that takes over gets the report of refused writes, and a clock above all moved writes', async () => {
   const report = { key: REPORT_KEY, deviceIds: ['tablet'] }
   const [from, into] = [await storageWith(refused(5), ['report', report]), await storageWith()]
   await move(from, into)

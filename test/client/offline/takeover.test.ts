@@ -33,7 +33,7 @@ const restamp = (outbox: OutboxStore) =>
     writes.map((write) => ({ ...write, stamp: 100n, setBack: 800n })),
   ])
 
-test('a repeated takeover does not copy a write again that the taker has restamped', async () => {
+test('a repeated takeover does not copy a write again that its new owner has restamped', async () => {
   const { from, into, stamps, move } = await outboxes()
   const change = from.storage.change.bind(from.storage)
   vi.spyOn(from.storage, 'change')
@@ -59,18 +59,21 @@ test('a takeover removes a write that its author has restamped meanwhile', async
 test.each([
   ['by another amount', 300n],
   ['not at all', 0n],
-])('a node takes a restamped write once, if its second copy is set back %s', async (_, second) => {
-  const { state, store } = await runningNode()
-  const minted = store.time() + 1_000_000_000n
-  const deliver = (client: string, setBackMs: bigint) => {
-    const setBack = setBackMs * 1_000_000n
-    const write = { kind: 'set', path: 'sale', data: 1, outbox: 'a'.repeat(32) } as const
-    const writes = [{ ...write, stamp: minted - setBack, setBack }]
-    const [delivery] = deliveriesOf({ client, writes, refused: [] })
-    return state.text.deliver(client, readDelivery(`[${delivery!.texts.join()}]`))
-  }
-  expect(await deliver('b'.repeat(32), 120_000n)).toEqual(['written'])
-  await state.delete('sale')
-  expect(await deliver('c'.repeat(32), second)).toEqual(['known'])
-  expect(await state.get('sale')).toBeNull()
-})
+])(
+  'a node applies a restamped write once, if its second copy is set back %s',
+  async (_, second) => {
+    const { state, store } = await runningNode()
+    const minted = store.time() + 1_000_000_000n
+    const deliver = (client: string, setBackMs: bigint) => {
+      const setBack = setBackMs * 1_000_000n
+      const write = { kind: 'set', path: 'sale', data: 1, outbox: 'a'.repeat(32) } as const
+      const writes = [{ ...write, stamp: minted - setBack, setBack }]
+      const [delivery] = deliveriesOf({ client, writes, refused: [] })
+      return state.text.deliver(client, readDelivery(`[${delivery!.texts.join()}]`))
+    }
+    expect(await deliver('b'.repeat(32), 120_000n)).toEqual(['written'])
+    await state.delete('sale')
+    expect(await deliver('c'.repeat(32), second)).toEqual(['known'])
+    expect(await state.get('sale')).toBeNull()
+  },
+)

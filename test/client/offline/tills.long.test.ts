@@ -14,7 +14,7 @@ test('a seed replays whole clients, with each of their messages', async () => {
   expect(await simulate(tillsScenario(), 1)).toEqual(await simulate(tillsScenario(), 1))
 })
 
-test('a node that remembers only the last timestamp of each client is found out', () =>
+test('the checker detects a node that remembers only the last timestamp of each client', () =>
   expectFoundOut(
     tillsScenario({
       open: async (...given) =>

@@ -17,7 +17,7 @@ import { PATH } from './shop.ts'
 
 const sell = (node: LoopNode) => new State(node).patch(PATH, '{"left":-1}', { form: 'add' })
 
-test('edits and sales of two shops all stand, and history and status tell of them', async () => {
+test('edits and sales of two shops are all kept, and history and status show them', async () => {
   const office = await runningNode({ id: 'office', history: { 'stock/*': 10 } })
   // So much travels in parts.
   const lamp = { ...LAMP, photo: 'x'.repeat(200_000) }
@@ -86,7 +86,7 @@ test('a schema keeps a whole write from erasing a field, and history hides what 
   expect((await state.history(PATH)).versions[0]!.members).toMatchObject([{ name: 'left' }])
 })
 
-test('an export that is imported again takes no sale away', async () => {
+test('an export that is imported again loses no addition', async () => {
   const office = await runningNode()
   const { north, cutter } = await cutOff(office)
   await north.state.add(PATH, SALE)
@@ -195,7 +195,7 @@ test('a patch by a node without merge erases no sale that it has not seen', asyn
   expect(conflicts).toEqual([])
 })
 
-test('nodes of earlier releases and a Go node get the merged data, and take no sale away', async () => {
+test('nodes of earlier releases and a Go node get the merged data, and lose no addition', async () => {
   const office = await runningNode({ keys: merge, merge })
   const old = await Promise.all(
     FIRST_RELEASES.map((name) => released(name, { leader: office.url })),

@@ -84,7 +84,7 @@ test.each([
   },
 )
 
-test('a value that the later writer knew is no conflict', async () => {
+test('a value that the later writer knew causes no conflict', async () => {
   const { a, b } = await twoShops(LAMP)
   await b.take(await a.patch('{"price":25}'))
   await sell(a)

@@ -109,7 +109,7 @@ test('a delete by glob refuses a parameter that it does not know, but no cache b
   expect((await remove(`${GLOB}?_=a1&t=17&0.5`)).headers.get('skerry-deleted')).toBe('3')
 })
 
-test('commands and clients tell how many entries went', async () => {
+test('commands and clients report how many entries were deleted', async () => {
   const { url, state } = await shop()
   const client = connected(url)
   const writes = [

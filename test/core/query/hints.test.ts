@@ -125,7 +125,7 @@ test('watches and a client without a connection find the same', async () => {
   expect(lists.map(names)).toEqual(found)
 })
 
-test('a hint tells nothing of entries outside the glob', async () => {
+test('a hint reveals nothing about entries outside the glob', async () => {
   const { state } = await runningNode({ index: { 'x/*/*': ['n'] } })
   await state.set('x/north/1', { n: 9 })
   await state.set('x/south/1', { n: '1' })

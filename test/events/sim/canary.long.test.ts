@@ -29,7 +29,7 @@ async function firstFault(
   return 'nothing'
 }
 
-test('a repair that counts copies and not their places is found out', async () => {
+test('a repair that counts copies and not their places is detected', async () => {
   const found = firstFault([21, 26, 30, 31, 32, 33, 34, 35], (seed) => {
     const scenario = new EventsScenario(seed)
     const missing = vi.spyOn(ReplicaPlaces.prototype, 'missing')
@@ -39,7 +39,7 @@ test('a repair that counts copies and not their places is found out', async () =
   expect(await found).toContain('not where the strategy wants it')
 })
 
-test('a list that forgets events without all their places is found out', async () => {
+test('a list that forgets events without all their places is detected', async () => {
   const set = vi.spyOn(UnderReplicatedEvents.prototype, 'set')
   set.mockImplementation((event) => Promise.resolve({ ...event, sinceMs: 0 }))
   const found = firstFault([34, 50, 71, 114, 156, 178, 221, 229], (seed) =>
@@ -48,13 +48,13 @@ test('a list that forgets events without all their places is found out', async (
   expect(await found).toContain('not where the strategy wants it, and not listed')
 })
 
-test('nodes that agree to every drop are found out by a clock that is ahead', async () => {
+test('nodes that agree to every drop are detected by a clock that is ahead', async () => {
   vi.spyOn(EventLog.prototype, 'rangeReplicas').mockImplementation(agreeing)
   const found = firstFault(AGEING_SEEDS, (seed) => new AgeingScenario(seed).run())
   expect(await found).toContain('dropped events inside the retention')
 })
 
-test('a log that takes back what it dropped is found out', async () => {
+test('a log that takes back what it dropped is detected', async () => {
   vi.spyOn(EventLog.prototype, 'start', 'get').mockReturnValue('')
   const found = firstFault(AGEING_SEEDS, (seed) => new AgeingScenario(seed).run())
   expect(await found).toMatch(/told of .* though its log begins at|is still on/)
@@ -66,17 +66,17 @@ const maintained = () =>
     (seed) => new MaintenanceScenario(seed).run(),
   )
 
-test('a machine that counts for two members is found out', async () => {
+test('a machine that counts for two members is detected', async () => {
   vi.spyOn(AnswerCheck.prototype, 'answered').mockReturnValue()
   expect(await maintained()).toMatch(/was acknowledged at .* and is on \d disks/)
 })
 
-test('a status that hides the missing replicas of a removed member is found out', async () => {
+test('a status that hides the missing replicas of a removed member is detected', async () => {
   vi.spyOn(AntiEntropy.prototype, 'isRestoring', 'get').mockReturnValue(false)
   expect(await maintained()).toContain('all was well, but')
 })
 
-test('a decommission that copies nothing is found out', async () => {
+test('a decommission that copies nothing is detected', async () => {
   const nothing = {
     events: 0,
     copied: 0,
@@ -101,17 +101,17 @@ const consumed = () =>
     (seed) => new ConsumingScenario(seed).run(),
   )
 
-test('a consumer that trusts an outdated list of members is found out', async () => {
+test('a consumer that trusts an outdated list of members is detected', async () => {
   vi.spyOn(Coordinator.prototype, 'confirmPeersBy').mockReturnValue()
   expect(await consumed()).toContain('never handled')
 })
 
-test('a scan that ignores the members that its peers know is found out', async () => {
+test('a scan that ignores the members that its peers know is detected', async () => {
   vi.spyOn(Nodes.prototype, 'unknownMembers').mockReturnValue(() => [])
   expect(await consumed()).toContain('a scan succeeded without')
 })
 
-test('a consumer that forgets its handled keys is found out', async () => {
+test('a consumer that forgets its handled keys is detected', async () => {
   vi.spyOn(Progress.prototype, 'has').mockReturnValue(false)
   expect(await consumed()).toContain('handled twice')
 })

@@ -60,7 +60,7 @@ test('a folder with the config file or with exported events is refused', async (
   await expect(runningNode({ app, cluster: {}, events })).rejects.toThrow('everybody')
 })
 
-test('a folder is taken over only once it has stopped changing and is complete', async () => {
+test('a changed folder is served only once it has stopped changing and is complete', async () => {
   const app = folderWith(FILES)
   const folder = await AppFolder.open(app, [])
   const first = folder.release
@@ -83,7 +83,7 @@ test('a folder is taken over only once it has stopped changing and is complete',
   expect(folder.release.assets.has('new.css')).toBe(true)
 })
 
-test('the status of the office says which shop serves which version', async () => {
+test("the leader's status shows which follower serves which app version", async () => {
   const office = await runningNode({ id: 'office', app: folderWith(FILES) })
   const app = folderWith(FILES)
   const shop = await runningNode({ id: 'shop', app, leader: office.url })

@@ -91,7 +91,7 @@ test('in Chromium: an update with a file missing or altered is not used until it
   expect(await versionsIn(page)).toBe('222')
 })
 
-test('in Chromium: data and the pages of the node pass the worker, which goes once the node has no app', async () => {
+test('in Chromium: data and the pages of the node bypass the worker, which is removed once the node has no app', async () => {
   const { node, page } = await openShop()
   await node.state.set('prices/lamp', 12)
   const get = (path: string) => page.evaluate(`fetch('${path}').then((answer) => answer.json())`)

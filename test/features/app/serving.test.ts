@@ -55,7 +55,7 @@ test('a node without an app tells browsers that its worker is gone', async () =>
   expect([statusCode, headers['cache-control']]).toEqual([410, 'no-store'])
 })
 
-test('the log tells once of the app, and of a folder that has lost its page', async () => {
+test('the log reports the app once, and a folder that has lost its page', async () => {
   const [env, app, { logger, lines }] = [new VirtualEnv(), folderWith(FILES), logbook()]
   const node = await runningNode({ app, logger }, env)
   const { version } = node.status().app!

@@ -28,7 +28,7 @@ test('an upload needs a permission to write, also to each of its paths', async (
   expect(await upload(OWN, 'visits/*')).toBe('PATH_INVALID')
 })
 
-test('a static node takes uploads only if some path can be written', async () => {
+test('a static node accepts uploads only if some path can be written', async () => {
   const closed = await scene({ static: true })
   const open = await scene({ static: true, filters: { 'visits/*': { write: () => 1 } } })
   expect(() => assertMayUpload(closed.state, ada(OWN), [])).toThrow(/filter/)

@@ -33,7 +33,7 @@ const shows = (page: Page, width: number) =>
     .toContain(width)
 
 test(
-  'a photo taken offline outlives a reload, cuts and a killed node, and a sale overtakes it',
+  'a photo taken offline survives a reload, disconnects and a killed node, and does not delay a later write',
   { timeout: 600_000 },
   async () => {
     const { origin } = await PageServer.open(PAGE)

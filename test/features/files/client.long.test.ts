@@ -10,7 +10,7 @@ import { arrives, hashOfBlob, outcome, PATIENT, photo, stored, tokenOf } from '.
 const progress = (client: Client) => expect.poll(() => client.sync.state.files, PATIENT)
 const DONE = { unsent: 0, unsentBytes: 0, missing: 0 }
 
-test('a client puts and gets through cuts, without starting anew', PATIENT, async () => {
+test('uploads and downloads resume after disconnects, without starting over', PATIENT, async () => {
   const line = await Line.to(await runningNode(), onTestFinished)
   line.cuts = [2e6, 5.5e6]
   const client = connected(line.url)
@@ -29,25 +29,29 @@ test('a client puts and gets through cuts, without starting anew', PATIENT, asyn
   })
 })
 
-test('a device has the files of kept entries offline, until they go', PATIENT, async () => {
-  const node = await runningNode()
-  const line = await Line.to(node, onTestFinished)
-  const [kept, other] = [await stored(node, 'articles/a', 300_000), await stored(node, 'other')]
-  const options = { offline: true, directory: scratchDir(), keep: ['articles/*'] }
-  const first = connected(line.url, options)
-  await first.sync.caughtUp()
-  await progress(first).toEqual(DONE)
-  await first.close()
-  line.down()
-  const client = connected(line.url, options)
-  expect(await hashOfBlob(await client.files.get('articles/a', kept))).toBe(kept.$file)
-  await expect(client.files.get('other', other)).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
-  await node.state.delete('articles/a')
-  line.up()
-  await expect
-    .poll(() => client.files.get('articles/a', kept).catch((error: unknown) => error), PATIENT)
-    .toMatchObject({ code: 'SKERRY_FILE_UNKNOWN' })
-})
+test(
+  'a device has the files of synced entries offline, until those entries are removed',
+  PATIENT,
+  async () => {
+    const node = await runningNode()
+    const line = await Line.to(node, onTestFinished)
+    const [kept, other] = [await stored(node, 'articles/a', 300_000), await stored(node, 'other')]
+    const options = { offline: true, directory: scratchDir(), keep: ['articles/*'] }
+    const first = connected(line.url, options)
+    await first.sync.caughtUp()
+    await progress(first).toEqual(DONE)
+    await first.close()
+    line.down()
+    const client = connected(line.url, options)
+    expect(await hashOfBlob(await client.files.get('articles/a', kept))).toBe(kept.$file)
+    await expect(client.files.get('other', other)).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+    await node.state.delete('articles/a')
+    line.up()
+    await expect
+      .poll(() => client.files.get('articles/a', kept).catch((error: unknown) => error), PATIENT)
+      .toMatchObject({ code: 'SKERRY_FILE_UNKNOWN' })
+  },
+)
 
 test.each([{}, { ifNoneMatch: '*' }])(
   'a file reaches its entry when the two went to different nodes: %j',
@@ -115,7 +119,7 @@ test(
 )
 
 test(
-  'a device drops the files of a kept glob with the permission to read it',
+  'a device drops the files of a synced glob when it loses the permission to read it',
   PATIENT,
   async () => {
     const reading = async (glob: string) =>

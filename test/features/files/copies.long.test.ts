@@ -53,7 +53,7 @@ test.each([
   ['office', 'reassigned', 'inbox/1'],
   ['shop', 'reassigned', 'visits/b'],
 ])(
-  'at the %s, a copy from a %s entry to %s is named to writer and operator until it is attached',
+  'at the %s, a copy from a %s entry to %s is reported to writer and operator until it is attached',
   PATIENT,
   async (place, fate, path) => {
     const { office, node, file, device, assign } = await copied(place, path)
@@ -136,7 +136,7 @@ test('the file of a deleted original stays for the repair', PATIENT, async () =>
 })
 
 test(
-  'a shop keeps the only copy of a file whose claim has gone to the office',
+  'a follower keeps the only copy of a file whose claim has gone to the leader',
   PATIENT,
   async () => {
     const [data, tokenFile] = [scratchDir(), await tokenFileOf(PERMISSIONS)]
@@ -160,7 +160,7 @@ test(
   },
 )
 
-test('a reference whose file the node lacks is named once it is overdue', PATIENT, async () => {
+test('a reference whose file the node lacks is reported once it is overdue', PATIENT, async () => {
   const node = await runningNode({ fileTtlMs: 1000 })
   const { file, blob } = photo()
   await node.state.set('visits/b', file)

@@ -5,32 +5,36 @@ import { runningNode } from '../../server/running.ts'
 import { Line } from './line.ts'
 import { arrives, onDisk, outcome, PATIENT, photo, stored } from './scene.ts'
 
-test('a file goes up at once, and down on demand or ahead', PATIENT, async () => {
-  const [top, lazy, eager] = [scratchDir(), scratchDir(), scratchDir()]
-  const office = await onDisk({ data: top })
-  const [north, south] = [
-    await runningNode({ leader: office.url }),
-    await runningNode({ leader: office.url }),
-  ]
-  const far = await onDisk({ data: lazy, leader: south.url })
-  await onDisk({ data: eager, leader: office.url, keepFiles: ['articles/*'] })
-  const shop = await runningNode({ leader: north.url })
-  const check = await stored(shop, 'checks/1')
-  const pictures: string[] = []
-  for (let n = 0; n < 7; n++) pictures.push((await stored(shop, `articles/${n}`, n * 5000)).$file)
-  await expect.poll(() => readdirSync(`${eager}/files`).sort(), PATIENT).toEqual(pictures.sort())
-  expect([existsSync(`${top}/files/${check.$file}`), existsSync(`${lazy}/files`)]).toEqual([
-    true,
-    false,
-  ])
-  await arrives(far, 'checks/1', check)
-  await expect
-    .poll(() => shop.status().fileTransfers)
-    .toEqual({ unsent: 0, unsentBytes: 0, awaited: 0 })
-  // The office fetches again what its disk has lost.
-  rmSync(`${top}/files/${check.$file}`)
-  await arrives(office, 'checks/1', check)
-})
+test(
+  'a file is sent to the leader at once, and to followers on demand or by prefetch',
+  PATIENT,
+  async () => {
+    const [top, lazy, eager] = [scratchDir(), scratchDir(), scratchDir()]
+    const office = await onDisk({ data: top })
+    const [north, south] = [
+      await runningNode({ leader: office.url }),
+      await runningNode({ leader: office.url }),
+    ]
+    const far = await onDisk({ data: lazy, leader: south.url })
+    await onDisk({ data: eager, leader: office.url, keepFiles: ['articles/*'] })
+    const shop = await runningNode({ leader: north.url })
+    const check = await stored(shop, 'checks/1')
+    const pictures: string[] = []
+    for (let n = 0; n < 7; n++) pictures.push((await stored(shop, `articles/${n}`, n * 5000)).$file)
+    await expect.poll(() => readdirSync(`${eager}/files`).sort(), PATIENT).toEqual(pictures.sort())
+    expect([existsSync(`${top}/files/${check.$file}`), existsSync(`${lazy}/files`)]).toEqual([
+      true,
+      false,
+    ])
+    await arrives(far, 'checks/1', check)
+    await expect
+      .poll(() => shop.status().fileTransfers)
+      .toEqual({ unsent: 0, unsentBytes: 0, awaited: 0 })
+    // The office fetches again what its disk has lost.
+    rmSync(`${top}/files/${check.$file}`)
+    await arrives(office, 'checks/1', check)
+  },
+)
 
 test('peers without a leader fetch from each other', PATIENT, async () => {
   const a = await runningNode()
@@ -40,7 +44,7 @@ test('peers without a leader fetch from each other', PATIENT, async () => {
 })
 
 test(
-  'a transfer resumes after cuts, and a leader that lost all gets the file again',
+  'a transfer resumes after disconnects, and a leader that lost its data gets the file again',
   PATIENT,
   async () => {
     const office = await onDisk({ id: 'office' })
@@ -59,7 +63,7 @@ test(
   },
 )
 
-test('on a link of 10 kB/s, a sale overtakes a file', PATIENT, async () => {
+test('on a link of 10 kB/s, a write overtakes a file transfer', PATIENT, async () => {
   const office = await runningNode()
   const line = await Line.to(office, onTestFinished)
   line.bytesPerSecond = 10_000
@@ -94,38 +98,42 @@ test.for(['TOO_LARGE', 'DAMAGED'])(
   },
 )
 
-test('a file goes only when no version refers to it and the leader has it', PATIENT, async () => {
-  const office = await runningNode()
-  const line = await Line.to(office, onTestFinished)
-  line.down()
-  const data = scratchDir()
-  const shop = await onDisk({
-    data,
-    leader: line.url,
-    keys: ['shared/*'],
-    history: { old: 1 },
-    fileTtlMs: 1000,
-  })
-  const [live, old, unsent] = [
-    await stored(shop, 'twice', 1),
-    await stored(shop, 'old'),
-    await stored(shop, 'shared/a'),
-  ]
-  await shop.state.set('live', live)
-  await stored(shop, 'deleted')
-  await shop.state.set('old', {})
-  for (const path of ['twice', 'shared/a', 'deleted']) await shop.state.delete(path)
-  await shop.putFile(photo().blob)
-  await fetch(`${shop.url}/_skerry/files?file=${'a'.repeat(64)}&size=9`, {
-    method: 'POST',
-    body: 'begun',
-  })
-  const left = () => readdirSync(`${data}/files`).sort()
-  await expect.poll(left, PATIENT).toEqual([live.$file, old.$file, unsent.$file].sort())
-  expect(await outcome(shop, 'old', old)).toBe('whole')
-  line.up()
-  await shop.state.clearHistory('old')
-  await expect.poll(left, PATIENT).toEqual([live.$file])
-  await office.state.set('shared/a', unsent)
-  await arrives(office, 'shared/a', unsent)
-})
+test(
+  'a file is removed only when no version refers to it and the leader has it',
+  PATIENT,
+  async () => {
+    const office = await runningNode()
+    const line = await Line.to(office, onTestFinished)
+    line.down()
+    const data = scratchDir()
+    const shop = await onDisk({
+      data,
+      leader: line.url,
+      keys: ['shared/*'],
+      history: { old: 1 },
+      fileTtlMs: 1000,
+    })
+    const [live, old, unsent] = [
+      await stored(shop, 'twice', 1),
+      await stored(shop, 'old'),
+      await stored(shop, 'shared/a'),
+    ]
+    await shop.state.set('live', live)
+    await stored(shop, 'deleted')
+    await shop.state.set('old', {})
+    for (const path of ['twice', 'shared/a', 'deleted']) await shop.state.delete(path)
+    await shop.putFile(photo().blob)
+    await fetch(`${shop.url}/_skerry/files?file=${'a'.repeat(64)}&size=9`, {
+      method: 'POST',
+      body: 'begun',
+    })
+    const left = () => readdirSync(`${data}/files`).sort()
+    await expect.poll(left, PATIENT).toEqual([live.$file, old.$file, unsent.$file].sort())
+    expect(await outcome(shop, 'old', old)).toBe('whole')
+    line.up()
+    await shop.state.clearHistory('old')
+    await expect.poll(left, PATIENT).toEqual([live.$file])
+    await office.state.set('shared/a', unsent)
+    await arrives(office, 'shared/a', unsent)
+  },
+)

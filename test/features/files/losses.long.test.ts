@@ -13,7 +13,7 @@ const has = (node: Server, path: string) =>
   expect.poll(() => node.state.get(path), PATIENT).toBeTruthy()
 
 test(
-  'a restored office names the files that no shop has, until they are put again or given up',
+  'a restored leader lists the files that no follower has, until they are uploaded again or given up',
   PATIENT,
   async () => {
     const [data, earlier] = [scratchDir(), scratchDir()]
@@ -67,7 +67,7 @@ test(
   },
 )
 
-test('a restored office names the files of patches and of clients too', PATIENT, async () => {
+test('a restored leader lists the files of patches and of clients too', PATIENT, async () => {
   const [data, earlier] = [scratchDir(), scratchDir()]
   let office = await onDisk({ id: 'office', data })
   await office.state.set('articles/patched', { price: 1 })
@@ -88,21 +88,25 @@ test('a restored office names the files of patches and of clients too', PATIENT,
   await expect.poll(named, PATIENT).toEqual(['articles/delivered', 'articles/patched'])
 })
 
-test('a shop on a new machine has lost nothing, and fetches no file unasked', PATIENT, async () => {
-  const office = await onDisk()
-  const old = await onDisk({ id: 'shop', leader: office.url })
-  await arrives(office, 'checks/door', await stored(old, 'checks/door'))
-  await old.close()
-  const data = scratchDir()
-  const shop = await onDisk({ id: 'shop', data, leader: office.url })
-  await has(shop, 'checks/door')
-  await office.state.set('later', 1)
-  await has(shop, 'later')
-  expect([losses(shop), shop.status().fileTransfers]).toEqual([[], undefined])
-})
+test(
+  'a follower on a new machine has lost nothing, and fetches no file unasked',
+  PATIENT,
+  async () => {
+    const office = await onDisk()
+    const old = await onDisk({ id: 'shop', leader: office.url })
+    await arrives(office, 'checks/door', await stored(old, 'checks/door'))
+    await old.close()
+    const data = scratchDir()
+    const shop = await onDisk({ id: 'shop', data, leader: office.url })
+    await has(shop, 'checks/door')
+    await office.state.set('later', 1)
+    await has(shop, 'later')
+    expect([losses(shop), shop.status().fileTransfers]).toEqual([[], undefined])
+  },
+)
 
 test(
-  'a restored office names the files of entries that a shop has changed since',
+  'a restored leader lists the files of entries that a follower has changed since',
   PATIENT,
   async () => {
     const [data, earlier] = [scratchDir(), scratchDir()]

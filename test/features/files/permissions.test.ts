@@ -87,20 +87,24 @@ test('a read filter hides the file with its reference', async () => {
   expect(await outcome(node, 'open/copy', file, 'eve')).toBe('FILE_NOT_HERE')
 })
 
-test('a reader may move a reference, also at a shop that never had the file', PATIENT, async () => {
-  const office = await runningNode()
-  const shop = await guarded({ leader: office.url })
-  const file = await stored(office, 'secret/a')
-  await expect.poll(() => shop.state.get('secret/a')).toBeTruthy()
-  await as(shop, 'eve').set('open/forged', { file })
-  await expect.poll(() => office.status().fileTransfers?.awaited).toBe(1)
-  expect(await outcome(office, 'open/forged', file)).toBe('FILE_NOT_HERE')
-  await as(shop, 'ada').batch([
-    { op: 'set', path: 'open/moved', data: { file } },
-    { op: 'delete', path: 'secret/a' },
-  ])
-  await arrives(shop, 'open/moved', file, 'eve')
-})
+test(
+  'a reader may move a reference, also at a follower that never had the file',
+  PATIENT,
+  async () => {
+    const office = await runningNode()
+    const shop = await guarded({ leader: office.url })
+    const file = await stored(office, 'secret/a')
+    await expect.poll(() => shop.state.get('secret/a')).toBeTruthy()
+    await as(shop, 'eve').set('open/forged', { file })
+    await expect.poll(() => office.status().fileTransfers?.awaited).toBe(1)
+    expect(await outcome(office, 'open/forged', file)).toBe('FILE_NOT_HERE')
+    await as(shop, 'ada').batch([
+      { op: 'set', path: 'open/moved', data: { file } },
+      { op: 'delete', path: 'secret/a' },
+    ])
+    await arrives(shop, 'open/moved', file, 'eve')
+  },
+)
 
 test.each(['office', 'shop'])(
   'a move at the %s takes along only the files that a read filter showed',
@@ -234,7 +238,7 @@ test('an edit that keeps a reference leaves its fetched file sent', PATIENT, asy
   expect(away.sync.state.files).toMatchObject({ unsent: 1, unsentBytes: 10 })
 })
 
-test('a shop without the permission gets the file by no route', PATIENT, async () => {
+test('a follower without the permission gets the file by no route', PATIENT, async () => {
   const office = await guarded()
   const [secret, open] = [await stored(office, 'secret/a'), await stored(office, 'open/a')]
   const [data, peerTokenFile] = [scratchDir(), `${scratchDir()}/token`]
@@ -249,7 +253,7 @@ test('a shop without the permission gets the file by no route', PATIENT, async (
   expect(await outcome(office, 'open/forged', secret, 'eve')).toBe('FILE_NOT_HERE')
 })
 
-test('a peer is held to its permissions, whatever it sends', PATIENT, async () => {
+test("a peer's permissions are enforced, whatever it sends", PATIENT, async () => {
   const office = await guarded()
   const secret = await stored(office, 'secret/a')
   const peerTokenFile = `${scratchDir()}/token`

@@ -47,7 +47,7 @@ test('a repaired file that the leader has refused reaches it', PATIENT, async ()
 })
 
 test(
-  'a leader gets its own cut file back from a follower that only pulls it',
+  'a leader gets its own truncated file back from a follower that only pulls it',
   PATIENT,
   async () => {
     const data = scratchDir()
@@ -67,7 +67,7 @@ test.for([
   [['read', 'write', 'delete'], 'whole'],
   [['write', 'delete'], 'SKERRY_FORBIDDEN'],
 ] as const)(
-  'a shop with the permissions %j asks for a file under a pushed key: %s',
+  'a follower with the permissions %j asks for a file under a pushed pattern: %s',
   PATIENT,
   async ([verbs, result]) => {
     const permissions = [

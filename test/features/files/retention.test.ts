@@ -27,7 +27,7 @@ async function nodeWith(records: Fact[], versions = 0) {
   return { ...node, ledger, volume, collectAfter, keepsFile }
 }
 
-test('a file goes once it has been unused for the whole time, without a break', async () => {
+test('a file is removed once it has been unused for the whole retention time, without a break', async () => {
   const { state, volume, collectAfter } = await nodeWith([ATTACHMENT])
   for (const ms of [TTL_MS, TTL_MS - 1]) await collectAfter(ms)
   await state.set(path, REFERENCE)
@@ -39,7 +39,7 @@ test('a file goes once it has been unused for the whole time, without a break', 
   expect(volume.list()).toEqual([])
 })
 
-test('a file stays while the history refers to it, on whichever page', async () => {
+test('a file is kept while the history refers to it, on whichever page', async () => {
   const { state, keepsFile } = await nodeWith([ATTACHMENT], 120)
   await state.set(path, REFERENCE)
   for (let n = 0; n < 110; n++) await state.set(path, `${n}`)
@@ -51,14 +51,14 @@ test('a file stays while the history refers to it, on whichever page', async () 
 test.each([
   ['the visible version', REFERENCE, '1'],
   ['the future-dated version', '1', REFERENCE],
-])('a file stays if only %s of an entry refers to it', async (_, visible, future) => {
+])('a file is kept if only %s of an entry refers to it', async (_, visible, future) => {
   const { state, env, take, keepsFile } = await nodeWith([ATTACHMENT])
   await state.set(path, visible)
   await take(path, env.now() + YEAR_NS, future)
   expect(await keepsFile()).toBe(true)
 })
 
-test('a file stays while a withheld version refers to it, on whichever page', async () => {
+test('a file is kept while a withheld version refers to it, on whichever page', async () => {
   const { store, keepsFile } = await nodeWith([ATTACHMENT])
   const paths = [...Array.from({ length: 110 }, (_, n) => `a/${n}`), path]
   const stored = paths.map((at) => ({
@@ -78,7 +78,7 @@ test('a file stays while a withheld version refers to it, on whichever page', as
   expect([store.withheldCount, await keepsFile()]).toEqual([paths.length, true])
 })
 
-test('a claim that expires does not take the file of an upload with time left', async () => {
+test('a claim that expires does not remove the file of an upload with time left', async () => {
   const { volume, collectAfter } = await nodeWith([
     { ...CLAIM, idleMs: TTL_MS },
     { ...UPLOAD, idleMs: 0 },
@@ -116,7 +116,7 @@ test('a file outlasts the first of its unused records', async () => {
   expect(volume.list()).toEqual([file])
 })
 
-test('a slow upload stays while it grows, and goes once it has stalled', async () => {
+test('a slow upload is kept while it grows, and is removed once it has stalled', async () => {
   const partial: Fact = { ...UPLOAD, kind: 'partial' }
   const { volume, collectAfter } = await nodeWith([partial])
   const name = partialName(partial)

@@ -94,7 +94,7 @@ test('bad uploads are refused, and leave no bytes', async () => {
   })
 })
 
-test('no type that a browser runs is served as it was named', async () => {
+test('a content type that a browser would execute is never served as declared', async () => {
   const node = await runningNode()
   const file = await stored(node, 'a')
   for (const type of [
@@ -176,7 +176,7 @@ test('a download has a safe name, and a text its encoding', async () => {
     expect((await served(bytes, { type })).type).toBe(shown)
 })
 
-test('a range of more last bytes than a file has gives all of it', async () => {
+test('a suffix range longer than the file returns the whole file', async () => {
   const node = await runningNode()
   const last = async (size: number, bytes: number) => {
     await stored(node, 'a', size)
@@ -192,7 +192,7 @@ test('a range of more last bytes than a file has gives all of it', async () => {
   ])
 })
 
-test('the commands take - for stdin and stdout', async () => {
+test('the commands accept - for stdin and stdout', async () => {
   const node = await runningNode()
   const stdin = vi.spyOn(process, 'stdin', 'get')
   onTestFinished(() => stdin.mockRestore())

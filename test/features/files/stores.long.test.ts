@@ -42,7 +42,7 @@ describe('on PostgreSQL', () => {
       expect(await outcome(after, path, each)).toBe('whole')
   })
 
-  test('SQL and a backup have what another server has just taken', PATIENT, async () => {
+  test('SQL and a backup have a file that another server has just accepted', PATIENT, async () => {
     const [name, dir] = [newName(), scratchDir()]
     const first = await serverOn(postgres.url, { name })
     const second = await serverOn(postgres.url, { name, data: scratchDir() })

@@ -203,7 +203,7 @@ test.each([10, 3_000_000])(
   },
 )
 
-test('a text of a peer that is no JSON has no fields', async () => {
+test('invalid JSON from a peer is treated as having no fields', async () => {
   const { store, state } = await filled(1)
   const texts = [
     '{',

@@ -114,7 +114,7 @@ test('an index that outgrows its memory while it follows stays empty', async () 
   expect(await values.count('a/*')).toEqual({ count: 100, source: 'scan' })
 })
 
-test('a build that is given up neither ends nor fails the next one', async () => {
+test('a build that is abandoned neither ends nor fails the next one', async () => {
   const { store, indexes, fill, announce, pass } = await indexed(INDEX)
   await fill(2)
   const ends: (() => void)[] = []
@@ -131,7 +131,7 @@ test('a build that is given up neither ends nor fails the next one', async () =>
   expect(states).toEqual(['building', 'ready'])
 })
 
-test('the status of an index counts all duplicate values, and names ten paths of ten', async () => {
+test('the status of an index counts all duplicate values, and lists ten of them with ten paths each', async () => {
   const { store, indexes, values, pass } = await indexed({
     index: { 'a/*': ['$path', 'm', 'n'] },
     unique: { 'a/*': ['n'] },

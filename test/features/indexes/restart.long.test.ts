@@ -171,7 +171,7 @@ test('a snapshot is not used with an older copy of the database, nor with anothe
   }
 })
 
-test('a damaged or cut snapshot is reported, and the index is built from the entries', async () => {
+test('a damaged or truncated snapshot is reported, and the index is built from the entries', async () => {
   const { dir, env, crash } = await saved()
   await crash()
   const file = join(dir, snapshotsIn(dir)[0]!)

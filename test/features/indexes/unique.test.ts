@@ -17,7 +17,7 @@ const set = (name: string, email: unknown) =>
   ({ op: 'set', path: `users/${name}`, data: { email } }) as const
 
 test.for(['memory', 'SQLite', 'Redis'])(
-  'of writers at once, one gets a value on %s',
+  'only one of several concurrent writers gets a unique value, on %s',
   async (kind, context) => {
     const why = kind === 'Redis' ? whyNoRedis() : undefined
     if (why !== undefined) context.skip(why)
@@ -70,7 +70,7 @@ test('each way to write refuses a taken value, and does not say who has it', asy
   expect(await state.keys()).toEqual(['users/ada', 'users/bob'])
 })
 
-test('a value is free after a delete or a refused batch, and null takes none', async () => {
+test('a unique value is free after a delete or a refused batch, and null is exempt', async () => {
   const { state } = await runningNode({ unique })
   await state.batch([
     set('a', 'a'),
@@ -94,7 +94,7 @@ test('a value is free after a delete or a refused batch, and null takes none', a
   await state.set('users/k', { email: 599 })
 })
 
-test('values that two nodes gave out apart both stand, and are reported until one changes', async () => {
+test('duplicate unique values from two disconnected nodes are both kept, and reported until one changes', async () => {
   const office = await runningNode({ unique })
   await office.state.set('users/ada', { email: 'a' })
   const data = scratchDir()
@@ -114,7 +114,7 @@ test('values that two nodes gave out apart both stand, and are reported until on
   await expect.poll(reported).toEqual([])
 })
 
-test('without its index, no new value is let through', async () => {
+test('no new unique value is accepted while its index is unavailable', async () => {
   const env = new VirtualEnv()
   const store = await (await memoryPlace()).open(env, {})
   const state = new State({ store, env, indexes: new Indexes({ store, env, unique, maxBytes: 1 }) })

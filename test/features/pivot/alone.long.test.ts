@@ -52,7 +52,7 @@ test('creates, edits, deletes and a single key travel both ways', async () => {
   expect(one.status().sync.links).toEqual([])
 })
 
-test('edits and deletes made on both sides of a cut converge, the leader killed and restarted', async () => {
+test('edits and deletes made on both sides of a disconnect converge, the leader killed and restarted', async () => {
   const data = scratchDir()
   const options = { ...ALONE, nodesKey: 'things/*', data }
   const first = await createServer({ ...options, port: 0 })
@@ -284,7 +284,7 @@ test.each<[ServerOptions, string]>([
   await expect(createServer({ memory: true, ...options })).rejects.toThrow(said)
 })
 
-test('a node asks a Skerry leader for what is new only, and for all again when that can not be told', async () => {
+test('a follower fetches only new changes from a Skerry leader, and everything if these cannot be determined', async () => {
   const { leader, nodes } = await leaderAndNodes(1)
   const [node] = nodes as [Server]
   for (const n of [1, 2, 3]) await leader.state.text.set(`users/${n}`, String(n))
@@ -312,7 +312,7 @@ test('a node asks a Skerry leader for what is new only, and for all again when t
   expect(await news(before)).toHaveLength(2)
 })
 
-test('what is deferred at the leader and released is told though its place in the feed is behind', async () => {
+test('a deferred version that the leader releases reaches a follower that has passed its position in the feed', async () => {
   const { leader, nodes } = await leaderAndNodes(1)
   const [node] = nodes as [Server]
   const ahead = leader.store.time() + 600_000_000_000n

@@ -65,7 +65,7 @@ const NEWS = 'pivot/rows/*?since='
 const LIST = 'pivot/rows/*?paths='
 
 test(
-  'writes while a node was cut off cost what they weigh, not the list',
+  'catching up after a disconnect transfers only the missed writes, not the whole list',
   { timeout: LIMIT_MS },
   async () => {
     const { leader, node, seen, write, cut, heal } = await pairWith(5000)
@@ -85,7 +85,7 @@ test(
 )
 
 test(
-  'beyond the bound of news, and when asked to compare everything, the list is fetched',
+  'after too many changes, and when asked to compare everything, the list is fetched',
   { timeout: LIMIT_MS },
   async () => {
     const { node, seen, write, cut, heal } = await pairWith(10)

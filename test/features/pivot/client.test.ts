@@ -88,7 +88,7 @@ test('a socket that is being opened when the client is closed does not stay', as
   await closed
 })
 
-test('a server that tells no version is known by a socket to its clock, and the other one ends', async () => {
+test('a server that reports no version is known by a socket to its clock, and the other one ends', async () => {
   const { sockets, client, url } = await serving()
   const closed = new Map<string | undefined, Promise<unknown>>()
   sockets.on('connection', (socket, request) => {

@@ -46,7 +46,7 @@ test('nodesKey: entries with ip and port register a node, in all spellings; othe
   expect(addresses()).toEqual(['127.0.0.1:9', '127.0.0.3:9', '127.0.0.7:9'])
 })
 
-test('extraNodeUrls: told of all keys, also of those that the node follows, so a chain needs no polls', async () => {
+test('extraNodeUrls: notified of all keys, also of those that the node follows, so a chain needs no polls', async () => {
   const ports = new Map<string, number>()
   const gates = new Map<string, Gate>()
   for (const name of ['core', 'branch', 'edge']) {
@@ -82,7 +82,7 @@ test('autoSyncOnStart: without it a node fetches at the first sign of news, not 
   await shows(node, { 'users/1': '1' })
 })
 
-test('beforeRead: a read does not wait, and brings the node to look for news', async () => {
+test('beforeRead: a read does not wait, and makes the node poll for changes', async () => {
   const leader = await runningNode(QUIET)
   const node = await runningNode({ ...QUIET, leader: leader.url, autoSyncOnStart: false })
   await leader.state.text.set('users/1', '1')
@@ -160,7 +160,7 @@ test.each<[ServerOptions, string]>([
   [{ advertise: 'https://a' }, 'advertise'],
   [{ httpClient: {} as never }, 'httpClient'],
   [{ nativeLink: 1 as never }, 'nativeLink'],
-])('what does not fit together is refused at once, with its name: %j', async (options, named) => {
+])('contradictory options are refused at once, by name: %j', async (options, named) => {
   const refused = createServer({ memory: true, ...options })
   await expect(refused).rejects.toMatchObject({
     code: expect.stringMatching(/^SKERRY_OPTION_/) as unknown,

@@ -39,7 +39,7 @@ async function afterCut(
   return { leader, node }
 }
 
-test.each(LEADERS)('a delete during a cut stands under %s', async (_, kind) => {
+test.each(LEADERS)('a delete during a disconnect is kept under %s', async (_, kind) => {
   const { leader, node } = await afterCut(kind, (go) => go.delete('orders/first'))
   await shows(node, { 'orders/first': undefined, 'orders/second': '2' })
   expect(await node.pivot.removed('**', 9)).toMatchObject([{ entry: { path: 'orders/first' } }])
@@ -58,7 +58,7 @@ test('a loss that shows in one key brings back the entries of the others too', a
   await holds(leader, { 'orders/first': '1', 'orders/second': '2', 'things/shop': '0' })
 })
 
-test('a delete after a cut in which nothing changed needs no decision', async () => {
+test('a delete after a disconnect in which nothing changed needs no decision', async () => {
   const leader = await GoPeer.start({ keys: ['orders/*'], forgetsVersions: true })
   for (const path of ['orders/a', 'orders/b']) await leader.set(path, '1')
   const options = { keys: ['orders/*'], leader: leader.url, nodeCheckIntervalMs: 3_600_000 }

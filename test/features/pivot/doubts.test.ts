@@ -53,7 +53,7 @@ test.each([
   ['leader', LEADER, []],
   ['node', undefined, ['127.0.0.1:2']],
 ])(
-  'the first count beside a Go %s is warned of, also after a restart',
+  'the first counter beside a Go %s causes a warning, also after a restart',
   async (_, leader, extraNodes) => {
     const warn = vi.fn()
     const { env, store, peer, pivot, write, pass, start } = await scene(leader, {
@@ -76,7 +76,7 @@ test.each([
   },
 )
 
-test('a patch is warned of only where merging was asked for', async () => {
+test('a patch causes a warning only where merging was asked for', async () => {
   const { env, store, peer, pivot, write } = await scene(LEADER, { merge: ['users/b'] })
   peer.take = () => ({ status: 400, body: '' })
   await write(['users/a', 'users/b'], '{"n":0}')

@@ -32,7 +32,7 @@ const later = () => (BigInt(Date.now()) + 1000n) * 1_000_000n
 const posted = (data: string) => `{"created":${later()},"updated":0,"data":${data}}`
 const text = async ({ store }: Server, path: string) => (await store.read(path))?.data
 
-describe('the pivot protocol goes around no filter, schema or static', () => {
+describe('the pivot protocol bypasses no filter, schema or static option', () => {
   test('fields that a filter hides are not read', async () => {
     const { url } = await guarded()
     for (const target of ['users/*', 'users/ada']) {
@@ -64,7 +64,7 @@ describe('the pivot protocol goes around no filter, schema or static', () => {
     expect(await text(server, 'notes/protected')).toBe('{"text":"stay"}')
   })
 
-  test('nodes at the addresses that are named for it get and send data as it is stored', async () => {
+  test('nodes at listed addresses get and send data as it is stored', async () => {
     const server = await guarded({ allowUnsigned: ['127.0.0.0/8'] })
     const read = await fetch(`${server.url}/_pivot/pivot/users/*`)
     expect(await read.text()).toContain('"password":"x1"')
@@ -73,7 +73,7 @@ describe('the pivot protocol goes around no filter, schema or static', () => {
     expect(await text(server, 'notes/1')).toBe('{}')
   })
 
-  test('a static node hands its data to nobody, nor takes any', async () => {
+  test('a static node neither sends nor accepts data', async () => {
     const server = await guarded({ static: true, filters: { 'notes/*': { open: true } } })
     const ways = [
       ['GET', '_pivot/pivot/users/*'],
@@ -91,7 +91,7 @@ describe('the pivot protocol goes around no filter, schema or static', () => {
     expect((await fetch(`${server.url}/_pivot/pivot/notes/*`)).status).toBe(200)
   })
 
-  test('a static node takes no links of strangers, but those of the nodes that are named', async () => {
+  test('a static node accepts links only from listed nodes', async () => {
     const options = { static: true, filters: {} }
     const [closed, open] = [
       await guarded(options),

@@ -300,7 +300,7 @@ test('the pause before a resend doubles for as long as its path is missing', () 
 })
 
 test.each(['<html>', '{}'])(
-  'a leader that answers %s is unwell, and deletes nothing',
+  'a leader that answers %s is unhealthy, and deletes nothing',
   async (body) => {
     const { pivot, peer, store } = await listing({ a: 10n })
     peer.answer = () => ok(body)
@@ -326,7 +326,7 @@ test('steady reads of one key do not put off the poll of the others', async () =
   expect(peer.sent('GET /pivot/rooms')).toHaveLength(1)
 })
 
-test('an inquiry names a leader that fails or is silent', async () => {
+test('an inquiry lists a leader that fails or is silent', async () => {
   const { pivot, peer, pass } = await scene(LEADER)
   const inquired = async () => (await Promise.all([pivot.inquire(), pass(4000, 1000)]))[0]
   expect(await inquired()).toEqual([])

@@ -152,7 +152,7 @@ test('blocked by a hanging leader: a leader that accepts connections and then ha
   await becomes(() => status(node)?.keys[0]?.lag.entries, 100)
 })
 
-test('a node that starts again while its leader is away tells what waits for it', async () => {
+test('a node that restarts while its leader is offline reports its unsent changes', async () => {
   const data = scratchDir()
   const { leader, node } = await leaderAndNode({ memory: undefined, data })
   await leader.set('users/u1', '1')
@@ -196,7 +196,7 @@ test('wiped by a new address: a leader at another address wipes nobody, and gets
   await shows(again, { 'users/u1': '1', 'users/u2': '2' })
 })
 
-test('what the node could not send survives its restart', async () => {
+test('unsent changes survive a restart of the node', async () => {
   const data = scratchDir()
   const { leader, node } = await leaderAndNode({ memory: undefined, data })
   await leader.set('users/u1', '1')
@@ -215,7 +215,7 @@ test('what the node could not send survives its restart', async () => {
   await holds(leader, { 'users/u1': undefined, 'users/u2': '2' })
 })
 
-test('what the leader refuses is listed, is not read as deleted, and holds up nothing', async () => {
+test('a write that the leader refuses is listed, is not read as deleted, and holds up nothing', async () => {
   const { leader, node } = await leaderAndNode()
   await node.state.text.set('users/with-dash', '1')
   await node.state.text.set('users/plain', '2')
@@ -226,7 +226,7 @@ test('what the leader refuses is listed, is not read as deleted, and holds up no
   await shows(node, { 'users/more': '3', 'users/with-dash': '1' })
 })
 
-test('an absence that counts as deleted can be taken back', async () => {
+test('a delete that was inferred from a missing entry can be undone', async () => {
   const { leader, node } = await leaderAndNode()
   await leader.set('users/u1', '1')
   await leader.set('users/u2', '2')
@@ -287,7 +287,7 @@ test('a Go leader that forgot and was filled again by others before the next loo
   await shows(node, all)
 })
 
-test('where no socket tells, a wipe that others filled again looks like deletes, and can be taken back', async () => {
+test('without a socket to detect restarts, a wiped and refilled leader causes deletes, which can be undone', async () => {
   const { node } = await reseeded('none')
   await shows(node, { 'users/u1': undefined, 'users/u3': '3', 'users/u4': '4' })
   const removed = await node.pivot.removed('users/*', 10)

@@ -56,7 +56,7 @@ test('without a call, a poll finds an older write at a Go leader too', async () 
   await shows(node, { 'users/late': '"late"' })
 })
 
-test('what is deleted at a Go leader that kept running stays deleted, whatever else changed', async () => {
+test('an entry deleted at a Go leader that kept running stays deleted, whatever else changed', async () => {
   const { leader, node, call } = await followerOf({
     last: { users: 30 },
     lists: { users: threeUsers() },
@@ -84,7 +84,7 @@ test('a node that was away while a Go leader deleted brings nothing back, also a
   await holds(leader, { 'users/u1': undefined, 'users/u2': undefined })
 })
 
-test('what a leader takes and does not list is sent again after growing pauses only', async () => {
+test('a write that a leader accepts but does not list is sent again after growing pauses only', async () => {
   const { leader, node } = await followerOf({
     last: { users: 30 },
     lists: { users: threeUsers() },
@@ -101,7 +101,7 @@ test('what a leader takes and does not list is sent again after growing pauses o
   expect(sent()).toBeLessThan(looks() / 4)
 })
 
-test('a delete of what a Go leader lacks is done, though it answers 500 without a word', async () => {
+test('a delete of an entry that a Go leader lacks counts as done, despite its empty 500 response', async () => {
   const { leader, node } = await followerOf({
     lists: { users: [goEntry('a', 10n)] },
     take: () => {
@@ -116,7 +116,7 @@ test('a delete of what a Go leader lacks is done, though it answers 500 without 
   expect(node.pivot.status.leaders[0]?.keys[0]?.undeliverable.count).toBe(0)
 })
 
-test('a leader without /_pivot/version is named as too old', async () => {
+test('a leader without /_pivot/version is reported as too old', async () => {
   const leader = await ScriptedPeer.start({ version: { status: 404, body: '404 page not found' } })
   const node = await runningNode({ keys: KEYS, leader: leader.url })
   await becomes(() => JSON.stringify(node.status().sync).includes('its pivot is too old'))

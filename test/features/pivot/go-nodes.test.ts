@@ -74,7 +74,7 @@ test('a Go node that lacks nothing is not brought to fetch the list when it come
   expect((await activity(leader)).last).toBe(last)
 })
 
-test('nobody at the address of a Go node is told news before that node was read; one that is gone holds up nobody', async () => {
+test("changes are delayed for a Go node's address until its writes are fetched, and an offline node blocks nobody", async () => {
   const leader = await leaderWith({ nodeCheckIntervalMs: 3_600_000 })
   const node = new GoPeer({ keys: KEYS, leader: leader.url.replace('http://', '') })
   await node.listen()
@@ -104,7 +104,7 @@ test('a node that answers the call and never asks for news is not healthy, and t
   expect(health()?.lag.every(({ more }) => more)).toBe(true)
 })
 
-test('what a Go node created and could not send yet is taken over before it fetches the list', async () => {
+test("a Go node's unsent entries are fetched before it fetches the list", async () => {
   const leader = await leaderWith()
   const node = await askingNode(leader)
   await register(leader, node.address)
@@ -115,7 +115,7 @@ test('what a Go node created and could not send yet is taken over before it fetc
   expect(await list.json()).toMatchObject([{ index: 'fresh', data: 'fresh' }])
 })
 
-test('what Go nodes can not take is left out of their lists, and does not make them fetch', async () => {
+test('entries that Go nodes cannot store are left out of their lists, and trigger no fetch', async () => {
   const leader = await leaderWith()
   await leader.state.text.set('users/plain', '1e300')
   const { last } = await activity(leader)
@@ -170,7 +170,7 @@ test('a write whose push failed between two checks arrives without a further rea
   await shows(leader, { 'users/unsent': '"unsent"' })
 })
 
-test('a node that stops asking for news is found out though only one key changes', async () => {
+test('a node that stops polling is detected though only one key changes', async () => {
   const leader = await leaderWith()
   const node = await askingNode(leader)
   await register(leader, node.address)

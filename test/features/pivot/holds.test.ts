@@ -49,7 +49,7 @@ async function leaderReading() {
   return { env, leader, users, told, answer: () => answerList({ status: 200, body: '[]' }) }
 }
 
-test('while a node that came back is read nobody is told the news, and whoever asked is told again', async () => {
+test('changes are delayed while a returning node’s writes are fetched, and nodes that polled are notified afterwards', async () => {
   const { env, leader, users, told, answer } = await leaderReading()
   expect(await leader.refuses(users, GO)).toBe(true)
   expect(told).toEqual([])
@@ -60,7 +60,7 @@ test('while a node that came back is read nobody is told the news, and whoever a
   expect(await leader.refuses(users, GO)).toBe(false)
 })
 
-test('a node that came back and never answers keeps news from nobody for longer than the limit', async () => {
+test('a returning node that never answers delays changes only up to the time limit', async () => {
   const { env, leader, users, told } = await leaderReading()
   env.advance(HOLD_LIMIT_MS - 1)
   expect(await leader.refuses(users, GO)).toBe(true)
@@ -69,7 +69,7 @@ test('a node that came back and never answers keeps news from nobody for longer 
   await expect.poll(() => told).toEqual(['users/*'])
 })
 
-test('if nobody asked while a node was read, nobody is told again', async () => {
+test("if no node polled while another's writes were fetched, none is notified afterwards", async () => {
   const { leader, told, answer } = await leaderReading()
   answer()
   await expect.poll(() => leader.health.every(({ lastCheck }) => lastCheck > 0n)).toBe(true)

@@ -15,8 +15,8 @@ const nowNs = () => BigInt(Date.now() + 1) * 1_000_000n
 const deleteAsGo = ({ url }: Server, path: string, time = nowNs()) =>
   fetch(`${url}/_pivot/pivot/${path}/${time}`, { method: 'DELETE' })
 
-describe('keys that go one way under a Go leader', () => {
-  test("a pulled key takes the leader's versions and deletes, and sends nothing, even to a wiped leader", async () => {
+describe('one-way patterns under a Go leader', () => {
+  test("a pulled pattern receives the leader's versions and deletes, and sends nothing, even to a wiped leader", async () => {
     const leader = await GoPeer.start({ keys: ['prices/*'] })
     for (const path of ['prices/a', 'prices/b']) await leader.set(path, '"office"')
     const stored = { memory: false, data: await directory() }
@@ -43,7 +43,7 @@ describe('keys that go one way under a Go leader', () => {
     expect(posts(leader)).toEqual([])
   })
 
-  test("a pushed key sends writes and deletes, and takes none of the leader's", async () => {
+  test("a pushed pattern sends writes and deletes, and receives none of the leader's", async () => {
     const leader = await GoPeer.start({ keys: ['sales/*'] })
     await leader.set('sales/theirs', '0')
     const keys = [{ path: 'sales/*', direction: 'push' as const }]
@@ -58,7 +58,7 @@ describe('keys that go one way under a Go leader', () => {
     expect(leader.data('sales/a')).toBeUndefined()
   })
 
-  test('a leader that was wiped gets the entries of a pushed key back, once', async () => {
+  test('a leader that was wiped gets the entries of a pushed pattern back, once', async () => {
     const leader = await GoPeer.start({ keys: ['sales/*'] })
     const keys = [{ path: 'sales/*', direction: 'push' as const }]
     const node = await runningNode({ ...OFTEN, keys, leader: leader.url })
@@ -78,7 +78,7 @@ describe('keys that go one way under a Go leader', () => {
   })
 })
 
-describe('keys with several globs under a Go leader', () => {
+describe('patterns with several wildcards under a Go leader', () => {
   const cart = (path: string) => `{"created":1,"updated":0,"index":"1","path":"${path}","data":1}`
 
   test.each([
@@ -102,7 +102,7 @@ describe('keys with several globs under a Go leader', () => {
     ])
   })
 
-  test("another key's list is not taken for theirs", async () => {
+  test('the list of another pattern is not mistaken for theirs', async () => {
     const { peer, pivot, write } = await scene(LEADER, {}, ['carts/*/*'])
     peer.list = [cart('carts/1')]
     await pivot.pull(undefined)
@@ -120,7 +120,7 @@ test('a leader answers the read of one cart with that cart, though it shares all
   expect((await read('carts/9/*')).ok).toBe(false)
 })
 
-describe('what a node says of its Go leader', () => {
+describe("a follower's status of its Go leader", () => {
   const standing = async ({ url }: Server) => {
     const { data } = (await (await fetch(`${url}/pivot/status`)).json()) as {
       data: Record<string, unknown>
@@ -128,7 +128,7 @@ describe('what a node says of its Go leader', () => {
     return [data['role'], data['pivotHealthy']]
   }
 
-  test('keys that do not travel are named, and are no failure of the leader', async () => {
+  test('patterns that cannot be synced are listed, and do not count as a failure of the leader', async () => {
     const [leader, logger] = [await GoPeer.start({ keys: ['stock/*'] }), recorder()]
     const keys = [
       'stock/*',
@@ -156,7 +156,7 @@ describe('what a node says of its Go leader', () => {
     expect(await standing(node)).toEqual(['node', false])
   })
 
-  test('role and pivotHealthy hold under a Skerry leader too', async () => {
+  test('role and pivotHealthy are reported correctly under a Skerry leader too', async () => {
     const leader = await runningNode()
     const node = await runningNode({
       leader: leader.url,
@@ -210,7 +210,7 @@ describe("a Go node's delete of a glob", () => {
     await shows(leader, { 'stock/a': undefined, 'stock/kept': '1' })
   })
 
-  test('that an earlier release stored as a tombstone is not listed, and goes at the next start', async () => {
+  test('that an earlier release stored as a tombstone is not listed, and is removed at the next start', async () => {
     const options = { keys, memory: false, data: await directory() }
     const before = await runningNode(options)
     await deleteAsGo(before, 'stock/a')

@@ -167,7 +167,7 @@ test('a node that leads no key calls no registered node', async () => {
   expect(pivot.status.nodes).toEqual([])
 })
 
-test('who reads, writes or deletes is known as a peer by the name that it gives', async () => {
+test('a caller that reads, writes or deletes is recorded as a peer by the name that it gives', async () => {
   const { pivot } = await scene()
   await pivot.read('users/*', 'reader:1')
   await pivot.post('users/a', goEntry('a', 1n), { originator: 'writer:1' })
@@ -250,7 +250,7 @@ describe('lastEntry', () => {
     expect((await (await open()).lastEntry()).all).toBe(limit + 1n)
   })
 
-  test('is not told while it can not be saved', async () => {
+  test('is not reported while it can not be saved', async () => {
     const { store, open, merge } = await tracked()
     const activity = await open()
     await merge('users/a', 10n)
@@ -309,14 +309,14 @@ test('all polls that were refused within half a second lead to one call', async 
   expect(calls).toEqual([0, 1, 2])
 })
 
-test('a configured node is told of all keys, whoever registers it too', async () => {
+test('a configured node is notified of all keys, whoever registers it too', async () => {
   const { pivot, store } = await scene(undefined, { extraNodes: [NODE] })
   const by = { name: 'till', may: () => false }
   await store.write([{ path: 'things/a', by, decide: () => at('127.0.0.2') }])
   expect(pivot.status.nodes).toMatchObject([{ barredKeys: [] }])
 })
 
-test('a node that can not tell its lastEntry stays healthy', async () => {
+test('a node that can not report its lastEntry stays healthy', async () => {
   const { pivot, peer, pass, register } = await leading()
   await register()
   peer.answer = (line) => (line.includes('activity') ? { status: 500, body: 'no' } : undefined)

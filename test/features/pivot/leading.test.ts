@@ -40,7 +40,7 @@ test('a node under our leader: creates, edits, deletes and a single key travel b
   await shows(leader, { 'users/a': undefined, 'users/b': undefined })
 })
 
-test('entries whose paths a Go node can’t take are left out of its lists and counted, not out of ours', async () => {
+test('entries whose paths a Go node can’t store are left out of its lists and counted, not out of ours', async () => {
   const { leader, node } = await leaderAndNode()
   await leader.state.text.set('users/mia@example.org', '1')
   await leader.state.text.set('users/a', '1')

@@ -55,7 +55,7 @@ const NOTHING = [
   ['settings', 0, false],
 ]
 
-test('a node is checked every 30 s, told of each key at first, and of changes at once', async () => {
+test('a node is checked every 30 s, notified of each key at first, and of changes at once', async () => {
   const { env, leader, network, write, health, lag } = await leaderOfOne()
   await leader.start()
   expect(lag()).toEqual([
@@ -83,7 +83,7 @@ test('a node is checked every 30 s, told of each key at first, and of changes at
   await expect.poll(lag).toEqual(NOTHING)
 })
 
-test('an unhealthy node is checked and not told; once it is back it is told of every key, without a write', async () => {
+test('an unhealthy node is checked and not notified; once it is back it is notified of every key, without a write', async () => {
   const { env, leader, network, write, health, lag } = await leaderOfOne()
   await leader.start()
   await expect.poll(lag).toEqual(NOTHING)
@@ -106,7 +106,7 @@ test('an unhealthy node is checked and not told; once it is back it is told of e
   expect(health().healthy).toBe(true)
 })
 
-test('a node that is being told of changes lacks them until it has answered', async () => {
+test('a node that is being notified of changes lacks them until it has answered', async () => {
   const { leader, network, write, lag } = await leaderOfOne()
   await leader.start()
   await expect.poll(lag).toEqual(NOTHING)
@@ -122,7 +122,7 @@ test('a node that is being told of changes lacks them until it has answered', as
   await expect.poll(lag).toEqual(NOTHING)
 })
 
-test('a node of another protocol is healthy, named as not compatible, and told nothing', async () => {
+test('a node of another protocol is healthy, is listed as incompatible, and is never notified', async () => {
   const { leader, network, write, health } = await leaderOfOne()
   network.answer = (route) =>
     Promise.resolve({ status: 200, body: route === '/_pivot/version' ? '{"protocol":"1.0"}' : '' })

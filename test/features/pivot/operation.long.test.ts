@@ -172,7 +172,7 @@ function availability(choice: TransportChoice): void {
 }
 
 function perimeter(choice: TransportChoice): void {
-  test('open to everybody: who is not of the cluster reads, writes and deletes nothing, and learns nothing by registering', async () => {
+  test('open to everybody: a caller outside the cluster reads, writes and deletes nothing, and learns nothing by registering', async () => {
     const secretFile = `${scratchDir()}/secret`
     writeFileSync(secretFile, 'a secret that is long enough for a cluster')
     // Nodes reach each other by gates, which have ports of their own.

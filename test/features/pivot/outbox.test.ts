@@ -7,7 +7,7 @@ import { pivotKey } from '../../../src/features/pivot/protocol/keys.ts'
 import { Outbox } from '../../../src/features/pivot/following/outbox.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 
-test('what comes due, or is to go again, while a page is pushed is pushed after it', async () => {
+test('a write that becomes due or needs resending while a page is pushed is pushed after that page', async () => {
   const env = new VirtualEnv(1)
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'node' })
   const pushed: string[] = []
@@ -45,7 +45,7 @@ test('what comes due, or is to go again, while a page is pushed is pushed after 
   expect(outbox.isEmpty).toBe(false)
 })
 
-test('a leader that refuses all it gets is unwell: the cursor stays, and nothing is set aside', async () => {
+test('a leader that refuses all it gets is unhealthy: the cursor stays, and nothing is set aside', async () => {
   for (const [entries, unwell] of [
     [3, true],
     [20, true],

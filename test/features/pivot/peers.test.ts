@@ -59,7 +59,7 @@ test('a tombstone under a key shared with a Go peer waits until it has expired',
   expect(horizon?.stamp).toBeGreaterThan(0n)
 })
 
-test('nothing waits for a Go peer that is forgotten, but what it may bring back is withheld', async () => {
+test('no tombstone waits for a forgotten Go peer, but entries that it may resurrect are withheld', async () => {
   const node = await nodeWithGoPeer()
   const old = await node.store.newest('users/1')
   await node.sync.forget(GO)
@@ -81,7 +81,7 @@ test('a Go peer that was silent for as long as tombstones live is fenced', async
   await goes(node, 'users/2')
 })
 
-test('which Go peers there are survives a restart', async () => {
+test('the list of Go peers survives a restart', async () => {
   const { peers, users, engine } = await opened()
   await peers.expect(GO, [users])
   const again = await opened(engine)
@@ -90,7 +90,7 @@ test('which Go peers there are survives a restart', async () => {
   expect(again.peers.waitFor(0n)).toEqual([{ peer: GO, epoch: '', keys: ['users/*'] }])
 })
 
-test('a peer that is expected is not heard of: its silence counts from when it was named', async () => {
+test('the silence of an expected peer counts from the time when it was first listed', async () => {
   const { peers, users, env } = await opened()
   await peers.expect(GO, [users])
   const [first] = peers.sharing

@@ -97,7 +97,7 @@ test('an address whose registrar may write no shared key is listed, and never ca
   expect(node.requests).toEqual([])
 })
 
-test('what a shop registers on a node of its own stands on the permissions of its link', async () => {
+test('a registration made at a follower is limited to the permissions of that follower’s link', async () => {
   const leader = await leading()
   const peerTokenFile = `${await directory()}/token`
   await writeFile(peerTokenFile, SHOP)

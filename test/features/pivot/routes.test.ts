@@ -49,7 +49,7 @@ test('a call has its key pulled, and is answered after 4 s at the latest', async
   expect(statuses).toEqual([200])
 })
 
-test('an open leader names itself, and tells a writer of the delete that beat it', async () => {
+test('an open leader identifies itself, and notifies a writer of the delete that beat it', async () => {
   const { app, pivot } = await routed()
   const skerry = { node: 'own', link: false }
   const version = await app.inject('/_pivot/version')

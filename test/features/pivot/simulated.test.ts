@@ -59,7 +59,7 @@ describe('a follower', () => {
     expect([peer.sent('POST').length, followed(pivot).undeliverable.count]).toEqual([2, 1])
   })
 
-  test.each(['not found', ''])('takes 500 with "%s" as the end of a delete', async (body) => {
+  test.each(['not found', ''])('treats 500 with "%s" as a completed delete', async (body) => {
     const { pivot, peer, write } = await scene(LEADER)
     peer.take = () => ({ status: 403, body: '' })
     await write('users/a', '1')
@@ -110,7 +110,7 @@ describe('a follower', () => {
     expect([(await store.read('users/a'))?.data, peer.sent('POST').length]).toEqual(['20', 1])
   })
 
-  test('takes back an entry that it had removed when the leader lists it again', async () => {
+  test('restores an entry that it had removed when the leader lists it again', async () => {
     const { pivot, peer, store, pass } = await scene(LEADER)
     const shown = []
     for (const list of [[goEntry('a', 10n)], [], [goEntry('a', 10n)]]) {
@@ -125,7 +125,7 @@ describe('a follower', () => {
     ])
   })
 
-  test('counts the malformed entries of a list, and takes the others', async () => {
+  test('counts the malformed entries of a list, and accepts the others', async () => {
     const { pivot, peer, store } = await scene(LEADER)
     peer.list = [
       goEntry('a', 1n),
@@ -234,7 +234,7 @@ describe('a leader', () => {
     expect(allowed).toEqual([['a/*'], [], []])
   })
 
-  test('holds a key until its last holder ends, for at most 5 s, and then tells the refused', async () => {
+  test('holds a key until its last holder ends, for at most 5 s, and then notifies the refused callers', async () => {
     const { env, store } = await scene()
     const [key, notify] = [pivotKey('a', store, undefined), vi.fn()]
     const holds = new Holds(env, notify)

@@ -103,7 +103,7 @@ async function leaderThatForgot(member: MemberOptions = {}) {
   return { leader, node }
 }
 
-test('what a Skerry leader withholds stays with the node that wrote it, until it is released', async () => {
+test('a write that a Skerry leader withholds is kept by the node that wrote it, until it is released', async () => {
   const { leader, node } = await leaderThatForgot()
   await becomes(() => leader.status().sync.withheld, 1)
   await shows(node.server, { 'users/u1': undefined, 'users/u2': '"edited"' })
@@ -120,14 +120,14 @@ test('what a Skerry leader withholds stays with the node that wrote it, until it
   await shows(node.server, { 'users/mine': '"mine"' })
 })
 
-test('what a Skerry leader withheld and an operator drops goes from the node that wrote it, too', async () => {
+test('a write that a Skerry leader withheld and an operator drops is also removed from the node that wrote it', async () => {
   const { leader, node } = await leaderThatForgot()
   await becomes(() => leader.status().sync.withheld, 1)
   await leader.store.resolveWithheld(['users/mine'], 'drop')
   await shows(node.server, { 'users/mine': undefined, 'users/u2': '"edited"' })
 })
 
-test('what a leader with a slow clock defers stays with the node that wrote it', async () => {
+test('a write that a leader with a slow clock defers is kept by the node that wrote it', async () => {
   const clock = new SkewedClock()
   clock.offsetMs = -3_600_000
   const fleet = await Fleet.start({ nativeLink: false }, [{ clock }, {}])
@@ -142,7 +142,7 @@ test('what a leader with a slow clock defers stays with the node that wrote it',
   expect(await node.server.pivot.removed('users/mine', 10)).toEqual([])
 })
 
-test('who shares keys by this protocol is known, in both roles, and tombstones wait for it', async () => {
+test('pivot leaders and followers are recorded as peers, and tombstones wait for them', async () => {
   const go = await GoPeer.start({ keys: KEYS })
   const node = await runningNode({ ...OPTIONS, nodesKey: undefined, leader: go.url })
   const peersOf = ({ pivot }: Server) => pivot.status.peers.map(({ name, keys }) => [name, keys])
@@ -164,7 +164,7 @@ test('who shares keys by this protocol is known, in both roles, and tombstones w
   expect(peersOf(leader)).toEqual([])
 })
 
-test('a peer that comes to link natively is waited for by what it acknowledges', async () => {
+test('once a peer links natively, tombstones wait for its acknowledgements', async () => {
   const first = await GoPeer.start({ keys: KEYS })
   const node = await runningNode({ ...OPTIONS, nodesKey: undefined, leader: first.url })
   await becomes(() => node.pivot.status.peers.length, 1)

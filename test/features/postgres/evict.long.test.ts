@@ -6,7 +6,7 @@ import { newName, withPostgres } from './scene.ts'
 const postgres = withPostgres()
 const SALES = 'sales/*'
 
-test('a shop on PostgreSQL evicts for all its servers, and the next one with the links goes on', async () => {
+test('a follower on PostgreSQL evicts for all its servers, and the next lease holder continues', async () => {
   const office = await started({ id: 'office', data: scratchDir() })
   const name = newName()
   const options = {

@@ -13,7 +13,7 @@ const postgres = withPostgres()
 const PAGE = read('docs/features/postgres.md')
 
 test(
-  'an office with five shops moves in and out by the printed steps',
+  'a leader with five followers migrates to and from PostgreSQL by the printed steps',
   { timeout: 360_000 },
   async () => {
     const [dir, port] = [scratchDir(), await freePort()]
@@ -122,7 +122,7 @@ test('a backup replaces its own store by the printed steps, beside a running ser
   expect(await dataOf(again, '*/*')).toEqual({ 'p/1': 'right', 'sales/1': 1 })
 })
 
-test('a store on Redis moves in over a link', async (context) => {
+test('a store on Redis migrates to PostgreSQL over a link', async (context) => {
   const why = whyNoRedis()
   if (why) context.skip(why)
   const redis = await RedisServer.start()

@@ -10,7 +10,7 @@ import { leaseMs, newName, timeoutMs, withPostgres } from './scene.ts'
 
 const postgres = withPostgres()
 
-test('an office on PostgreSQL recovers from a restore and from an empty database, for all its servers', async () => {
+test('a leader on PostgreSQL recovers from a restore and from an empty database, for all its servers', async () => {
   const on = (name: string, more = {}) => ({
     data: undefined,
     store: postgresStore(postgres.url, { name, leaseMs, timeoutMs, ...more }),

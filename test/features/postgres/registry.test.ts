@@ -56,7 +56,7 @@ test('keys and checkpoints may be long, and have any character', async () => {
   expect(await Promise.all(keys.map((key) => registry.checkpoint(key)))).toEqual(keys)
 })
 
-test('calls that wait share a transaction, so a slow line does not limit their number', async () => {
+test('calls that wait share a transaction, so a slow connection does not limit their number', async () => {
   const { registry, right } = await working('many')
   await registry.addKeys(new Map([[1, Array.from({ length: 500 }, (_, n) => `${n}`)]]))
   const save = (_: unknown, n: number) =>
@@ -84,7 +84,7 @@ test('outdated functions are replaced by their owner, and other users are warned
   expect(await save()).toBe('moved')
 })
 
-test('an emptied registry has a new life', async () => {
+test('an emptied registry gets a new life id', async () => {
   const { registry, head } = await working('emptied')
   await sql(postgres.url, "DELETE FROM skerry.clusters WHERE cluster = 'emptied'")
   const now = await registry.head()
@@ -95,7 +95,7 @@ test('an emptied registry has a new life', async () => {
   ])
 })
 
-test('so has one that was restored to an earlier time', async () => {
+test('a registry that was restored to an earlier time gets a new life id', async () => {
   const { server } = postgres
   const { registry, head } = await working()
   await server.run('pg_dump', '--format=custom', '--file=dump', server.url)

@@ -146,7 +146,7 @@ describe('servers of one store', () => {
     expect(await read).toMatchObject({ data: 1 })
   })
 
-  test('keep the lease by their commits while their look at the database is held up', async () => {
+  test('keep the lease by their commits while their poll of the database is held up', async () => {
     const [name, line] = [newName(), await Line.to(postgres.url)]
     const a = await serverOn(line.url, { name, ...IMPATIENT })
     const look = await line.holdAnswer('LIMIT 1\0')
@@ -208,7 +208,7 @@ describe('servers of one store', () => {
     }
   })
 
-  test('send a shop away at once if another runs the links', async () => {
+  test('refuse a follower at once if another server runs the links', async () => {
     const { b } = await pair()
     const shop = await started({ memory: true, leader: b.url })
     await expect.poll(() => shop.status().sync.waiting[0]?.lastError).toContain('another server')
@@ -268,7 +268,7 @@ describe('servers of one store', () => {
     }
   })
 
-  test('show a version from the future when it is due, though the server that took it is gone', async () => {
+  test('show a version from the future when it is due, though the server that accepted it is gone', async () => {
     const { a, b } = await pair()
     const hour = 3_600_000_000_000n
     const early = {
@@ -312,7 +312,7 @@ describe('servers of one store', () => {
     await expect.poll(() => office.status().sync.links.filter(({ open }) => open)).toHaveLength(13)
   })
 
-  test('hand the links over, and a shop goes on in the same epoch', async () => {
+  test('hand the links over, and a follower resumes in the same epoch', async () => {
     const { a, b } = await pair()
     const { epoch } = a.store
     const shop = await started({ memory: true, leader: [a.url, b.url] })
@@ -325,7 +325,7 @@ describe('servers of one store', () => {
   })
 })
 
-describe('a broken line', () => {
+describe('a broken database connection', () => {
   test('at a commit gives the true outcome, or says that it is unknown', async () => {
     const { a, b, line } = await pair()
     const write = async (n: number, fault: Promise<unknown>) =>
@@ -451,7 +451,7 @@ describe('a copy', () => {
     expect(warnings).toHaveLength(files)
   })
 
-  test('is never taken for another store, nor is a directory of its own overwritten', async () => {
+  test('is never mistaken for another store, nor is a directory of its own overwritten', async () => {
     const [name, other, data] = [newName(), newName(), scratchDir()]
     const refused = (given: string) =>
       expect(serverOn(postgres.url, { name: given, data })).rejects.toMatchObject({
@@ -470,7 +470,7 @@ describe('a copy', () => {
 })
 
 test.for(['running', 'stopped', 'replaced'])(
-  'a database that is restored under a %s server begins a new epoch, and a shop gives back what it lacks',
+  'a database that is restored under a %s server begins a new epoch, and a follower resends the lost entries',
   async (how) => {
     const [name, backup, data] = [newName(), newName(), scratchDir()]
     let office = await serverOn(postgres.url, { name, data })
@@ -517,7 +517,7 @@ test.for(['running', 'stopped', 'replaced'])(
   },
 )
 
-test('a file that a failover has lost is named, also if a shop has changed its entry since', async () => {
+test('a file that a failover has lost is reported, also if a follower has changed its entry since', async () => {
   const [name, backup] = [newName(), newName()]
   const office = await serverOn(postgres.url, { name, data: scratchDir() })
   const shop = await started({ data: scratchDir(), leader: office.url })
@@ -564,7 +564,7 @@ describe('the view skerry.entries', () => {
     expect(await shown('north', 'south')).toEqual(rows)
   })
 
-  test("takes JSON that jsonb can't hold and the longest paths, and the store keeps them exactly", async () => {
+  test("accepts JSON that jsonb can't hold and the longest paths, and the store keeps them exactly", async () => {
     const long = Array.from({ length: 1000 }, (_, n) =>
       String.fromCharCode(0x4e00 + ((n * 7919) % 20_000)),
     ).join('')

@@ -82,7 +82,7 @@ test('fsync off is refused, at the start and later', async () => {
   await ready(node)
 })
 
-test('risks are named, a standby is refused, and no write is acknowledged without its replica', async () => {
+test('risks are reported, a standby is refused, and no write is acknowledged without its replica', async () => {
   const { server } = postgres
   const replica = await server.replica()
   onTestFinished(() => replica.stop())

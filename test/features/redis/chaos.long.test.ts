@@ -142,7 +142,7 @@ test(
 )
 
 test(
-  'a leading process that was stopped and goes on leads no more, and shows what was done without it',
+  'a leading process that was paused and resumes no longer leads, and sees the writes made meanwhile',
   { timeout: LONG_MS },
   async (context) => {
     const { ordinary, flags } = await besideOrdinary(context)

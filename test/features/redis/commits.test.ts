@@ -260,7 +260,7 @@ test('a reload of the metadata does not undo an own commit that has overtaken it
   expect(store.horizons()).toMatchObject([{ stamp: 5n }])
 })
 
-test('a delivery that another server has applied meanwhile is known, even if its entry is gone again', async () => {
+test('a delivery that another server has applied meanwhile is recognised, even if its entry is gone again', async () => {
   const [one, other] = [await open(), await open()]
   const delivery = [{ path: 'a', stamp: 5n, decide: () => '1' }]
   const spy = aroundCommits(other.keyspace, async (send) => {

@@ -45,7 +45,7 @@ test('a write that finds Redis rolled back starts an epoch, and the lost changes
   ])
 })
 
-test('a server that remembers only some lost changes reports the loss, and tells listeners once', async () => {
+test('a server that remembers only some lost changes reports the loss, and notifies listeners once', async () => {
   const first = await open()
   await set(first.store, 'a', '1')
   const setBack = await snapshot()
@@ -188,7 +188,7 @@ test('a store is unavailable once the heartbeat that a notice asks for has faile
   await soon(() => store.available).toBe(false)
 })
 
-test('a Redis that does not answer is not taken for one that is not durable', async () => {
+test('a Redis that does not answer is not mistaken for one that is not durable', async () => {
   const { keyspace } = await open()
   keyspace.close()
   await expect(checkDurability(keyspace.client, 'relaxed')).rejects.toThrow(/closed|writeable/)

@@ -243,28 +243,32 @@ describe('a commit that other servers overtook', () => {
     expect(merged.beaten.map(({ by }) => by.seq)).toEqual([5])
   })
 
-  test('a message of another epoch is not taken for news', { timeout: LIMIT_MS }, async () => {
-    const listener = new Redis(redis.url)
-    cleanUp.push(() => listener.disconnect())
-    const messages: Buffer[] = []
-    listener.on('messageBuffer', (_channel, message: Buffer) => {
-      if (message.includes('commit ')) messages.push(message)
-    })
-    await listener.subscribe(NEWS)
-    const [a, b] = [await openServer(), await openServer()]
-    const { shown } = follow(b)
-    await set(a, 'x', '"deposed"')
-    await set(a, 'x', '1')
-    await expect.poll(() => [b.seq, messages.length]).toEqual([2, 2])
+  test(
+    'a message of another epoch is not treated as a new change',
+    { timeout: LIMIT_MS },
+    async () => {
+      const listener = new Redis(redis.url)
+      cleanUp.push(() => listener.disconnect())
+      const messages: Buffer[] = []
+      listener.on('messageBuffer', (_channel, message: Buffer) => {
+        if (message.includes('commit ')) messages.push(message)
+      })
+      await listener.subscribe(NEWS)
+      const [a, b] = [await openServer(), await openServer()]
+      const { shown } = follow(b)
+      await set(a, 'x', '"deposed"')
+      await set(a, 'x', '1')
+      await expect.poll(() => [b.seq, messages.length]).toEqual([2, 2])
 
-    // As a master that was deposed tells of a commit: the next number, in a history that has ended.
-    const payload = messages[0]!.subarray(messages[0]!.indexOf('\n'))
-    const head = Buffer.from('commit 2 0 3 0 somebody 1 ended')
-    await admin.publish(NEWS, Buffer.concat([head, payload]))
-    await set(a, 'y', '2')
-    await expect.poll(() => shown).toEqual({ x: '1', y: '2' })
-    expect(b.seq).toBe(3)
-  })
+      // As a master that was deposed tells of a commit: the next number, in a history that has ended.
+      const payload = messages[0]!.subarray(messages[0]!.indexOf('\n'))
+      const head = Buffer.from('commit 2 0 3 0 somebody 1 ended')
+      await admin.publish(NEWS, Buffer.concat([head, payload]))
+      await set(a, 'y', '2')
+      await expect.poll(() => shown).toEqual({ x: '1', y: '2' })
+      expect(b.seq).toBe(3)
+    },
+  )
 })
 
 describe('servers that start at once on an empty Redis', () => {
@@ -351,7 +355,7 @@ describe('a leader that stood still while another took over', () => {
 })
 
 test(
-  'a Redis that stands still: all writes are refused by their code, and nothing acknowledged is lost',
+  'while Redis hangs, all writes are refused with their error code, and nothing acknowledged is lost',
   { timeout: LIMIT_MS },
   async () => {
     const stores = [await openServer({ timeoutMs: 2000 }), await openServer({ timeoutMs: 2000 })]

@@ -142,7 +142,7 @@ describe('a list of several pages', () => {
     expect(seen(await other.store.list('a/*'))).toEqual({ 'a/2': '1' })
   })
 
-  test('is given up after 16 attempts', async () => {
+  test('fails after 16 attempts', async () => {
     const [one, other] = [await open(), await open()]
     await set(one.store, 'a/1', '1')
     const pages = pageByPage(other.keyspace, () => purge(one.store, 'b'))
@@ -201,7 +201,7 @@ test('a digest is built again after a failed build, and is kept over a later pur
   expect([digest.count(0, 0), (await store.digest('*')) === digest]).toEqual([1, true])
 })
 
-test('scans, feed and hash pages end at their size limit, and go on behind it', async () => {
+test('scans, feed and hash pages end at their size limit, and continue after it', async () => {
   const { store, keyspace } = await open()
   await store.write(['a', 'b', 'c'].map((path) => put(path, '1'.repeat(600_000))))
   const late = await open()
@@ -299,7 +299,7 @@ test('beyond 1,000 waiting notices all are dropped, but own commits among them t
   expect(afterwards).toHaveBeenCalledTimes(1001)
 })
 
-test('a relayed message that is no JSON harms nothing', async () => {
+test('a relayed message that is not JSON harms nothing', async () => {
   const [one, other] = [await open(), await open()]
   await admin().publish(`${BASE}news`, 'lease relayed\nnoise')
   await set(one.store, 'a', '1')

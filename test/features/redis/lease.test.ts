@@ -154,7 +154,7 @@ test('a holder that was overtaken says so, and stops revealing hidden versions',
   ])
 })
 
-test('the holder reveals a hidden version of another server, though its first look fails', async () => {
+test('the holder reveals a hidden version of another server, though its first check fails', async () => {
   const [one, other] = [await open(), await open()]
   await set(one.store, 'b', '1')
   await other.store.merge([version('a', HOUR_MS, '1')], { peer: '' })

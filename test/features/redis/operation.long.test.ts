@@ -37,7 +37,7 @@ async function listed({ url }: Server, query = ''): Promise<number[]> {
   return entries.map(({ data }) => data)
 }
 
-test('after FLUSHALL, old and new watchers see what is left, and the status tells of the loss', async () => {
+test('after FLUSHALL, old and new watchers see what is left, and the status reports the loss', async () => {
   const { admin, start } = await onRedis()
   const first = await start()
   await fill(first, 10)
@@ -59,7 +59,7 @@ test('after FLUSHALL, old and new watchers see what is left, and the status tell
   )
 })
 
-test('a Redis that is back empty and without its log is not called durable, and takes no write', async () => {
+test('a Redis that is back empty and without its log is not reported as durable, and accepts no write', async () => {
   const { admin, start } = await onRedis()
   const node = await start()
   await fill(node, 1)
@@ -75,7 +75,7 @@ test('a Redis that is back empty and without its log is not called durable, and 
   expect(await listed(node)).toEqual([0])
 })
 
-test('a Redis that is out of memory shows at every server, and takes deletes', async () => {
+test('a Redis that is out of memory shows at every server, and accepts deletes', async () => {
   const { admin, start } = await onRedis()
   const nodes = [await start(), await start()] as const
   await fill(nodes[0], 2)

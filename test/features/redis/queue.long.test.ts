@@ -111,7 +111,7 @@ test.each([
   ['slow', (env: VirtualEnv) => (env.advance(GATHER_MS), '1')],
   ['slow and refused', (env: VirtualEnv) => (env.advance(GATHER_MS), expect.fail('refused'))],
 ])(
-  'a caller with many %s writes keeps their order, and lets another go between',
+  'a caller with many %s writes keeps their order, and does not block another caller',
   async (_, work) => {
     const { store, env } = await open()
     Object.assign(env, { nextSlice: async () => undefined })

@@ -162,7 +162,7 @@ describe('several servers on one Redis', () => {
     await expect.poll(() => b.seq).toBe(a.seq)
   })
 
-  test('a tombstone that the leader collects is gone on every server, and a write there is above it', async () => {
+  test('a tombstone that the leader purges is gone on every server, and a write there gets a later timestamp', async () => {
     const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
     await a.merge([version('x', 10, '1'), version('y', 10, '1')], { peer: 'p' })
     await a.merge([version('x', 20, null)], { peer: 'p' })
@@ -196,7 +196,7 @@ describe('several servers on one Redis', () => {
     expect((await a.read('x'))?.data).toBe('"new"')
   })
 
-  test('only the one that leads may merge; a lease that was taken over fences the other', async () => {
+  test('only the leading server may merge; a lease that was taken over fences the other', async () => {
     const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
     await expect(b.merge([version('x', 1, '1')], { peer: 'p' })).rejects.toMatchObject({
       code: 'SKERRY_LEASE_LOST',
@@ -224,7 +224,7 @@ describe('several servers on one Redis', () => {
     expect((await set(a, 'y', null)).changed).toBe(false)
   })
 
-  test('one call changes 20,000 paths at most; what is more is refused, and nothing of it happens', async () => {
+  test('one call changes at most 20,000 paths, and a larger one is refused entirely', async () => {
     const [store] = (await openServers(1)) as [RedisStore]
     const writes = Array.from({ length: 20_001 }, (_, i) => put(`many/${i}`, '1'))
     await expect(store.write(writes)).rejects.toThrow(/^SKERRY_WRITE_FAILED|20000 paths/)
@@ -257,7 +257,7 @@ describe('several servers on one Redis', () => {
     expect((await store.read('a'))?.data).toBe('2')
   })
 
-  test('a full Redis refuses writes with SKERRY_REDIS_FULL, and takes them again once it has room', async () => {
+  test('a full Redis refuses writes with SKERRY_REDIS_FULL, and accepts them again once it has room', async () => {
     const [store] = (await openServers(1)) as [RedisStore]
     await set(store, 'a', '1')
     await client.config('SET', 'maxmemory', '1')

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { runningNode } from '../../server/running.ts'
 import { run } from '../../cli/command.ts'
 
-test('applied and rollout take a path with a leading slash, as other commands do', async () => {
+test('applied and rollout accept a path with a leading slash, as other commands do', async () => {
   const { url, state } = await runningNode()
   await state.set('settings/till', { version: 12 })
   const applied = await run(['applied', '/settings/till', '--url', url])

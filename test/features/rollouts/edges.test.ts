@@ -42,7 +42,7 @@ test('a repeated report keeps its time and its use, and a refusal takes it back'
   })
 })
 
-test.each([7, { version: {} }, { inUse: 1 }])('%j is no report', async (applied) => {
+test.each([7, { version: {} }, { inUse: 1 }])('%j is refused as a report', async (applied) => {
   const { report } = await fleet()
   await expect(report('s', applied as object)).rejects.toMatchObject({
     code: 'SKERRY_REQUEST_INVALID',
@@ -116,7 +116,7 @@ test.each([
   ])
 })
 
-test('a node tells its leader of shared settings only, and its followers of none', async () => {
+test('a node reports only shared settings to its leader, and none to its followers', async () => {
   const loop = new Loop()
   const office = await nodeOf(loop, 'office')
   const shop = await nodeOf(loop, 'shop', { leader: 'office', keys: ['s', 't'] })

@@ -15,7 +15,7 @@ async function askAfterCut(line: ThinLine, office: Rollouts) {
 }
 
 test.each([0, 60_000, 120_000, 180_000])(
-  'one question shows a metered shop as away within 30 s, after hours at rest and %i ms',
+  'one status request shows a metered follower as offline within 30 s, after hours at rest and %i ms',
   async (ms) => {
     const { line, office } = await lineWithSetting()
     await line.world.run(2 * 3_600_000 + ms)
@@ -24,7 +24,7 @@ test.each([0, 60_000, 120_000, 180_000])(
   },
 )
 
-test('questions without end keep a metered link below 10 MB a month, and a new version is still watched', async () => {
+test('constant status requests keep a metered link below 10 MB a month, and a new version is still watched', async () => {
   const { line, office } = await lineWithSetting()
   const ask = () => void office.all()
   await line.monthAtRest(3, ask)

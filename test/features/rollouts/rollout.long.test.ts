@@ -49,7 +49,7 @@ function program(shop: Server, refused?: number): number[] {
   return applied
 }
 
-test('received, applied, in use and refused are told apart, whichever way a program reports', async () => {
+test('received, applied, in use and refused are distinguished, whichever way a program reports', async () => {
   const office = await officeWith()
   const shop = await shopOf(office.url, 'a')
   await shows(office, 'a received -')
@@ -70,7 +70,7 @@ test('received, applied, in use and refused are told apart, whichever way a prog
   await shows(office, 'a received 1')
 })
 
-test('the commands report a named version, and --check fails until it is the present one', async () => {
+test('the commands report a version by its name, and --check fails until the reported version is the current one', async () => {
   const { url } = await officeWith()
   for (const [version, code] of [
     ['0', 1],
@@ -93,7 +93,7 @@ test('a report counts for its own node only, and not after that has lost its dat
   await shows(shop, 'till received -')
 })
 
-test('a refusal takes a trial back, and the nodes that had applied it return', async () => {
+test('a refusal rolls a trial back, also on the nodes that had applied it', async () => {
   const office = await officeWith()
   const [a, b, c] = await Promise.all(['a', 'b', 'c'].map((id) => shopOf(office.url, id)))
   const applied = [program(a!), program(c!)]

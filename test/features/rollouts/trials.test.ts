@@ -24,7 +24,7 @@ async function fleet(options = {}) {
 test.each([
   ['changed', 's/till', ['s/till']],
   ['deleted with its list', 's/*', []],
-])('a trial whose setting is %s is taken back, though no node reports', async (_, path, left) => {
+])('a trial whose setting is %s is rolled back, though no node reports', async (_, path, left) => {
   const { office, begin, paths } = await fleet()
   await begin('a')
   await (path === 's/*' ? office.state.delete(path) : office.state.set(path, { version: 3 }))
@@ -66,7 +66,7 @@ test('a trial waits for a node that is away, which is shown with the time when i
   })
 })
 
-test('a trial on a node that is forgotten is taken back', async () => {
+test('a trial on a node that is forgotten is rolled back', async () => {
   const { office, a, rollout, begin, paths } = await fleet()
   await begin('a,b')
   await a.close()
@@ -135,7 +135,7 @@ test('the reports of a peer are cut to their bounds, and one on a glob is refuse
   expect(() => readReceipts([['s/*', null, null]])).toThrow(/path of a receipt/)
 })
 
-test('a rollout in words says for how long a node is away, and names five that are missing', () => {
+test('the text of a rollout shows how long a node has been offline, and lists five missing nodes', () => {
   const node = { node: 'a', state: 'waiting', linked: false, awaySinceMs: 1000 } as const
   expect(stateWords(node, 1000 + 3 * 86_400_000)).toBe('away for 3 d')
   const nodes = Array.from({ length: 9 }, () => ({ ...node, linked: true }))

@@ -159,7 +159,7 @@ test.each<[more: object, sync: object, items: object[]]>([
   expect(judged(more, sync).items).toMatchObject(items)
 })
 
-test('nobody is told to forget an address that never answered', () => {
+test('the status never advises forgetting an address that never answered', () => {
   const [item] = judged(
     { fleet: [report('n', [], { startedMs: 0 })] },
     { waiting: [failing] },
@@ -239,7 +239,7 @@ test('clock offsets add up along the route, and are measured from the median of 
   })
 })
 
-test('of a node that is away, the latest report counts; any report may tell of its replacement or its disk', () => {
+test('the latest report on an offline node counts, but any report may show its replacement or its disk state', () => {
   const fleet = [
     report('n', [linked('a'), away('x', 3 * HOUR, { replacedBy: 'a', durable: false })]),
     report('a', [away('x', 2 * HOUR)]),

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 
-test('the status shows a count below 0 only to callers that can read it', async () => {
+test('the status shows a counter below 0 only to callers that can read it', async () => {
   const token = 'watcher-0123456789abcdef'
   const permissions = [{ verbs: ['monitor'] }, { verbs: ['read'], paths: ['stock/*', 'hidden/*'] }]
   const tokenFile = join(scratchDir(), 'tokens.json')

@@ -53,7 +53,7 @@ test('status begins with what is wrong, and with --check exits with 1 if there i
   expect((await ask(again)).stdout).toMatch(/^1 thing[^]*^node +reef/m)
 })
 
-test('status tells what a node lacks that is away, by key', async () => {
+test('status shows the lag of an offline node, by pattern', async () => {
   const keys = ['--key=users/*', '--key=settings']
   const leader = await serve('--memory', '--id=leader', ...keys)
   const node = await serve(`--data=${scratchDir()}`, '--id=edge', `--leader=${leader.url}`, ...keys)
@@ -73,7 +73,7 @@ test('status of a node that is not there: exit 1', async () => {
   expect(code).toBe(1)
 })
 
-test('status of an address that is none: exit 2', async () => {
+test('status of an invalid address: exit 2', async () => {
   expect(await run(['status', '--url=reef'])).toMatchObject({ code: 2, stdout: '' })
 })
 

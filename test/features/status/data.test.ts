@@ -7,7 +7,7 @@ import { ran } from '../../cli/scripted.ts'
 import { containing, logbook } from '../../server/logbook.ts'
 import { runningNode } from '../../server/running.ts'
 
-test('a count below 0 is logged as it falls there, and named until it rises; a number that was set is none', async () => {
+test('a counter is logged when it falls below 0 and listed until it rises, unlike a number that was set', async () => {
   const { logger, lines } = logbook()
   const node = await runningNode({ logger })
   await node.state.set('a', { left: 0, sold: 0, set: -5 })
@@ -18,7 +18,7 @@ test('a count below 0 is logged as it falls there, and named until it rises; a n
   expect(node.status().belowZero).toEqual([])
 })
 
-test('the twenty latest counts below 0 are named, the newest first', async () => {
+test('the twenty latest counters below 0 are listed, the newest first', async () => {
   const node = await runningNode()
   for (let n = 0; n <= 20; n++) {
     await node.state.set(`a/${n}`, { left: 0 })
@@ -28,7 +28,7 @@ test('the twenty latest counts below 0 are named, the newest first', async () =>
   expect([paths.length, paths[0], paths.at(-1)]).toEqual([20, 'a/20', 'a/1'])
 })
 
-test('the twenty latest conflicts are named, the newest first, with the time and author of both writes', () => {
+test('the twenty latest conflicts are listed, the newest first, with the time and author of both writes', () => {
   const overruled = new Overruled()
   const version = (path: string, ms: bigint, by: string) => ({
     path,
@@ -67,7 +67,7 @@ test.each([
     .toEqual([{ below, count: 1, path: `${below}/1`, nearest }])
 })
 
-test('a count that fails is told, and a node that shares everything counts nothing', async () => {
+test('a failed count of unshared entries is reported, and a node that shares everything counts nothing', async () => {
   const [{ store }, failed] = [await runningNode(), vi.fn()]
   vi.spyOn(store, 'visit').mockRejectedValue(new Error('EIO'))
   for (const key of ['**', 'a/*']) new Unshared(store, [key]).start(failed)
@@ -128,7 +128,7 @@ test.each<[sync: object, more: object, lines: string[]]>([
   expect([code, lines.slice(-expected.length)]).toEqual([0, expected])
 })
 
-test('skerry status names the hour of what began today, and the day of what began earlier', async () => {
+test('skerry status shows the time for events of today, and the date for earlier ones', async () => {
   const since = async (refusingSinceMs: number) => {
     const fleet = [{ id: 'n', madeMs: 0, peers: [], disk: { state: 'full', refusingSinceMs } }]
     return (await ran('status --check', statusWith({}, { fleet }))).lines[1]

@@ -46,7 +46,7 @@ async function withPermissions(verbs: string[], options: ServerOptions) {
 }
 
 test(
-  'the office hears of a sale that a token does not cover, and names it only to those who may read it',
+  "the leader reports a write that a follower's token does not cover, and shows its path only to its readers",
   PATIENT,
   async () => {
     const { office, shop } = await withPermissions(['read', 'write'], { keys: ['sales/*'] })
@@ -75,7 +75,7 @@ test.for([
   [{ keys: ['sales/*'] }, 'shop gets nothing of sales/* from office.'],
   [{ pushKey: ['sales/*'] }, WELL],
 ] as const)(
-  'a token without the right read is a finding unless the key is pushed: %j',
+  'a token without the read permission is a finding unless the pattern is pushed: %j',
   PATIENT,
   async ([options, text]) => {
     const { office } = await withPermissions(['write', 'delete'], options)
@@ -84,7 +84,7 @@ test.for([
 )
 
 test(
-  'a shop with a limited token learns only the kinds of the findings of its office',
+  'a follower with a limited token learns only the kinds of the findings of its leader',
   PATIENT,
   async () => {
     const { office, shop } = await withPermissions(['read'], { keys: ['sales/*'] })
@@ -106,7 +106,7 @@ function printer(hasPaper: () => boolean): Feature {
 }
 
 test(
-  'a feature of a shop joins the verdict of the office, and is not known if it throws',
+  "a follower's feature contributes to the leader's verdict, and counts as unknown if it throws",
   PATIENT,
   async () => {
     const office = await onDisk({ id: 'office' })
@@ -126,7 +126,7 @@ test(
   },
 )
 
-test('retire waits for a photo, and then lets the machine go', PATIENT, async () => {
+test('retire waits for an unsent file, and then succeeds', PATIENT, async () => {
   const data = scratchDir()
   const office = await onDisk({ id: 'office', data })
   const line = await Line.to(office, onTestFinished)
@@ -168,7 +168,7 @@ test.for(['FILE_TOO_LARGE', 'FILE_FAILED'])(
 )
 
 test(
-  'retire keeps a machine with entries that it does not share, and knows no stranger',
+  'retire fails for a node with unshared entries, and for an unknown node',
   PATIENT,
   async () => {
     const office = await onDisk({ id: 'office' })

@@ -80,7 +80,7 @@ test.each<[Partial<Sketch>, Partial<Sketch['sync']>, string[]]>([
     {},
     [],
   ],
-])('with %j and %j there is to look into: %j', (more, sync, expected) => {
+])('with %j and %j the findings are: %j', (more, sync, expected) => {
   const said = judged(more, sync).items.map(({ kind, says }) => `${kind}: ${says}`)
   expect(said).toEqual(expected.map((start) => expect.stringContaining(start) as string))
 })
@@ -117,11 +117,11 @@ test.each<object>([
   { madeMs: '1' },
   { peers: {} },
   { url: 'x'.repeat(256 * 1024) },
-])('a report is none: %#', (change) => {
+])('an invalid report is rejected: %#', (change) => {
   expect(readReport(JSON.stringify({ ...report('n'), ...change }))).toBeUndefined()
 })
 
-test('of a report only what is of the right kind is taken', () => {
+test('only the fields of a report that have the right type are used', () => {
   const peers = [null, { id: 'two words' }, { id: 'a', replacedBy: 'two words', missing: 'MANY' }]
   const given = {
     ...report('n'),

@@ -61,7 +61,7 @@ async function office(count: number, isLimited: boolean) {
 
 const WELL = { rows: ['head step', 'north step'], items: [], isWell: true }
 
-test('a region with a limited token is one row, which is well only while its shops are', async () => {
+test('a region with a limited token is one row, which is healthy only while its shops are', async () => {
   const { said, look, shop } = await office(2, true)
   expect(await look()).toEqual(WELL)
   said.set('shop1', { findings: [noPaper('shop1')] })
@@ -96,7 +96,7 @@ test('a region of 100 shops is one row whatever its permissions, and counts the 
   ])
 })
 
-test('a region’s row is not well while an address of the region was never reached', async () => {
+test('a region’s row is not healthy while an address of the region was never reached', async () => {
   const [token, directory] = ['n'.repeat(32), scratchDir()]
   const [tokenFile, peerTokenFile] = [join(directory, 'tokens.json'), join(directory, 'token')]
   const permissions = [
@@ -128,7 +128,7 @@ test('a region’s row is not well while an address of the region was never reac
   await expect.poll(said, { timeout: 15_000 }).toContain(nobody)
 })
 
-test('a region’s row is not well while a Go follower of the region is away', () => {
+test('a region’s row is not healthy while a Go follower of the region is offline', () => {
   const own = { id: 'north', version: '1', madeMs: 0, peers: [], findings: [] }
   const rowWith = (healthy: boolean) => {
     const pivot = { nodes: [{ address: 'till:8800', healthy, lastCheck: null }], leaders: [] }

@@ -24,6 +24,6 @@ test('a leader has moved once the link to its new address is open', () => {
   expect(relocationRows(status as never)).toEqual([['leader', 'has moved to b']])
 })
 
-test('the state of a follower is told in words, and an unknown one as it is', () => {
+test('the state of a follower is described in words, and an unknown one as it is', () => {
   expect(['knows', 'later'].map(followerWords)).toEqual(['knows it', 'later'])
 })

@@ -156,7 +156,7 @@ describe('status', () => {
     expect(lines.slice(-expected.length)).toEqual(expected)
   })
 
-  test('names twenty things at most', async () => {
+  test('lists at most twenty items', async () => {
     const peers = Array.from({ length: 22 }, (_, n) => ({ ...known, peer: `p${n}`, withheld: 1 }))
     const { lines } = await ran('status --check', diagnosed(statusWith({ peers })))
     expect([lines.length, lines.at(-1)]).toEqual([42, 'and 2 more'])

@@ -23,7 +23,7 @@ test.each(FINDING_KINDS)('a finding of the kind %s has an alert', (kind) => {
 })
 
 test.each(FINDING_KINDS)(
-  'a finding of the kind %s at a shop is a metric of its office',
+  'a finding of the kind %s at a follower is a metric of its leader',
   async (kind) => {
     const about = { madeMs: Date.now(), version: '1' }
     const fleet = [

@@ -6,7 +6,7 @@ import { isCollected } from '../../garbage.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
 
-test('entries outside of the shared keys are counted, with the key that they may have been meant for', async () => {
+test('entries outside of the shared patterns are counted, with the pattern that they may have been meant for', async () => {
   const options = { data: await directory(), memory: false, keys: ['sales/*', 'prices/**'] }
   const before = await runningNode(options)
   for (const path of ['sales/1', 'sale/1', 'sale/2', 'prices/a/b', 'drafts/1']) {

@@ -438,7 +438,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
   ],
 ]
 
-test.each(table)('to look into: %s', (_what, given, says) => {
+test.each(table)('the verdict reports: %s', (_what, given, says) => {
   expect(sentences(given)).toEqual(says)
   for (const { kind, advice } of judge(given).items) {
     expect(advice).toMatch(/^[A-Z].*\S$/)
@@ -447,7 +447,7 @@ test.each(table)('to look into: %s', (_what, given, says) => {
   }
 })
 
-test('the table has each kind', () => {
+test('the table covers each kind of finding', () => {
   const said = new Set(table.flatMap(([, given]) => judge(given).items.map(({ kind }) => kind)))
   // Real nodes show these, in findings.test.ts and in the tests of their features.
   expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual([
@@ -465,7 +465,7 @@ test('the table has each kind', () => {
   ])
 })
 
-test('the most urgent comes first, and the first line counts', () => {
+test('the most urgent finding comes first, and the first line counts the findings', () => {
   const nodes = [peer('ayr', { clockOffsetMs: 3_600_000 }), peer('oban', away(LONG_AWAY_MS))]
   const given = status([report('office', [...nodes, peer('wick'), peer('skye')])])
   expect(judge(given).items.map(({ node }) => node)).toEqual(['oban', 'ayr'])
@@ -494,14 +494,14 @@ test.each([
 test.each([
   [FIRST_REPORT_MS - 1, 'ayr has not reported yet'],
   [FIRST_REPORT_MS, '1 thing to look into, none urgent'],
-])('a node without a report %d ms after it linked is not well', (ms, headline) => {
+])('a node without a report %d ms after it linked is not healthy', (ms, headline) => {
   const fleet = [report('office', [peer('ayr', { sinceMs: NOW - ms })], { findings: [] })]
   const verdict = verdictOf(status(fleet) as never, NOW, String)
   expect(verdict).toMatchObject({ headline, isWell: false })
   expect(verdict.tally).toBe('1 of 2 nodes is in step, 1 not known.')
 })
 
-test('a node is not in sync while it has something alone, or has not confirmed', () => {
+test('a node is not in sync while it has the only copy of some data, or has not confirmed', () => {
   const given = [
     office({}, { onlyHere: [{ what: '1 file' }] }),
     { ...office({}), unconfirmed: ['ayr'] },
@@ -520,7 +520,7 @@ test('advice to forget, drop, delete or restore names its condition', () => {
   for (const { advice } of risky) expect(advice).toMatch(/\b(only (if|where)|if they were)\b/i)
 })
 
-test('a node of before that reports nothing is judged by what else it says', () => {
+test('an older node that reports no findings is judged by the rest of its report', () => {
   const old = status([])
   const sync = {
     ...old.sync,
@@ -538,7 +538,7 @@ test('a node of before that reports nothing is judged by what else it says', () 
   ])
 })
 
-test('who is beyond a peer of a version that reports nothing is there all the same', () => {
+test('nodes behind an older peer that sends no reports are still listed', () => {
   const fleet = [report('office', [peer('old')]), report('bute', [peer('old', { leads: true })])]
   const { nodes, links } = overviewOf(status(fleet) as never, NOW)
   expect(nodes.map(({ id, state, via }) => [id, state, via])).toEqual([
@@ -552,7 +552,7 @@ test('who is beyond a peer of a version that reports nothing is there all the sa
   ])
 })
 
-test('what was in memory only is left out an hour after it went', () => {
+test('an in-memory node is omitted an hour after it went offline', () => {
   const gone = { durable: false, ...away(LONG_AWAY_MS + 1) }
   expect(judge(office(gone)).overview.nodes.map(({ id }) => id)).toEqual(['office', 'ayr', 'wick'])
   expect(sentences(office({ ...gone, ...away(AWAY_MS) }))).toHaveLength(1)
@@ -568,7 +568,7 @@ test.each([
   expect(clockWords(offsetMs)).toBe(words)
 })
 
-test('spans and lists in words', () => {
+test('durations and lists are formatted as readable text', () => {
   expect([0, 59_999, 3_600_000, 93_784_000, 86_405_000].map((ms) => spanOf(ms))).toEqual([
     ...['0 s', '59 s', '1 h', '1 d 2 h', '1 d'],
   ])

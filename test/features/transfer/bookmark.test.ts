@@ -29,7 +29,7 @@ test.each<[string, (file: string) => unknown, number]>([
       fileOf(readFileSync(`${file}.imported`, 'utf8').replace(':7}', ':"7"}'), `${file}.imported`),
     0,
   ],
-])('after a change of %s, an import goes on behind the right line', async (_, change, lines) => {
+])('after a change of %s, an import resumes after the right line', async (_, change, lines) => {
   const file = fileOf('text')
   await saved(file, TO)
   expect(readFileSync(`${file}.imported`, 'utf8')).not.toContain('secret')

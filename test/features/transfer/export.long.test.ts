@@ -163,7 +163,7 @@ test('an import works where nothing can be written beside the file', async () =>
   )
 })
 
-test('an import goes to a node that takes only short requests', async () => {
+test('an import works with a node that accepts only short requests', async () => {
   const from = await runningNode()
   const to = await runningNode({ bodyLimitBytes: 20_000 })
   await countries(from.url, 4500)

@@ -46,14 +46,14 @@ test('a request has a bounded load, whole lines, and none that are blank', async
   }
 })
 
-test('what gzip has packed is unpacked, whatever it is called', async () => {
+test('a gzip file is decompressed, whatever its name', async () => {
   const entries = Array.from({ length: 30_000 }, (_, n) => `{"n":${n},"t":"${n * n * 7919}"}`)
   const packed = gzipSync(entries.join('\n'))
   expect(linesIn(await cut(packed))).toEqual(entries)
   await expect(cut(packed.subarray(0, -9))).rejects.toThrow(/entries/)
 })
 
-test('a line above the load of a request has one for itself', async () => {
+test('a line above the size limit of a request is sent in a request of its own', async () => {
   const long = `{"t":"${'a'.repeat(3 * 1024 * 1024)}"}`
   const batches = await cut(`{"n":1}\n${long}\n{"n":2}\n{"n":3}`)
   expect(batches.map((batch) => linesIn([batch]))).toEqual([

@@ -27,7 +27,7 @@ test('requests of an import are merged in their order, whichever comes first', a
   expect(await failure(await post('a 2', 'e'))).toEqual(UNORDERED)
 })
 
-test('behind a refused request nothing more of its import is merged, and what came before is', async () => {
+test('after a refused request nothing more of its import is merged, but earlier requests are', async () => {
   const { post, paths } = await importing()
   await post('a 0', 'a')
   const [, behind, , before] = await Promise.all([
@@ -39,7 +39,7 @@ test('behind a refused request nothing more of its import is merged, and what ca
   expect(await paths()).toEqual(['a', 'b', 'other'])
 })
 
-test('a node takes no request of an import whose beginning it does not know', async () => {
+test('a node accepts no request of an import whose beginning it does not know', async () => {
   const { post } = await importing()
   expect(await failure(await post('a 1', 'a'))).toEqual(UNORDERED)
   expect(await failure(await post('a', 'a'))).toMatchObject({ code: 'SKERRY_REQUEST_INVALID' })

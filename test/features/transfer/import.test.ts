@@ -184,7 +184,7 @@ test('answers are read, so that no connection keeps the command from ending', as
   expect(connections).toBeLessThan(4)
 })
 
-test('a file without times or without --into is told what it lacks', async () => {
+test('a file without times or without --into is refused with what is missing', async () => {
   const lacking = await imported('a.ndjson', '{"path":"a/b","data":1}\n')
   expect(lacking).toMatch(/'created' is missing/)
   expect(lacking).not.toMatch(/valid path/)

@@ -75,7 +75,7 @@ describe('the routes of export and import', () => {
   test.each([
     ['while they are counted', 1],
     ['on one connection', 3],
-  ])('give back the places of exports whose caller leaves %s', async (_, pipelined) => {
+  ])('release the slots of exports whose caller leaves %s', async (_, pipelined) => {
     const server = await runningNode()
     await server.state.text.set('a', '1')
     let count!: () => void
@@ -98,13 +98,13 @@ describe('the routes of export and import', () => {
     expect((await Promise.all(exports)).join('').match(/"path":"a"/g)).toHaveLength(2)
   })
 
-  test('take 10,000 lines in a request, and no more', async () => {
+  test('accept at most 10,000 lines in a request', async () => {
     const { post } = await node()
     expect(await post(lineOf('a').repeat(10_000), '?key=b')).toBe('{"entries":0,"changed":0}')
     expect(await post(lineOf('a').repeat(10_001))).toContain('at most 10000')
   })
 
-  test('refuse a key that is none, and an author that is no text', async () => {
+  test('refuse an invalid pattern, and an author that is not a string', async () => {
     const { post, get } = await node()
     expect((await get('?key=a//b')).status).toBe(400)
     expect(await post(lineOf('a'), '?key=a&key=a//b')).toContain('SKERRY_PATH_INVALID')
@@ -220,7 +220,7 @@ test('an export is private, and counts the entries of each key by themselves', a
   expect((await ran('export - --key a b', answer(1), answer(2))).stderr).toContain('1 of 2 entries')
 })
 
-test('on a terminal, export and import show how far they are', async () => {
+test('on a terminal, export and import show their progress', async () => {
   const { url } = await runningNode()
   const shown = async (stdin: string, ...args: string[]) =>
     (await new SkerryCommand([...args, `--url=${url}`], TERMINAL, stdin).ending()).stderr

@@ -70,7 +70,7 @@ test('titles are named, and no row under the header is left out unasked', async 
   expect((await read('a.csv', 'id\nA,Ada\nB,Bob\n')).said).toMatch(/^line 2 .*has no name/)
 })
 
-test('what divides fields is told by all lines, not by the header alone', async () => {
+test('the delimiter is detected from all lines, not from the header alone', async () => {
   const name = 'first, middle, last and maiden name'
   const text = `id;${name};price\n1;Ada;1,5\n2;Bob;2,5\n`
   expect((await read('a.csv', text)).records).toEqual({
@@ -79,7 +79,7 @@ test('what divides fields is told by all lines, not by the header alone', async 
   })
 })
 
-test('--delimiter takes one sign, or the word tab', async () => {
+test('--delimiter accepts one character, or the word tab', async () => {
   const text = 'id\t2026\n1\t5\n'
   expect((await read('a.txt', text, '--delimiter=tab')).records).toEqual({
     1: '{"id":"1","2026":"5"}',

@@ -46,7 +46,7 @@ test('an update patches the cells that differ, and makes the entries that are ne
   ])
 })
 
-test('an exported table that is corrected in one cell sets no count back', async () => {
+test('an exported table that is corrected in one cell rolls back no counter', async () => {
   const { url, state, command, held } = await shop()
   const table = `${scratchDir()}/articles.csv`
   await run(['export', table, '--key', 'articles/*', '--url', url])
@@ -91,7 +91,7 @@ test('a stocktake that confirms a number holds where no sale has arrived yet', a
   expect(await held()).toEqual([LAMP, MUG])
 })
 
-test('an unfit file or flag is refused, and writes nothing', async () => {
+test('an invalid file or flag is refused, and writes nothing', async () => {
   const { command, held } = await shop()
   for (const [text, flags, why] of [
     [PRICES, ['--update'], '"price" of \'articles/1\' would become a text; say --number price'],
@@ -108,7 +108,7 @@ test('an unfit file or flag is refused, and writes nothing', async () => {
   }
 })
 
-test('truth values are read by a flag or a type', async () => {
+test('booleans are read by a flag or a type', async () => {
   const { command, held } = await shop()
   await run(
     command(
@@ -126,7 +126,7 @@ test('truth values are read by a flag or a type', async () => {
   ])
 })
 
-test('an import that replaces says what it takes away, and asks on a terminal', async () => {
+test('an import that replaces reports what it removes, and asks on a terminal', async () => {
   const { command, held } = await shop()
   const args = command(PRICES, '--number', 'price')
   for (const { stderr } of [await run([...args, '--dry-run']), await runAnswering('', args)]) {
@@ -156,7 +156,7 @@ test('a token that may not read learns nothing, and can only replace', async () 
   expect([stderr.includes('"name"'), (await held()).length]).toEqual([false, 3])
 })
 
-test('an update of many entries with counts is split into batches that the node takes', async () => {
+test('an update of many entries with counters is split into batches that the node accepts', async () => {
   const { state, command } = await shop()
   const wide = Object.fromEntries(Array.from({ length: 900 }, (_, n) => [`m${n}`, n]))
   const ids = Array.from({ length: 30 }, (_, n) => `w${n}`)
@@ -177,7 +177,7 @@ test('an update says for each field what it adds and changes, and a dry run what
   expect(stderr).toMatch(/^note +1 +0 +0 +articles\/1: "new"$/m)
 })
 
-test('a heading in another case or spacing is taken as its field, also in new entries', async () => {
+test('a heading in another case or spacing is matched to its field, also in new entries', async () => {
   const { state, command, held } = await shop()
   await state.patch('articles/2', { unitSize: 'cup' })
   const flags = ['--update', '--number', 'price', '--stocktake', 'left']
@@ -191,7 +191,7 @@ test('a heading in another case or spacing is taken as its field, also in new en
   ])
 })
 
-test('a heading is taken as a field that only an old entry has', async () => {
+test('a heading is matched to a field that only an old entry has', async () => {
   const { state, command } = await shop()
   const ids = Array.from({ length: 1100 }, (_, n) => `n${n}`)
   await state.batch(
@@ -345,7 +345,7 @@ test('a column that is out of date can be left out', async () => {
   ])
 })
 
-test('an export from after a whole write changes numbers, also with rounded timestamps', async () => {
+test('an export from after a full overwrite changes numbers, also with rounded timestamps', async () => {
   const { url, state, command, held } = await shop()
   await state.set('articles/2', { ...MUG, left: 20 })
   const table = await editedExport(url, 'a.csv')
@@ -362,7 +362,7 @@ test('an export from after a whole write changes numbers, also with rounded time
   expect((await held())[1]).toMatchObject({ price: 6 })
 })
 
-test('an exported table without times names the numbers that it overwrites, and asks', async () => {
+test('an exported table without times lists the numbers that it overwrites, and asks', async () => {
   const { state, command, held } = await shop()
   await state.set('articles/1', { ...LAMP, price: 7 })
   const args = command('$path,price:number\narticles/1,9\n', '--update')

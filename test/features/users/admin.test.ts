@@ -24,7 +24,7 @@ const ada = await account('ada', 'north/*')
 const eve = await account('eve')
 const boss = await account('boss', undefined, 'operator')
 
-test('a change is in effect at the office when it is answered', async () => {
+test('a change is in effect at the leader when it is answered', async () => {
   const { office, api } = await managedOffice([eve])
   const token = await signedIn(office, 'eve')
   await api.call('PATCH', 'people/eve', { roles: ['operator'] })
@@ -46,7 +46,7 @@ test('administrators who edit their own account get the answer', async () => {
   })
 })
 
-test('the list says whether a shop has the change', async () => {
+test('the user list shows whether a follower has received the change', async () => {
   const { office, api } = await managedOffice([ada])
   expect((await api.list()).shops).toEqual([
     { node: 'depot', place: 'north/depot', state: 'unseen' },
@@ -124,7 +124,7 @@ test.each([
 })
 
 test.each(['API', 'command'])(
-  'an unlock by the %s reaches a shop, and keeps the password',
+  'an unlock by the %s reaches a follower, and keeps the password',
   async (way) => {
     const { office, api, path } = await managedOffice([ada])
     const options = { memory: false, data: await directory() }
@@ -141,7 +141,7 @@ test.each(['API', 'command'])(
   },
 )
 
-test('a restored token file admits nobody and reaches no shop until it is accepted', async () => {
+test('a restored token file admits nobody and reaches no follower until it is accepted', async () => {
   const options = { memory: false, data: await directory() }
   const { api, path, ...first } = await managedOffice([ada, eve, boss], options)
   await api.call('POST', 'people/boss/unlock')

@@ -39,7 +39,7 @@ test('person change and remove touch only that user', async () => {
   expect((await content()).people).toEqual([{ ...users[0], roles: ['reader'] }, users[2]])
 })
 
-test('token add takes roles and places, and token list shows them without the token', async () => {
+test('token add accepts roles and places, and token list shows them without the token', async () => {
   const { skerry } = await opened()
   await skerry('token add shop-7 --role reader --node shop-7 --place north/7 --at north')
   const { stdout } = await skerry('token list')
@@ -47,7 +47,7 @@ test('token add takes roles and places, and token list shows them without the to
   expect(stdout).not.toContain('0123456789')
 })
 
-test('token remove names the users whose hashes that place has', async () => {
+test('token remove lists the users whose hashes that place has', async () => {
   const { skerry, content } = await opened()
   expect((await skerry('token remove depot')).stderr).toContain('give new passwords to: ada\n')
   expect((await content()).tokens).toEqual([])

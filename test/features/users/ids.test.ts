@@ -84,7 +84,7 @@ test('the state file has the mode of the token file, and is not overwritten when
   expect(await readFile(`${path}.state`, 'utf8')).toBe('{"usedIds":[')
 })
 
-test("a shop's own user hides the leader's user with the same id", async () => {
+test("a follower's own user hides the leader's user with the same id", async () => {
   const { office } = await officeWith({
     people: [
       { ...(await account('samuel', '**')), id: 'sam' },

@@ -8,7 +8,7 @@ import { AdminApi, managedOffice } from './managed.ts'
 const HOUR_NS = 3_600_000_000_000n
 const [ada, eve] = [await account('ada', 'north/*'), await account('eve')]
 
-test('an invitation works once and at the office only, and no shop learns of it', async () => {
+test('an invitation works once and at the leader only, and no follower learns of it', async () => {
   const { office, api, path } = await managedOffice([])
   const { shop } = await shopOf(office, 'depot')
   const words = `person invite ada --role cashier --at north/* --office ${office.url} --token-file ${path}`

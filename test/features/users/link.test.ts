@@ -63,7 +63,7 @@ test('no list travels on a plain link, and both sides say why', async () => {
   expect(handout.followers).toMatchObject([{ outdated: true, fault: receiver.fault }])
 })
 
-test('a list that the shop can not take is sent once, and the office learns why', async () => {
+test('a user list that the follower cannot accept is sent once, and the leader learns why', async () => {
   const { handout, receiver, lists } = await linked({ isValid: false })
   expect([lists.length, receiver.isCurrent]).toEqual([1, false])
   expect(handout.followers).toMatchObject([
@@ -71,7 +71,7 @@ test('a list that the shop can not take is sent once, and the office learns why'
   ])
 })
 
-test('a list from a peer that is not the leader ends its link, and is not taken', async () => {
+test('a list from a peer that is not the leader ends its link, and is not accepted', async () => {
   const { node, linked } = await alone()
   const lists: string[] = []
   const stored = new StoredUserList(node.store, node.env.hash, (text) => void lists.push(text))

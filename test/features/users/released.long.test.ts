@@ -25,7 +25,7 @@ async function oldNode(options: object, commit: 'd35538e8' | '26987e77' = 'd3553
   return node
 }
 
-test('a shop of the last release stays in sync with an office that has users, and gets none', async () => {
+test('a follower of the last release stays in sync with a leader that has users, and gets none', async () => {
   const users = [await account('ada', '**')]
   const { office } = await officeWith({
     people: users,
@@ -38,7 +38,7 @@ test('a shop of the last release stays in sync with an office that has users, an
   expect(office.status().people?.followers ?? []).toEqual([])
 })
 
-test('a shop that takes users stays in sync with an office of the last release, and says why it has none', async () => {
+test('a follower that requests users stays in sync with a leader of the last release, and says why it has none', async () => {
   const { path: tokenFile } = await tokenFileWith({
     roles: undefined,
     tokens: [linkToken('depot')],
@@ -50,7 +50,7 @@ test('a shop that takes users stays in sync with an office of the last release, 
   expect(shop.status().people!.list!.fault).toContain('upgrade it')
 })
 
-test('a shop of 0.3.0 gets no row-level permission, and still hears of removed users', async () => {
+test('a follower of 0.3.0 gets no row-level permission, and still learns of removed users', async () => {
   const [ada, eve] = [await account('ada', '**'), await account('eve', '**')]
   const own = [{ verbs: ['read'], paths: ['sales/*'], where: { by: '{sub}' } }] as const
   const links = [linkToken('old', 'north/old'), linkToken('new', 'north/new')]
@@ -89,7 +89,7 @@ test('a shop of 0.3.0 gets no row-level permission, and still hears of removed u
     ])
 })
 
-test('a running office of 0.3.0 applies a removal by the new command, also after an invitation', async () => {
+test('a running leader of 0.3.0 applies a removal by the new command, also after an invitation', async () => {
   const { path } = await tokenFileWith({ people: [await account('ada'), await account('eve')] })
   const office = await oldNode({ tokenFile: path }, '26987e77')
   const invite = ['person', 'invite', 'fay', '--role', 'cashier', '--token-file', path]
@@ -98,7 +98,7 @@ test('a running office of 0.3.0 applies a removal by the new command, also after
   await expect.poll(() => admitted(office as never, ['ada', 'eve'])).toEqual(['ada'])
 })
 
-test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies removals', async () => {
+test('a follower of 0.3.0 gets nobody whose id is not their name, and still applies removals', async () => {
   const names = ['ada', 'eve', 'sam']
   const users = await Promise.all(names.map((name) => account(name, '**')))
   const { office, change } = await officeWith({
@@ -122,7 +122,7 @@ test('a shop of 0.3.0 gets nobody whose id is not their name, and still applies 
   ])
 })
 
-test('no new command makes an office of 0.3.0 reject its file without --upgrade-file', async () => {
+test('no new command makes a leader of 0.3.0 reject its file without --upgrade-file', async () => {
   const users = await Promise.all(['ada', 'bob', 'eve', 'sam'].map((name) => account(name)))
   const { path } = await tokenFileWith({ people: users })
   const office = await oldNode({ tokenFile: path }, '26987e77')

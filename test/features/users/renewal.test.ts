@@ -338,7 +338,7 @@ describe('the client', () => {
     expect(warn).toHaveBeenCalledWith(expect.stringContaining('the keychain is locked'))
   })
 
-  test('refuses an onToken that is no function', () => {
+  test('refuses an onToken that is not a function', () => {
     expect(() => connect('127.0.0.1:1', { onToken: 'save' as never })).toThrow('onToken')
   })
 })

@@ -27,7 +27,7 @@ test.each(['principalOf', 'refresh'] as const)(
   },
 )
 
-test("a shop closes a removed user's socket as the list arrives, without waiting for a timer", async () => {
+test("a follower closes a removed user's socket as the list arrives, without waiting for a timer", async () => {
   const { office, change } = await officeWith({
     people: [await account('ada', 'north/*')],
     tokens: [linkToken('depot', 'north/depot')],

@@ -100,7 +100,7 @@ describe('on PostgreSQL', () => {
     expect(later.status().people?.count).toBe(0)
   })
 
-  test('a server that starts after a restore lets in whom the running one does', async () => {
+  test('a server that starts after a restore admits the same users as the running one', async () => {
     const [name, backup] = [newName(), newName()]
     const store = () => postgresStore(database.url, { name, leaseMs, timeoutMs })
     // Like a backup, this store has neither a list of users nor a key for their tokens.

@@ -64,7 +64,7 @@ test('each node gets just the users and tokens of its place, and a region passes
   expect(await Promise.all(nodes.map((node) => statusWith(node, token)))).toEqual([401, 401, 200])
 })
 
-test('a disconnected shop lets users in, also after a restart, until their removal arrives', async () => {
+test('a disconnected follower lets users in, also after a restart, until their removal arrives', async () => {
   const watcher = { name: 'watcher', token: tokenOf('watcher'), roles: ['operator'] }
   const { office, change } = await officeWith({ people: users, tokens: [depot, watcher] })
   const first = await shopOf(office, 'depot', { memory: false, data: await directory() })
@@ -107,7 +107,7 @@ test('a changed role ends open sockets, and the same token then has the new perm
   ])
 })
 
-test('a link by the secret gets only those meant for every place, and a token without a place nobody', async () => {
+test('a link by the secret gets only the users of every place, and a token without a place gets no users', async () => {
   const secretFile = `${await directory()}/secret`
   await writeFile(secretFile, '0123456789abcdef'.repeat(2))
   const { office } = await officeWith(
@@ -127,7 +127,7 @@ test('a link by the secret gets only those meant for every place, and a token wi
   await expect.poll(reported).toContainEqual(expect.objectContaining({ kind: 'people' }))
 })
 
-test('a follower without the option gets no hash, and the users of a shop never count at its office', async () => {
+test("a follower without the option gets no hash, and a follower's users are never valid at its leader", async () => {
   const { office } = await officeWith({ people: users, tokens: [depot] })
   const { path: tokenFile } = await tokenFileWith({
     people: [await account('thief', '**', 'operator')],
@@ -140,7 +140,7 @@ test('a follower without the option gets no hash, and the users of a shop never 
   expect(await admitted(office, ['thief'])).toEqual([])
 })
 
-test("a shop's own file stays valid beside the list, and comes first", async () => {
+test("a follower's own file stays valid beside the list, and comes first", async () => {
   const { office } = await officeWith({ people: users, tokens: [depot] })
   const own = [await account('ada', undefined, 'operator'), await account('local')]
   const { shop } = await shopOf(office, 'depot', {
@@ -150,7 +150,7 @@ test("a shop's own file stays valid beside the list, and comes first", async () 
   expect(await statusWith(shop, await signedIn(shop, 'ada'), '_skerry/status')).toBe(200)
 })
 
-test('a shop keeps its list if its leader starts without a token file, and says why', async () => {
+test('a follower keeps its list if its leader starts without a token file, and says why', async () => {
   const { office } = await officeWith({ people: users, tokens: [depot] })
   const { shop } = await shopOf(office, 'depot')
   const port = Number(new URL(office.url).port)

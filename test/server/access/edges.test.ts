@@ -19,7 +19,7 @@ test.each([
   ['https://shop.example.org', false],
   ['https://shop.example:8443', false],
   ['null', false],
-])('an origin counts by its whole name: %s', (origin, isPermitted) => {
+])('an origin must match in its full host name and port: %s', (origin, isPermitted) => {
   expect(new OriginPolicy([]).permits(origin, 'shop.example')).toBe(isPermitted)
   expect(new OriginPolicy(['https://shop.example']).permits(origin, 'node')).toBe(isPermitted)
 })
@@ -29,17 +29,20 @@ const REQUEST = { method: 'GET', target: '/a' }
 const NOW_MS = 1_000_000
 const signedAt = (timeMs: number) => signature(secrets[0]!, REQUEST, timeMs)
 
-test.each([-1, 1])('a signature counts for one window, in direction %i of time', (sign) => {
-  const check = new SignatureCheck(
-    () => secrets,
-    () => NOW_MS,
-  )
-  const edgeMs = NOW_MS + sign * SIGNATURE_WINDOW_MS
-  check.verify(signedAt(edgeMs), REQUEST)
-  expect(() => check.verify(signedAt(edgeMs + sign), REQUEST)).toThrow('too old or too new')
-})
+test.each([-1, 1])(
+  'a signature is valid up to the edge of its time window, in direction %i',
+  (sign) => {
+    const check = new SignatureCheck(
+      () => secrets,
+      () => NOW_MS,
+    )
+    const edgeMs = NOW_MS + sign * SIGNATURE_WINDOW_MS
+    check.verify(signedAt(edgeMs), REQUEST)
+    expect(() => check.verify(signedAt(edgeMs + sign), REQUEST)).toThrow('too old or too new')
+  },
+)
 
-test('a signed request counts once, whenever it comes again', () => {
+test('a signed request is accepted once, and refused whenever it is replayed', () => {
   let nowMs = NOW_MS
   const check = new SignatureCheck(
     () => secrets,
@@ -57,7 +60,7 @@ test('a signed request counts once, whenever it comes again', () => {
 test.each([
   ['release', 'write', 'delete'],
   ['drop', 'delete', 'write'],
-])('to %s a withheld version takes the permission to %s', async (decision, needed, other) => {
+])('to %s a withheld version requires the permission to %s', async (decision, needed, other) => {
   const permissionsOf = (verb: string) => [{ verbs: ['admin', 'read', verb] }]
   const node = await runningNode({
     tokenFile: await tokenFileOf({ ada: permissionsOf(needed), eve: permissionsOf(other) }),

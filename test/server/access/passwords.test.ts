@@ -54,7 +54,7 @@ test('a password in --url is in no error', async () => {
   }
 })
 
-test('the keys of tokens are fetched with the name and password of their address', async () => {
+test('signing keys are fetched with the user name and password in their URL', async () => {
   const { addresses, authorizations } = await failing()
   await runningNode(OPTIONS['jwks']!(addresses[0]!))
   await expect.poll(() => authorizations).toEqual([`Basic ${btoa('ada:hunter2')}`])

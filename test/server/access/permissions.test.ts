@@ -92,7 +92,7 @@ test('only open routes skip authentication, and their caller has no permissions'
   for (const url of ['/a/closed', '/%61']) expect((await app.inject(url)).statusCode, url).toBe(401)
 })
 
-test('the nodes that have committed a write are named only to monitors', () => {
+test('the nodes that have committed a write are listed only for monitors', () => {
   const commitment = { committed: ['office'], missing: ['shop'] }
   expect(redactedCommitment(ada({ verbs: ['monitor'] }), commitment)).toEqual(commitment)
   expect(redactedCommitment(ada(NOTES), commitment)).toEqual({

@@ -32,7 +32,7 @@ test.each([
   ['0.0.0.0', ['proxy.example'], '[2001:db8::1]:80', true],
   ['0.0.0.0', ['proxy.example'], 'notlocalhost', false],
 ])(
-  'a node on %s that allows %j takes the host %s, at each request: %s',
+  'a node on %s that allows %j accepts the host %s, at each request: %s',
   (host, allowed, asked, isTaken) => {
     const policy = new HostPolicy(host, allowed, ['own.example'])
     for (let times = 0; times < 2; times++) {
@@ -70,7 +70,7 @@ test('a preflight may be cached for ten minutes, and a page of the node itself n
   expect(new OriginPolicy([]).permits('http://shop', 'SHOP')).toBe(true)
 })
 
-test('a node names itself in its answers, but not to a caller that it does not let in', async () => {
+test('a node identifies itself in its responses, but not to a caller that it refuses', async () => {
   const secretFile = `${await directory()}/secret`
   await writeFile(secretFile, 's'.repeat(32))
   const { app } = await runningNode({ id: 'shop', secretFile })

@@ -5,7 +5,7 @@ import { directory } from '../directory.ts'
 import { runningNode } from '../running.ts'
 
 test.each(['secretFile', 'tokenFile'] as const)(
-  'a secret that is given as %s, in the place of its name, is never repeated',
+  'a secret mistakenly given as %s in place of its file name is never printed',
   async (option) => {
     const secret = 'd3adb33fd3adb33fd3adb33fd3adb33f'
     const thrown = await createServer({ memory: true, [option]: secret }).catch(
@@ -18,14 +18,14 @@ test.each(['secretFile', 'tokenFile'] as const)(
   },
 )
 
-test('whoever asks whether the node serves is not counted', async () => {
+test('readiness checks do not count towards the rate limit', async () => {
   const { url } = await runningNode({ maxRequestsPerMinute: 1 })
   for (let asked = 0; asked < 3; asked++) expect((await fetch(`${url}/readyz`)).status).toBe(200)
   expect((await fetch(`${url}/a`)).status).toBe(404)
   expect((await fetch(`${url}/a`)).status).toBe(429)
 })
 
-test('who may write and not read learns nothing by the tests of a JSON Patch', async () => {
+test('a caller with write but no read permission learns nothing from the tests of a JSON Patch', async () => {
   const token = 'writer-0123456789abcdef'
   const permissions = [{ verbs: ['write'], paths: ['users/*'] }]
   const tokenFile = `${await directory()}/tokens.json`

@@ -19,7 +19,7 @@ const entry = (path: string, updated: bigint, more: object = {}) => ({
   ...{ path, created: 1n, updated, origin: 'shop', data: `${updated}`, ...more },
 })
 
-test('changes are chosen by path, node, user and time, from that very nanosecond on', async () => {
+test('changes are filtered by path, node, user and start time, to the nanosecond', async () => {
   const node = await runningNode({ history: { '**': 5 } })
   for (const one of [
     entry('a/1', 10n, { by: 'ada' }),
@@ -156,7 +156,7 @@ test('changes fail if the history of a path cannot be read, and leave nothing ou
   expect(await changes(node)).toMatchObject({ code: 'SKERRY_STORE_BUSY' })
 })
 
-test('an entry that merges by fields is a change of each who wrote one of them', async () => {
+test('a merged entry is listed as a change of each writer of its fields', async () => {
   const node = await runningNode({ id: 'shop', merge: ['a'] })
   await node.state.set('a', { n: 0, m: 0 })
   for (const [name, data] of [

@@ -108,7 +108,7 @@ test('after kill -9 each acknowledged write has the ones before it in its histor
   }
 })
 
-test('a backup holds the history, and so does what is restored from it', async () => {
+test('a backup and the node restored from it both have the history', async () => {
   const directory = scratchDir()
   const [data, backup, restored] = ['data', 'backup', 'restored'].map(
     (name) => `${directory}/${name}`,

@@ -37,7 +37,7 @@ describe('between nodes', () => {
     expect((await told(leader, 'a')).slice(0, 2)).toEqual(['current "mine"', 'superseded "theirs"'])
   })
 
-  test('over /_pivot alone the later write wins on both sides, and what lost is kept where it was seen', async () => {
+  test('over /_pivot alone the later write wins on both sides, and the nodes that saw the losing write keep it', async () => {
     const keys = ['docs/*']
     const history = { 'docs/*': 5 }
     const leader = await runningNode({ keys, history, nodesKey: 'things/*' })
@@ -60,7 +60,7 @@ describe('between nodes', () => {
     expect(early).toContain('superseded "of the node"')
   })
 
-  test('a delete of a peer is kept with its origin, and a value that it deleted is restored everywhere', async () => {
+  test('a delete by a peer is recorded with its origin, and restoring the deleted value reaches all nodes', async () => {
     const leader = await runningNode({ id: 'leader' })
     const node = await runningNode({ leader: leader.url, history: { '**': 5 } })
     await leader.state.set('a', 'precious')

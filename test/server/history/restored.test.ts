@@ -61,7 +61,7 @@ test.each(['recover', 'import', 'sync'])(
 )
 
 test.each(['edit', 'sales'])(
-  'revert knows of the gap in spite of work between the restore and the recovery: %s',
+  'revert detects missing history despite writes between the restore and the recovery: %s',
   async (work) => {
     const office = await Office.open({ history: { 'prices/*': 20 } })
     await office.shop('shop')
@@ -81,7 +81,7 @@ test.each(['edit', 'sales'])(
   },
 )
 
-test('revert fails at a restored node while a shop may have the rest of the mistake', async () => {
+test('revert fails at a restored node while a follower may have the rest of the mistake', async () => {
   const [office, data] = [await Office.open({ history: { 'prices/*': 20 } }), scratchDir()]
   let shop = await office.shop('shop', { data })
   const revert = () => office.ask('revert', 'prices/*', '--since', '1h')
@@ -105,7 +105,7 @@ test('revert fails at a restored node while a shop may have the rest of the mist
   await expect.poll(() => pricesAt(shop)).toEqual({})
 })
 
-test('a shop that has linked since the restore may be away during a revert', async () => {
+test('a follower that has linked since the restore may be offline during a revert', async () => {
   const office = await Office.open({ history: { 'prices/*': 20 } })
   const shop = await office.shop('shop')
   await office.state.set('prices/lamp', 99)
@@ -117,7 +117,7 @@ test('a shop that has linked since the restore may be away during a revert', asy
   expect(await office.ask('revert', 'prices/*', '--since', '1h')).toMatchObject({ code: 0 })
 })
 
-test('revert names the shops that are away, since it can not know of a rollback before they link', async () => {
+test('revert lists offline followers, since it cannot detect a rollback before they link', async () => {
   const [data, snapshot] = [scratchDir(), scratchDir()]
   const office = await Office.open({ data, history: { 'prices/*': 20 } })
   const shops = [await office.shop('shop'), await office.shop('other', { keys: ['notes/*'] })]
@@ -141,7 +141,7 @@ test('revert names the shops that are away, since it can not know of a rollback 
   expect(await pricesAt(office.server)).toEqual({ 'prices/vase': 1 })
 })
 
-test('revert names a region only while a shop behind it is away', async () => {
+test('revert lists an intermediate node only while one of its followers is offline', async () => {
   const office = await Office.open({ history: { 'prices/*': 20 } })
   const region = await office.shop('region', { keys: ['prices/*'] })
   const shop = await office.shop('shop', { leader: region.url, keys: ['prices/*'] })

@@ -68,7 +68,7 @@ test('the command shows what it will do, asks, keeps later work, and does nothin
   })
 })
 
-test('paths that it can not restore are named, the others are restored, and the status is 1', async () => {
+test('revert lists the paths that it cannot restore, restores the others, and exits with 1', async () => {
   const { node, state, command, held } = await office({ unique: { 'stock/*': ['name'] } })
   await state.set('notes/1', 'right')
   await state.set('stock/pot', { name: 'Pot' })
@@ -145,7 +145,7 @@ function failsFor(peer: string) {
   }
 }
 
-test('a revert fails where a disconnected peer may have sold or reverted before the mistake', async () => {
+test('a revert fails where a disconnected peer may have added to a counter or reverted before the mistake', async () => {
   const leader = await Office.open({ history: { '**': 20 } })
   const { server, state } = leader
   const keys: ServerOptions['keys'] = ['stock/*', { path: 'prices/*', direction: 'pull' }]
@@ -252,7 +252,7 @@ test('the route reports reverts at several nodes with a caveat at which the comm
   })
 })
 
-test('it needs the permissions to write and delete, and the history says who reverted and when', async () => {
+test('a revert needs the permissions to write and delete, and the history says who reverted and when', async () => {
   const tokenFile = await tokenFileOf({
     boss: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
     auditor: [{ verbs: ['read', 'admin'] }],
@@ -328,7 +328,7 @@ test('--by with the name of a user who has another id names that id, and fails i
   expect((await run(command(...by('nobody')))).code).toBe(1)
 })
 
-test('read filters hide paths and fields from the report, and write filters have their say', async () => {
+test('read filters hide paths and fields from the report, and write filters apply to the reverted writes', async () => {
   const read = (path: string, entry: { data: unknown }) =>
     path === PATH ? { ...entry, data: { price: (entry.data as typeof LAMP).price } } : undefined
   let revision = 0
@@ -365,7 +365,7 @@ async function pair(officeId = 'office') {
 }
 
 test.each(['office', 'o'.repeat(64)])(
-  'at %s, a sale that is timestamped 1 ns after the mistake stays',
+  'at %s, an addition that is timestamped 1 ns after the mistake is kept',
   async (id) => {
     const { a, b, next, revert, both } = await pair(id)
     const since = next()
@@ -377,7 +377,7 @@ test.each(['office', 'o'.repeat(64)])(
   },
 )
 
-test('sales between two mistakes count, and so do earlier ones that have arrived late', async () => {
+test('additions between two mistakes count, and so do earlier ones that have arrived late', async () => {
   const { a, b, next, revert, both } = await pair()
   await b.add('{"left":-2}')
   const since = next()
@@ -401,7 +401,7 @@ test('a second mistake can be reverted after the first', async () => {
   expect(await both()).toEqual(LAMP)
 })
 
-test('the late write of a device is reverted, and an edit that lost to a mistake is named', async () => {
+test('the late write of a device is reverted, and an edit that lost to a mistake is listed', async () => {
   const { a, next, revert, both } = await pair()
   const [edited, since] = [next(), next()]
   next()
@@ -415,7 +415,7 @@ test('the late write of a device is reverted, and an edit that lost to a mistake
   expect(await both()).toEqual({ price: 10, left: 99 })
 })
 
-test('a delete whose tombstone is purged is reverted as a new write, and named', async () => {
+test('a delete whose tombstone is purged is reverted as a new write, and listed', async () => {
   const { a, next, revert } = await pair()
   const { created } = await a.entry()
   const since = next()

@@ -50,7 +50,7 @@ test('history is listed newest first, starting with the current version, exact t
   expect(await versions(node, 'docs/none')).toEqual([])
 })
 
-test('a delete is told with who made it, and what it deleted can be restored', async () => {
+test('a delete is listed with its writer, and the deleted value can be restored', async () => {
   const node = await documents()
   await node.state.delete('docs/a')
   expect(await told(node, 'docs/a')).toEqual([
@@ -73,7 +73,7 @@ test('a delete is told with who made it, and what it deleted can be restored', a
   expect(now!.version > three!.version).toBe(true)
 })
 
-test('the versions are those that reads name, and the face in the process has the same', async () => {
+test('the embedded API lists and restores history by the same versions that writes return', async () => {
   const node = await runningNode({ history: { '**': 5 } })
   const { version } = await node.state.set('a', { n: 1 })
   await node.state.set('a', { n: 2 })
@@ -102,7 +102,7 @@ test.each([
 })
 
 test.each(['', 'x', '*', '0'.repeat(24), 'f'.repeat(24), '__proto__', `${'0'.repeat(24)}\n`, 'é'])(
-  'a version that nobody keeps is refused, and changes nothing: %j',
+  'a restore of an unknown version is refused, and changes nothing: %j',
   async (version) => {
     const node = await documents()
     expect(await failure(await restore(node, 'docs/a', version))).toEqual({
@@ -114,7 +114,7 @@ test.each(['', 'x', '*', '0'.repeat(24), 'f'.repeat(24), '__proto__', `${'0'.rep
 )
 
 test.each(['limit=0', 'limit=1001', 'limit=x', 'limit=1&limit=2', 'before=-1', 'before=1e3'])(
-  'a stretch that is none is refused: %s',
+  'an invalid page range is refused: %s',
   async (query) => {
     const node = await documents()
     const answer = await fetch(historyUrl(node, 'docs/a', `?${query}`))
@@ -122,7 +122,7 @@ test.each(['limit=0', 'limit=1001', 'limit=x', 'limit=1&limit=2', 'before=-1', '
   },
 )
 
-test('a page waits for a place among the lists, holds its memory, and is not read for a caller that has left', async () => {
+test('a history page waits for a list slot, reserves its memory, and is not read for a caller that has left', async () => {
   const { app, url, state } = await documents()
   await state.set('docs/a', 'x'.repeat(100_000))
   const { lists, answers } = app.capacity
@@ -171,7 +171,7 @@ test('restoring goes through conditions, filters and schema, as any write', asyn
   expect((await node.state.get('docs/a'))!.data).toEqual({ text: 'four' })
 })
 
-test('a restore is committed as far as it was asked to be', async () => {
+test('a restore honours the requested commit level', async () => {
   const node = await documents()
   const [, two] = await versions(node, 'docs/a')
   const body = JSON.stringify({ restore: two!.version })
@@ -183,7 +183,7 @@ test('a restore is committed as far as it was asked to be', async () => {
   ])
 })
 
-test('a restore that races with writes is one of them: the last one stands, and none is lost', async () => {
+test('a restore that races with writes is an ordinary write: the last one wins, and none is lost', async () => {
   const node = await runningNode({ history: { '**': 100 } })
   const first = await node.state.set('a', 'first')
   await node.state.set('a', 'second')
@@ -199,7 +199,7 @@ test('a restore that races with writes is one of them: the last one stands, and 
   expect((await node.state.get('a'))!.version).toBe(all[0]!.version)
 })
 
-describe('what readers may not see', () => {
+describe('hidden data', () => {
   const text = (data: unknown) => JSON.stringify(data)
 
   test('a filter that changes what is read changes every version, and a restore has the stored one', async () => {
@@ -217,7 +217,7 @@ describe('what readers may not see', () => {
     expect((await node.store.read('docs/a'))!.data).toBe('{"text":"one"}')
   })
 
-  test('a version that the filter hides is not told and not restored; one hidden now hides them all', async () => {
+  test('a hidden version is neither listed nor restored, and a hidden current version hides all versions', async () => {
     const read: Filters[string]['read'] = (_path, entry) =>
       text(entry.data).includes('secret') ? undefined : entry
     const node = await runningNode({ history: { '**': 5 }, filters: { '**': { read } } })
@@ -255,7 +255,7 @@ describe('what readers may not see', () => {
     expect(asked).toEqual(['docs/a'])
   })
 
-  test('a static node tells and restores what filters open, and nothing else', async () => {
+  test('a static node lists and restores what filters open, and nothing else', async () => {
     const closed = { status: 403, code: 'SKERRY_ROUTE_CLOSED' }
     const node = await runningNode({
       history: { '**': 5 },
@@ -273,7 +273,7 @@ describe('what readers may not see', () => {
     expect((await restore(node, 'open', other!.version)).status).toBe(200)
   })
 
-  test('reading needs the permission to read, restoring also that to write, clearing that of an operator', async () => {
+  test('reading needs the read permission, restoring also write, and clearing needs admin', async () => {
     const tokens = {
       reader: ['read'],
       writer: ['write'],
@@ -314,12 +314,12 @@ test.each([
   [{ 'docs/*': 1.5 }],
   [{ 'docs/*': '5' }],
   [Object.fromEntries(Array.from({ length: 1025 }, (_, n) => [`p${n}`, 1]))],
-])('a history that is none is refused: %.30j', async (history) => {
+])('an invalid history option is refused: %.30j', async (history) => {
   const made = createServer({ memory: true, history: history as never })
   await expect(made).rejects.toMatchObject({ code: 'SKERRY_OPTION_INVALID' })
 })
 
-test('a path that can have none is refused', async () => {
+test('the history option is refused for invalid or reserved paths, and for patterns with their own store', async () => {
   const made = (options: ServerOptions) => createServer({ memory: true, port: 0, ...options })
   await expect(made({ history: { 'a//b': 1 } })).rejects.toMatchObject({
     code: 'SKERRY_OPTION_INVALID',
@@ -342,7 +342,7 @@ test('a store on Redis refuses the option before it has asked Redis for anything
   await expect(made).rejects.toMatchObject({ code: 'SKERRY_HISTORY_UNAVAILABLE' })
 })
 
-test('a store that keeps no history refuses the option, is closed again, and has none to tell', async () => {
+test('a store that keeps no history refuses the option, is closed again, and serves no history', async () => {
   let closed = 0
   const store: StoreOpener = {
     open: async (env, node) => {
@@ -369,7 +369,7 @@ test('a store that keeps no history refuses the option, is closed again, and has
   }
 })
 
-test('what was kept is there after a restart', async () => {
+test('the history survives a restart', async () => {
   const data = await directory()
   const options = { data, port: 0, history: { '**': 5 } }
   const first = await createServer(options)

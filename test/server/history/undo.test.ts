@@ -49,7 +49,7 @@ test.each([
 )
 
 test.each([600, 3000])(
-  'an undo takes back %i changed fields, and keeps a later sale',
+  'an undo reverts %i changed fields, and keeps a later addition',
   async (length) => {
     const { state, sell, data } = await shop()
     const prices = (cents: number) =>
@@ -62,7 +62,7 @@ test.each([600, 3000])(
   },
 )
 
-test('a stocktake that two users undo is taken back once', async () => {
+test('a counter reset that two users undo is undone once', async () => {
   const { state, data } = await shop()
   const { version } = await state.patch(PATH, { left: 10 })
   for (const name of ['ada', 'bob']) {
@@ -72,7 +72,7 @@ test('a stocktake that two users undo is taken back once', async () => {
   expect(await data()).toEqual({ ...FIRST, left: 99 })
 })
 
-test('an undo brings back a deleted entry, and a value that is no object', async () => {
+test('an undo brings back a deleted entry, and a value that is not an object', async () => {
   const { state, data } = await shop()
   await state.delete(PATH)
   await state.undo(PATH, (await state.history(PATH)).versions[0]!.version)
@@ -116,7 +116,7 @@ test('a restore lists the counters that it rolls back, and asks first on a termi
   expect(await data()).toEqual(FIRST)
 })
 
-test('an undo of a peer’s whole write adds back no sales that arrived with it', async () => {
+test('an undo of a peer’s full overwrite does not repeat the additions that arrived with it', async () => {
   const north = await runningNode({ id: 'north' })
   const { state, store } = await runningNode({ history: { 'stock/*': 20 } })
   const carry = async () => store.merge([(await north.store.newest(PATH))!], { peer: 'north' })

@@ -88,7 +88,7 @@ test('the document lists every route of a node, and no other', async () => {
   expect(listed.sort()).toEqual(keys.map(openapiPath).sort())
 })
 
-test('what the document names as a WebSocket can be opened as one', async () => {
+test('each route that the document lists as a WebSocket can be opened as one', async () => {
   const { url } = await runningNode()
   const document = (await (await fetch(`${url}/openapi.json`)).json()) as Record<string, object>
   const paths = Object.keys(document['x-websockets']!)
@@ -100,13 +100,13 @@ test('what the document names as a WebSocket can be opened as one', async () => 
   }
 })
 
-test('what a node without cluster does not have is not in its document', async () => {
+test('the document of a node without a cluster omits the cluster routes', async () => {
   const server = await runningNode()
   const { paths } = (await (await fetch(`${server.url}/openapi.json`)).json()) as Document
   expect(Object.keys(paths).filter((path) => path.includes('cluster'))).toEqual([])
 })
 
-test('what is answered is what the document says: paths and globs', async () => {
+test('responses match the OpenAPI document: paths and globs', async () => {
   const node = await Checked.open({ bodyLimitBytes: 1000 })
   const any = '/{path}'
   const post = (path: string, body: string, headers: Record<string, string> = {}) =>
@@ -143,7 +143,7 @@ test('what is answered is what the document says: paths and globs', async () => 
   }
 })
 
-test('what is answered is what the document says: batches, pages, health, metrics', async () => {
+test('responses match the OpenAPI document: batches, pages, health, metrics', async () => {
   const node = await Checked.open({ cluster: {} })
   const batch = (body: string) =>
     node.ask('/_skerry/batch', '/_skerry/batch', { method: 'POST', body })
@@ -181,7 +181,7 @@ test('what is answered is what the document says: batches, pages, health, metric
   }
 })
 
-test('what is answered is what the document says: entries in and out, and the pivot protocol', async () => {
+test('responses match the OpenAPI document: import, export, and the pivot protocol', async () => {
   const node = await Checked.open({ keys: ['users/*', 'alone'] })
   await node.ask('/{path}', '/users/a', { method: 'POST', body: '1' })
   const told = await node.ask('/_skerry/export', '/_skerry/export?key=users/*')
@@ -224,7 +224,7 @@ test('what is answered is what the document says: entries in and out, and the pi
   expect((await node.ask(`${activity}/{path}`, `${activity}/other/*`)).status).toBe(422)
 })
 
-test('what is answered is what the document says: tokens and limits', async () => {
+test('responses match the OpenAPI document: tokens and limits', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const tokens = [
     { name: 'admin', token: ADMIN, rights: [{ verbs: ['read', 'write', 'delete', 'admin'] }] },

@@ -3,7 +3,7 @@ import { runningNode } from '../running.ts'
 import { numbered, withhold } from '../withheld.ts'
 import { run } from '../../cli/in-process.ts'
 
-test('withheld lists what waits and decides on it, and status counts it', async () => {
+test('skerry withheld lists withheld versions and decides on them, and skerry status counts them', async () => {
   const node = await runningNode()
   await withhold(node, ['users/1', 'users/2'])
   const at = ['--url', node.url]
@@ -51,7 +51,7 @@ test('withheld lists everything page by page, and decides on globs, on a node, o
   })
 })
 
-test('forget tells a node that another one is gone, and status names it', async () => {
+test('skerry forget marks a peer as gone, and skerry status lists it', async () => {
   const leader = await runningNode({ id: 'leader' })
   const node = await runningNode({ id: 'north', leader: leader.url })
   const linked = (): unknown => leader.status().sync.peers.map((peer) => peer.linked)

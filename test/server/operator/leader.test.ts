@@ -23,7 +23,7 @@ function listening(): { lines: string[]; logger: Logger } {
 const say = (url: string, body: object): Promise<Response> =>
   fetch(`${url}/_skerry/leader`, { method: 'POST', body: JSON.stringify(body) })
 
-test('both sides log that a leader moves, and that it stays after all', async () => {
+test("both sides log a leader's announced move, and its withdrawal", async () => {
   const secret = await sealed()
   const [above, below] = [listening(), listening()]
   const office = await runningNode({ ...secret, id: 'office', logger: above.logger })
@@ -39,7 +39,7 @@ test('both sides log that a leader moves, and that it stays after all', async ()
   expect(below.lines).toEqual(['linked', 'the leader will move', 'the leader stays where it is'])
 })
 
-test('release 0.1.0 goes on while its leader moves, and is named as one that can not be told', async () => {
+test('a follower of release 0.1.0 keeps syncing while its leader announces a move, and is listed as outdated', async () => {
   const released = await releasedBuild()
   const secret = await sealed()
   const { lines, logger } = listening()

@@ -38,14 +38,14 @@ test.each([
   ['{"release":["a"],"keep":[]}', 'SKERRY_REQUEST_INVALID'],
   ['{"release":["a"],"drop":["a"]}', 'SKERRY_REQUEST_INVALID'],
   [JSON.stringify({ drop: Array(1001).fill('a') }), 'SKERRY_REQUEST_INVALID'],
-])('a decision that is none is refused, and decides nothing: %.40s', async (body, code) => {
+])('an invalid decision is refused, and decides nothing: %.40s', async (body, code) => {
   const node = withholdingNode()
   const answer = await post(`${node.url}/_skerry/withheld`, body)
   expect(await failure(answer)).toEqual({ status: 400, code })
   expect(node.store.withheldCount).toBe(1)
 })
 
-test('forget takes a node that was linked and is gone, and no other', async () => {
+test('forget accepts only a former peer that is no longer linked', async () => {
   const leader = await runningNode({ id: 'leader' })
   const node = await runningNode({ id: 'node', leader: leader.url })
   const known = (): unknown => leader.status().sync.peers

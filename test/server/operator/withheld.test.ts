@@ -3,7 +3,7 @@ import { ran } from '../../cli/scripted.ts'
 import { failure, runningNode } from '../running.ts'
 import { numbered, withhold } from '../withheld.ts'
 
-test('a page of withheld versions has the GC horizons of its paths only, and leads on only if it is full', async () => {
+test('a page of withheld versions has the GC horizons of its paths only, and links to a next page only if it is full', async () => {
   const node = await runningNode()
   await withhold(node, numbered('a', 1000))
   await node.store.raiseHorizons([{ key: 'b/*', stamp: 2000n }])
@@ -24,7 +24,7 @@ test.each([
   expect(await failure(answer)).toEqual({ status: 400, code: `SKERRY_${code}` })
 })
 
-test('forget names its node to the server and to the operator', async () => {
+test('skerry forget sends the node id to the server, and prints a confirmation', async () => {
   expect(await ran('forget north', {})).toMatchObject({
     asked: ['POST /_skerry/forget {"node":"north"}'],
     lines: ['north is forgotten. Nothing waits for it any more.'],
@@ -45,7 +45,7 @@ test('withheld --from spares a named path that another node brought, and says no
   expect(await ran('withheld --json', {})).toMatchObject({ lines: ['{}'], stderr: '' })
 })
 
-test('a node that is given new addresses of its leader looks there, and answers with them', async () => {
+test('a node that is given new addresses of its leader dials them, and returns them', async () => {
   const [old, moved] = [await runningNode({ id: 'office' }), await runningNode({ id: 'office' })]
   const { url: leader } = old
   await old.close()

@@ -6,7 +6,7 @@ import { directory } from '../directory.ts'
 const add = (file: string, words: string) =>
   run(['token', 'add', ...words.split(' ')], { SKERRY_TOKEN_FILE: file })
 
-test('token add writes each permission and the end into the file of the variable, behind a symbolic link too', async () => {
+test('token add writes each permission and the expiry into the file of the variable, behind a symbolic link too', async () => {
   const dir = await directory()
   await writeFile(`${dir}/real`, '{"tokens":[],"anonymous":[]}')
   await symlink(`${dir}/real`, `${dir}/link`)

@@ -75,13 +75,13 @@ test.each([
   ['DELETE', 'prices/*', undefined],
   ['POST', '_skerry/batch', '[{"op":"set","path":"prices/1","data":1}]'],
   ['POST', '_skerry/import', '{"path":"prices/1","created":1,"updated":0,"data":1}'],
-])('%s /%s is refused where prices only come', async (method, target, body) => {
+])('%s /%s is refused under a pulled pattern', async (method, target, body) => {
   const { url } = await runningNode({ leader: 'http://127.0.0.1:1', ...oneWay('shop1') })
   const answer = await fetch(`${url}/${target}`, { method, ...(body && { body }) })
   expect(await failure(answer)).toEqual({ status: 403, code: 'SKERRY_READ_ONLY' })
 })
 
-test('a node that offers everything shares what its token covers, and counts the leader for nothing else', async () => {
+test('a follower shares only the patterns that its token covers, and its leader confirms no other writes', async () => {
   const { office, open } = await chain(true)
   const shop = await open('shop1', {})
   await office.state.set('prices/1', 199)

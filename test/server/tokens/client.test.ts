@@ -63,7 +63,7 @@ test('a token that has expired is an error that asks to sign in again, on reads 
   expect((await client.set('a', 1)).outcome).toBe('written')
 })
 
-test('whoever was told that a watch is refused is told its value once it no longer is', async () => {
+test('a refused watch delivers its value once it is permitted', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const permissions = [{ verbs: ['read', 'write'], paths: ['*'] }]
   await writeFile(
@@ -90,7 +90,7 @@ test('whoever was told that a watch is refused is told its value once it no long
   await expect.poll(() => told).toEqual([1, 'SKERRY_UNAUTHENTICATED', 1])
 })
 
-test('a page of an allowed origin can read that its token does not hold, which its client asks for', async () => {
+test('a page of an allowed origin can read the 401 with which a node refuses its token', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   await writeFile(tokenFile, JSON.stringify({ tokens: [{ name: 'ada', token, rights: [] }] }))
   const origin = 'https://shop.example'
@@ -104,7 +104,7 @@ test('a page of an allowed origin can read that its token does not hold, which i
   expect(await ask(token)).toEqual([false, origin])
 })
 
-test('a token with signs that a sub-protocol can not hold connects by socket', async () => {
+test('a token with characters that a subprotocol cannot contain connects by socket', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   const padded = 'c2hvcC/1IGlzIG9wZW4+=='
   const permissions = [{ verbs: ['read', 'write'], paths: ['*'] }]

@@ -139,7 +139,7 @@ test('a condition tests the stored field that a read filter hides', async () => 
   await expect.poll(() => [names(all.value), one.value?.data]).toEqual(['other', { shown: true }])
 })
 
-test('a watch hears nothing of the changes of others', async () => {
+test('a watch receives no changes to the entries of other users', async () => {
   const { state, client } = await office([OWN])
   const [ada, heard] = [client(), vi.fn()]
   ada.watch('visits/other', heard)
@@ -209,7 +209,7 @@ test('a write-only permission without a condition lets no patch read past a cond
   ])
 })
 
-test('a creation is judged as the write filter leaves it, and a delete runs no afterWrite', async () => {
+test("a creation is authorized on the write filter's result, and a delete runs no afterWrite", async () => {
   const afterWrite = vi.fn()
   const write = (_path: string, data: unknown, { principal }: { principal?: string | undefined }) =>
     principal && { carer: principal, ...(data as object) }
@@ -308,7 +308,7 @@ test.each([
   [{ 'visits/*': ['carer'] }, 'index', 0],
   [{}, 'scan', 1],
 ])(
-  'the log names the fields of a permission that lack an index: %j',
+  'the log lists the fields of a permission that lack an index: %j',
   async (index, source, times) => {
     const warn = vi.fn()
     const logger = { warn, info: vi.fn(), error: vi.fn(), debug: vi.fn() }

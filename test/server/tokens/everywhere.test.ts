@@ -65,7 +65,7 @@ test('a withdrawn token ends each long answer, whatever route it came from', asy
   )
 })
 
-test('permissions taken from anonymous end what was open by them', async () => {
+test('removing anonymous permissions closes the connections that relied on them', async () => {
   const anonymous = [{ verbs: ['read'], paths: ['open/*'] }]
   const file = await tokenFile({ tokens: [], anonymous })
   const { url, state } = await runningNode({ tokenFile: file.path })
@@ -80,7 +80,7 @@ test('permissions taken from anonymous end what was open by them', async () => {
   expect(await Promise.all([plain.closed, stale.closed])).toEqual([1008, 1008])
 })
 
-test('a signed token that names its nodes can not take the id of another', async () => {
+test('a signed token that lists its nodes cannot use the id of another', async () => {
   const dir = await directory()
   const { publicKey, privateKey } = await generateKeyPair('ES256')
   const keys = [{ ...(await exportJWK(publicKey)), alg: 'ES256' }]
@@ -124,7 +124,7 @@ test('no message repeats the password of an address, however long that is', () =
   expect(shownAddresses(plain)).toBe(plain)
 })
 
-test('who may write and not read learns nothing of what is there from errors', async () => {
+test('a caller with write but no read permission learns nothing about stored data from errors', async () => {
   const permissions = [{ verbs: ['write'], paths: ['box/*'] }]
   const file = await tokenFile({
     tokens: [{ name: 'eve', token: tokenOf('eve'), rights: permissions }],
@@ -169,7 +169,7 @@ test('the permission monitor shows no paths, not even those that others watch', 
   expect(await watched('scraper')).toBe('[]')
 })
 
-test('a data directory that others can read is told of', async (context) => {
+test('a data directory that others can read causes a warning', async (context) => {
   if (process.platform === 'win32') context.skip('Windows has no such modes')
   const data = `${await directory()}/data`
   await mkdir(data)
@@ -184,7 +184,7 @@ test('a data directory that others can read is told of', async (context) => {
   expect(told).toEqual([expect.objectContaining({ directory: data, mode: '755' })])
 })
 
-test('a permission that is taken from anonymous ends for holders of tokens too', async () => {
+test('a permission that is removed from anonymous ends for holders of tokens too', async () => {
   const tokens = [{ name: 'shop', token: tokenOf('shop'), rights: [] }]
   const file = await tokenFile({ tokens, anonymous: [{ verbs: ['read'], paths: ['open/*'] }] })
   const { url } = await runningNode({ tokenFile: file.path })

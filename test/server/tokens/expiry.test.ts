@@ -55,7 +55,7 @@ test('a digest may be written in capitals', () => {
   expect(tokens.principalOf(ada.token)?.name).toBe('ada')
 })
 
-test('a token ends at the time of its file, which must exist', () => {
+test('a token expires at the date in the token file, which must be a valid date', () => {
   const endOf = (expires: string) =>
     new Tokens(fileOf({ ...ada, expires })).principalOf(ada.token)!.expiresMs
   expect(endOf('2030-01-31T18:00+01:00')).toBe(Date.UTC(2030, 0, 31, 17))

@@ -52,7 +52,7 @@ test.each<[unknown, string]>([
   [withUser({ ...pin, at: ['north/*'] }), 'a PIN is for one place only'],
   [withUser({ ...pin, at: ['north/a', 'north/b'] }), 'a PIN is for one place only'],
   [withUser({ ...pin, roles: ['operator'] }), "a PIN is too weak for the permission 'admin'"],
-])('mistake %# in a token file is told in plain words, without a secret', (file, said) => {
+])('mistake %# in a token file is reported in plain words, without a secret', (file, said) => {
   const parse = () => parseTokenFile(typeof file === 'string' ? file : JSON.stringify(file))
   expect(parse).toThrow(said)
   expect(parse).not.toThrow(/secret|\^|pattern/)

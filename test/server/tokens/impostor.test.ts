@@ -28,7 +28,7 @@ async function office() {
   return { server, shop }
 }
 
-test('one shop can not take the id of another while that is away', async () => {
+test('one follower cannot use the id of another that is offline', async () => {
   const { server, shop } = await office()
   const impostor = await shop('shop2', 'shop1')
   await expect
@@ -37,7 +37,7 @@ test('one shop can not take the id of another while that is away', async () => {
   expect(server.status().sync.peers).toEqual([])
 })
 
-test('one shop can not have head office forget another', async () => {
+test('one follower cannot make the leader forget another', async () => {
   const { server, shop } = await office()
   const [first, second] = [await shop('shop1'), await shop('shop2')]
   await expect.poll(() => server.status().sync.peers.length).toBe(2)

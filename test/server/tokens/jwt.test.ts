@@ -118,7 +118,7 @@ test('a token that was good is refused once it has expired', async () => {
   expect((await get(url, token)).status).toBe(401)
 })
 
-test('keys come from an address, and are asked for once', async () => {
+test('signing keys are fetched from a URL, once', async () => {
   let asked = 0
   const jwks = await keyServer((_request, response) => {
     asked++
@@ -132,7 +132,7 @@ test('keys come from an address, and are asked for once', async () => {
   expect(asked).toBe(1)
 })
 
-test('without keys nobody is let in, and what is wrong is the node', async () => {
+test('without signing keys, a request with a token gets 503', async () => {
   const jwks = await keyServer((_request, response) => response.writeHead(500).end())
   const { url } = await runningNode({ jwt: jwt(jwks) }, new ManualEnv())
   const response = await get(url, await signed(claims))

@@ -75,7 +75,7 @@ test('the options choose the algorithms and the claims of permissions and nodes'
   await expect(jwt.principalOf(token)).rejects.toMatchObject({ code: 'SKERRY_UNAUTHENTICATED' })
 })
 
-test('the log tells once that keys cannot be fetched and once that they can, and only new keys are a change', async () => {
+test('the log reports once that fetching keys fails and once that it works, and only new keys count as a change', async () => {
   const [{ state, url }, { logger, lines }, changed] = [await keyServer(), logbook(), vi.fn()]
   const env = new VirtualEnv()
   const keys = new RemoteKeys(url, env, logger, changed)
@@ -98,7 +98,7 @@ test('the log tells once that keys cannot be fetched and once that they can, and
 })
 
 test.each([undefined, '{"keys":7}', 'no JSON'])(
-  'with the keys %s, a signed token is not taken for an anonymous caller, and a stop ends the fetching',
+  'with the keys %s, a signed token is not treated as an anonymous caller, and a stop ends the fetching',
   async (keys) => {
     const [env, tokenFile] = [new VirtualEnv(), `${await directory()}/tokens.json`]
     await writeFile(tokenFile, '{"tokens":[],"anonymous":[]}')
@@ -117,7 +117,7 @@ test.each([undefined, '{"keys":7}', 'no JSON'])(
   },
 )
 
-test('a caller with a token that does not hold is anonymous, and learns why when it wants more', async () => {
+test('a caller with an invalid token is anonymous, and gets the reason when it needs more permissions', async () => {
   const [{ env, jwks }, tokenFile] = [await withKeyFile(), `${await directory()}/tokens.json`]
   const tokens = [
     { name: 'old', token: 'old-0123456789abcdef', rights: [], expires: '2026-01-01T00:00:00Z' },

@@ -187,8 +187,8 @@ async function letIn(asked: (name: string) => Promise<boolean>): Promise<string>
   return found.join(' ')
 }
 
-describe('callers x ways in', () => {
-  test('every route declares what it asks for, and lets in who is written down', async () => {
+describe('access by caller and entry point', () => {
+  test('every route declares its permission, and admits exactly the expected callers', async () => {
     const server = await start()
     expect(server.routes.undeclared).toEqual([])
     expect([...server.routes.keys].sort()).toEqual(Object.keys(ROUTES).sort())
@@ -212,7 +212,7 @@ describe('callers x ways in', () => {
     expect(seen).toEqual(Object.fromEntries(expected))
   })
 
-  test('sockets open for who is written down', async () => {
+  test('sockets open for exactly the expected callers', async () => {
     const { url } = await start()
     const seen: Record<string, string> = {}
     for (const path of Object.keys(SOCKETS)) {
@@ -231,7 +231,7 @@ describe('callers x ways in', () => {
     expect(seen).toEqual(SOCKETS)
   })
 
-  test('every message of a live socket does its work for who is written down', async () => {
+  test('every live socket message succeeds for exactly the expected callers', async () => {
     const { url } = await start()
     const seen = Object.fromEntries(OPERATIONS.map((op) => [op, [] as string[]]))
     for (const name of Object.keys(CALLERS)) {
@@ -266,7 +266,7 @@ describe('callers x ways in', () => {
     expect(Object.fromEntries(found)).toEqual(MESSAGES)
   })
 
-  test('messages of links that concern the whole cluster are taken from who may share everything', () => {
+  test('cluster-wide link messages are accepted only from peers that may share everything', () => {
     const whole = Object.entries(FORMATS).filter(([, { rights }]) => rights === 'all')
     expect(whole.map(([kind]) => kind)).toEqual(['forget'])
   })

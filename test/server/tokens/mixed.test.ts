@@ -29,7 +29,7 @@ async function office(options: ServerOptions = {}) {
   return { dir, server, follow, secretFile }
 }
 
-test('a leader takes both nodes that know its secret and shops with a token, each by its permissions', async () => {
+test('a leader accepts both nodes that know its secret and followers with a token, each by its permissions', async () => {
   const { dir, server, follow, secretFile } = await office()
   await server.state.set('prices/1', 199)
   const depot = await follow('depot', { secretFile })
@@ -49,7 +49,7 @@ test('a leader takes both nodes that know its secret and shops with a token, eac
   ])
 })
 
-test('neither a token without the permission to link nor a node without either gets one', async () => {
+test('a link is refused for a token without the link permission, and for a node with neither token nor secret', async () => {
   const { dir, server, follow } = await office()
   const clerk = await follow('clerk', { peerTokenFile: `${dir}/clerk` })
   const stranger = await follow('stranger', {})
@@ -61,7 +61,7 @@ test('neither a token without the permission to link nor a node without either g
   expect(server.status().sync.peers).toEqual([])
 })
 
-test('the pivot protocol takes tokens beside signatures, and holds them to their permissions', async () => {
+test('the pivot protocol accepts tokens as well as signatures, and enforces their permissions', async () => {
   const { server } = await office()
   await server.state.set('prices/1', 199)
   await server.state.set('sales/shop1/1', 2)
@@ -79,7 +79,7 @@ test('the pivot protocol takes tokens beside signatures, and holds them to their
   expect(await (await get('version', 'shop1')).text()).not.toContain('office')
 })
 
-test('Go nodes at named addresses need neither, and get nothing but the pivot protocol by that', async () => {
+test('Go nodes at listed addresses need no token or signature, and can use only the pivot protocol', async () => {
   const { server, follow } = await office({ allowUnsigned: ['127.0.0.0/8'] })
   await server.state.set('prices/1', 199)
   expect((await fetch(`${server.url}/_pivot/pivot/prices/*`)).status).toBe(200)

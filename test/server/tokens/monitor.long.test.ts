@@ -120,7 +120,7 @@ test('the permission monitor shows no path or value on any route', async () => {
   )
 })
 
-test('damaged entries, and entries that a link holds back, are named only to their readers', () => {
+test('damaged entries, and entries that a link holds back, are shown only to their readers', () => {
   const reader = new Holder('shop', [{ verbs: ['read'], paths: ['own/*'] }])
   const status = (path: string, why: string) => ({
     damaged: ['own/a', path],

@@ -56,7 +56,7 @@ test('a token for metrics neither reads nor overwrites data by export, backup an
   expect((await ask('caretaker', 'GET', '_skerry/withheld')).status).toBe(200)
 })
 
-test('who may read, write and operate some paths exports and imports these', async () => {
+test('an operator with read and write permissions on some paths can export and import those paths', async () => {
   const { server, ask } = await start()
   const exported = await ask('shop', 'GET', '_skerry/export?key=shop1/*')
   expect(await exported.text()).toMatch(/^\{"path":"shop1\/a".*\n$/)
@@ -71,7 +71,7 @@ test('who may read, write and operate some paths exports and imports these', asy
   expect((await ask('operator', 'GET', '_skerry/backup')).status).toBe(200)
 })
 
-test('the log names each token that operates the node and may not carry its data', async () => {
+test('the log lists each admin token that lacks the permissions to export or import data', async () => {
   const { warned } = await start()
   expect(warned).toHaveLength(1)
   expect(warned[0]).toMatch(/'caretaker'.*'read' and 'write'/)

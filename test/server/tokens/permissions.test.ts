@@ -5,7 +5,7 @@ import { Tokens } from '../../../src/server/tokens/tokens.ts'
 
 const TEMPLATES = [{ verbs: ['write'], paths: ['sales/{sub}/*', 'stock/{node}/**'] }] as const
 
-test('a template holds for the subject and the nodes of a token, and for nobody else', () => {
+test('a permission template applies to the subject and the nodes of a token, and to nobody else', () => {
   const holder = new Holder('shop1', TEMPLATES, { subject: 'shop1', nodes: ['till1', 'till2'] })
   const held = ['sales/shop1/*', 'sales/shop1/7', 'stock/till1/a/b', 'stock/till2/**']
   const others = ['sales/shop2/7', 'sales/*/7', 'sales/{sub}/7', 'stock/shop1/a', 'stock/till1']
@@ -14,7 +14,7 @@ test('a template holds for the subject and the nodes of a token, and for nobody 
 })
 
 test.each(['*', '**', 'a/b', '', '.', '..', 'shop1/*', '{node}', 'a\n'])(
-  'a permission is not held where %j would be filled in',
+  'a permission template grants nothing if %j would be substituted',
   (subject) => {
     const holder = new Holder('x', TEMPLATES, { subject, nodes: [subject] })
     expect(holder.paths('write')).toEqual([])
@@ -26,13 +26,13 @@ test('a subject may have any characters that a path has', () => {
   expect(holder.paths('write')).toEqual(['sales/mia@example.org/*', 'stock/Zoë 1/**'])
 })
 
-test('a permission is not held where there is nothing to fill in, nor on a reserved name', () => {
+test('a permission template grants nothing without a value to substitute, or for a reserved name', () => {
   expect(new Holder('x', TEMPLATES).paths('write')).toEqual([])
   const own = [{ verbs: ['write'], paths: ['{sub}/*'] }] as const
   expect(new Holder('x', own, { subject: '_skerry' }).paths('write')).toEqual([])
 })
 
-test('a permission holds for its verbs, everywhere if it names no paths, and who administers monitors too', () => {
+test('a permission covers its verbs, on all paths if it lists none, and admin includes monitor', () => {
   const permissions = [
     { verbs: ['admin'] },
     { verbs: ['read', 'delete'], paths: ['notes/*'] },
@@ -48,13 +48,13 @@ test('a permission holds for its verbs, everywhere if it names no paths, and who
   expect([holder.may('delete', 'notes/1'), holder.may('write', 'notes/1')]).toEqual([true, false])
 })
 
-test('who has no token is anonymous and not authenticated', () => {
+test('a caller without a token is anonymous and not authenticated', () => {
   const told = ({ anonymous, authenticated }: Holder) => [anonymous, authenticated]
   expect(told(new Holder('ada', []))).toEqual([false, true])
   expect(told(new Holder('anybody', [], { anonymous: true }))).toEqual([true, false])
 })
 
-test('a template with both places holds for each node of its subject', () => {
+test('a template with {sub} and {node} applies to each node of its subject', () => {
   const permissions = [{ verbs: ['read'], paths: ['{sub}/{node}/{sub}'] }] as const
   const holder = new Holder('x', permissions, { subject: 's', nodes: ['a', 'b'] })
   expect(holder.paths('read')).toEqual(['s/a/s', 's/b/s'])
@@ -84,7 +84,7 @@ describe('a token file', () => {
     { verbs: ['read'], path: ['a'] },
     { verbs: ['read'], paths: [7] },
     { verbs: ['read'], paths: Array(257).fill('a') },
-  ])('refuses a permission that is none: %j', (permission) => {
+  ])('refuses an invalid permission: %j', (permission) => {
     const tokens = [{ name: 'x', token: 'x-0123456789abcdef', rights: [permission] }]
     expect(() => new Tokens(JSON.stringify({ tokens }))).toThrow()
     expect(

@@ -37,7 +37,7 @@ async function office(env: ManualEnv) {
 const PAST_GRACE_MS = 9000
 
 test.each(['', 'users/*', '_skerry/live'])(
-  'a socket on /%s goes on with a new token of its holder, and ends with any other',
+  'a socket on /%s stays open when its token is renewed, and closes with any other token',
   async (path) => {
     const env = new ManualEnv()
     const { server } = await office(env)

@@ -64,7 +64,7 @@ describe('tokens', () => {
     expect(await outcomeOf(() => all.follow({ principal, end: vi.fn() }).renew(next))).toBe(outcome)
   })
 
-  test('of an issuer are refused if a permission or the place is invalid', async () => {
+  test('from an issuer are refused if a permission or the place is invalid', async () => {
     const { all } = await opened({ tokens: [] })
     // Ignoring the misspelt `paths` would grant everything.
     for (const claims of [{ skerry: [{ verbs: ['read'], path: 'a' }] }, { skerry_place: '*' }]) {
@@ -84,7 +84,7 @@ describe('tokens', () => {
     expect(() => all.principalOf({ headers: { authorization: 'Basic YTpi' } })).toThrow("'Bearer'")
   })
 
-  test('of an issuer add the anonymous permissions to their own, and keep their end and nodes', async () => {
+  test('from an issuer add the anonymous permissions to their own, and keep their expiry and nodes', async () => {
     const { all } = await opened({ tokens: [], anonymous: reading('public') })
     const token = await signed({ skerry: reading('own'), skerry_nodes: ['shop'] })
     for (const bob of [
@@ -106,7 +106,7 @@ describe('tokens', () => {
     }
   })
 
-  test('of an issuer are refused with nodes that are no list', async () => {
+  test('from an issuer are refused if their nodes claim is not an array', async () => {
     const { all } = await opened({ tokens: [] })
     await expect(all.principalOf(bearer(await signed({ skerry_nodes: 'shop' })))).rejects.toThrow(
       /node ids/,
@@ -131,7 +131,7 @@ describe('tokens', () => {
     expect(found).toEqual([...ended, 'ada'])
   })
 
-  test('of an issuer keep their sessions when the token file changes', async () => {
+  test('from an issuer keep their sessions when the token file changes', async () => {
     const { all, rewrite } = await opened({ tokens: [ada] })
     const end = vi.fn()
     all.follow({ principal: await all.principalOf(bearer(await signed({}))), end })
@@ -155,7 +155,7 @@ describe('tokens', () => {
     expect(await all.principalOf({ headers: { 'sec-websocket-protocol': 'chat' } })).toBe(visitor)
   })
 
-  test('end a long answer at the first look after their grace', () => {
+  test('that have expired end a long response at the first check after the grace period', () => {
     const [env, end, lasting] = [new VirtualEnv(), vi.fn(), vi.fn()]
     const sessions = new Sessions(env, 4000)
     const expiresMs = Number(env.now() / 1_000_000n) + 2000

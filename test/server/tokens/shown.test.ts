@@ -25,7 +25,7 @@ async function tokenFile(): Promise<string> {
 
 const NO_MODES = 'Windows has no modes of files'
 
-test('a write that too few nodes have names them to who may see the nodes, and counts them for others', async () => {
+test('a write that misses its commit level lists the nodes for callers who may see them, and only counts them for others', async () => {
   const data = `${await directory()}/data`
   const silent = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
   onTestFinished(() => void silent.close())

@@ -163,7 +163,7 @@ test.each([
   expect(await failure(response)).toEqual({ status: 401, code: 'SKERRY_UNAUTHENTICATED' })
 })
 
-test('who brings no token has the permissions of anonymous, and is told to bring one beyond', async () => {
+test('a caller without a token has the anonymous permissions, and is asked for a token beyond them', async () => {
   const anonymous = [{ verbs: ['read'], paths: ['public/*'] }]
   const {
     url,
@@ -209,7 +209,7 @@ test('files of tokens and secrets in a code page are read, and the log names it'
   }
 })
 
-test('a secret that Windows saved in UTF-16 is that secret', async () => {
+test('a secret that Windows saved in UTF-16 is read correctly', async () => {
   const secret = '0123456789abcdef'.repeat(2)
   const files = await Promise.all(
     [
@@ -226,7 +226,7 @@ test('a secret that Windows saved in UTF-16 is that secret', async () => {
   expect(files[2]).toEqual(files[0])
 })
 
-test('a token file that changes holds at once; one that breaks changes nothing', async () => {
+test('a changed token file takes effect at once, and a broken one changes nothing', async () => {
   const path = await tokenFile()
   const logged: string[] = []
   const log = (_fields: object, message: string): void => void logged.push(message)
@@ -261,7 +261,7 @@ test.each([
   ['a path that is none', { tokens: [], anonymous: [{ verbs: [], paths: ['a//b'] }] }, /a\/\/b/],
   ['an unknown field', { tokens: [], users: [] }, /unknown field 'users'/],
   ['one token twice', { tokens: [file.tokens[0], file.tokens[0]] }, /there already/],
-])('a token file with %s is refused, and nothing is begun', async (_name, content, said) => {
+])('a token file with %s is refused, and the node does not start', async (_name, content, said) => {
   const path = `${await directory()}/tokens.json`
   await writeFile(path, typeof content === 'string' ? content : JSON.stringify(content))
   const error: unknown = await createServer({ memory: true, tokenFile: path }).catch(
@@ -299,7 +299,7 @@ test('an open route may begin with a parameter', async () => {
   await server.close()
 })
 
-test('the published schema of token files takes a valid one', () => {
+test('the published schema of token files accepts a valid one', () => {
   const tokenFileSchema = JSON.parse(read('docs/token-file.schema.json')) as object
   expect(new Ajv({ strictRequired: false }).validate(tokenFileSchema, file)).toBe(true)
 })

@@ -63,7 +63,7 @@ test('a token is withdrawn also while the file of keys is broken', async () => {
   expect(node.status().accessErrors).toHaveLength(1)
 })
 
-test('a token ends when its file says so, and after a grace so does what is open', async () => {
+test('a token expires at the time in its file, and its open connections close after a grace period', async () => {
   const env = new ManualEnv()
   const endsMs = Number(env.now() / 1_000_000n) + 5000
   const expires = new Date(endsMs).toISOString()

@@ -44,7 +44,7 @@ async function fill({ state }: Limited, paths: readonly string[]): Promise<void>
   for (const path of paths) await state.set(path, '1')
 }
 
-test('O11: what a limit evicts is deleted on linked nodes too, and no pull brings it back', async () => {
+test('O11: an entry that a limit removes is deleted on linked nodes too, and no pull brings it back', async () => {
   const loop = new Loop()
   const a = await limited(loop, 'a', { 'log/*': { limit: { count: 3 } } })
   const b = await limited(loop, 'b', {})
@@ -59,7 +59,7 @@ test('O11: what a limit evicts is deleted on linked nodes too, and no pull bring
   expect(await rootOf(a)).toBe(await rootOf(b))
 })
 
-test('nodes that evict the same entry make the same tombstone, and a newer write beats it', async () => {
+test('nodes that expire the same entry make the same tombstone, and a newer write beats it', async () => {
   const loop = new Loop()
   const filters: Filters = { 'log/*': { limit: { count: 2 } } }
   const a = await limited(loop, 'a', filters)
@@ -75,7 +75,7 @@ test('nodes that evict the same entry make the same tombstone, and a newer write
   await expect.poll(() => rootOf(b)).toBe(await rootOf(a))
 })
 
-test('an entry goes once its ttl is over, counted from its last write', async () => {
+test('an entry is deleted once its ttl has passed, counted from its last write', async () => {
   const a = await limited(new Loop(), 'a', { 'sessions/*': { ttlMs: 60_000 } })
   await fill(a, ['sessions/1', 'sessions/2', 'other'])
   const { created: updated } = (await a.state.get('sessions/1'))!
@@ -114,7 +114,7 @@ test.each<[Limit, string[]]>([
   await expect.poll(() => pathsOf(node, 'log/*')).toEqual(kept)
 })
 
-test('a limit says which entries stay, follows countOf, and holds for what was there before', async () => {
+test('a limit keeps entries by its order, gets its size from countOf, and applies to existing entries', async () => {
   const loop = new Loop()
   const node = await limited(loop, 'a', {})
   const paths = Array.from({ length: 1203 }, (_, n) => `seats/${String(n).padStart(4, '0')}`)
@@ -165,7 +165,7 @@ function counting(
 }
 
 test.each(['desc', 'asc'] as const)(
-  'what a limit evicts is known without going through the entries again (%s)',
+  'a limit finds the entries to remove without scanning again (%s)',
   async (order) => {
     const node = await limited(new Loop(), 'a', {})
     const paths = Array.from({ length: 1000 }, (_, n) => `log/${String(n).padStart(4, '0')}`)
@@ -189,7 +189,7 @@ test.each(['desc', 'asc'] as const)(
   },
 )
 
-test('entries that come and go while a limit first looks are counted right', async () => {
+test('entries created and deleted during a limit’s first scan are counted correctly', async () => {
   const node = await limited(new Loop(), 'a', {})
   const paths = Array.from({ length: 50 }, (_, n) => `log/${n + 10}`)
   await node.store.write(paths.map((path) => ({ path, decide: () => '1' })))
@@ -207,7 +207,7 @@ test('entries that come and go while a limit first looks are counted right', asy
   expect(kept).not.toContain('log/10')
 })
 
-test('however often entries fall due, no two looks at them are closer than cleanupIntervalMs', async () => {
+test('expiry sweeps are at least cleanupIntervalMs apart, however often entries expire', async () => {
   const loop = new Loop()
   const node = await limited(loop, 'a', {})
   const { env } = node
@@ -256,7 +256,7 @@ test.each([2000, 5000])(
   },
 )
 
-test('the most specific limit holds, and what it is for does not count for another one', async () => {
+test('the most specific limit applies, and its entries do not count towards a broader limit', async () => {
   const a = await limited(new Loop(), 'a', {
     '**': { limit: { count: 2 } },
     'log/*': { limit: { count: 1 } },
@@ -265,7 +265,7 @@ test('the most specific limit holds, and what it is for does not count for anoth
   await expect.poll(() => a.state.keys()).toEqual(['log/2', 'y', 'z'])
 })
 
-test('a limit that says nothing, or nonsense, is refused', async () => {
+test('an empty or invalid limit is refused', async () => {
   const invalid = { code: 'SKERRY_OPTION_INVALID' }
   const { store, env } = await limited(new Loop(), 'a', {})
   const make = (filter: unknown) => () =>

@@ -7,7 +7,7 @@ import { scene } from '../scene.ts'
 const cleanupIntervalMs = 1
 
 test.each([{ count: 1000 }, {}])(
-  'retention by age beside %j deletes more than one step holds',
+  'retention by age beside %j deletes more entries than fit into one commit',
   async (count) => {
     const limit = { ...count, maxAgeMs: 1000, cleanupIntervalMs }
     const { values, fill, pass, paths } = await scene({ filters: { 'a/*': { limit } } })
@@ -23,7 +23,7 @@ test.each([{ count: 1000 }, {}])(
   },
 )
 
-test('retention by count deletes the first path among entries of one time', async () => {
+test('retention by count deletes the first path among entries with the same timestamp', async () => {
   const { store, pass, paths } = await scene({ filters: { 'a/*': { limit: { count: 2 } } } })
   await pass()
   const entries = ['a/2', 'a/1', 'a/3'].map((path) => ({
@@ -115,7 +115,7 @@ test('a time to live needs a scan after a loss of writes, but none after a range
   expect(visit).toHaveBeenCalledOnce()
 })
 
-test('a count that a range delete overtakes evicts nothing', async () => {
+test('a limit removes nothing if a range delete overtakes its count', async () => {
   const { store, env, values, announce, fill, paths } = await scene()
   await fill(2)
   let end!: () => void
@@ -143,7 +143,7 @@ test.each([
   ['oldest', 2, 2, ['a/x', 'a/y']],
   ['oldest', 600, 3, ['a/x', 'a/y', 'a/z']],
 ] as const)(
-  'keeping the %s, %d expired entries take none of %d places',
+  'a limit that keeps the %s does not count %d expired entries towards its maximum of %d',
   async (keep, expired, count, kept) => {
     const { store, env, values, fill, pass, paths } = await scene()
     await fill(expired)

@@ -31,19 +31,22 @@ test.each<[string, ServerOptions, number, number]>([
   ['as long as feedKeepMs says', { feedKeepMs: 100 * HOUR_MS }, 99.9, 0.1],
   ['no longer than tombstoneTtlMs', { tombstoneTtlMs: 10 * HOUR_MS }, 8, 1.9],
   ['a day, though its path is not shared', { keys: ['b/*'] }, 23.9, 0.1],
-])('a delete waits %s, and then its follower gets 410', async (_, options, kept, further) => {
-  const clock = new SkippingClock()
-  const node = await runningNode({ keepTombstones: 0, ...options }, clock.env)
-  const resume = await missDelete(node)
-  await clock.collect()
-  await clock.collect(Math.round(kept * HOUR_MS))
-  expect(await resume()).toBe('a/1 deleted')
-  await clock.collect(Math.round(further * HOUR_MS) + 1000)
-  expect(await resume()).toMatch(/^410 .*too old.*start over without a cursor/)
-  expect(await ask(node, 'a/*')).toMatchObject({ status: 200, changes: [], more: false })
-})
+])(
+  'a tombstone is kept %s, and then the consumer that missed it gets 410',
+  async (_, options, kept, further) => {
+    const clock = new SkippingClock()
+    const node = await runningNode({ keepTombstones: 0, ...options }, clock.env)
+    const resume = await missDelete(node)
+    await clock.collect()
+    await clock.collect(Math.round(kept * HOUR_MS))
+    expect(await resume()).toBe('a/1 deleted')
+    await clock.collect(Math.round(further * HOUR_MS) + 1000)
+    expect(await resume()).toMatch(/^410 .*too old.*start over without a cursor/)
+    expect(await ask(node, 'a/*')).toMatchObject({ status: 200, changes: [], more: false })
+  },
+)
 
-test('a delete waits from its arrival, however old its timestamp', async () => {
+test("a tombstone's retention for consumers counts from its arrival, however old its timestamp", async () => {
   const clock = new SkippingClock()
   const node = await runningNode({ filters: { 'a/*': { ttlMs: 1000 * HOUR_MS } } }, clock.env)
   await node.state.set('a/expired', 0)
@@ -60,7 +63,7 @@ test('a delete waits from its arrival, however old its timestamp', async () => {
   expect(brief(changes)).toEqual(['a/expired deleted', 'a/late deleted'])
 })
 
-test('a cursor does not grow old while no delete is purged, and an idle node writes nothing', async () => {
+test('a cursor does not expire while no tombstone is purged, and an idle node writes nothing', async () => {
   const clock = new SkippingClock()
   const node = await runningNode({}, clock.env)
   const { cursor } = await ask(node, 'a/*')
@@ -72,7 +75,7 @@ test('a cursor does not grow old while no delete is purged, and an idle node wri
   expect(await node.store.notes('feed')).toEqual(records)
 })
 
-test('a node that nobody has followed keeps no delete, and a first read in pages outlasts that purge', async () => {
+test('a node without consumers keeps no tombstones, and a first paged read survives their purge', async () => {
   const clock = new SkippingClock()
   const node = await runningNode({ keepTombstones: 0 }, clock.env)
   for (const path of ['a/1', 'a/2', 'a/3']) await node.state.set(path, 0)
@@ -83,7 +86,7 @@ test('a node that nobody has followed keeps no delete, and a first read in pages
   expect(brief((await ask(node, `a/*?after=${cursor}`)).changes)).toEqual(['a/2=0'])
 })
 
-test('cursors, waiting deletes and the knowledge of purged ones survive restarts', async () => {
+test('cursors, retained tombstones and the record of purges survive restarts', async () => {
   const [data, clock] = [scratchDir(), new SkippingClock()]
   let node = await onDisk(data, {}, clock)
   const resume = await missDelete(node)
@@ -108,7 +111,7 @@ test('a cursor of another node, or from before a restore, gets 410 and renews no
   expect(await resume(await onDisk(`${dir}/restored`))).toMatch(/^410 .*restored from a backup/)
 })
 
-test('a directory that is put back gives 410 to a follower that passed over a replaced version', async () => {
+test('a restored directory answers 410 to a consumer that skipped a replaced version', async () => {
   const dir = scratchDir()
   const node = await onDisk(`${dir}/data`)
   for (const path of ['a/1', 'a/2', 'a/3']) await node.state.set(path, 0)
@@ -119,7 +122,7 @@ test('a directory that is put back gives 410 to a follower that passed over a re
   expect((await ask(await onDisk(`${dir}/copy`), `a/*?after=${cursor}`)).status).toBe(410)
 })
 
-test('a follower whose next change is damaged on the disk gets 410, and others go on', async () => {
+test('a consumer whose next change is damaged on the disk gets 410, and others continue', async () => {
   const data = scratchDir()
   const before = await onDisk(data)
   await before.state.set('a/1', 0)
@@ -137,7 +140,7 @@ test('a follower whose next change is damaged on the disk gets 410, and others g
   expect((await ask(node, `a/*?after=${again.cursor}`)).status).toBe(200)
 })
 
-test('after a running disk has lost writes, a follower that starts over gets what the disk has', async () => {
+test('after a running disk has lost writes, a consumer that starts over gets what the disk has', async () => {
   let lose!: LossListener
   const engine = Object.assign(new MemoryEngine(), {
     watchLoss: (listener: LossListener) => (lose = listener),
@@ -156,7 +159,7 @@ test('after a running disk has lost writes, a follower that starts over gets wha
   expect(brief((await ask(node, 'a/*')).changes)).toEqual(['a/1=0'])
 })
 
-test('a consumer goes on after a long pause while the delete is among the newest tombstones', async () => {
+test('a consumer resumes after a long pause while the delete is among the newest tombstones', async () => {
   const clock = new SkippingClock()
   const node = await runningNode({}, clock.env)
   const resume = await missDelete(node)

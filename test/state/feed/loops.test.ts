@@ -32,7 +32,7 @@ async function all(changes: AsyncIterable<FeedChange>): Promise<FeedChange[]> {
 }
 
 describe.each(Object.entries(SOURCES))('%s', (_, sourceOf) => {
-  test('yields entries with exact times, waits for later changes, and goes on from any cursor', async () => {
+  test('yields entries with exact times, waits for later changes, and resumes from any cursor', async () => {
     const node = await runningNode()
     const source = sourceOf(node)
     const { created } = await node.state.set('a/1', { n: 1 })
@@ -88,7 +88,7 @@ describe.each(Object.entries(SOURCES))('%s', (_, sourceOf) => {
   })
 })
 
-test('client.follow outlasts a cut, and gets what was written meanwhile', async () => {
+test('client.follow survives a disconnect, and gets what was written meanwhile', async () => {
   const node = await runningNode()
   const line = await Cutter.open(Number(new URL(node.url).port))
   const [waiting, client] = [waits(), connected(`http://${line.host}`)]
@@ -158,7 +158,7 @@ test("client.follow asks again after a proxy's error, but not after the node's o
   await expect(client.follow('a/*').next()).rejects.toMatchObject(failure)
 })
 
-test('skerry follow prints a line for each change, and goes on from its cursor file', async () => {
+test('skerry follow prints a line for each change, and resumes from its cursor file', async () => {
   const node = await runningNode()
   const file = `${scratchDir()}/cursor`
   const follow = (url = node.url) =>

@@ -60,7 +60,7 @@ test('a late delivery comes after newer writes, and a future-dated version comes
   ])
 })
 
-test('a page ends at its limit or its size, and tells of more', async () => {
+test('a page ends at its limit or its size, and indicates that more changes follow', async () => {
   const node = await runningNode()
   for (const path of ['a/1', 'a/2']) await node.state.set(path, 'x'.repeat(300_000))
   for (const path of ['a/3', 'a/4', 'a/5']) await node.state.set(path, 0)
@@ -83,7 +83,7 @@ test('a scan for a narrow glob is bounded, moves the cursor, and does not end in
   expect(last).toMatchObject({ changes: [], more: false })
 })
 
-test('a follower has caught up with a large delete only when it has every tombstone', async () => {
+test('a consumer has caught up with a large delete only when it has every tombstone', async () => {
   const node = await runningNode()
   const paths = Array.from({ length: 1200 }, (_, n) => `a/${n}`)
   await node.store.write(paths.map((path) => ({ path, decide: () => '0' })))
@@ -112,7 +112,7 @@ test('a waiting request is answered by a change of its glob, and reads no change
   expect(reads.mock.calls.map(([after]) => after)).toEqual([seq])
 })
 
-test('a waiting follower is woken by a commit too large to announce change by change', async () => {
+test('a waiting consumer is woken by a commit too large to announce change by change', async () => {
   const node = await runningNode()
   const waiting = waits()
   const page = node.state.text.feed.page('a/*', { after: 'now', waitMs: 300_000 })
@@ -137,7 +137,7 @@ test('a wait that times out answers with a cursor past the purged deletes of oth
   expect([changes, (await ask(node, `a/*?after=${cursor}`)).status]).toEqual([[], 200])
 })
 
-test('waiting requests hold no place among the lists, and are answered when the node stops', async () => {
+test('waiting requests do not count towards the limit on concurrent lists, and are answered when the node stops', async () => {
   const node = await runningNode()
   const waiting = waits()
   const answers = Array.from({ length: 20 }, () => ask(node, `a/*?after=now&${WAIT}`))
@@ -147,7 +147,7 @@ test('waiting requests hold no place among the lists, and are answered when the 
   for (const answer of answers) expect(await answer).toMatchObject({ status: 200, changes: [] })
 })
 
-test('a caller has a limit on waiting requests, and one that goes away frees its place', async () => {
+test('a caller has a limit on waiting requests, and one that disconnects frees its slot', async () => {
   const node = await runningNode({ maxSocketsPerClient: 1 })
   const [waiting, gone] = [waits(), new AbortController()]
   const first = ask(node, `a/*?${WAIT}`, { signal: gone.signal })
@@ -189,7 +189,7 @@ test('the feed refuses what a read filter, a beforeRead hook or a static node gu
   ])
 })
 
-test('bad parameters, and cursors that are cut, changed or of another glob, get 400', async () => {
+test('bad parameters, and cursors that are truncated, changed or of another glob, get 400', async () => {
   const node = await runningNode()
   const { cursor } = await ask(node, 'a/*')
   for (const [target, code] of [

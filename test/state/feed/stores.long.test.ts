@@ -25,7 +25,7 @@ describe('on PostgreSQL', () => {
     return node
   }
 
-  test('a cursor goes from server to server, and a write at one wakes a follower at the other', async () => {
+  test('a cursor is valid on every server, and a write at one wakes a consumer at another', async () => {
     const name = newName()
     const servers = [await serverOn(postgres.url, { name }), await serverOn(postgres.url, { name })]
     let cursor = ''
@@ -46,7 +46,7 @@ describe('on PostgreSQL', () => {
     expect(brief((await ask(servers[1]!, `a/*?after=${cursor}`)).changes)).toEqual(['a/0 deleted'])
   })
 
-  test('the leading server keeps deletes for a follower of another, and all tell of a purge', async () => {
+  test('the leading server keeps tombstones for a consumer of another server, and all servers report a purge', async () => {
     const [name, clock] = [newName(), new SkippingClock()]
     const store = () => postgresStore(postgres.url, { name, leaseMs, timeoutMs })
     const leading = await listening(
@@ -94,7 +94,7 @@ describe('on PostgreSQL', () => {
   })
 })
 
-test('a node on Redis refuses the feed, and names a way', async (context) => {
+test('a node on Redis refuses the feed, and suggests an alternative', async (context) => {
   const why = whyNoRedis()
   if (why !== undefined) context.skip(why)
   const redis = await RedisServer.start()

@@ -41,14 +41,14 @@ async function contentOf(dir: string): Promise<[string, string][]> {
   return Promise.all(names.map(async (name) => [name, await readFile(join(dir, name), 'latin1')]))
 }
 
-test('a whole directory has no faults, and is left as it was', async () => {
+test('a check finds no faults in an intact directory, and leaves it unchanged', async () => {
   const dir = await copy()
   const before = await contentOf(dir)
   expect(await checkData(dir)).toEqual([])
   expect(await contentOf(dir)).toEqual(before)
 })
 
-test('a flipped bit is told by the path of its entry', async () => {
+test('a flipped bit is reported with the path of its entry', async () => {
   const dir = await copy()
   expect(await flipBits(dir, distinctText(3))).toBeGreaterThan(0)
   const [store, ...others] = await checkData(dir)
@@ -56,7 +56,7 @@ test('a flipped bit is told by the path of its entry', async () => {
   expect(store).toEqual({ part: 'store', files: [], paths: ['stock/3'], others: 0 })
 })
 
-test('a database that was cut short is told, and left as it was', async () => {
+test('a truncated database is reported, and left unchanged', async () => {
   const dir = await copy()
   await edit(databaseIn(dir), (bytes) => bytes.subarray(0, -8192))
   const before = await contentOf(dir)
@@ -65,7 +65,7 @@ test('a database that was cut short is told, and left as it was', async () => {
   expect(await contentOf(dir)).toEqual(before)
 })
 
-test('writes that are missing at the end of the log are told, and the log is left as it was', async () => {
+test('writes that are missing at the end of the log are reported, and the log is left as it was', async () => {
   const dir = join(await directory(), 'data')
   const store = await LocalStore.open(await openEngine(made), new VirtualEnv(1))
   for (let at = 0; at < 5; at++) await store.write([{ path: 'late', decide: () => String(at) }])
@@ -89,7 +89,7 @@ test('a directory in use is refused', async () => {
   await engine.close()
 })
 
-test('skerry check says what is damaged and what to do, and ends with 1', async () => {
+test('skerry check says what is damaged and what to do, and exits with 1', async () => {
   const dir = await copy()
   await flipBits(dir, distinctText(3))
   const { code, stdout, stderr } = await run(['check', dir])

@@ -25,7 +25,7 @@ async function write(url: string, count: number, value: string): Promise<void> {
   )
 }
 
-test('a backup of a node that serves and writes is whole, and restores to a moment of its life', async () => {
+test('a backup taken during writes is complete, and restores a consistent point in time', async () => {
   const directory = scratchDir()
   const [data, backup, restored] = ['data', 'backup', 'restored'].map((name) =>
     join(directory, name),
@@ -48,7 +48,7 @@ test('a backup of a node that serves and writes is whole, and restores to a mome
   expect(await epochOf(back.url)).not.toBe(await epochOf(live.url))
 })
 
-test('a node that was restored from a backup is brought up to date by its peer, and takes nothing from it', async () => {
+test('a node restored from a backup catches up with its peer, and the peer loses no entries', async () => {
   const directory = scratchDir()
   const [data, backup, restored] = ['data', 'backup', 'restored'].map((name) =>
     join(directory, name),
@@ -69,7 +69,7 @@ test('a node that was restored from a backup is brought up to date by its peer, 
   expect(JSON.parse(await listOf(leader.url))).toHaveLength(40)
 })
 
-test('a backup of the data of a node that is stopped', async () => {
+test('the data directory of a stopped node can be backed up', async () => {
   const directory = scratchDir()
   const data = join(directory, 'data')
   const node = await onDisk(data)
@@ -80,7 +80,7 @@ test('a backup of the data of a node that is stopped', async () => {
   expect(JSON.parse(stdout)).toMatchObject({ event: 'backup', format: 2 })
 })
 
-test('what is not a whole backup is refused, and nothing is made from it', async () => {
+test('an incomplete or invalid backup is refused, and nothing is restored from it', async () => {
   const directory = scratchDir()
   const backup = join(directory, 'backup')
   const { url } = await runningNode()
@@ -97,7 +97,7 @@ test('what is not a whole backup is refused, and nothing is made from it', async
   expect(readdirSync(directory)).toEqual(['backup'])
 })
 
-test('no backup and no node goes into a directory that holds something, and none comes from an empty one', async () => {
+test("a backup refuses a target that is not empty, and backup and check refuse a source without a node's data", async () => {
   const directory = scratchDir()
   writeFileSync(join(directory, 'letter'), 'dear')
   const { url } = await runningNode()
@@ -114,7 +114,7 @@ test('no backup and no node goes into a directory that holds something, and none
   expect(readdirSync(directory)).toEqual(['letter'])
 })
 
-test('a restore goes into the very directory that is there, and leaves one that is under way alone', async () => {
+test('a restore reuses an existing directory, and refuses one in which another restore is running', async () => {
   const directory = scratchDir()
   const [backup, data] = [join(directory, 'backup'), join(directory, 'data')]
   const { url } = await runningNode()
@@ -136,7 +136,7 @@ test('a restore goes into the very directory that is there, and leaves one that 
   expect((await run(['check', data])).stdout).toBe(`${data} is whole\n`)
 })
 
-test('a restore onto a disk that is too small ends and says so', async (context) => {
+test('a restore onto a disk that is too small fails with that reason', async (context) => {
   const disk = smallDisk(2)
   if (disk === undefined) return context.skip('a small file system can only be mounted as root')
   const backup = join(scratchDir(), 'backup')
@@ -225,7 +225,7 @@ async function replica(url: string, key: string): Promise<string> {
   return (await fetch(`${url}/_skerry/events/replicas/${key}`)).text()
 }
 
-test('a backup of a data directory tells that the disk has lost some of it', async () => {
+test('a backup of a data directory warns of records that the disk has lost', async () => {
   const [data, backup] = [join(scratchDir(), 'data'), join(scratchDir(), 'backup')]
   const node = await onDisk(data)
   await write(node.url, 3, '1')

@@ -8,7 +8,7 @@ import { run } from '../../cli/in-process.ts'
 import { smallDisk } from '../../faults/small-disk.ts'
 import { onDisk, stored } from '../../features/files/scene.ts'
 
-test('check and both kinds of backup name a missing and a damaged file, and no whole one', async () => {
+test('check and both kinds of backup list a missing and a damaged file, and no intact one', async () => {
   const data = scratchDir()
   const node = await onDisk({ data })
   for (const size of [0, 600_000]) await stored(node, `whole/${size}`, size)
@@ -35,14 +35,14 @@ test('check and both kinds of backup name a missing and a damaged file, and no w
   expect(await checkData(data)).toEqual([{ part: 'files', files, paths: [], others: 0 }])
 })
 
-test('a backup names a disk that has no room for it', async (context) => {
+test('a backup reports that its target disk is too full', async (context) => {
   const disk = smallDisk(1) ?? context.skip('no file system may be mounted here')
   const node = await onDisk()
   await stored(node, 'checks/1', 3_000_000)
   await expect(node.backupTo(join(disk, 'monday'))).rejects.toThrow('its disk is full')
 })
 
-test('what fills a disk is named by its part, the largest first', async () => {
+test('disk usage is listed by part, the largest first', async () => {
   const data = scratchDir()
   mkdirSync(join(data, 'files'))
   const sizes = {

@@ -45,7 +45,7 @@ test.each([1009, 65_536, 10_000_000])(
   },
 )
 
-test('a backup has none of what is written while it is taken', async () => {
+test('a backup excludes the writes made while it is taken', async () => {
   const engine = await engineWithData()
   const taking = backupBytes(engine)
   const first = await taking.next()
@@ -66,7 +66,7 @@ test('a backup that was cut short anywhere is refused', async () => {
   )
 })
 
-test('a backup of several parts is told apart, and refused if it was cut short anywhere', async () => {
+test('a multi-part backup is read part by part, and refused if it is truncated anywhere', async () => {
   const small = new MemoryEngine()
   await small.write([{ key: 'only', value: new Uint8Array(1) }])
   const parts = [
@@ -83,7 +83,7 @@ test('a backup of several parts is told apart, and refused if it was cut short a
   }
 })
 
-test('bytes that are no backup are refused with a Skerry error', async () => {
+test('bytes that are not a backup are refused with a Skerry error', async () => {
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), async (bytes) => {
       const reading = collect(backupItems(inPieces(bytes, 50)))

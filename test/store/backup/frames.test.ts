@@ -26,7 +26,7 @@ describe('a backup', () => {
     await expect(allOf(backupPieces(arriving(frames)))).rejects.toThrow(why)
   })
 
-  test('names the damaged records that it lacks', async () => {
+  test('lists the damaged records that it lacks', async () => {
     const engine = new MemoryEngine()
     const store = await LocalStore.open(engine, new VirtualEnv())
     const walk = engine.walk.bind(engine)

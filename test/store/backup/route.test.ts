@@ -7,7 +7,7 @@ import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
 import { directory } from '../../server/directory.ts'
 
-test('a backup that its disk holds up leaves no listeners behind', async () => {
+test('a backup stalled by its disk leaves no listeners behind', async () => {
   const store = await LocalStore.open(new MemoryEngine(), machineEnv)
   // Digits that can't be made smaller, so that the disk is waited for again and again.
   const data = (): string => JSON.stringify(randomBytes(200_000).toString('base64'))

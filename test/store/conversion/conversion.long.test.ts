@@ -34,7 +34,7 @@ test.each([
   ['the store of 7deacef', laterDirectory, 'held'],
   ['the events of 7deacef', async () => join(await laterDirectory(), 'events'), 'records'],
 ] as const)(
-  'a conversion of %s that is killed at any step is repeated or ended by the next start',
+  'a conversion of %s that is killed at any step is repeated or finished by the next start',
   { timeout: 300_000 },
   async (_, oldDirectory, kind) => {
     const program = await bundledProgram('test/store/processes/conversion.ts')
@@ -76,7 +76,7 @@ test('the half-removed files of an interrupted conversion do not pass for finish
 
 const file = '000005.ldb'
 
-test('a table that is out of reach for now stops the conversion', async () => {
+test('a table that is temporarily unreadable stops the conversion', async () => {
   const dir = await laterDirectory()
   await rename(join(dir, file), join(dir, 'away'))
   await symlink('nowhere', join(dir, file))
@@ -85,7 +85,7 @@ test('a table that is out of reach for now stops the conversion', async () => {
   expect(await contentOf(dir)).toMatchObject({ held: { length: 208 }, losses: [] })
 })
 
-test('a damaged record of the old directory is told by its key, and the others are there', async () => {
+test('a damaged record of the old directory is reported with its key, and the others are converted', async () => {
   const dir = await laterDirectory()
   const level = new ClassicLevel<string, Buffer>(dir, { valueEncoding: 'buffer' })
   for (const key of [versionKey('stock/3'), 'mclock']) {
@@ -118,7 +118,7 @@ test.each([
     /Corruption|Invalid|IO error/,
     (dir: string) => truncate(join(dir, file), 9000),
   ],
-] as const)('%s is told as a loss, and the rest is there', async (_, words, damage) => {
+] as const)('%s is reported as a loss, and the rest is converted', async (_, words, damage) => {
   const dir = await laterDirectory()
   await damage(dir)
   const { held, losses } = await contentOf(dir)
@@ -138,7 +138,7 @@ test('LevelDB of another program is left alone', async () => {
   await again.close()
 })
 
-test('without the room for it nothing is converted, and the message says how much it takes', async (context) => {
+test('without enough disk space nothing is converted, and the error says how much is needed', async (context) => {
   const disk = smallDisk(8)
   if (disk === undefined) return context.skip('a small file system can only be mounted as root')
   const level = new ClassicLevel(disk)
@@ -150,7 +150,7 @@ test('without the room for it nothing is converted, and the message says how muc
   expect((await readdir(disk)).filter((name) => !name.startsWith('data.'))).toEqual(before)
 })
 
-test('what root converts belongs to whom the directory belongs', async (context) => {
+test('files that root converts belong to the owner of the directory', async (context) => {
   if (process.geteuid?.() !== 0) return context.skip('only root can give files away')
   const dir = await laterDirectory()
   for (const name of ['', ...(await readdir(dir))]) await chown(join(dir, name), 65534, 65534)
@@ -160,7 +160,7 @@ test('what root converts belongs to whom the directory belongs', async (context)
   }
 })
 
-test('progress is told, and where there is nothing old, nothing', async () => {
+test('a conversion reports its progress, and reports nothing if there is no old data', async () => {
   const told: [number, boolean][] = []
   const dir = await releasedDirectory()
   const converting = (records: number, isDone: boolean) => told.push([records, isDone])

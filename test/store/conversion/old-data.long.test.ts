@@ -58,7 +58,7 @@ test.each<[string, Item[], { paths?: string[]; keys?: string[]; damaged?: string
     { keys: ['events/1', 'shortfall/1'], damaged: ['hint/1'] },
   ],
   ['an event log without events', [summed(['interval', pack(1)])], { keys: ['interval'] }],
-])('%s is converted as what it is', async (_, items, expected) => {
+])('%s is recognised and converted', async (_, items, expected) => {
   const { engine, damaged } = await opened(await levelWith(...items))
   const paths = await pathsIn(engine)
   const keys = (await allOf(engine.scan({ from: '', to: '~' }))).map(([key]) => key)
@@ -110,11 +110,14 @@ test.each([
   ['data.mark', true, false],
   ['000005.sst', false, true],
   ['metadata.log', false, false],
-])('a file %s shows data: %s, of an earlier release: %s', async (name, isData, isOld) => {
-  const dir = await directory()
-  await writeFile(join(dir, name), '')
-  expect([await holdsData(dir), isOldData(name)]).toEqual([isData, isOld])
-})
+])(
+  'a file named %s indicates data: %s, and data of an earlier release: %s',
+  async (name, isData, isOld) => {
+    const dir = await directory()
+    await writeFile(join(dir, name), '')
+    expect([await holdsData(dir), isOldData(name)]).toEqual([isData, isOld])
+  },
+)
 
 /** Lists each fsync below `dir` as the name of the file, and what `state` says at that moment. */
 async function recordSyncs(dir: string, state: () => string): Promise<string[]> {

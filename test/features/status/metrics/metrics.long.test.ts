@@ -24,7 +24,7 @@ async function metrics(url: string): Promise<Map<string, number>> {
   )
 }
 
-test('metrics tell what was served, by route and never by path', async () => {
+test('metrics count requests by route and never by path', async () => {
   const { url } = await runningNode()
   for (let n = 0; n < 5; n++) await fetch(`${url}/box/${n}`, { method: 'POST', body: '1' })
   await fetch(`${url}/none`)
@@ -126,7 +126,7 @@ test('each labelled gauge is the same in two scrapes, and a series ends with its
   await expect.poll(named).toEqual([])
 })
 
-test('metrics name the worst hundred peers, each with its worst key of 64', async () => {
+test('metrics list the worst hundred peers, each with its worst pattern of 64', async () => {
   const node = await runningNode()
   const status = node.status()
   const peers = Array.from({ length: 300 }, (_, n) => ({
@@ -160,7 +160,7 @@ test.each([skerryError('STORE_FULL', 'no space'), skerryError('WRITE_FAILED', 'n
   },
 )
 
-test('metrics tell of sockets, subscribers, bytes and slow ones', async () => {
+test('metrics report sockets, subscribers, bytes and slow subscribers', async () => {
   const server = await runningNode({}, new ManualEnv())
   const slow = await Client.open(server.url, 'big')
   await Client.open(server.url, 'other')
@@ -179,7 +179,7 @@ test('metrics tell of sockets, subscribers, bytes and slow ones', async () => {
   await expect.poll(sent).toBeGreaterThan(1024 * 1024)
 })
 
-test('metrics tell of links, and how far a peer is behind', async () => {
+test('metrics report links, and how far a peer is behind', async () => {
   const leader = await runningNode({ id: 'leader' })
   const node = await runningNode({ id: 'node', leader: leader.url })
   await leader.state.text.set('a', '1')
@@ -191,7 +191,7 @@ test('metrics tell of links, and how far a peer is behind', async () => {
   expect((await metrics(leader.url)).get('skerry_links')).toBe(1)
 })
 
-test('metrics tell how far peers are behind that are away, native ones and those of pivot', async () => {
+test('metrics report the lag of offline peers, both native and pivot', async () => {
   const keys = ['users/*', 'settings']
   const leader = await runningNode({ id: 'leader', keys, nodesKey: 'devices/*' })
   const data = await directory()
@@ -218,7 +218,7 @@ test('metrics tell how far peers are behind that are away, native ones and those
   await expect.poll(async () => (await told())('node', 'users/*'), PATIENCE).toBeUndefined()
 })
 
-test('metrics tell of the cluster: members by how they are, slots, who leads', async () => {
+test("metrics report the cluster's members by state, its slots and its leader", async () => {
   const quick = { slots: 64, leaseMs: LONG_LEASE_MS, heartbeatIntervalMs: 100 }
   const seat = await runningNode({ id: 'a', cluster: quick })
   const other = await runningNode({ id: 'b', cluster: { ...quick, registry: seat.url } })
@@ -239,7 +239,7 @@ test('metrics tell of the cluster: members by how they are, slots, who leads', a
   expect((await told(await runningNode())).has('skerry_cluster_joined')).toBe(false)
 })
 
-test('metrics tell of events: puts by verdict, hints, what lacks replicas, repair', async () => {
+test('metrics report events: puts by verdict, hints, missing replicas, repair', async () => {
   const quick = { slots: 64, leaseMs: LONG_LEASE_MS, heartbeatIntervalMs: 100 }
   const events = { ...PATIENT_EVENTS, replicationFactor: 2 }
   const node = await runningNode({ id: 'a', cluster: quick, events })

@@ -20,7 +20,7 @@ async function evictedSinceBackup() {
   return { scene, restore }
 }
 
-test('an entry stays at the follower if the leader lacks its file', async () => {
+test('an entry is not evicted if the leader lacks its file', async () => {
   const scene = await EvictionScene.open()
   await put(scene.shop, 'sales/plain', 1)
   await put(scene.shop, 'sales/photo', WITH_FILE)
@@ -29,7 +29,7 @@ test('an entry stays at the follower if the leader lacks its file', async () => 
   expect(scene.eviction.unconfirmed).toEqual({ count: 1, path: 'sales/photo' })
 })
 
-test('an entry that the leader has deleted stays, and one that it has corrected is evicted', async () => {
+test('an entry that the leader has deleted is kept, and one that it has corrected is evicted', async () => {
   const scene = await EvictionScene.open()
   for (const path of ['sales/corrected', 'sales/deleted']) await put(scene.shop, path, 1)
   await scene.pass(1000)
@@ -57,7 +57,7 @@ test('a write to an evicted path is withheld, and stays at the follower after a 
   expect(await salesAt(scene.shop)).toEqual(['sales/1'])
 })
 
-test('a restore to before evicted entries stops eviction until the loss is accepted', async () => {
+test('restoring a backup that lacks evicted entries stops eviction until the loss is accepted', async () => {
   const { scene, restore } = await evictedSinceBackup()
   await restore()
   await scene.start('office')
@@ -87,7 +87,7 @@ test("the backup's time reveals the loss if the follower's machine was replaced 
   expect(gapsOf(scene)).toMatchObject([{ peer: 'shop', path: SALES, isInferred: true }])
 })
 
-test('a backup that has all evicted entries, or their deletes, is no loss', async () => {
+test('no loss is reported after restoring a backup that has all evicted entries or their tombstones', async () => {
   const { scene } = await evictedSinceBackup()
   await scene.office.store.write([{ path: 'sales/2', decide: () => null }])
   await scene.backUp()()
@@ -120,7 +120,7 @@ test('an entry counts as recovered only with its evicted version and its files',
   })
 })
 
-test('the leader confirms no version that is newer than its own, or outside the link', async () => {
+test('the leader confirms no version that is newer than its own, or that the link does not share', async () => {
   const scene = await EvictionScene.open()
   await put(scene.office, 'wages/ada', 1)
   for (const path of ['sales/1', 'sales/2']) await put(scene.shop, path, 1)

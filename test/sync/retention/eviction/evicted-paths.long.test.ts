@@ -27,7 +27,7 @@ async function evicted() {
   return { office, shop, startOffice, startShop, total, withheld, command }
 }
 
-test('"create if missing" does not reset an evicted counter, and the office is told', async () => {
+test('"create if missing" does not reset an evicted counter, and the leader reports the attempt', async () => {
   const { office, shop, total, withheld, command } = await evicted()
   await shop.state.set(PATH, { n: 0 }, { ifNoneMatch: '*' })
   await shop.state.add(PATH, { n: 5 })
@@ -45,7 +45,7 @@ test('"create if missing" does not reset an evicted counter, and the office is t
   expect(await withheld()).toEqual([])
 })
 
-test('after the office has set the sum, further additions of the shop count', async () => {
+test('after the leader has reset an evicted counter, further additions of the follower count', async () => {
   const { office, shop, startShop, total, withheld } = await evicted()
   await shop.close()
   const { state } = await startShop()
@@ -60,17 +60,20 @@ test('after the office has set the sum, further additions of the shop count', as
 test.each([
   ['--release', { n: 1, isBooked: true }],
   ['--drop', { n: 1000, isBooked: true }],
-])('the write of a device waits through a patch at the office, until %s', async (flag, result) => {
-  const { office, shop, total, withheld, command } = await evicted()
-  await (await tablet().visit(shop)).set(PATH, { n: 1 })
-  await expect.poll(withheld).toEqual([{ n: 1 }])
-  await office.state.patch(PATH, { isBooked: true })
-  await shop.state.set('sales/later', 1)
-  await expect.poll(() => shop.state.keys('sales/*')).toEqual([PATH])
-  expect((await command('withheld', flag, PATH)).code).toBe(0)
-  expect([await total(), await withheld()]).toEqual([result, []])
-  await expect.poll(() => shop.state.keys('sales/*')).toEqual([])
-})
+])(
+  "a device's write stays withheld despite a patch at the leader, until %s",
+  async (flag, result) => {
+    const { office, shop, total, withheld, command } = await evicted()
+    await (await tablet().visit(shop)).set(PATH, { n: 1 })
+    await expect.poll(withheld).toEqual([{ n: 1 }])
+    await office.state.patch(PATH, { isBooked: true })
+    await shop.state.set('sales/later', 1)
+    await expect.poll(() => shop.state.keys('sales/*')).toEqual([PATH])
+    expect((await command('withheld', flag, PATH)).code).toBe(0)
+    expect([await total(), await withheld()]).toEqual([result, []])
+    await expect.poll(() => shop.state.keys('sales/*')).toEqual([])
+  },
+)
 
 test('an entry that is created and deleted offline does not delete the corrected, evicted one', async () => {
   const { office, shop, startOffice, total, withheld } = await evicted()
@@ -91,7 +94,7 @@ test('a new machine does not overwrite the old entries that it has not fetched',
   expect(await total()).toEqual({ n: 1000 })
 })
 
-test('an entry that the shop still has can be deleted and created again', async () => {
+test('an entry that the follower still has can be deleted and created again', async () => {
   const { office, shop, startShop, withheld } = await evicted()
   await shop.close()
   const { state } = await startShop({ evict: { 'sales/*': '1d' } })
@@ -108,7 +111,7 @@ test('an entry that the shop still has can be deleted and created again', async 
   expect(await withheld()).toEqual([])
 })
 
-test('a version stays withheld when the shop goes on to share its path both ways', async () => {
+test('a version stays withheld when the follower starts to share its path both ways', async () => {
   const { office, shop, startShop, total, withheld } = await evicted()
   await shop.state.set(PATH, { n: 0 })
   await expect.poll(withheld).toEqual([{ n: 0 }])
@@ -121,7 +124,7 @@ test('a version stays withheld when the shop goes on to share its path both ways
   await expect.poll(withheld).toEqual([{ n: 5 }])
 })
 
-test('a write before a two-way key has brought the evicted entry back is withheld', async () => {
+test('a write to an evicted path is withheld until a two-way pattern has brought the entry back', async () => {
   const { office, shop, startOffice, startShop, total, withheld } = await evicted()
   await Promise.all([shop.close(), office.close()])
   await (await startShop({ pushKey: [], keys: ['sales/*'] })).state.set(PATH, { n: 0 })
@@ -130,7 +133,7 @@ test('a write before a two-way key has brought the evicted entry back is withhel
   expect(await total(back)).toEqual({ n: 1000 })
 })
 
-test('a two-way key brings the evicted entries back at once, and the shop can delete them', async () => {
+test('a two-way pattern brings the evicted entries back at once, and the follower can delete them', async () => {
   const { shop, startShop, total, command } = await evicted()
   await shop.close()
   const twoWay = await startShop({ pushKey: [], keys: ['sales/*'] })
@@ -141,7 +144,7 @@ test('a two-way key brings the evicted entries back at once, and the shop can de
 })
 
 test.each(['its data', 'a new machine'])(
-  'a shop with another id, on %s, does not overwrite evicted entries',
+  'a follower with another id, on %s, does not overwrite evicted entries',
   async (place) => {
     const { office, shop, startOffice, startShop, total, withheld } = await evicted()
     await shop.close()
@@ -157,7 +160,7 @@ test.each(['its data', 'a new machine'])(
   },
 )
 
-test('a shop can delete its old entry under a glob in which another shop evicts', async () => {
+test('a follower can delete its old entry under a glob in which another follower evicts', async () => {
   const { office, shop, startShop } = await evicted()
   const settings = { id: 'other', data: await directory() }
   const other = await startShop(settings)

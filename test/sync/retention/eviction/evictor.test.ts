@@ -45,7 +45,7 @@ test('the age starts again for an entry that a restored leader gets a second tim
   expect(await salesAt(scene.shop)).toEqual([])
 })
 
-test('an entry with a timestamp in the future stays until that timestamp is old', async () => {
+test('an entry with a timestamp in the future is not evicted until that timestamp is old', async () => {
   const scene = await EvictionScene.open()
   const created = scene.shop.env.now() + BigInt(2 * AGE_MS) * 1_000_000n
   const entry = { path: 'sales/1', created, updated: 0n, origin: 'till', data: '1' }
@@ -56,7 +56,7 @@ test('an entry with a timestamp in the future stays until that timestamp is old'
   expect(await salesAt(scene.shop)).toEqual([])
 })
 
-test('nothing is evicted towards a leader that keeps its data in memory', async () => {
+test('nothing is evicted if the leader keeps its data in memory', async () => {
   const scene = await EvictionScene.open({ engine: new MemoryEngine() })
   await put(scene.shop, 'sales/1', 1)
   await scene.pass()
@@ -79,7 +79,7 @@ test('nothing is evicted while a third node shares the entries, until it is forg
   expect(await salesAt(scene.shop)).toEqual([])
 })
 
-test('a copy at a follower does not stand in for a disconnected leader', async () => {
+test('nothing is evicted while the leader is disconnected, even if a follower has a copy', async () => {
   const scene = await EvictionScene.open({}, { leader: 'unreachable' })
   await scene.start('kiosk', { leader: 'shop', keys: [SALES] })
   await put(scene.shop, 'sales/1', 1)

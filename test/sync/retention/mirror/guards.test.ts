@@ -84,7 +84,7 @@ test.each<Case>([
     'a restore and a whole repair without a difference',
     (shop) => shop.link('restored').then(() => shop.repair()),
   ],
-])('after %s, a shop deletes what its leader lacks', async (_name, before) => {
+])('after %s, a follower deletes the entries that its leader lacks', async (_name, before) => {
   const shop = await pulledLamp()
   await before(shop)
   await shop.repair(shop.compare)
@@ -108,13 +108,16 @@ test.each<Case>([
   ['a recovery without a link', (shop) => endMirrors(shop.store, PRICES).then(() => shop.link())],
   ['an older streamed version', (shop) => shop.stream(OLDER).then(() => shop.link())],
   ['an older streamed version during a repair', (shop) => shop.repair(() => shop.stream(OLDER))],
-])('after %s, a shop keeps and reports what its leader lacks', async (_name, before) => {
-  const shop = await pulledLamp()
-  await before(shop)
-  await shop.repair(shop.compare)
-  await shop.repair(undefined, false)
-  expect(await shop.state()).toEqual({ lamp: '2', ahead: 1, isDue: false })
-})
+])(
+  'after %s, a follower keeps and reports the entries that its leader lacks',
+  async (_name, before) => {
+    const shop = await pulledLamp()
+    await before(shop)
+    await shop.repair(shop.compare)
+    await shop.repair(undefined, false)
+    expect(await shop.state()).toEqual({ lamp: '2', ahead: 1, isDue: false })
+  },
+)
 
 test.each([
   ['has', { lacking: ['rug'] }, undefined],
@@ -135,7 +138,7 @@ test('a repair neither deletes nor reports an entry that the stream has brought 
   expect(await shop.state()).toEqual({ lamp: '2', isDue: false })
 })
 
-test('a key is compared again once the leader has all that was ahead, unless a repair has seen that', async () => {
+test('a pattern is compared again once the leader has all entries that it lacked, unless a repair has seen that', async () => {
   const shop = await pulledLamp()
   await shop.store.merge([{ ...LAMP, path: 'prices/rug' }], { peer: 'other' })
   for (const path of [LAMP.path, 'prices/rug'])
@@ -156,7 +159,7 @@ test.each([
   expect(await shop.state()).toEqual({ lamp: '2', isDue })
 })
 
-test("a shop's own write to a two-way key is not overwritten, and a repair makes no mirror of that key", async () => {
+test("a follower's write under a two-way pattern is not overwritten, and a repair does not mirror that pattern", async () => {
   const shop = await pulledLamp()
   await shop.store.write([{ path: 'notes/1', decide: () => '2' }])
   await shop.mirror.during(
@@ -176,7 +179,7 @@ test.each([
   ['office', { origin: 'shop' }, false],
   [JOINED, { origin: 'shop' }, true],
   [JOINED, {}, false],
-])("a version from '%s' with %j is the shop's own write: %s", (from, fields, isOwn) => {
+])("a version from '%s' with %j is the follower's own write: %s", (from, fields, isOwn) => {
   expect(isOwnWrite({ from, entry: { ...LAMP, ...fields } }, 'shop')).toBe(isOwn)
 })
 
@@ -193,7 +196,7 @@ test('a follower replaces or deletes only the version that it has compared', () 
   expect(replacementOf(LAMP, '1').decide({ ...LAMP, data: '3' })).toBeUndefined()
 })
 
-test('a shop that had prices before its first link is no mirror until a repair finds no difference', async () => {
+test('a follower that had entries before its first link becomes a mirror only once a repair finds no difference', async () => {
   const shop = await pulledLamp()
   expect(await shop.link('another')).toEqual([PRICES])
   await shop.repair(() => shop.compare({ lacking: [] }))

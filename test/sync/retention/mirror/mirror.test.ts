@@ -17,14 +17,14 @@ test.each([
   [{ isMirrored: true, mayBeDeleted: true, leaderHasVersion: true }, false],
   [{ isFutureDated: true, leaderHasVersion: true }, false],
   [{ isFutureDated: true, leaderHasVersion: true, isMirrored: true }, true],
-])('a follower gives up a version that is ahead with %j: %s', (facts, givesUp) => {
+])('given %j, a follower discards a version that its leader lacks: %s', (facts, givesUp) => {
   const none = { leaderHasVersion: false, isOwnWrite: false, isMirrored: false }
   const all = { ...none, isFutureDated: false, mayBeDeleted: false, ...facts }
   expect(decide(AHEAD_RULES, all)).toBe(givesUp ? 'follow' : 'keep')
 })
 
 test.each([[['prices/stool']], [PRICES]])(
-  'a shop that was away for too long loses %j, as the office did',
+  'a follower that was offline for too long deletes %j, as its leader did',
   async (gone) => {
     const chain = await Chain.open()
     await chain.shop.sync.stop().then(() => chain.loop.settled())
@@ -38,7 +38,7 @@ test.each([[['prices/stool']], [PRICES]])(
   },
 )
 
-test('a new shop is a mirror even if its first repair never ends', async () => {
+test('a new follower is a mirror even if its first repair never ends', async () => {
   const chain = new Chain()
   await chain.startOffice(new MemoryEngine())
   for (const path of PRICES) await put(chain.office, path, 1)
@@ -58,7 +58,7 @@ test('a new shop is a mirror even if its first repair never ends', async () => {
   expect(await chain.prices()).toEqual(['prices/lamp', 'prices/table'])
 })
 
-test('a restored shop loses a price that was deleted after its backup', async () => {
+test('a restored follower removes an entry that was deleted after its backup', async () => {
   const chain = await Chain.open()
   const backup = chain.shop.engine.copy()
   await chain.remove('prices/stool')
@@ -70,7 +70,7 @@ test.each([
   ['restored', restored],
   ['rolled back', async (engine: MemoryEngine) => engine],
 ])(
-  'a shop keeps its prices and deletes if the office is %s, also after restarts',
+  'a follower keeps its pulled entries and tombstones if the leader is %s, also after restarts',
   async (_, reset) => {
     const chain = await Chain.open()
     const backup = chain.office.engine.copy()
@@ -88,7 +88,7 @@ test.each([
   },
 )
 
-test('a shop that has kept only a delete reports it again at its next link', async () => {
+test('a follower that has kept only a tombstone reports it again at its next link', async () => {
   const chain = await Chain.open()
   const backup = chain.office.engine.copy()
   await chain.remove(...PRICES)
@@ -97,7 +97,7 @@ test('a shop that has kept only a delete reports it again at its next link', asy
   expect([await chain.prices(), chain.surplus]).toEqual([[], 3])
 })
 
-test('a mirror keeps what the office lacks without having purged a delete, as after an unnoticed rollback', async () => {
+test('a mirror keeps entries that the leader lacks if the leader has purged no tombstone, as after a rollback', async () => {
   const chain = await Chain.open()
   const lost = {
     path: 'prices/new',
@@ -129,7 +129,7 @@ test('a streamed version ends the finding only if it wins outright', async () =>
   expect([(await chain.shown(chain.shop))['lamp'], chain.surplus]).toEqual(['3', undefined])
 })
 
-test('an emptied office deletes nothing, also after a write and restarts, until it has all again', async () => {
+test('a wiped leader causes no deletes, even after a write and restarts, until it has all entries again', async () => {
   const chain = await Chain.open()
   await chain.startOffice(new MemoryEngine())
   expect([await chain.prices(), chain.surplus]).toEqual([PRICES, 3])
@@ -147,7 +147,7 @@ test('an emptied office deletes nothing, also after a write and restarts, until 
   expect(await chain.prices()).toEqual(['prices/lamp', 'prices/table'])
 })
 
-test('an emptied office deletes nothing if it shares the key only at a later link', async () => {
+test('a wiped leader causes no deletes if it shares the pattern only at a later link', async () => {
   const chain = await Chain.open()
   await chain.startShop(chain.shop.engine.copy(), ['prices/*', 'sales/*'])
   await chain.startOffice(new MemoryEngine(), ['sales/*'])
@@ -158,7 +158,7 @@ test('an emptied office deletes nothing if it shares the key only at a later lin
   expect([await chain.prices(), chain.surplus]).toEqual([PRICES, 3])
 })
 
-test('an office whose disk has lost entries deletes nothing, and the shop names them before and after its next start', async () => {
+test("entries that the leader's disk has lost are kept and listed by the follower, before and after a restart", async () => {
   const chain = await Chain.open()
   const backup = chain.office.engine.copy()
   await put(chain.office, 'prices/new', 2).then(() => chain.loop.settled())
@@ -171,7 +171,7 @@ test('an office whose disk has lost entries deletes nothing, and the shop names 
   expect([(await chain.prices()).length, chain.surplus]).toEqual([4, 1])
 })
 
-test('a shop that was away until after that start deletes nothing either', async () => {
+test('a follower that was offline until its damaged leader restarted also keeps the lost entries', async () => {
   const chain = await Chain.open()
   const backup = chain.office.engine.copy()
   await put(chain.office, 'prices/new', 2).then(() => chain.loop.settled())
@@ -184,7 +184,7 @@ test('a shop that was away until after that start deletes nothing either', async
   expect([(await chain.prices()).length, chain.surplus]).toEqual([4, 1])
 })
 
-test('a shop may not go while it has the only prices, which an emptied office does not share', async () => {
+test('an audit lists entries that only the follower has, because its wiped leader no longer shares their pattern', async () => {
   const chain = await Chain.open()
   const onlyAtShop = async () =>
     (await chain.office.sync.audit('shop')).onlyHere.map(({ what }) => what)

@@ -36,7 +36,7 @@ async function expectEverywhere(chain: Chain, prices: object): Promise<void> {
 const kindsAt = ({ sync }: LoopNode) =>
   diagnoseSync(sync.status()).findings!.map(({ kind }) => kind)
 
-test('a recovery takes entries and deletes back with their timestamps, and a second one finds nothing', async () => {
+test('a recovery fetches entries and tombstones with their timestamps, and a second one finds nothing', async () => {
   const chain = await afterRestore()
   const { office, shop } = chain
   const { seq } = office.store
@@ -49,7 +49,7 @@ test('a recovery takes entries and deletes back with their timestamps, and a sec
   expect((await office.sync.recover({ from: 'shop' })).changes).toEqual([])
 })
 
-test('a recovery keeps what the office has written since its restore', async () => {
+test("a recovery keeps the leader's writes since its restore", async () => {
   const chain = await afterRestore()
   await chain.shop.sync.stop()
   await put(chain.office, 'prices/lamp', 3)
@@ -58,7 +58,7 @@ test('a recovery keeps what the office has written since its restore', async () 
   await expectEverywhere(chain, { ...TODAY, lamp: '3' })
 })
 
-test('a drop gives the shop what the office has, and keeps the creation times', async () => {
+test("a drop replaces the follower's versions with the leader's, and keeps the creation times", async () => {
   const chain = await afterRestore()
   const { store, sync } = chain.office
   const { created } = (await store.read('prices/lamp'))!
@@ -70,7 +70,7 @@ test('a drop gives the shop what the office has, and keeps the creation times', 
 })
 
 test.each(['release', 'drop'] as const)(
-  'an entry that the office may have deleted is withheld until the decision to %s it',
+  'an entry that the leader may have deleted is withheld until the decision to %s it',
   async (decision) => {
     const chain = await afterRestore()
     const { store, sync } = chain.office
@@ -87,7 +87,7 @@ test.each(['release', 'drop'] as const)(
   },
 )
 
-test("a shop's own write is named and skipped, and a drop ends the finding", async () => {
+test("a recovery lists and skips the follower's own write, and a drop clears the finding", async () => {
   const chain = await Chain.open()
   await put(chain.shop, 'prices/own', 9)
   const { sync } = chain.office
@@ -100,7 +100,7 @@ test("a shop's own write is named and skipped, and a drop ends the finding", asy
   await expectEverywhere(chain, BACKED_UP)
 })
 
-test('more entries than a report lists come back in one run, also after a cut', async () => {
+test('one recovery fetches more entries than a report lists, also after a disconnect', async () => {
   const chain = await Chain.open()
   const entries = many(11_000, (n) => entry(`prices/${n}`, '1', 'office'))
   await chain.office.store.merge(entries, { peer: '' }).then(() => chain.pass())
@@ -126,7 +126,7 @@ test('more entries than a report lists come back in one run, also after a cut', 
   ])
 })
 
-test('a region that recovers from a shop reports to its own leader, which recovers in turn', async () => {
+test('a node that recovers from its follower reports to its own leader, which recovers in turn', async () => {
   const loop = new Loop()
   const start = (id: string, leader?: string) =>
     loopNode(loop, id, leader ? { leader, keys: ['prices/*'], directions } : {})
@@ -156,7 +156,7 @@ test('a recovery says why it cannot use a node', async () => {
   await expect(node.sync.recover({ from: 'peer' })).rejects.toThrow('is not linked')
 })
 
-test('a follower cannot change a pulled key by an answer that nobody asked for, nor ask for a recovery', async () => {
+test('a follower can neither change pulled entries by an unrequested answer, nor request a recovery', async () => {
   const offer = { sends: [], takes: ['users/*'], follows: ['users/*'] }
   const answer = {
     kind: 'entries',
@@ -185,7 +185,7 @@ test('a follower cannot change a pulled key by an answer that nobody asked for, 
   }
 })
 
-test('an office that began empty says so across restarts until that is accepted, also for shops that link later', async () => {
+test('a leader reports its empty start across restarts until that is accepted, also for followers that link later', async () => {
   const chain = new Chain()
   await chain.startOffice(disk())
   await chain.startShop(disk())
@@ -206,14 +206,14 @@ test('an office that began empty says so across restarts until that is accepted,
   expect([kindsAt(chain.office), chain.office.sync.peers.length]).toEqual([[], 2])
 })
 
-test('an office that keeps its data in memory does not report an empty start', async () => {
+test('a leader that keeps its data in memory does not report an empty start', async () => {
   const chain = await Chain.open()
   await chain.startOffice(new MemoryEngine())
   expect(chain.office.sync.peers).toMatchObject([{ linked: true }])
   expect(kindsAt(chain.office)).not.toContain('began-empty')
 })
 
-test('an office that is back on its own disk, or on a backup, does not report an empty start', async () => {
+test('a leader that is back on its own disk, or on a backup, does not report an empty start', async () => {
   const chain = new Chain()
   const durable = (engine: MemoryEngine) => Object.assign(engine, { durable: true })
   await chain.startOffice(disk())
@@ -228,7 +228,7 @@ test('an office that is back on its own disk, or on a backup, does not report an
   }
 })
 
-test('an audit names the pushed entries that only the shop has, since the office has deleted them', async () => {
+test('an audit lists the pushed entries that only the follower has, since the leader has deleted them', async () => {
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { engine: disk() })
   const pushing = new Map([['sales/*', 'push'] as const])
@@ -256,7 +256,7 @@ test.each([
   [undefined, false],
   [7_200_000, true],
 ])(
-  'with a drift limit of %s ms, a pulled version that is an hour ahead stays: %s',
+  'with a drift limit of %s ms, a pulled version that is an hour ahead is kept: %s',
   async (maxClockDriftMs, stays) => {
     const loop = new Loop()
     const office = await loopNode(loop, 'office')

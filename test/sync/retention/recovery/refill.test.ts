@@ -18,7 +18,7 @@ function started(store: LocalStore, isSuccessor: boolean, takes: string[] = []) 
   return { refill, hooks, linked: hooks.beforeStream!({ isSuccessor } as Resume) }
 }
 
-test('a refill takes only the pushed patterns, and resumes after a restart', async () => {
+test('a refill fetches only the pushed patterns, and resumes after a restart', async () => {
   const store = await newStore()
   await expect(started(store, false).linked).resolves.toBeUndefined()
   for (const isSuccessor of [true, false]) {

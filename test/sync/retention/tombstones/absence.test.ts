@@ -3,7 +3,7 @@ import type { SyncOptions } from '../../../../src/sync/options.ts'
 import { disk, openShops, pass, putAll, remove, seen, stayAway, TTL_MS } from '../../absence.ts'
 import { Loop, loopNode } from '../../loop.ts'
 
-test('a node that was away learns what is withheld of it, and both sides tell whoever runs them', async () => {
+test('a returning node learns which of its versions are withheld, and both sides report them to the operator', async () => {
   const shops = await openShops()
   const { office, shop, events } = shops
   await putAll(office, 'prices/1', 'prices/2', 'prices/3')
@@ -29,7 +29,7 @@ test('a node that was away learns what is withheld of it, and both sides tell wh
 
 const leaderWins = ['prices/*']
 
-test('where the leader wins, what it deleted is gone at a node that was away, and its own writes arrive', async () => {
+test('under leaderWins, a returning node loses the entries that the leader deleted, and delivers its own writes', async () => {
   const shops = await openShops({ leaderWins })
   const { office, shop, till } = shops
   await putAll(office, 'prices/1', 'prices/2', 'users/1')
@@ -46,7 +46,7 @@ test('where the leader wins, what it deleted is gone at a node that was away, an
   expect(office.store.withheldCount).toBe(1)
 })
 
-test('where the leader wins, what was written beyond a node that was away arrives; elsewhere an operator decides', async () => {
+test('writes relayed by a returning node are accepted under leaderWins, and withheld under other patterns', async () => {
   const shops = await openShops({ leaderWins })
   const { office, shop } = shops
   const yard = new Loop()
@@ -71,7 +71,7 @@ test('where the leader wins, what was written beyond a node that was away arrive
   expect(withheld.map(({ entry }) => entry.path)).toEqual(['users/1', 'users/2', 'users/3'])
 })
 
-test('a leader that lost its disk deletes nothing of what it once had', async () => {
+test('a leader that lost its disk causes no deletes of the entries that it once had', async () => {
   const shops = await openShops({ leaderWins })
   const { line, office, shop } = shops
   await putAll(office, 'prices/1', 'prices/2')
@@ -87,7 +87,7 @@ test('a leader that lost its disk deletes nothing of what it once had', async ()
   expect(await seen(shop)).toEqual(['prices/1', 'prices/2'])
 })
 
-test('a delete that nobody else has yet outlives tombstones, and holds everywhere once it is heard of', async () => {
+test('an unreplicated delete outlives the tombstone lifetime, and takes effect on all nodes once it is sent', async () => {
   const shops = await openShops()
   const { office, shop } = shops
   await putAll(office, 'prices/1', 'prices/2')
@@ -99,7 +99,7 @@ test('a delete that nobody else has yet outlives tombstones, and holds everywher
   expect(await shop.store.newest('prices/1')).toBeUndefined()
 })
 
-test('after a long absence an overruled write is a conflict, though another delete was collected meanwhile', async () => {
+test('after a long absence an overruled write is a conflict, though another tombstone was purged meanwhile', async () => {
   const conflicts: string[] = []
   const onConflict: SyncOptions['onConflict'] = ({ winner, loser }) => {
     conflicts.push(`${winner.path}: ${winner.origin} over ${loser.origin}`)
@@ -116,7 +116,7 @@ test('after a long absence an overruled write is a conflict, though another dele
   expect(conflicts).toEqual(['users/1: shop over office'])
 })
 
-test('what was written on a copied disk arrives under another id, though deletes were collected meanwhile', async () => {
+test('writes on a copied disk replicate under another node id, though tombstones were purged meanwhile', async () => {
   const shops = await openShops()
   const { line, office, till } = shops
   const options = { leader: 'office', keys: ['users/*', 'prices/*'], engine: disk() }
@@ -134,7 +134,7 @@ test('what was written on a copied disk arrives under another id, though deletes
   expect(office.store.withheldCount).toBe(1)
 })
 
-test('what an offline client delivered to a node that was away reaches all', async () => {
+test('writes that an offline client delivered to a disconnected node reach all nodes', async () => {
   const shops = await openShops()
   const { office, shop, till } = shops
   await putAll(office, 'prices/1')

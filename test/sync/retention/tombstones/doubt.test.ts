@@ -15,7 +15,7 @@ function doubted({ sync }: LoopNode): (readonly string[])[] {
   return sync.status().links.map((link) => link.doubted)
 }
 
-test('a new node is doubted no more once the repair is done and the peer has what it merged meanwhile', async () => {
+test('a new node is no longer stale once the repair is done and the peer has the changes merged meanwhile', async () => {
   const loop = new Loop()
   const lead = await loopNode(loop, 'lead', { keys: ['users/*', 'log'] })
   for (let i = 0; i < 100; i++) await put(lead, `users/${i}`, i)
@@ -31,7 +31,7 @@ test('a new node is doubted no more once the repair is done and the peer has wha
   }
 })
 
-test('a peer that doubts this node is named with its keys until it was repaired, and acknowledges what was there', async () => {
+test("a link's patterns are listed as stale until the peer has repaired them and acknowledged the changes so far", async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { keys: ['users/*'] })
   const peer = new HandPeer(loop, node)
@@ -79,7 +79,7 @@ async function apart(...ids: [string, string, string]): Promise<[LoopNode, LoopN
   return [await a!, await b!, await c!]
 }
 
-test('what a doubted peer wrote itself, and others had before it was deleted, is withheld from its stream too', async () => {
+test('a stale peer’s own write that was replicated and then deleted is withheld from its stream too', async () => {
   const [away, other, node] = await apart('away', 'other', 'node')
   await link(away, node)
   await put(away, 'users/1', 1)
@@ -96,7 +96,7 @@ test('what a doubted peer wrote itself, and others had before it was deleted, is
   expect((await node.store.read('users/3'))?.data).toBe('3')
 })
 
-test('of what a peer that was taken back streams, nothing old is taken for new', async () => {
+test('an old version that a rolled-back peer streams is not mistaken for a new write', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { keys: ['users/*'] })
   const { epoch, run } = node.store
@@ -148,7 +148,7 @@ async function nameNothing(loop: Loop, node: LoopNode, heard?: number[]): Promis
   return peer
 }
 
-test('a peer that names nothing of what it acknowledged was taken back, and gets deletes again', async () => {
+test('a peer that resumes without its acknowledged position counts as rolled back, and gets tombstones again', async () => {
   const { loop, node } = await acknowledgedDeletes()
   const peer = await nameNothing(loop, node)
   expect(await node.store.read('users/3')).toBeUndefined()
@@ -156,7 +156,7 @@ test('a peer that names nothing of what it acknowledged was taken back, and gets
   expect(peer.all('entries')[0]?.entries).toMatchObject([{ path: 'users/2', data: null }])
 })
 
-test('what a peer acknowledged of a history that was lost since counts no more', async () => {
+test('a peer’s acknowledgements no longer count once the history that they refer to is lost', async () => {
   const { loop, node } = await acknowledgedDeletes()
   await node.store.renewEpoch()
   const peer = await nameNothing(loop, node, [0])
@@ -165,7 +165,7 @@ test('what a peer acknowledged of a history that was lost since counts no more',
   expect(peer.all('entries')[0]?.entries).toMatchObject([{ path: 'users/2', data: null }])
 })
 
-test('what a peer acknowledged counts on though it has timestamped its own anew since', async () => {
+test('a peer’s acknowledgements still count after it has corrected its own timestamps', async () => {
   const { loop, node } = await acknowledgedDeletes()
   const peer = new HandPeer(loop, node)
   const anew = { ...hello, epoch: 'anew', previousEpochs: [hello.epoch] }
@@ -173,7 +173,7 @@ test('what a peer acknowledged counts on though it has timestamped its own anew 
   expect(peer.all('stream')).toMatchObject([{ doubted: [false] }])
 })
 
-test('who takes a horizon over doubts peers that have not heard from it since', async () => {
+test('a node that adopts a GC horizon treats peers that have not synced with it since as stale', async () => {
   const [away, other, node] = await apart('away', 'other', 'node')
   await put(node, 'users/0', 0)
   await link(away, node)
@@ -189,7 +189,7 @@ test('who takes a horizon over doubts peers that have not heard from it since', 
   expect(await other.store.read('users/1')).toBeUndefined()
 })
 
-test('what a peer let in over a version that is withheld here is withheld with it', async () => {
+test('a version that replaced a withheld one at a peer is withheld too', async () => {
   const [away, restored, node] = await apart('away', 'restored', 'node')
   await put(node, 'users/1', 1)
   await link(restored, node)

@@ -26,7 +26,7 @@ async function setUp(): Promise<{ loop: Loop; node: LoopNode; peer: HandPeer }> 
   return { loop, node, peer: await inStep(loop, node, 'peer') }
 }
 
-test('a horizon that is taken over in the middle of a session is told to other peers, doubted until they have it', async () => {
+test('a GC horizon adopted during a session is sent to other peers, which are stale until they have it', async () => {
   const { node, peer } = await setUp()
   await node.store.raiseHorizons([{ key: 'users/*', stamp: 10n }])
   await peer.say({ kind: 'changes', since: 0, upTo: 1, entries: [old('users/1')] })
@@ -42,7 +42,7 @@ test('a horizon that is taken over in the middle of a session is told to other p
   expect((await node.store.read('users/3'))?.data).toBe('1')
 })
 
-test('who has more of the feed than a horizon that was taken over was told of it before', async () => {
+test('an adopted GC horizon is sent to a peer before any later change', async () => {
   const { node, peer } = await setUp()
   await node.store.raiseHorizons([{ key: 'users/*', stamp: 10n }])
   expect(peer.all('horizon')).toHaveLength(0)
@@ -52,7 +52,7 @@ test('who has more of the feed than a horizon that was taken over was told of it
   expect(kinds.indexOf('horizon')).toBe(kinds.lastIndexOf('changes') - 1)
 })
 
-test('a peer that has nothing else to be told learns of a horizon that was taken over with the next ping', async () => {
+test('an idle link sends an adopted GC horizon with the next ping', async () => {
   const { loop, node, peer } = await setUp()
   await node.store.raiseHorizons([{ key: 'users/*', stamp: 10n }])
   node.env.advance(PING_INTERVAL_MS)
@@ -60,7 +60,7 @@ test('a peer that has nothing else to be told learns of a horizon that was taken
   expect(peer.all('horizon')).toHaveLength(1)
 })
 
-test('who is told of a horizon takes it over, says so, and tells its other peers, but not who told it', async () => {
+test('a node adopts and confirms a received GC horizon, and forwards it to all peers but the sender', async () => {
   const { loop, node, peer } = await setUp()
   const other = await inStep(loop, node, 'other')
   await peer.say({ kind: 'horizon', key: 0, stamp: 10n })
@@ -77,7 +77,7 @@ test('who is told of a horizon takes it over, says so, and tells its other peers
   expect(peer.all('horizon')).toHaveLength(0)
 })
 
-test('a horizon that is told in the middle of a repair is taken over when that is done', async () => {
+test('a GC horizon received during a repair is adopted when the repair ends', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { keys: ['users/*'] })
   const peer = new HandPeer(loop, node)
@@ -91,7 +91,7 @@ test('a horizon that is told in the middle of a repair is taken over when that i
   expect((await node.store.read('users/1'))?.data).toBe('1')
 })
 
-test('no horizon is told before the stream, or of a key that is not shared', async () => {
+test('a GC horizon received before the stream starts, or for an unshared pattern, closes the link', async () => {
   const early = new HandPeer(new Loop(), await loopNode(new Loop(), 'node', { keys: ['users/*'] }))
   await early.say(hello, { kind: 'resume', positions: [undefined] })
   await early.say({ kind: 'horizon', key: 0, stamp: 10n })
@@ -100,7 +100,7 @@ test('no horizon is told before the stream, or of a key that is not shared', asy
   for (const each of [early, peer]) await expect.poll(() => each.bye).toBe('SKERRY_LINK_PROTOCOL')
 })
 
-test('what a linked peer is yet to get is not collected, expired or not', async () => {
+test('a tombstone that a linked peer has yet to receive is not purged, even if it has expired', async () => {
   const loop = new Loop()
   const times = { tombstoneTtlMs: 60_000, collectIntervalMs: 1000 }
   const node = await loopNode(loop, 'node', { keys: ['users/*'], ...times })
@@ -120,6 +120,6 @@ test('what a linked peer is yet to get is not collected, expired or not', async 
   expect(await node.store.newest('users/1')).toBeUndefined()
 })
 
-test('a tombstone lives for longer than a link stands that has gone silent', () => {
+test('the minimum tombstone lifetime exceeds the timeout of a silent link', () => {
   expect(MIN_TOMBSTONE_TTL_MS).toBeGreaterThan(LONGEST_SILENCE_MS)
 })

@@ -31,7 +31,7 @@ test('a count of withheld versions is logged when it grows and when it ends, not
   expect(peer.all('withheld').map(({ count }) => count)).toEqual([2, 1, 0, 1])
 })
 
-test('a peer learns within a minute that other versions of it are withheld, though as many', async () => {
+test('a peer learns within a minute that its withheld versions have changed, even if their number has not', async () => {
   const { node, linked, hold } = await alone()
   const peer = await linked({ features: ['withheld'] })
   await withhold(node, 'peer', 'users/1').then(() => withhold(node, 'other', 'users/9'))
@@ -41,7 +41,7 @@ test('a peer learns within a minute that other versions of it are withheld, thou
   expect(peer.all('withheld').map(({ named }) => named)).toEqual([['users/1'], ['users/2']])
 })
 
-test('a key has the highest horizon of all keys that overlap with it', () => {
+test('a pattern has the highest GC horizon of all patterns that overlap it', () => {
   const horizons = [
     { key: '**', stamp: 2n, seq: 3 },
     { key: 'a/1', stamp: 5n, seq: 1 },
@@ -51,7 +51,7 @@ test('a key has the highest horizon of all keys that overlap with it', () => {
   expect([horizonOf(horizons, 'a/*'), collectedTo(horizons, 'a/*')]).toEqual([5n, 3])
 })
 
-test('a peer is not told of purged deletes that it has acknowledged', async () => {
+test('a peer is not notified of purged deletes that it has acknowledged', async () => {
   const { node, inStep, write, hold } = await alone({ collectIntervalMs: 1000 })
   const peer = await inStep()
   await write(['users/1']).then(() => write(['users/1'], null))
@@ -59,7 +59,7 @@ test('a peer is not told of purged deletes that it has acknowledged', async () =
   expect([node.sync.status().collection.collected, peer.all('horizon')]).toEqual([1, []])
 })
 
-test('the horizon of a peer is not taken over for a key that is only sent to it', async () => {
+test("a peer's GC horizon is not adopted for a pattern that is only sent to that peer", async () => {
   const { node, inStep } = await alone()
   const offer = { sends: [], takes: ['users/*'], follows: [] }
   const peer = await inStep({ keys: [], features: [], offer })
@@ -73,23 +73,32 @@ test.each([
   ['does not doubt it', { doubts: false }, undefined],
   ['is too old', { features: [] }, undefined],
   ['may have dropped a huge entry', { data: `"${'x'.repeat(2 ** 22 - 1)}"` }, undefined],
-])('a node tells what a peer once had if that %s', async (_, given, paths) => {
-  const { features, doubts, data } = { features: ['had'], doubts: true, data: '1', ...given }
-  const { loop, node, inStep, write } = await alone()
-  const first = await inStep()
-  await write(['users/before'], data)
-  const { epoch, run, seq } = node.store
-  await first.say({ kind: 'changes', since: 0, upTo: 1, entries: [entry('users/theirs')] })
-  await first.hangUp().then(() => write(['users/after']))
-  const peer = new HandPeer(loop, node)
-  await peer.say({ ...hello, features }, { kind: 'resume', positions: [{ epoch, run, seq }] })
-  await peer.say({ kind: 'stream', start: 1, resumed: [false], horizons: [0n], doubted: [doubts] })
-  await peer.say({ kind: 'copy', id: 1, key: 0, after: '' })
-  const { had, entries } = peer.all('entries')[0]!
-  expect(had?.map((at) => entries[at]!.path).sort()).toEqual(paths)
-})
+])(
+  'a repair lists the entries that a peer once had only where that is needed and safe: the peer %s',
+  async (_, given, paths) => {
+    const { features, doubts, data } = { features: ['had'], doubts: true, data: '1', ...given }
+    const { loop, node, inStep, write } = await alone()
+    const first = await inStep()
+    await write(['users/before'], data)
+    const { epoch, run, seq } = node.store
+    await first.say({ kind: 'changes', since: 0, upTo: 1, entries: [entry('users/theirs')] })
+    await first.hangUp().then(() => write(['users/after']))
+    const peer = new HandPeer(loop, node)
+    await peer.say({ ...hello, features }, { kind: 'resume', positions: [{ epoch, run, seq }] })
+    await peer.say({
+      kind: 'stream',
+      start: 1,
+      resumed: [false],
+      horizons: [0n],
+      doubted: [doubts],
+    })
+    await peer.say({ kind: 'copy', id: 1, key: 0, after: '' })
+    const { had, entries } = peer.all('entries')[0]!
+    expect(had?.map((at) => entries[at]!.path).sort()).toEqual(paths)
+  },
+)
 
-test('a horizon is told once, and a lower one that comes later takes nothing back', async () => {
+test('a GC horizon is sent once, and a later, lower one does not lower it', async () => {
   const { node, linked, inStep, hold } = await alone()
   const [other, peer] = [await inStep({ nodeId: 'other' }), await linked()]
   await peer.say(...[10n, 7n].map((stamp) => ({ kind: 'horizon', key: 0, stamp }) as const))
@@ -115,7 +124,7 @@ test.each([
   expect([peer.all('stream')[0]?.doubted, node.store.withheldCount]).toEqual([[true], withheld])
 })
 
-test('nothing is withheld of a leader under a key that is pulled from it', async () => {
+test("a leader's versions under a pulled pattern are never withheld", async () => {
   const { loop, node } = await alone()
   await node.store.merge([entry('users/repaired')], { peer: 'other' })
   const directions = new Map([['users/*', 'pull' as const]])
