@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { hasFailed } from '../../src/cli/data/revert.ts'
 import type { Mistake } from '../../src/core/merge/merge.ts'
 import { Handovers } from '../../src/state/revert/handovers.ts'
+import { loadRuns } from '../../src/state/revert/runs.ts'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 import { State } from '../../src/state/state.ts'
 import { COVERAGE_KEY } from '../../src/store/history/coverage.ts'
@@ -391,3 +392,57 @@ test.each(['a new machine', 'a restored node'])(
     expect(await revert(next, mistake)).toMatchObject([LEFT])
   },
 )
+
+test('a revert brings back no deleted entry outside its pattern', async () => {
+  const { env, node, put } = await office({ history: { '**': 20 } })
+  await during(env, put('lamp', {}), () => node.state.set('wages/ada', '1'))
+  const mistake = await during(env, put('lamp', null), () => node.state.delete('wages/ada'))
+  expect(await revert(node, mistake)).toMatchObject([{ path: PATH, outcome: 'undeleted' }])
+  expect(await node.store.read('wages/ada')).toBeUndefined()
+})
+
+test('a revert fails while a delete by glob is unfinished', async () => {
+  const { env, node, put } = await office()
+  await during(env, put('lamp', {}))
+  const mistake = await during(env, put('*', null))
+  vi.spyOn(node.store, 'settleDeletes').mockResolvedValueOnce(false)
+  await expect(revert(node, mistake)).rejects.toThrow('not finished')
+})
+
+test('a long report comes in pages that list each path once, and are stored as one run', async () => {
+  const { env, node, put, all } = await office()
+  const ids = Array.from({ length: 1201 }, (_, n) => `${n}`.padStart(900, '0'))
+  const mistake = await during(env, () => Promise.all(ids.map((id) => put(id, {})())))
+  const page = (after?: string) =>
+    node.state.parts.reverter.page({ pattern: 'stock/*', mistake, isDryRun: false, after })
+  const first = await page()
+  expect(first.next).toBe(first.paths.at(-1)!.path)
+  expect(await loadRuns(node.store)).toMatchObject([{ upTo: first.next }])
+  env.advance(1000)
+  const second = await page(first.next)
+  expect([second.next, second.alreadyReverted]).toEqual([undefined, 0])
+  expect([...first.paths, ...second.paths].map(({ path }) => path.slice(6))).toEqual(ids)
+  expect(await all()).toEqual({})
+  expect(await loadRuns(node.store)).toMatchObject([
+    { upTo: undefined, hasRefusals: false, isInterrupted: false },
+  ])
+})
+
+test('a stored run has its author, and a period that does not reach into the future', async () => {
+  const { node } = await office()
+  await revert(node, { since: -1n, until: 2n ** 62n, by: 'ada' })
+  const [run] = await loadRuns(node.store)
+  expect(run).toMatchObject({ by: 'ada', since: 0n, until: run!.endedAt })
+})
+
+test('an entry whose unique value was taken comes back with the revert of the entry that took it', async () => {
+  const { env, node, put, all } = await office({ unique })
+  await during(env, put('x', { code: 1 }))
+  const [first, second] = [
+    await during(env, put('x', null)),
+    await during(env, put('y', { code: 1 })),
+  ]
+  expect((await revert(node, first))[0]?.error).toContain('revert it, and this one comes back')
+  await revert(node, second)
+  expect(await all()).toEqual({ x: { code: 1 } })
+})
