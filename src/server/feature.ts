@@ -144,7 +144,7 @@ export interface PeerProtocol {
   adapt(options: SyncOptions, sync: () => Sync): SyncOptions
   /** Called before each REST read, to start fetching data from peers in the background. The read doesn't wait. */
   beforeRead(pattern: string): void
-  /** Pulls the latest changes from this protocol's leaders. Resolves to the addresses of the leaders that timed out. */
+  /** Pulls the latest changes from this protocol's leaders. Resolves to the addresses that failed or timed out. */
   inquire(): Promise<readonly string[]>
   /** Measures replication lag: counts the changes that this protocol's peers have not received. */
   measureLag(): Promise<unknown>

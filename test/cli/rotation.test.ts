@@ -50,7 +50,7 @@ test('backups from before a restore are kept and listed', async () => {
   expect(stderr).toContain(`from before a restore, up to ${before}`)
 })
 
-test('none is removed while the node reports that it began empty', async () => {
+test('no old backup is removed while the node reports that it started with an empty data directory', async () => {
   const [port, parent] = [await freePort(), scratchDir()]
   const first = await onDisk(scratchDir(), port)
   await first.state.set('prices/tea', 1)

@@ -161,7 +161,7 @@ async function halfSent(url: string, body: string): Promise<Socket> {
   return socket
 }
 
-test('a node that begins anew says so, as it does where its disk is not mounted', async () => {
+test('serve logs that it creates a new node in an empty data directory, but not after a restart', async () => {
   const data = scratchDir()
   const first = await serve('--data', data)
   await first.command.logs('no data was there, so a new node begins')

@@ -113,7 +113,7 @@ test('a command without a certificate, with another one, or that does not know t
   }
 })
 
-test('flags of TLS that do not fit are refused by name, and mean nothing where there is no TLS', async () => {
+test('incomplete or invalid TLS flags are refused by name, and are ignored for a plain HTTP address', async () => {
   const { url, shown } = await guarded()
   const other = await files(stranger)
   const asked = ['get', 'x', '--url', url]

@@ -261,7 +261,7 @@ describe('the state of a registry', () => {
     expect([changes, registry.keysIn([0]).size]).toEqual([[true, false, true, false], 0])
   })
 
-  test('lets only the current term resign, which then no longer leads', () => {
+  test('ignores a resignation from an old term, and ends the leadership on one from the current term', () => {
     const registry = state()
     registry.campaign('a', registry.head().leadership)
     const seen = registry.head().leadership

@@ -113,7 +113,7 @@ describe('a monitor', () => {
     expect([await registry.sessions(), publish.mock.calls]).toEqual([[], [[{ type: 'changed' }]]])
   })
 
-  test('checks a member whose worker has stopped, and counts that worker for three leases', async () => {
+  test('health-checks a member whose worker has stopped, and clears hasWorker after three lease periods', async () => {
     const { cluster, worker, prober, pass } = await working({ heartbeatIntervalMs: 86_400_000 })
     await worker.stop()
     const seen = []

@@ -89,7 +89,7 @@ test.each([
     'a table of a billion slots',
     '["commit",{"base":0,"members":[],"left":[],"moves":[],"owners":"[]","slots":1e9}]',
   ],
-])('an unknown registry operation is refused: %s', async (_what, body) => {
+])('an invalid registry request is refused: %s', async (_what, body) => {
   const { url } = await servedRegistry()
   const headers = { 'content-type': 'application/json' }
   const path = '/_skerry/cluster/registry?name=suite'

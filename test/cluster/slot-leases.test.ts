@@ -218,7 +218,7 @@ describe('the keys that a worker holds', () => {
     return { env, registry, keys, head: await registry.head() }
   }
 
-  test('are read again when they change, or once a period from a registry that sends no notices', async () => {
+  test('are read again when they change, or once a period from a registry that reports no keysStamp', async () => {
     const { env, keys, head } = await holding()
     const { keysStamp, ...old } = head
     const follows = [await keys.follow(head), await keys.follow(head)]

@@ -17,7 +17,7 @@ test.each([
   ['http://a/?b', undefined],
 ])('the base URL of %s is %s', (address, url) => expect(httpUrl(address)).toBe(url))
 
-test('a target stays under its base URL', () => {
+test('addressAt appends a path to the base URL, even a path that begins with two slashes', () => {
   expect([addressAt('http://a/p//', '/b'), addressAt('http://a', '//b')]).toEqual([
     'http://a/p/b',
     'http://a//b',

@@ -85,7 +85,7 @@ test('progress is also found for consumers that last ran on 0.3.0', async () => 
   expect(await namesWithProgress(records)).toEqual(new Set(['a', 'a-b', 'c', 'c-d', 'c0', 'e']))
 })
 
-test('a consumer reports a start at old events only without progress and without `from`', async () => {
+test('consumerReplay is emitted only if a consumer starts at old events with neither saved progress nor `from`', async () => {
   const site = await Site.of({ replicationFactor: 2 }, 'a1', 'a2')
   const reported = vi.fn()
   const restart = async (name: string, from?: string) => {

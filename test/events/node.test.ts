@@ -205,7 +205,7 @@ describe('members', () => {
     expect(addPeer.mock.calls).toEqual([[{ id: 'b', url: 'http://[::1]:1' }, location]])
   })
 
-  test('are added again only if they change or return, also after this node has left', async () => {
+  test('are added as peers again only if their address changes or they rejoin, even after this node has left', async () => {
     const { coordinator, addPeer, follow } = await following()
     const setWeight = vi.spyOn(coordinator, 'setWeight')
     const setAvailable = vi.spyOn(coordinator, 'setAvailable')

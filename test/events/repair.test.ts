@@ -302,7 +302,7 @@ describe('a sweep', () => {
     expect(coordinator.status().repair.sweeps).toBe(0)
   })
 
-  test('by the timer repairs all events, and comes again', async () => {
+  test('runs at each sweep interval, and copies missing replicas despite a failed write', async () => {
     const { coordinator, logs, key, pass } = await trio({ sweepIntervalMs: 1000 })
     await logs.b.put(key(), 1)
     vi.spyOn(logs.a, 'writeReplica').mockRejectedValueOnce(new Error('full'))

@@ -128,7 +128,7 @@ describe('a coordinator', () => {
     },
   )
 
-  test('reports a repair: copies, conflicts, equal events in other words, silent peers', async () => {
+  test('reports the copies, conflicts and unreachable peers of a repair, and ignores differences in white space', async () => {
     const { coordinator, logs, away, key } = await trio()
     const texts = [['1'], ['1', '2'], ['{"a":1}', '{ "a": 1 }'], ['1']]
     for (const [n, [own, other]] of texts.entries()) {

@@ -97,7 +97,7 @@ test('the dashboard reaches a node only as its clients do', () => {
   expect(new Set(doors)).toEqual(new Set(['src/client.ts']))
 })
 
-test('merging is entered by one door, and its rule knows no bytes', () => {
+test('other source files import core/merge only through merge.ts, and its rule folder imports no other merge code', () => {
   const folder = 'src/core/merge/'
   const mayImport = (path: string, target: string): boolean => {
     if (!path.startsWith('src/') || !target.startsWith(folder)) return true

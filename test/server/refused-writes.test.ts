@@ -59,7 +59,7 @@ test('a node stores 100 reports of a user, and none of an anonymous reader', asy
   expect(refused.status().count).toBe(102)
 })
 
-test('a repeated report writes nothing, and one that the disk refuses still shows', async () => {
+test('a repeated report of refused writes is not saved again, and a report that cannot be saved still counts in the status', async () => {
   const { refused, store, visit } = await scene()
   await visit(user('ada'), 1)
   vi.spyOn(store, 'saveNotes').mockRejectedValue(new Error('disk full'))

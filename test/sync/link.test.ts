@@ -112,7 +112,7 @@ test('a frame that is missing ends the link', async () => {
   expect(await node.store.read('users/1')).toBeUndefined()
 })
 
-test('a forbidden entry is refused with its path, and the other entries are accepted', async () => {
+test('an entry with invalid JSON is refused with its path, and the other entries are accepted', async () => {
   const { peer, node } = await meet()
   await peer.shakeHands()
   const broken = { ...user, path: 'users/2', data: '{"n":' }

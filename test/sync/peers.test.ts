@@ -121,7 +121,7 @@ describe('a write that waits for other nodes', () => {
     [true, ['peer']],
     [false, []],
   ])(
-    'lists a peer as missing only if it lacks the permission for the path: %s',
+    'lists a peer that does not share the path as missing only if permissions are the cause: %s',
     async (bounded, missing) => {
       const { node, linked, write } = await alone()
       const keys = ['users/1']

@@ -188,7 +188,9 @@ export class Keeper {
     return this.#record.mayHaveForgotten === true || this.#hasHoles
   }
 
-  /** Asks the other keepers for their terms and positions, to replace the promises lost with this node's disk. */
+  /**
+   * Infers from the other keepers' last reported terms and positions what this node promised before losing its disk.
+   */
   async #recallPromises(): Promise<void> {
     const { highest } = this.#rollCall
     if (this.#isClosed || !this.#record.mayHaveForgotten || highest === undefined) return

@@ -45,7 +45,7 @@ export class Room {
     return countedKeys(this.#version).some((key) => wayTo(key).length > 1)
   }
 
-  /** Returns the limit that an edit would exceed, if any. */
+  /** Check the size before building the keys, which can be huge: each repeats the names of its parent fields. */
   excessOf(edit: Edit): Excess | undefined {
     // Measure first, since each key repeats the names around it.
     if (keyCharacters(edit) > MAX_MERGE_METADATA_BYTES) return TOO_MANY_BYTES

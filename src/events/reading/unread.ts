@@ -16,7 +16,7 @@ export interface Expiring {
 interface Saved {
   /** The key below which unread events have been counted. */
   countedBelow: string
-  /** The unread events of each time partition, in order, with the key of its end. */
+  /** For each time partition, in order: the event key at which it ends, and its number of unread events. */
   counts: [below: string, events: number][]
   noticed?: { readonly events: number; readonly atMs: number }
 }

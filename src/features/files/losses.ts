@@ -98,7 +98,7 @@ export function needsSearch({ loss, from }: Fact): boolean {
   return loss === 'known' || (loss === 'suspected' && from === JOINED)
 }
 
-/** Records that a peer lacks a wanted file. If its loss was suspected, it is known now. */
+/** Marks the suspected loss of a wanted file as known, after a peer has reported that it lacks the file. */
 export function confirmLoss(ledger: Ledger, name: string): Promise<void> {
   return ledger.inTurn(async () => {
     const fact = ledger.open.get(name)

@@ -153,7 +153,7 @@ export class Index {
     const isLocal = store.readNow !== undefined
     if (late && isLocal) return
     const bulk = isLocal ? commit.bulk : undefined
-    // A loss of data, a range delete and a bulk commit don't list their deletes.
+    // After data loss, a range delete or a bulk commit, `changes` omits the removed entries, so rebuild the index.
     const unlisted = [...(deleted ?? []), ...(bulk?.patterns ?? [])]
     if (rewound || this.#epoch !== store.epoch) this.#rebuild('building')
     else if (unlisted.some((glob) => intersect(glob, pattern) !== undefined)) {

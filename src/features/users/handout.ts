@@ -186,7 +186,7 @@ export class Handout implements SyncExtension {
     return { digest, list, fault: link.place === undefined ? NO_PLACE : undefined }
   }
 
-  /** Dates the list of a linked follower, if it is the one that this node hands out. */
+  /** Updates the time at which a linked follower's user list was last current, unless that list is outdated. */
   #touch(follower: Follower, silentMs: number): void {
     if (follower.digest !== this.#host.parts()?.digestOf(follower)) return
     follower.asOfMs = this.#host.asOfMs() ?? this.#nowMs() - Math.round(silentMs)

@@ -17,7 +17,7 @@ const MAX_NAMED = 20
 /** Maximum characters in a client's report of its refused writes. Leaves room for JSON escaping. */
 const MAX_REPORT = 16 * MAX_REPORT_TEXT
 
-/** Limits on stored reports. Further ones last only as long as their connection. */
+/** Limits on stored reports of refused writes, per user and in total. Excess reports last until their socket closes. */
 const MAX_STORED_OF_USER = 100
 const MAX_STORED = 10_000
 

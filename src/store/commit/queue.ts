@@ -114,7 +114,7 @@ export class CommitQueue {
   }
 
   async #drain(isRemote: boolean): Promise<void> {
-    // Requests of the same tick share a group. Remote ones come a tick apart, so wait until all sockets are read.
+    // Wait, so that requests share a group commit: local ones for a microtask, remote ones until all sockets are read.
     await (isRemote ? this.#env.nextSlice?.(true) : undefined)
     while (this.#waiting.size > 0) {
       const turn = this.#target.inTurn?.(() => this.#runGroup())

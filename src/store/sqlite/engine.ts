@@ -95,7 +95,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
       this.#measure(step.held)
     }
     if (this.#damaged.size === 0) return super.write(steps, shown)
-    // The store may have cached the record, but the chunks of its ledger can't be trusted. So all are written anew.
+    // At a damaged path, rewrite all chunks of the addition log: the stored ones may not match the cached version.
     const paths = new Set(
       steps.flatMap((step) =>
         isVersionStep(step) && this.#damaged.has(step.path) ? step.path : [],

@@ -73,7 +73,7 @@ export const SENDER_RULES: Rules<SenderFacts, Suspicion> = [
   [(facts) => facts.isUnacknowledged && !facts.isSenderRewound, 'none'],
   // The option `leaderWins` does not cover the path.
   [(facts) => !facts.leaderWins, 'doubted'],
-  // This node evicts at the path, and its previous machine may have had a shorter eviction age.
+  // An eviction rule covers the path. A machine that this node replaced may have evicted the entry at a lower age.
   [(facts) => facts.evictsPath, 'doubted'],
   // The sender is this node's leader.
   [(facts) => facts.isSenderLeader, 'none'],

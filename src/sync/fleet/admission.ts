@@ -8,7 +8,7 @@ import type { Hello } from '../protocol/messages.ts'
 /** The ping timeout when two connections claim one node id. The new connection replaces a silent old one. */
 const PROBE_MS = 2_000
 
-/** The time for which the status lists a process with a duplicate node id. It retries at least every 30 s. */
+/** How long the status lists a process refused for a duplicate node id. Such a process redials at least every 30 s. */
 const REFUSED_FOR_MS = 120_000
 
 const MAX_REFUSED = 10

@@ -135,7 +135,7 @@ export class Fleet {
     if (stranded.found?.count !== before) this.gossip.changed()
   }
 
-  /** Counts the entries that this node is configured to send over a link, but that the peer does not accept. */
+  /** Returns the tracker of entries that this node is configured to send over a link, but the peer does not accept. */
   strandedOn({ session, leads }: Link): Stranded | undefined {
     if (session === undefined || !(leads || session.peer.bounded)) return undefined
     const { sharing, peer } = session

@@ -243,7 +243,7 @@ describe('a stocktake at the office', () => {
   )
 })
 
-test('an unacknowledged whole write that a clock correction moves replaces the sales before its new time', async () => {
+test('a full overwrite that is restamped after a clock correction erases only the additions before its new timestamp', async () => {
   const { a, b, env } = await twoShops(LAMP)
   await sell(b)
   env.advance(2 * HOUR_MS)

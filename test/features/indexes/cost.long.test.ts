@@ -152,7 +152,7 @@ test('a watch with a limit reads again when its reserve is used up, and never sh
   expect(watcher.texts.filter((text) => text.startsWith('{"snapshot":true'))).toHaveLength(4)
 })
 
-test('the newest of a list that is too long to be watched can be, but not parts without end', async () => {
+test('a list too large to watch can be watched with a limit, until such watches together exceed the memory limit', async () => {
   const { watch } = await filled(1000, { maxWatchedCharacters: 80_000 })
   const [whole, newest] = [watch({ where: { open: true } }), watch({ limit: 100 })]
   await newest.frames(1)

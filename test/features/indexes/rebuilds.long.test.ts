@@ -16,7 +16,7 @@ async function sliced() {
 
 const range = (count: number, from = 0) => Array.from({ length: count }, (_, at) => from + at)
 
-test('an index equals its entries, whenever its slices come between commits and rebuilds', async () => {
+test('an index matches its entries, however its background work interleaves with writes, deletes and rebuilds', async () => {
   const writes = fc.record({
     count: fc.constantFrom(1, 257, 600),
     from: fc.nat(300),

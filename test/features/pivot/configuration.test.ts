@@ -160,7 +160,7 @@ test.each<[ServerOptions, string]>([
   [{ advertise: 'https://a' }, 'advertise'],
   [{ httpClient: {} as never }, 'httpClient'],
   [{ nativeLink: 1 as never }, 'nativeLink'],
-])('contradictory options are refused at once, by name: %j', async (options, named) => {
+])('invalid or contradictory options are refused at once, by name: %j', async (options, named) => {
   const refused = createServer({ memory: true, ...options })
   await expect(refused).rejects.toMatchObject({
     code: expect.stringMatching(/^SKERRY_OPTION_/) as unknown,

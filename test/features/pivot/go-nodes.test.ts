@@ -94,7 +94,7 @@ test("changes are delayed for a Go node's address until its writes are fetched, 
   await node.stop()
 })
 
-test('a node that answers the call and never asks for news is not healthy, and the reason says so', async () => {
+test('a Go node that answers requests but never polls for changes is reported as unhealthy, with that reason', async () => {
   const leader = await leaderWith()
   const node = await ScriptedPeer.start()
   await register(leader, node.address)

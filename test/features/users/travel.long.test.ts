@@ -107,7 +107,7 @@ test('a changed role ends open sockets, and the same token then has the new perm
   ])
 })
 
-test('a link by the secret gets only the users of every place, and a token without a place gets no users', async () => {
+test('a link by the secret gets only the users who may sign in everywhere, and a token without a place gets no users', async () => {
   const secretFile = `${await directory()}/secret`
   await writeFile(secretFile, '0123456789abcdef'.repeat(2))
   const { office } = await officeWith(

@@ -116,7 +116,7 @@ test('a restore lists the counters that it rolls back, and asks first on a termi
   expect(await data()).toEqual(FIRST)
 })
 
-test('an undo of a peer’s full overwrite does not repeat the additions that arrived with it', async () => {
+test('an undo of a peer’s full overwrite is refused if it could erase additions that this node never saw', async () => {
   const north = await runningNode({ id: 'north' })
   const { state, store } = await runningNode({ history: { 'stock/*': 20 } })
   const carry = async () => store.merge([(await north.store.newest(PATH))!], { peer: 'north' })

@@ -59,7 +59,7 @@ test('O11: an entry that a limit removes is deleted on linked nodes too, and no 
   expect(await rootOf(a)).toBe(await rootOf(b))
 })
 
-test('nodes that expire the same entry make the same tombstone, and a newer write beats it', async () => {
+test('nodes with the same count limit have the same tombstone for a removed entry, and a newer write beats it', async () => {
   const loop = new Loop()
   const filters: Filters = { 'log/*': { limit: { count: 2 } } }
   const a = await limited(loop, 'a', filters)

@@ -75,7 +75,7 @@ test('a cursor does not expire while no tombstone is purged, and an idle node wr
   expect(await node.store.notes('feed')).toEqual(records)
 })
 
-test('a node without consumers keeps no tombstones, and a first paged read survives their purge', async () => {
+test('a node that never had a consumer keeps no tombstones for the feed, and a first paged read survives their purge', async () => {
   const clock = new SkippingClock()
   const node = await runningNode({ keepTombstones: 0 }, clock.env)
   for (const path of ['a/1', 'a/2', 'a/3']) await node.state.set(path, 0)

@@ -59,7 +59,7 @@ export class Conflicts {
       this.#first.line,
       `${WHY}; ${advice}`,
     )
-    // The list is appended, since an error shortens its arguments.
+    // Append the conflicts to the finished message, since `skerryError` truncates long arguments.
     throw new SkerryError(code, status, `${message}. Conflicts: ${naming(this.#found)}`)
   }
 

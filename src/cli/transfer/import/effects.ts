@@ -117,8 +117,8 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
  * Finds the patches of the fields that differ. A column is a counter if it is one in any entry, since others may
  * not have had an addition yet.
  * @param stocktake the dotted names of the counters to set
- * @throws SKERRY_FILE_INVALID if a cell would turn a value into text, SKERRY_OPTION_INVALID for an unknown counter or
- * an export that is out of date
+ * @throws SKERRY_FILE_INVALID if a cell would turn a value into text, SKERRY_OPTION_INVALID if no record has a field
+ * of `stocktake`, or the export is out of date
  */
 export function updating(
   records: readonly PathRecord[],

@@ -121,7 +121,7 @@ export const HEAD_KEY = '\nhead'
 
 interface HeadRow {
   readonly pattern: typeof HEAD_KEY
-  /** Changes whenever versions are forgotten. A tab that finds another generation saves all that it has. */
+  /** A random id, renewed when a save drops versions. A tab that finds a different id saves all its entries again. */
   readonly generation: string
   readonly rights: readonly string[]
   /** Tabs of 0.3.0 know of no layout, and drop this field with each save. */

@@ -24,7 +24,7 @@ export function isFormat4({ members }: Entry): boolean {
 /** Encodes all of a version but its data and its pages. Times are relative to `timestamp`. */
 export function packHead({ whole, fields, object }: Version, timestamp: bigint): Uint8Array {
   const writer = new FieldWriter(timestamp)
-  // A delete or a revert keeps the name of its author, also after a join with later changes.
+  // Store the full author of a delete or revert, so that it survives later merges. For other writes, store the origin.
   const isSigned = whole.instead === null || isRevert(whole)
   writer.author(isSigned ? whole.author : { origin: whole.author.origin })
   const tuples = Array.from(fields, ([key, { assignment, added, doubted }]) => [

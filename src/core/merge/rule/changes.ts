@@ -43,7 +43,7 @@ export function changesOf(
       else if (typeof change === 'bigint' && difference !== undefined) added.push([key, difference])
       else if (isObject(value) && (inner.size > 0 || isObject(old)) && depth < MAX_FIELD_DEPTH)
         visit([old, value], inner, depth + 1, key)
-      // If a filter has removed the additions to a nested object, that object counts as unchanged.
+      // If an addition would create a nested object and a filter has removed it again, the field is unchanged.
       else if (
         (inner.size > 0 && (old !== value || !isAddition(inner))) ||
         !isSame(old, value, object)

@@ -34,7 +34,7 @@ export interface AdditionRow {
   readonly amounts: string
 }
 
-/** A summary of folded rows: the range of the ids that one source has accepted from one sender. */
+/** Replaces the ids of folded rows: the time span of the rows that one source has accepted from one sender. */
 export interface IdRange {
   readonly source: string
   /** An offline client; or a space and the holder of the token, for idempotency keys. */

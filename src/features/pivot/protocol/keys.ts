@@ -4,12 +4,12 @@ import type { Direction } from '../../../sync/protocol/sharing.ts'
 
 /** A set of entries replicated by the pivot protocol: one path, or a glob that ends in `/*`. */
 export interface PivotKey {
-  /** The path or glob, such as `settings` or `users/*`. */
+  /** The name by which followers poll this pattern: the path without its trailing wildcards, such as `users`. */
   readonly path: string
   /** The name of the key in a poll. */
   readonly base: string
   readonly isGlob: boolean
-  /** True for a pattern with several globs. Its entries are identified by path, and not by index. */
+  /** True for a pattern with several wildcards. Messages name its entries by full path, not by last segment. */
   readonly isNested: boolean
   readonly store: Store
   /** The URL of the leader for this replicated path or glob; undefined if this node is that leader. */

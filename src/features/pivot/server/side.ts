@@ -177,7 +177,8 @@ function withPivotFallback(
     dial: async (address: string): Promise<Channel> => {
       const url = httpUrl(address)
       if (url === undefined || !leaders.includes(url)) return links.dial(address)
-      // Other patterns are seldom meant for a Go leader, and a Skerry leader's proxy may forward only links.
+      // Ask for the leader's version before dialing only if a pattern is one that any Go server supports. Otherwise the
+      // leader is probably a Skerry node, whose proxy may forward only links.
       const asksFirst = keys.some((key) => key.leader === url && isPlain(key))
       if (asksFirst && !(await versionAt(url)).offersLink) return fallBack(url)
       const channel = await links.dial(address).catch(async (error: unknown) => {

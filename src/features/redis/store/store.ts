@@ -253,7 +253,7 @@ export class RedisStore implements port.Store {
 
   async collect(rule: CollectionRule): Promise<number> {
     const server = this.#server
-    // Index the tombstones that a server of an earlier release has postponed.
+    // Servers of earlier releases postpone indexing the tombstones of bulk commits, so finish that first.
     await server.keyspace.indexDeletes()
     return new Collection({
       engine: server.keyspace,

@@ -124,7 +124,7 @@ test('a version stays withheld when the follower starts to share its path both w
   await expect.poll(withheld).toEqual([{ n: 5 }])
 })
 
-test('a write to an evicted path is withheld until a two-way pattern has brought the entry back', async () => {
+test('a write to an evicted path is withheld if it is made before a two-way pattern has brought the entry back', async () => {
   const { office, shop, startOffice, startShop, total, withheld } = await evicted()
   await Promise.all([shop.close(), office.close()])
   await (await startShop({ pushKey: [], keys: ['sales/*'] })).state.set(PATH, { n: 0 })

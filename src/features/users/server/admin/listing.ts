@@ -89,7 +89,7 @@ export function versionOf({ name, roles, at }: UserRecord): string {
   return hash('sha256', JSON.stringify([name, roles, at])).slice(0, 16)
 }
 
-/** Lists the followers that receive the user list, and enrolled nodes that don't yet. */
+/** Lists the followers that get users from this node, and the other nodes whose token has a place. */
 function shopsOf({ tokens = [] }: TokenFile, followers: readonly FollowerList[]): Shop[] {
   const shops = new Map(followers.map((follower) => [follower.node, shopOf(follower)]))
   const seenPlaces = new Set(followers.map(({ place }) => place))
