@@ -174,8 +174,8 @@ export class SyncStatus {
   }
 
   /**
-   * Resolves once the client is online, no write is pending, and the device has saved all that the node has of the
-   * option `keep`. Waits for as long as there is no connection.
+   * Resolves once the client is online, no write is pending, and the device has saved all entries of the option
+   * `keep`. Their files may follow later; see `state.files.missing`. Waits for as long as there is no connection.
    * @throws ClientError if the node refuses the token or a synced glob, the storage fails, or the client closes
    */
   caughtUp(): Promise<void> {
