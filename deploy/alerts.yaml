@@ -131,7 +131,7 @@ groups:
       # Findings without a rule of their own, and those of nodes that Prometheus may not reach.
       - alert: SkerryNeedsAttention
         expr: |
-          skerry_findings{from="", kind!~"disk-.*|damaged|not-ready|lost-writes|space-low|away|cut-off|no-rights|flapping|slow|clock|access-files|events|keeper|standby"}
+          skerry_findings{from="", kind!~"disk-.*|damaged|not-ready|lost-writes|space-low|away|cut-off|no-rights|flapping|slow|clock|access-files|events|keeper|standby|webhook"}
             or max by (kind, peer) (skerry_findings{kind=~"disk-.*|damaged", peer!=""})
             or skerry_findings{from="", kind="clock"} == 2
             or (max by (kind, peer) (skerry_findings{from!="", kind!="no-rights"}) unless on (kind) skerry_findings{from=""})
@@ -140,6 +140,14 @@ groups:
         annotations:
           summary: '{{ or $labels.peer $labels.instance }} needs attention: {{ $labels.kind }}.'
           description: '`skerry status --check` says what it is, and what to do.'
+
+      - alert: SkerryWebhookFailing
+        expr: skerry_findings{from="", kind="webhook"}
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.instance }} has a webhook that fails, or may have missed changes.'
+          description: '`skerry webhook list` shows the cause.'
 
       - alert: SkerryAccessFilesBroken
         expr: skerry_access_files_ok == 0

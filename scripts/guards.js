@@ -7,6 +7,10 @@ export const GUARDS = {
     files: ['src/state/writes/guard.ts'],
     tests: ['test/state/write-guard.test.ts'],
   },
+  webhooks: {
+    files: ['src/features/webhooks/{position,webhook}.ts'],
+    tests: ['test/features/webhooks/{delivery,simulation,node}.test.ts'],
+  },
   eviction: {
     files: ['src/sync/retention/eviction/*.ts', 'src/store/withheld/evicted.ts'],
     tests: [

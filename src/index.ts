@@ -79,6 +79,7 @@ export { TOTAL_HEADER } from './features/transfer/headers.ts'
 export { MAX_IMPORT_LINES } from './features/transfer/server/routes.ts'
 export type { SqlValue } from './features/transfer/plugin.ts'
 export { readSql } from './features/transfer/server/sql.ts'
+export type { WebhookOptions } from './features/webhooks/plugin.ts'
 export type { ClosePhase } from './server/close-hooks.ts'
 export type {
   Applied,

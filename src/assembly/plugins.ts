@@ -18,6 +18,7 @@ import { postgres } from '../features/postgres/plugin.ts'
 import { redis } from '../features/redis/plugin.ts'
 import { rollouts } from '../features/rollouts/plugin.ts'
 import { transfer } from '../features/transfer/plugin.ts'
+import { webhooks } from '../features/webhooks/plugin.ts'
 import type { Plugin } from '../server/feature.ts'
 
 /** The parts that plug into the server, in start order. `events` depends on `cluster`, so it must come later. */
@@ -42,4 +43,5 @@ export const plugins: readonly Plugin[] = [
   events,
   rollouts,
   files,
+  webhooks,
 ]

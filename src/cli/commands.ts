@@ -57,6 +57,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     { names: ['person'], load: async () => (await import('./admin/person.ts')).addUserCommands },
     { names: ['leader'], load: async () => (await import('./admin/leader.ts')).addLeader },
     { names: ['refused'], load: async () => (await import('./admin/refused.ts')).addRefused },
+    { names: ['webhook'], load: async () => (await import('./admin/webhook.ts')).addWebhook },
     { names: ['retire'], load: async () => (await import('./admin/retire.ts')).addRetire },
     {
       names: ['forget', 'withheld'],

@@ -81,6 +81,8 @@ const BACKED_UP = {
   files: 'files/',
   /** The settings that each node has applied. */
   receipts: 'applied/',
+  /** The position of each webhook in the feed. */
+  webhook: 'webhook/',
   /** The trial of each setting. */
   trial: 'trial/',
   /** The digest of the token file of the server that runs the links. */

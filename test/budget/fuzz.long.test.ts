@@ -62,6 +62,8 @@ const CONSTANT = [
     'POST /_skerry/forget',
     'POST /_skerry/leader',
     'POST /_skerry/refused',
+    'GET /_skerry/webhooks',
+    'POST /_skerry/webhooks',
     'GET /_skerry/withheld',
     'GET /_skerry/worker.js',
   ],

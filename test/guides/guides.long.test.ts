@@ -54,7 +54,7 @@ test(
     if (whyNoPython) context.skip(whyNoPython)
     let table = ''
     await follow(FEED_GUIDE, async (step, { run }) => {
-      if (step !== 8) return
+      if (step !== 10) return
       expect((await run('cat sales.jsonl')).match(/sales\/\d/g)).toEqual([
         'sales/2',
         'sales/1',

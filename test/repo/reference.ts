@@ -21,6 +21,7 @@ import { defaultText, type Option } from '../../src/server/options/option.ts'
 import { operations as files } from '../../src/features/files/server/routes.ts'
 import { operations as users } from '../../src/features/users/server/route.ts'
 import { operations as rollouts } from '../../src/features/rollouts/server/feature.ts'
+import { operations as webhooks } from '../../src/features/webhooks/server/routes.ts'
 import { read, root } from './sources.ts'
 
 const MARK = '<!-- The rest of this page is written by `npm run docs`. -->'
@@ -98,6 +99,7 @@ export function routesPage(): string {
     ...rollouts,
     ...files,
     ...users,
+    ...webhooks,
   })
   const rows = routes.map(([route, { summary, query, answers, errors }]) => [
     code(openapiPath(route)),

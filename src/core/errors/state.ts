@@ -142,6 +142,16 @@ export const stateErrors = {
     message: () =>
       'a store on Redis, or one of your own, has no feed; follow a linked node that has a data directory',
   },
+  WEBHOOK_UNKNOWN: {
+    status: 404,
+    message: (name: string) =>
+      `this node has no webhook '${excerpt(name)}'; 'skerry webhook list' names them`,
+  },
+  WEBHOOK_NOT_STUCK: {
+    status: 409,
+    message: (name: string) =>
+      `the webhook '${name}' is not stuck on a change; nothing was skipped`,
+  },
   VALUE_TAKEN: {
     status: 409,
     message: (glob: string, field: string) =>

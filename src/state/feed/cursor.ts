@@ -1,5 +1,6 @@
 import { crc32OfAscii } from '../../core/crc32.ts'
 import { skerryError } from '../../core/errors.ts'
+import type { Store } from '../../store/store.ts'
 
 /** A consumer's place in the feed. The node keeps nothing else about a consumer. */
 export interface Cursor {
@@ -20,6 +21,11 @@ export interface Cursor {
 
 export function checksum(text: string): string {
   return crc32OfAscii(encodeURIComponent(text))!.toString(36)
+}
+
+export function cursorAt(store: Store, seq: number, began: number): Cursor {
+  const { nodeId, epoch, run, seq: head } = store
+  return { node: checksum(nodeId), epoch, run, head, began, seq }
 }
 
 /** Writes a cursor in characters that URLs and shells leave alone. Its checksum ties it to the pattern. */

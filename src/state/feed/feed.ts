@@ -7,7 +7,7 @@ import { TimeSlice } from '../../core/time-slice.ts'
 import { markFollowed } from '../../store/feed/retention.ts'
 import { type EntryStore, MAX_PAGE_CHARACTERS, type Store } from '../../store/store.ts'
 import type { Rules } from '../rules/rules.ts'
-import { checksum, type Cursor, cursorText, parseCursor } from './cursor.ts'
+import { checksum, type Cursor, cursorAt, cursorText, parseCursor } from './cursor.ts'
 import { Waiters } from './waiters.ts'
 
 /** The most changes of one answer, and of one read of the store. */
@@ -119,12 +119,7 @@ export class ChangeFeed {
     if (after && after !== 'now') return parseCursor(pattern, after)
     await markFollowed(this.#store)
     const began = this.#store.seq
-    return this.#cursorAt(after ? began : 0, began)
-  }
-
-  #cursorAt(seq: number, began: number): Cursor {
-    const { nodeId, epoch, run, seq: head } = this.#store
-    return { node: checksum(nodeId), epoch, run, head, began, seq }
+    return cursorAt(this.#store, after ? began : 0, began)
   }
 
   async #read(pattern: string, from: Cursor, limit: number): Promise<Page> {
@@ -135,7 +130,7 @@ export class ChangeFeed {
     if (this.#store.available === false) await this.#store.catchUp?.()
     // Check again, since tombstones may have been purged during the scan.
     this.#assertWhole(pattern, from)
-    const cursor = this.#cursorAt(upTo, from.began)
+    const cursor = cursorAt(this.#store, upTo, from.began)
     const changes = found.map(({ entry, seq }) => ({
       entry,
       cursor: cursorText(pattern, { ...cursor, seq }),

@@ -80,6 +80,8 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'POST /_skerry/recover': [OPERATORS],
   'POST /_skerry/leader': [OPERATORS],
   'POST /_skerry/refused': [OPERATORS],
+  'GET /_skerry/webhooks': [OPERATORS],
+  'POST /_skerry/webhooks': [OPERATORS],
   'POST /_skerry/applied/*': [READERS],
   'GET /_skerry/rollout': [MONITORS],
   'GET /_skerry/rollout/*': ['operator'],

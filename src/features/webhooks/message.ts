@@ -1,0 +1,41 @@
+import { type Entry, fingerprint, type Hash, timestampOf } from '../../core/entry.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import { pathJson } from '../../core/path.ts'
+import type { TextChange } from '../../state/feed/feed.ts'
+
+export interface Message {
+  /** Depends only on path and version, so a retry, another server and a restored node repeat it. */
+  readonly id: string
+  readonly body: string
+}
+
+/** Resolves once the receiver has acknowledged the message. */
+export type Send = (message: Message, signal: AbortSignal) => Promise<void>
+
+/** A response with another status than 2xx. */
+export class ResponseError extends Error {
+  readonly retryAfterMs: number | undefined
+
+  constructor(status: number, retryAfterMs?: number) {
+    const isRedirect = status >= 300 && status < 400
+    super(`the receiver answers ${status}${isRedirect ? ', and redirects are not followed' : ''}`)
+    this.retryAfterMs = retryAfterMs
+  }
+}
+
+/** Formats a change as Standard Webhooks recommends. Its data is not parsed, which would round large numbers. */
+export function messageFor({ entry, isDeferred }: TextChange, hash: Hash): Message {
+  const type = entry.data === null ? 'entry.deleted' : 'entry.updated'
+  const timestamp = new Date(writtenMs(entry)).toISOString()
+  const fields = [`"path":${pathJson(entry.path)}`]
+  if (entry.data !== null) fields.push(`"data":${entry.data}`)
+  if (isDeferred) fields.push('"deferred":true')
+  return {
+    id: `msg_${fingerprint(entry, hash).slice(0, 32)}`,
+    body: `{"type":"${type}","timestamp":"${timestamp}","data":{${fields.join()}}}`,
+  }
+}
+
+export function writtenMs(entry: Entry): number {
+  return Number(timestampOf(entry) / NS_PER_MS)
+}

@@ -1,0 +1,112 @@
+import { createHmac } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import { type Env, NS_PER_MS } from '../../../core/env.ts'
+import { messageOf, skerryError } from '../../../core/errors.ts'
+import { reasonOf } from '../../../core/reason.ts'
+import { send, textWithin } from '../../../runtime/http.ts'
+import { proxyRemark } from '../../../runtime/proxy.ts'
+import { VERSION } from '../../../server/version.ts'
+import { type Message, ResponseError } from '../message.ts'
+import { readHeaders, readSecrets } from './credentials.ts'
+import type { WebhookOptions } from './table.ts'
+
+const TIMEOUT_MS = 30_000
+
+/** A large entry gets more time, or it would never pass a slow link. */
+const MIN_BYTES_PER_MS = 4
+
+/** A response's body is read only to reuse the connection. Beyond these limits, that is closed instead. */
+const MAX_RESPONSE_BYTES = 4096
+const MAX_RESPONSE_MS = 1000
+
+/** The HTTP endpoint of a webhook. Its errors never show the URL's path, a header or a secret. */
+export class Receiver {
+  readonly url: URL
+  readonly #name: string
+  readonly #options: WebhookOptions
+  readonly #env: Env
+
+  /** @throws SKERRY_OPTION_INVALID */
+  constructor(name: string, options: WebhookOptions, env: Env) {
+    this.#name = name
+    this.#options = options
+    this.#env = env
+    this.url = this.#read('url', parseUrl)
+    this.#read('secretFile', readSecrets)
+    this.#read('headersFile', readHeaders)
+  }
+
+  readonly send = async (message: Message, stop: AbortSignal): Promise<void> => {
+    const response = await this.#post(message, stop)
+    const cancel = this.#env.setTimer(MAX_RESPONSE_MS, () => response.destroy())
+    // The status alone decides, so a broken body is no failure. A body may repeat the URL, and is never shown.
+    await textWithin(response, MAX_RESPONSE_BYTES).then(cancel, cancel)
+    const { statusCode = 0 } = response
+    if (statusCode < 200 || statusCode > 299)
+      throw new ResponseError(statusCode, this.#retryAfterMs(response))
+  }
+
+  async #post(message: Message, stop: AbortSignal): Promise<IncomingMessage> {
+    const [{ url }, { body }, headers] = [this, message, this.#headersOf(message)]
+    const request = new AbortController()
+    const { signal } = request
+    const limitMs = TIMEOUT_MS + Buffer.byteLength(body) / MIN_BYTES_PER_MS
+    const abort = () => request.abort(new Error(`no response in ${Math.floor(limitMs / 1000)} s`))
+    const cancel = this.#env.setTimer(limitMs, abort)
+    stop.addEventListener('abort', abort)
+    try {
+      return await send({ url, method: 'POST', body, headers, signal, mayProxy: true })
+    } catch (cause) {
+      throw new Error(reasonOf(cause) + proxyRemark(url), { cause })
+    } finally {
+      cancel()
+      stop.removeEventListener('abort', abort)
+    }
+  }
+
+  /** Reads both files for each request, so that a change needs no restart. */
+  #headersOf({ id, body }: Message): Record<string, string> {
+    const timestamp = `${Math.floor(this.#nowMs() / 1000)}`
+    const sign = (secret: Buffer) =>
+      `v1,${createHmac('sha256', secret).update(`${id}.${timestamp}.`).update(body).digest('base64')}`
+    return {
+      'user-agent': `Skerry/${VERSION}`,
+      ...this.#read('headersFile', readHeaders),
+      'content-type': 'application/json',
+      'webhook-id': id,
+      'webhook-timestamp': timestamp,
+      'webhook-signature': this.#read('secretFile', readSecrets).map(sign).join(' '),
+    }
+  }
+
+  #retryAfterMs({ headers: { 'retry-after': after = '', date = '' } }: IncomingMessage) {
+    if (/^\d+$/.test(after)) return Number(after) * 1000
+    // Prefer the receiver's clock, since that of this node may be wrong.
+    const delayMs = Date.parse(after) - (Date.parse(date) || this.#nowMs())
+    return delayMs >= 0 ? delayMs : undefined
+  }
+
+  #nowMs(): number {
+    return Number(this.#env.now() / NS_PER_MS)
+  }
+
+  #read<Field extends keyof WebhookOptions, T>(
+    field: Field,
+    read: (value: WebhookOptions[Field]) => T,
+  ): T {
+    try {
+      return read(this.#options[field])
+    } catch (error) {
+      const option = `webhooks.${this.#name}.${field}`
+      throw skerryError('OPTION_INVALID', option, 'used', messageOf(error))
+    }
+  }
+}
+
+function parseUrl(text: string): URL {
+  const url = URL.parse(text)
+  if (!url || !/^https?:$/.test(url.protocol)) throw new Error('use an http:// or https:// URL')
+  if (url.username || url.password)
+    throw new Error("put its credentials into 'headersFile', as an Authorization header")
+  return url
+}

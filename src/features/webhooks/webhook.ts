@@ -1,0 +1,254 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
+import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { SkerryError, skerryError } from '../../core/errors.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
+import type { Query } from '../../core/query/query.ts'
+import { reasonOf } from '../../core/reason.ts'
+import { serial } from '../../core/serial.ts'
+import { sleep } from '../../core/sleep.ts'
+import { TimeSlice } from '../../core/time-slice.ts'
+import type { ChangeFeed, TextChange } from '../../state/feed/feed.ts'
+import { messageFor, ResponseError, type Send, writtenMs } from './message.ts'
+import type { Position, StoredPosition } from './position.ts'
+import type { WebhookStatus } from './status.ts'
+
+const FIRST_RETRY_MS = 1000
+const MAX_RETRY_MS = 60_000
+const MAX_RETRY_AFTER_MS = 3_600_000
+
+/** The time after which the position is saved and the feed is read again. It bounds what a crash repeats. */
+const BATCH_MS = 1000
+
+/** How often the position moves past changes of other paths. Otherwise the purge of their deletes would be a gap. */
+const IDLE_MS = 60_000
+
+/** How often a server that does not send checks that another one does. */
+const STANDBY_MS = 60_000
+
+export interface WebhookParts {
+  readonly name: string
+  readonly path: string
+  readonly host: string
+  readonly query: Query
+  readonly send: Send
+  readonly stored: StoredPosition
+  readonly feed: ChangeFeed
+  readonly env: Env
+  readonly warn: (fields: object, message: string) => void
+}
+
+/** Sends the changes of the feed to one receiver, one at a time. The backlog stays in the store. */
+export class Webhook {
+  readonly #parts: WebhookParts
+  readonly #inTurn = serial()
+  #role: 'sender' | 'standby' | 'stopped' = 'stopped'
+  #abort = new AbortController()
+  #running = Promise.resolve()
+  #position: Position | undefined
+  /** Progress that the store has yet to take. Nothing is sent meanwhile, so a full disk causes no repeats. */
+  #unsaved: Position | undefined
+  /** The oldest change that is known not to be acknowledged. */
+  #oldest: TextChange | undefined
+  #failure: { sinceMs: number; retries: number; cause: string } | undefined
+  /** The first path that has failed and is still undelivered. Each new version of it lets other changes through. */
+  #firstFailed: { path: string; sinceMs: number } | undefined
+
+  constructor(parts: WebhookParts) {
+    this.#parts = parts
+  }
+
+  get status(): WebhookStatus {
+    return this.#statusWith(this.#oldest)
+  }
+
+  /** Like {@link status}, but asks the store what is left to send. Any server of a shared store can tell. */
+  async inspect(): Promise<WebhookStatus> {
+    try {
+      return this.#statusWith(await this.#firstPending())
+    } catch (error) {
+      const { failure = { cause: reasonOf(error), durationMs: 0 }, ...status } = this.status
+      return { ...status, failure }
+    }
+  }
+
+  #statusWith(oldest: TextChange | undefined): WebhookStatus {
+    const { name, path, host, env } = this.#parts
+    const [failure, entry] = [this.#failure, oldest?.entry]
+    const nowMs = Number(env.now() / NS_PER_MS)
+    return {
+      ...{ name, path, host, gap: this.#position?.gap },
+      needsReset: this.#position !== undefined && this.#position.path !== path,
+      oldest: entry && { path: entry.path, ageMs: Math.max(0, nowMs - writtenMs(entry)) },
+      failure: failure && {
+        cause: failure.cause,
+        durationMs: Math.round(env.monotonicMs() - failure.sinceMs),
+      },
+    }
+  }
+
+  setRole(role: 'sender' | 'standby' | 'stopped'): Promise<void> {
+    this.#role = role
+    this.#abort.abort()
+    return this.#whilePaused(async () => this.#clearFailure())
+  }
+
+  /** Passes the change whose delivery has failed last, and resolves to its path. */
+  async skip(): Promise<string> {
+    const stuck = this.#failure && this.#oldest
+    await this.#edit((position) => {
+      // A retry may have succeeded meanwhile.
+      if (!stuck || !this.#failure) throw skerryError('WEBHOOK_NOT_STUCK', this.#parts.name)
+      return { ...position, cursor: stuck.cursor }
+    })
+    return stuck!.entry.path
+  }
+
+  reset(from: 'now' | 'start'): Promise<void> {
+    return this.#edit((position) => this.#parts.stored.reset(position, from))
+  }
+
+  dismissGap(): Promise<void> {
+    return this.#edit((position) => ({ ...position, gap: undefined }))
+  }
+
+  #edit(change: (position: Position) => Position): Promise<void> {
+    const { stored } = this.#parts
+    return this.#whilePaused(async () => {
+      if (this.#role !== 'sender') throw skerryError('LEASE_LOST')
+      const before = await stored.load()
+      const after = change(before)
+      if (!(await stored.save(after))) throw skerryError('NOT_READY')
+      this.#position = after
+      if (after.cursor !== before.cursor) this.#clearFailure()
+    })
+  }
+
+  #whilePaused(task: () => Promise<void>): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#abort.abort()
+      await this.#running
+      this.#unsaved = undefined
+      try {
+        await task()
+      } finally {
+        this.#abort = new AbortController()
+        if (this.#role !== 'stopped') this.#running = this.#run(this.#abort.signal)
+      }
+    })
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const { env, feed } = this.#parts
+    const slice = new TimeSlice(env)
+    while (!signal.aborted && !feed.isClosed) {
+      try {
+        await (this.#role === 'sender' ? this.#sendBatch(signal) : this.#watchSender(signal))
+      } catch (error) {
+        if (signal.aborted) return
+        const retries = this.#recordFailure(reasonOf(error))
+        await sleep(env, retryDelayMs(error, retries), signal)
+      }
+      if (slice.isOver) await slice.next()
+    }
+  }
+
+  /** Each retry reads the feed again, so an entry that was corrected or deleted no longer blocks the others. */
+  async #sendBatch(signal: AbortSignal): Promise<void> {
+    const { env, send } = this.#parts
+    await this.#saveProgress()
+    const position = await this.#load()
+    const page = await this.#pageAfter(position, signal)
+    if (page === undefined) return
+    const untilMs = env.monotonicMs() + BATCH_MS
+    let { cursor } = position
+    try {
+      for (const change of page.changes.filter((each) => this.#isWanted(each))) {
+        if (signal.aborted) return
+        this.#oldest = change
+        await send(messageFor(change, env.hash), signal)
+        if (change.entry.path === this.#firstFailed?.path) this.#firstFailed = undefined
+        this.#failure = this.#oldest = undefined
+        cursor = change.cursor
+        if (env.monotonicMs() >= untilMs) return
+      }
+      cursor = page.cursor
+      if (!page.more) this.#clearFailure()
+    } finally {
+      if (cursor !== position.cursor) this.#unsaved = { ...position, cursor }
+      await this.#saveProgress()
+    }
+  }
+
+  /** Resolves to undefined if the cursor had to be replaced. */
+  async #pageAfter({ cursor: after }: Position, signal: AbortSignal) {
+    const { feed, path, stored, warn } = this.#parts
+    try {
+      return await feed.page(path, { after, signal, waitMs: this.#failure ? 0 : IDLE_MS })
+    } catch (error) {
+      if (!(error instanceof SkerryError) || error.code !== 'SKERRY_CURSOR_GONE') throw error
+      await stored.recover()
+      warn({}, 'the receiver of a webhook may have missed changes')
+      return undefined
+    }
+  }
+
+  async #saveProgress(): Promise<void> {
+    // The position belongs to the server that has taken over.
+    if (this.#unsaved && this.#role !== 'standby') await this.#parts.stored.save(this.#unsaved)
+    this.#unsaved = undefined
+  }
+
+  /** The server that runs the links may be an older release, or lack this webhook. It would report nothing. */
+  async #watchSender(signal: AbortSignal): Promise<void> {
+    const before = await this.#load()
+    const oldest = await this.#firstPending(signal)
+    await sleep(this.#parts.env, STANDBY_MS, signal)
+    if (signal.aborted) return
+    const { cursor } = await this.#load()
+    if (!oldest || cursor !== before.cursor) return this.#clearFailure()
+    this.#oldest = oldest
+    this.#recordFailure('the server that runs the links lacks this webhook, or can’t deliver')
+  }
+
+  async #firstPending(signal?: AbortSignal): Promise<TextChange | undefined> {
+    const { feed, path, env } = this.#parts
+    const slice = new TimeSlice(env)
+    let { cursor: after } = await this.#load()
+    for (;;) {
+      const { changes, cursor, more } = await feed.page(path, { after, signal })
+      const first = changes.find((change) => this.#isWanted(change))
+      if (first || !more || signal?.aborted) return first
+      after = cursor
+      if (slice.isOver) await slice.next()
+    }
+  }
+
+  async #load(): Promise<Position> {
+    this.#position = await this.#parts.stored.load()
+    if (this.#position.path !== this.#parts.path) throw new Error('its path has changed')
+    return this.#position
+  }
+
+  #isWanted({ entry }: TextChange): boolean {
+    return entry.data === null || this.#parts.query.meets(fieldsOf(entry))
+  }
+
+  /** Returns the number of retries so far. */
+  #recordFailure(cause: string): number {
+    const sinceMs = (this.#firstFailed ?? this.#failure)?.sinceMs ?? this.#parts.env.monotonicMs()
+    if (this.#oldest) this.#firstFailed ??= { path: this.#oldest.entry.path, sinceMs }
+    if (cause !== this.#failure?.cause) this.#parts.warn({ cause }, 'a webhook fails')
+    this.#failure = { sinceMs, retries: (this.#failure?.retries ?? -1) + 1, cause }
+    return this.#failure.retries
+  }
+
+  #clearFailure(): void {
+    this.#failure = this.#firstFailed = this.#oldest = undefined
+  }
+}
+
+function retryDelayMs(error: unknown, retries: number): number {
+  const askedMs = error instanceof ResponseError ? error.retryAfterMs : undefined
+  if (askedMs === undefined) return backoffSpanMs(retries, FIRST_RETRY_MS, MAX_RETRY_MS)
+  return Math.min(MAX_RETRY_AFTER_MS, Math.max(FIRST_RETRY_MS, askedMs))
+}
