@@ -68,6 +68,10 @@ export interface Globals extends Partial<EventSource> {
   }
   readonly matchMedia?: (query: string) => { readonly matches: boolean }
   readonly BroadcastChannel?: new (name: string) => Broadcast
+  readonly MessageChannel?: new () => {
+    readonly port1: { onmessage: (() => void) | null; close(): void }
+    readonly port2: { postMessage(message: unknown): void }
+  }
   readonly indexedDB?: unknown
   readonly FileReader?: new () => BlobReader
 }

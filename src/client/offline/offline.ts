@@ -256,7 +256,8 @@ export class Offline {
     await this.#queued
     const isLocal = (replica: Replica) => !host.isConnected() || replica.keeps(target)
     const known = await this.#withSession(
-      ({ replica }) => isLocal(replica) && local(replica, false),
+      async ({ replica }) =>
+        isLocal(replica) && replica.table.withIndexes(host.platform, () => local(replica, false)),
     )
     if (known) return known
     try {

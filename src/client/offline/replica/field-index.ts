@@ -11,6 +11,7 @@ import {
 import type { Clause } from '../../../core/query/query.ts'
 import { spansOf, TYPE_SPANS } from '../../../core/query/spans.ts'
 import { collation, folded } from '../../../core/query/texts.ts'
+import { sorting, STEP_ITEMS, type Steps } from '../slices.ts'
 import type { Version } from './version.ts'
 import { keyOfField } from '../../../core/query/whole.ts'
 
@@ -47,10 +48,11 @@ export interface Start {
 
 /** The entries of a glob, sorted by one field and then by path. It serves lookups, ranges, prefixes and sorting. */
 export class FieldIndex {
+  /** The steps that are left of the build. A read runs them at once. */
+  building: Steps | undefined
   readonly #glob: string
   readonly #field: string
-  /** The field's name as JSON, if {@link plainJson} can find it. */
-  readonly #label: string | undefined
+  readonly #keysOf: KeysOf
   readonly #isCollated: boolean
   readonly #compareKeys: (a: Key, b: Key) => number
   /** The changes since the last read: by path, the version that the items have and the current one. */
@@ -62,23 +64,24 @@ export class FieldIndex {
   constructor(glob: string, field: string, versions: readonly Version[], collate?: string) {
     this.#glob = glob
     this.#field = field
-    this.#label = /^\w+$/.test(field) ? `"${field}"` : undefined
+    this.#keysOf = keysOfField(field)
     const texts = collate === undefined ? undefined : collation(collate)
     this.#isCollated = texts !== undefined
     this.#compareKeys = texts
       ? (a, b) => (typeof a === 'string' && typeof b === 'string' ? texts(a, b) : compareKeys(a, b))
       : compareKeys
-    this.#merge([], versions)
+    this.building = this.#build(versions)
   }
 
   get size(): number {
+    while (this.building) this.building.next()
     return this.#items.length
   }
 
   replace(path: string, before: Version | undefined, after: Version | undefined): void {
     if (!matches(this.#glob, path)) return
     this.#changes.set(path, [(this.#changes.get(path) ?? [before])[0], after])
-    if (this.#changes.size > this.#items.length) this.#applyChanges()
+    if (!this.building && this.#changes.size > this.#items.length) this.#applyChanges()
   }
 
   /** @param clauses conditions on this index's field, without `ne` and `notIn` */
@@ -161,16 +164,28 @@ export class FieldIndex {
   }
 
   readonly #compare = (a: Item, b: Item): number =>
-    this.#compareKeys(a.key, b.key) || compareKeys(a.version.path, b.version.path)
+    this.#compareKeys(a.key, b.key) || compareKeys(a.version.path, b.version.path);
+
+  *#build(versions: readonly Version[]): Steps {
+    try {
+      const items: Item[] = []
+      for (let at = 0; at < versions.length; at += STEP_ITEMS) {
+        for (const version of versions.slice(at, at + STEP_ITEMS)) this.#itemsOf(version, items)
+        yield
+      }
+      this.#setItems(yield* sorting(items, this.#compare))
+    } finally {
+      this.building = undefined
+    }
+  }
 
   #applyChanges(): void {
+    while (this.building) this.building.next()
     const changes = this.#changes
     if (changes.size > MAX_SPLICES) {
-      const unchanged = this.#items.filter(({ version }) => !changes.has(version.path))
-      this.#merge(
-        unchanged,
-        [...changes.values()].flatMap(([, after]) => after ?? []),
-      )
+      const items = this.#items.filter(({ version }) => !changes.has(version.path))
+      for (const [, after] of changes.values()) this.#itemsOf(after, items)
+      this.#setItems(items.sort(this.#compare))
     } else {
       const placeOf = (item: Item) => this.#firstWhere((each) => this.#compare(each, item) >= 0)
       for (const [before, after] of changes.values()) {
@@ -187,27 +202,35 @@ export class FieldIndex {
     changes.clear()
   }
 
-  #merge(items: Item[], versions: readonly Version[]): void {
-    for (const version of versions) this.#itemsOf(version, items)
-    this.#items = items.sort(this.#compare)
+  #setItems(items: Item[]): void {
+    this.#items = items
     this.#itemsInArrays = items.reduce((sum, { isInArray }) => sum + Number(isInArray), 0)
   }
 
   /** Appends the items of a version to `items`, and returns these. */
   #itemsOf(version: Version | undefined, items: Item[] = []): Item[] {
-    if (!version?.data) return items
-    const json = this.#label && plainJson(version.data, this.#label)
-    if (json) {
-      items.push({ key: keyOfField(json), version, isInArray: false, folded: undefined })
-      return items
+    let isInArray = false
+    for (const key of this.#keysOf(version)) {
+      items.push({ key, version: version!, isInArray, folded: undefined })
+      if (this.#isCollated) break
+      isInArray = true
     }
-    const [fields, field] = [fieldsOf(version), this.#field]
-    items.push({ key: fields(field), version, isInArray: false, folded: undefined })
-    const values = this.#isCollated ? undefined : keysInArrays(fields, field)
-    if (values === undefined) return items
-    for (const key of values)
-      if (key !== COMPOSITE) items.push({ key, version, isInArray: true, folded: undefined })
     return items
+  }
+}
+
+/** Lists the keys under which an index has a version: the field's value, and then the values inside arrays. */
+type KeysOf = (version: Version | undefined) => Key[]
+
+export function keysOfField(field: string): KeysOf {
+  const label = /^\w+$/.test(field) && `"${field}"`
+  return (version) => {
+    if (!version?.data) return []
+    const json = label && plainJson(version.data, label)
+    if (json) return [keyOfField(json)]
+    const fields = fieldsOf(version)
+    const inArrays = [...(keysInArrays(fields, field) ?? [])]
+    return [fields(field), ...inArrays.filter((key) => key !== COMPOSITE)]
   }
 }
 

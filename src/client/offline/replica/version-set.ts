@@ -1,5 +1,7 @@
 import { EVERYTHING, isGlob, matches } from '../../../core/path.ts'
 import type { Key } from '../../../core/query/key.ts'
+import type { Platform } from '../../platform.ts'
+import { inSlices, type Steps } from '../slices.ts'
 import { FieldIndex } from './field-index.ts'
 import type { Version } from './version.ts'
 
@@ -7,12 +9,23 @@ import type { Version } from './version.ts'
 const INDEXED_FROM = 256
 const MAX_INDEXES = 16
 
+/** Interrupts a search that needs an index which is not built yet. */
+class Unbuilt extends Error {
+  readonly steps: Steps
+
+  constructor(steps: Steps) {
+    super()
+    this.steps = steps
+  }
+}
+
 /** Versions by path, with the indexes that queries have needed. */
 export class VersionSet {
   /** The versions by path, in one map for all paths that differ only in the last segment. */
   readonly #folders = new Map<string, Map<string, Version>>()
   /** The indexes, the least recently used first. The first query that needs one builds it. */
   readonly #indexes = new Map<string, FieldIndex>()
+  #mayInterrupt = false
 
   get(path: string): Version | undefined {
     return this.#folders.get(folderOf(path))?.get(path)
@@ -56,7 +69,26 @@ export class VersionSet {
     indexes.delete(key)
     if (indexes.size === MAX_INDEXES) indexes.delete(indexes.keys().next().value!)
     indexes.set(key, index)
+    if (index.building && this.#mayInterrupt) throw new Unbuilt(index.building)
     return index
+  }
+
+  /** Runs a search that has no side effects. Builds each index that it lacks in time slices, and starts it again. */
+  async withIndexes<T>(platform: Platform, search: () => T): Promise<T> {
+    for (let builds = 0; ; builds++) {
+      let steps: Steps
+      try {
+        // With more fields, the indexes of one search would displace each other for ever.
+        this.#mayInterrupt = builds < MAX_INDEXES
+        return search()
+      } catch (error) {
+        if (!(error instanceof Unbuilt)) throw error
+        steps = error.steps
+      } finally {
+        this.#mayInterrupt = false
+      }
+      await inSlices(platform, steps)
+    }
   }
 
   /** Lists some values of each type that a field has in a glob's entries. */
