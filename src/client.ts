@@ -32,7 +32,14 @@ export type {
   Written,
 } from './client/writes.ts'
 export type { CommitLevel } from './core/commitment.ts'
-export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'
+export type {
+  Count,
+  CountOptions,
+  Found,
+  ListOptions,
+  SearchOptions,
+  Where,
+} from './core/query/options.ts'
 export type { FeedChange, FollowOptions } from './core/follow.ts'
 export type { Watch } from './core/watch.ts'
 export { applySetting } from './features/rollouts/client/setting.ts'

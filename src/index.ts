@@ -23,7 +23,14 @@ export type {
 } from './state/rules/filters.ts'
 export type { HistoryCounts } from './state/rules/history-retention.ts'
 export type { Limit } from './state/rules/limit.ts'
-export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'
+export type {
+  Count,
+  CountOptions,
+  Found,
+  ListOptions,
+  SearchOptions,
+  Where,
+} from './core/query/options.ts'
 export type { IndexStatus } from './features/indexes/plugin.ts'
 export type { PlainRange as Range } from './state/reads/range.ts'
 export type {

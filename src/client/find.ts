@@ -50,7 +50,8 @@ export function explained(
   if (hello === undefined || target === patternOf(target)) return error
   const lacksOr =
     !hello.conditions && error.code === 'SKERRY_RANGE_INVALID' && target.includes('"$or":[')
-  return !hello.finds || lacksOr || error.message.includes(NEWER_NODE)
+  const lacksSearch = error.message.includes("'options' of a list can't be search:")
+  return !hello.finds || lacksOr || lacksSearch || error.message.includes(NEWER_NODE)
     ? clientError('FIND_UNSUPPORTED')
     : error
 }

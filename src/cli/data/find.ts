@@ -2,13 +2,16 @@ import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
 import { needsNewerNode } from '../../core/query/target.ts'
-import { HINTS_HEADER, SOURCE_HEADER, whereOf } from '../../core/query/words.ts'
+import { HINTS_HEADER, SEARCH_HEADER, SOURCE_HEADER, whereOf } from '../../core/query/words.ts'
 import { beginningAt, endAt } from '../moment.ts'
 import { Remote, type RemoteFlags, targetOf, withQuery } from '../remote.ts'
 import { writeErr } from '../output.ts'
 
 export interface MatchFlags extends RemoteFlags {
   readonly where?: readonly string[]
+  readonly search?: string
+  readonly searchFields?: string
+  readonly typos?: true
   readonly from?: string
   readonly to?: string
 }
@@ -30,6 +33,9 @@ export function addWhereFlag(command: Command): Command {
 
 export function addMatchFlags(command: Command): Command {
   return addWhereFlag(command)
+    .option('--search <text>', 'only entries with these words, in any order; the best match first')
+    .option('--search-fields <fields>', 'the fields to search, such as name,notes')
+    .option('--typos', 'allow one typo in each longer word of the search')
     .option('--from <time>', 'created at or after 2026-01-31, or so many nanoseconds since 1970')
     .option('--to <time>', 'created at or before this time, or on this day')
 }
@@ -55,21 +61,32 @@ export async function find(
   flags: MatchFlags,
   more: Readonly<Record<string, string | undefined>>,
 ): Promise<string> {
-  const { where } = flags
-  const isQuery = (where ?? more['orderBy'] ?? more['collate'] ?? more['count']) !== undefined
+  const { where, search, searchFields, typos } = flags
+  const isQuery =
+    (where ?? search ?? more['orderBy'] ?? more['collate'] ?? more['count']) !== undefined
   if (isQuery && !isGlob(glob))
     throw skerryError('PATH_INVALID', glob, `use a glob, such as '${glob}/*'`)
-  const target = withQuery(targetOf(glob), { where, ...periodOf(flags), ...more })
+  const target = withQuery(targetOf(glob), {
+    where,
+    search,
+    searchFields,
+    typos: typos && 'true',
+    ...periodOf(flags),
+    ...more,
+  })
   const response = await new Remote(flags).ask('GET', target, { unhurried: isQuery })
   const answer = await response.text()
   const source = response.headers[SOURCE_HEADER]
   if (isQuery && source === undefined) throw skerryError('FIND_UNSUPPORTED')
+  if (search !== undefined && !response.headers[SEARCH_HEADER])
+    throw skerryError('FIND_UNSUPPORTED')
   const hints = response.headers[HINTS_HEADER]
   if (hints !== undefined) printHints(JSON.parse(String(hints)) as string[])
   else if (needsNewerNode({ ...more, where: whereOf(where ?? []) }))
     throw skerryError('FIND_UNSUPPORTED')
-  if (where !== undefined && source === 'scan') {
-    writeErr(`no index served this: the node read every entry of '${glob}' (see --index)\n`)
+  if ((search || where) && source === 'scan') {
+    const flag = search ? '--text-index' : '--index'
+    writeErr(`no index served this: the node read every entry of '${glob}' (see ${flag})\n`)
   }
   return answer
 }

@@ -5,7 +5,7 @@ import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { upgradeError } from '../../core/upgrade.ts'
 import { proxyAgent } from '../../runtime/proxy.ts'
 import { Query } from '../../core/query/query.ts'
-import { invalidRange, whereOf } from '../../core/query/words.ts'
+import { invalidRange, searchOf, whereOf } from '../../core/query/words.ts'
 import { addListFlags, type ListFlags, periodOf, printHints } from './find.ts'
 import { addRemoteFlags, plainPath, refused, Remote } from '../remote.ts'
 import { stopRequest } from '../stop.ts'
@@ -48,7 +48,7 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
         reject(refused(code, status, message))
       blocked = (why) => reject(skerryError('UPGRADE_INVALID', why))
       client.watch(path, options).subscribe(print, failed)
-      if (options.where ?? options.orderBy) {
+      if (options.where ?? options.search ?? options.orderBy) {
         // Only a list has hints. The watch reports a refusal itself, and outlasts a lost connection.
         client.list(path, { ...options, limit: 1 }).then(
           ({ hints }) => printHints(hints),
@@ -71,15 +71,16 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
 
 function optionsOf(path: string, flags: ListFlags): ListOptions {
   const { where, orderBy, order, collate, limit } = flags
+  const search = searchOf(flags.search, flags.searchFields, flags.typos)
   const { from, to } = periodOf(flags)
   if (
     !path.includes('*') &&
-    (where ?? orderBy ?? order ?? collate ?? limit ?? from ?? to) !== undefined
+    (where ?? search ?? orderBy ?? order ?? collate ?? limit ?? from ?? to) !== undefined
   ) {
     throw skerryError('PATH_INVALID', path, `these flags need a glob, such as '${path}/*'`)
   }
   const options = {
-    ...{ where: where && whereOf(where), orderBy, order, collate },
+    ...{ where: where && whereOf(where), search, orderBy, order, collate },
     ...(limit !== undefined && { limit: Number(limit) }),
     ...(from !== undefined && { from: BigInt(from) }),
     ...(to !== undefined && { to: BigInt(to) }),

@@ -39,7 +39,9 @@ export class Hints {
     this.#sum = sum
     const compared = query.allClauses.filter(({ operator }) => operator !== 'exists')
     const named = [...compared.map(({ field }) => field), query.options.orderBy, groupBy, sum]
-    this.#fieldNames = [...new Set(named)].filter((field) => field !== undefined)
+    this.#fieldNames = [...new Set(named.concat(query.search?.fields))].filter(
+      (field) => field !== undefined,
+    )
     this.#fields = new Map(this.#fieldNames.map((field) => [canonical(field), field]))
   }
 
@@ -54,6 +56,8 @@ export class Hints {
   /** Records examples of the values that an index has skipped. A lookup that found its value needs none. */
   sample(examplesOf: (field: string) => readonly Key[]): void {
     const lookups = this.#seen.size > 0 ? this.#query.clauses.filter(isEquality) : []
+    // A text index shows only matches, which may all lack a field that other entries have.
+    if (this.#query.search) return this.#seen.clear()
     for (const field of this.#query.members) {
       if (!this.#fieldNames.includes(field) || lookups.some((each) => each.field === field))
         continue
@@ -94,6 +98,10 @@ export class Hints {
       const hint = formHint(clause, seen) ?? typeHint(clause, seen)
       if (hint !== undefined) return hint
     }
+    const isSearched = this.#query.search?.fields.includes(field)
+    const mayHaveText = seen.ranks.has(rankOf('')) || seen.ranks.has(rankOf(COMPOSITE))
+    if (isSearched && !mayHaveText && seen.ranks.has(rankOf(0)))
+      return 'holds numbers, which a search leaves out; store texts, or use where'
     const skipped =
       field === this.#sum && typesOf([...seen.ranks].filter((rank) => rank !== rankOf(0)))
     if (skipped) return `holds ${skipped}, which a sum leaves out; store numbers`

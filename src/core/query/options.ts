@@ -73,9 +73,25 @@ export type Where<T = unknown> = {
     : Condition<T, Name> | (string extends Name ? BranchesAsCondition<T> : never)
 }
 
+/**
+ * A full-text search. An entry matches if each word of the text lies inside a word of one of the fields, regardless of
+ * case and accents.
+ * @example { text: 'green te', fields: ['name', 'notes'], typos: true }
+ */
+export interface SearchOptions<T = unknown> {
+  /** At most 16 words and 256 characters. A text without words filters nothing. */
+  readonly text: string
+  /** From 1 to 8 fields with a string or an array of strings. Among equal matches, the earlier field wins. */
+  readonly fields: readonly Field<T>[]
+  /** True allows one typo in each word that has five or more letters and no digit. Default false. */
+  readonly typos?: boolean | undefined
+}
+
 /** The options that select entries of a glob: conditions, and a range of creation times. */
 export interface MatchOptions<T = unknown> {
   readonly where?: Where<T> | undefined
+  /** Only entries with these words. Without `orderBy`, the best match comes first. */
+  readonly search?: SearchOptions<T> | undefined
   /** True gives those entries that the token may read, if it may not read the whole glob. Default false. */
   readonly readable?: boolean | undefined
   /** Only entries created at or after this, in nanoseconds since the epoch. */

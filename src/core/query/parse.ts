@@ -12,6 +12,7 @@ const MAX_DEPTH = 6
 
 const NAMES = [
   'where',
+  'search',
   'orderBy',
   'order',
   'collate',

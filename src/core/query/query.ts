@@ -4,6 +4,7 @@ import { canonical, isField } from './field-name.ts'
 import { MOMENT, OPERATORS, type Test, testOf } from './operators.ts'
 import type { ListOptions, Operators } from './options.ts'
 import { SearchTerms } from './search.ts'
+import { TextSearch } from './text-search.ts'
 import { collation, momentOf, type TextOrder } from './texts.ts'
 
 const MAX_CONDITIONS = 16
@@ -14,7 +15,7 @@ const MAX_VALUES = 1000
 export interface Position {
   readonly path: string
   readonly created: bigint
-  /** The entry's value in the JSON field by which the list is sorted. */
+  /** The entry's value in the JSON field by which the list is sorted, or its rank in a search. */
   readonly key?: Key
 }
 
@@ -67,6 +68,10 @@ export class Query {
   readonly branches: readonly Conjunction[] | undefined
   /** All conditions, also those of branches and of `anyOf`. */
   readonly allClauses: readonly Clause[]
+  /** The full-text search; undefined without one, or if its text has no words. */
+  readonly search: TextSearch | undefined
+  /** True if the list is sorted by the rank of the search. */
+  readonly isRanked: boolean
   readonly isDescending: boolean
   readonly limit: number
   /** The fields of the conditions and of the order. */
@@ -82,6 +87,9 @@ export class Query {
     this.clauses = clauses
     this.branches = branches
     this.allClauses = clauses.concat(...(branches ?? []), ...anyOf.map((one) => one.allClauses))
+    const search = options.search === undefined ? undefined : new TextSearch(options.search, refuse)
+    this.search = search?.words.length ? search : undefined
+    this.isRanked = this.search !== undefined && orderBy === undefined
     this.isDescending = order === undefined ? orderBy === undefined : order === 'desc'
     this.limit = limit
     this.#collation = collationIn(options, refuse)
@@ -102,10 +110,11 @@ export class Query {
     const { clauses, branches } = this
     const scopes = this.options.anyOf?.map(({ options, signature }) => [options.within, signature])
     const more = branches || scopes ? [JSON.stringify([branches?.map(textsOf), scopes])] : []
-    return [...textsOf(clauses), ...more]
+    return [...textsOf(clauses), ...more].concat(this.search?.signature ?? [])
   }
 
   readonly compare: PositionOrder = (a, b) => {
+    if (this.isRanked) return compareKeys(a.key, b.key) || compareKeys(a.path, b.path)
     const sign = this.isDescending ? -1 : 1
     if (this.options.orderBy !== undefined) {
       const order =
@@ -118,6 +127,7 @@ export class Query {
   }
 
   placeOf({ path, created }: Position, fields: Fields): Position {
+    if (this.isRanked) return { path, created, key: this.search!.rankOf(fields) }
     const { orderBy } = this.options
     const key = orderBy === undefined ? undefined : fields(orderBy, this.members)
     return { path, created, key }
@@ -142,7 +152,7 @@ export class Query {
   accepts(entry: Position, fields: Fields): boolean {
     const { after } = this.options
     if (!this.isInPeriod(entry) || !this.isWithin(entry.path)) return false
-    if (!this.meets(fields)) return false
+    if (!this.meets(fields) || this.search?.matches(fields) === false) return false
     return after === undefined || this.compare(this.placeOf(entry, fields), after) > 0
   }
 
@@ -191,6 +201,10 @@ function assertOptions(options: QueryOptions, refuse: Refuse): void {
   for (const name of ['from', 'to'] as const) {
     if (options[name] === undefined || typeof options[name] === 'bigint') continue
     refuse(name, options[name], 'use whole nanoseconds since the epoch')
+  }
+  if (options.search !== undefined && orderBy === undefined) {
+    if (order !== undefined) refuse('order', order, 'in a search, it goes with orderBy')
+    if (after !== undefined) refuse('after', after, 'in a search, set orderBy or raise the limit')
   }
   if (after === undefined) return
   if (typeof after?.created !== 'bigint' || typeof after.path !== 'string') {

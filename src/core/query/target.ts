@@ -16,6 +16,7 @@ export function needsNewerNode({
   groupBy,
   sum,
   collate,
+  search,
 }: ListOptions & CountOptions): boolean {
   const fields = [...Object.keys(where ?? {}), orderBy, groupBy, sum]
   const operators = Object.values(where ?? {}).flatMap((each) =>
@@ -23,6 +24,7 @@ export function needsNewerNode({
   )
   return (
     collate !== undefined ||
+    search !== undefined ||
     Array.isArray(where?.['$or']) ||
     fields.some((field) => isOwnTime(field) || /(^|\.)"/.test(field ?? '')) ||
     operators.some((name) => /^(ne|notIn|has|hasAny|contains|since|before)$/.test(name))

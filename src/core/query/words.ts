@@ -1,7 +1,7 @@
 import { skerryError } from '../errors.ts'
 import { QUOTED } from './field-name.ts'
 import { OPERATORS } from './operators.ts'
-import type { Where } from './options.ts'
+import type { SearchOptions, Where } from './options.ts'
 import { parseExact } from './parse.ts'
 
 /** The response header that says whether an index or a scan answered a list or count. */
@@ -9,6 +9,9 @@ export const SOURCE_HEADER = 'skerry-source'
 
 /** The response header with the hints of a query, as a JSON array. */
 export const HINTS_HEADER = 'skerry-hints'
+
+/** The response header that confirms a search. An older node ignores a search in a URL, and lists everything. */
+export const SEARCH_HEADER = 'skerry-search'
 
 const SIGNS: Readonly<Record<string, string>> = {
   ...{ ':': 'eq', '=': 'eq', '==': 'eq', '!=': 'ne', '<>': 'ne' },
@@ -25,6 +28,7 @@ const WORDS = [...Object.keys(OPERATORS), FOREIGN].join('|')
 const FIELD = String.raw`(?:(?<=^|\.)${QUOTED}|(?!(?<=^|\.)${QUOTED})[^:<>=!])+`
 const CONDITION = new RegExp(`^(${FIELD})(?::(${WORDS}):|(!=|<>|[<>=]=?|:))(.*)$`, 's')
 const LITERAL = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?)$/
+const LISTED = new RegExp(`(?<=^|,)(?:${QUOTED}|[^,])*`, 'g')
 const ELEMENT = /\s*"(?:[^"\\]|\\.)*"|[^,]+/g
 
 /** Throws SKERRY_RANGE_INVALID for an invalid query option. */
@@ -59,6 +63,22 @@ export function whereOf(conditions: readonly string[]): Where {
     where.set(name.trim(), { ...others, [operator]: operand })
   }
   return Object.fromEntries(where)
+}
+
+/** Splits a list of fields at the commas outside quotes. */
+export function splitFields(text: string): string[] {
+  return text.match(LISTED)!
+}
+
+/**
+ * Parses a search from a URL or the command line; undefined if there is no text.
+ * @throws SKERRY_RANGE_INVALID
+ */
+export function searchOf(text?: string, fields?: string, typos = false): SearchOptions | undefined {
+  if (text === undefined) return undefined
+  if (fields === undefined)
+    invalidRange('search', text, 'name its fields by searchFields or --search-fields')
+  return { text, fields: splitFields(fields).map((field) => field.trim()), typos }
 }
 
 function operationOf(operator: string, text: string): [operator: string, operand: unknown] {

@@ -3,6 +3,7 @@ import { tableLines } from '../../core/csv/lines.ts'
 import { Failure } from '../parts.tsx'
 import type { Route } from '../route.ts'
 import { RequestError, requestErrorOf, type Session } from '../session.ts'
+import { sortOf } from './listing.ts'
 
 /** How long the address of a download stays valid. A browser may read it only after asking where to save. */
 const ADDRESS_MS = 60_000
@@ -24,7 +25,7 @@ export function Download({ session, place }: { session: Session; place: Route })
     if (busy) return
     setBusy(true)
     setError(undefined)
-    download(session, place)
+    download(session, { ...place, sort: sortOf(place) })
       .catch((thrown: unknown) => setError(requestErrorOf(thrown)))
       .finally(() => setBusy(false))
   }

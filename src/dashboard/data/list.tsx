@@ -1,8 +1,8 @@
-import { termsOf } from '../../features/dashboard/search-terms.ts'
+import { hasHit, termsOf } from '../../features/dashboard/search-terms.ts'
 import { visible } from '../json.ts'
 import { go, type Route } from '../route.ts'
 import { shortMoment } from '../time.ts'
-import type { Line } from './listing.ts'
+import { type Line, sortOf } from './listing.ts'
 import { type Column, columnsOf, paddingOf } from './columns.ts'
 import { PathLink } from './controls.tsx'
 import { CountMarks, nameOf } from './counts.tsx'
@@ -49,7 +49,7 @@ interface HeadingProps {
 }
 
 function Heading({ title, sort, place, isNumber }: HeadingProps) {
-  const current = place.sort || 'path'
+  const current = sortOf(place) || 'path'
   const reversed = sort.startsWith('-') ? sort.slice(1) : `-${sort}`
   const isSorted = current === sort || current === reversed
   const [order, arrow] = current.startsWith('-')
@@ -76,8 +76,8 @@ interface RowProps {
 function Row({ line, place, columns, words }: RowProps) {
   const { path, changedMs, text, error, unread } = line
   const cells = columns.map((column) => column.cells.get(path) ?? '')
-  const inSight = [path, ...cells].join('\n').toLowerCase()
-  const unseen = words.filter((word) => !inSight.includes(word))
+  const inSight = [path, ...cells].join('\n')
+  const unseen = words.filter((word) => !hasHit(inSight, word))
   return (
     <tr class={path === place.open ? 'open' : ''}>
       <th scope="row">

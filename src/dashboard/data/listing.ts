@@ -1,5 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Count } from '../../features/dashboard/count.ts'
+import { termsOf } from '../../features/dashboard/search-terms.ts'
 import type { Route } from '../route.ts'
 import { type Loaded, useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
@@ -49,9 +50,15 @@ export interface Listing<T> extends Loaded<T> {
   readonly reload: () => void
 }
 
+/** Returns the order of the entries: the chosen column, or else the best match first if the search has words. */
+export function sortOf({ sort, filter }: Route): string {
+  return sort || (termsOf(filter).words.length > 0 ? 'rank' : '')
+}
+
 /** Loads a page of a list from `GET /?api=`, and reloads it when the data changes. */
 export function useListing<T>(api: string, { session, place, change }: ListProps): Listing<T> {
-  const { filter, group, sort, node, page } = place
+  const { filter, group, node, page } = place
+  const sort = api === 'browse' ? sortOf(place) : place.sort
   const search = new URLSearchParams({ api, filter, group, sort, node }).toString()
   const latest = useRef(change)
   latest.current = change

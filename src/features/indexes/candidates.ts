@@ -1,17 +1,21 @@
 import { matches } from '../../core/path.ts'
 import { allHold, type Position, type Query } from '../../core/query/query.ts'
 import { Selection } from '../../state/reads/selection.ts'
+import type { Index } from './index.ts'
 import type { Row, Rows } from './rows.ts'
 
 /** The number of index rows to sort beyond a query's limit, since some may fail a condition on an unindexed field. */
 const SPARE_PLACES = 64
+
+/** The most rows of a condition that are listed, without a pause, to narrow a search before entries are read. */
+const MAX_INTERSECTED = 8192
 
 /** Looks up a query's possible matches in an index. With a limit, sorts them so that reading can stop early. */
 export function placesOf(glob: string, query: Query, rows: Rows) {
   const { orderBy } = query.options
   const candidates = rows.candidates(query)
   const found = () => matchingRows(glob, query, rows, candidates.rows)
-  if (query.limit === Infinity || (orderBy !== undefined && !rows.has(orderBy))) {
+  if (query.limit === Infinity || query.isRanked || (orderBy !== undefined && !rows.has(orderBy))) {
     return { places: found(), isOrdered: false }
   }
   function* places() {
@@ -57,4 +61,31 @@ export function* matchingRows(
       plans.every((plan) => plan.some((clauses) => allHold(clauses, fields)))
     yield passes && matches(glob, row.path) ? row : undefined
   }
+}
+
+/**
+ * Looks up a search's possible matches in a text index. `isOrdered` is known once the first place has come.
+ * @param rows an index of the query's conditions or order, if there is one
+ */
+export function placesByText(glob: string, query: Query, index: Index, rows: Rows | undefined) {
+  const words = index.words!
+  const isNarrower = glob !== index.definition.pattern || query.options.within !== undefined
+  const accepts = (path: string) => matches(glob, path) && query.isWithin(path)
+  const among = rows?.fewPaths(query, MAX_INTERSECTED)
+  const byOrder = rows && !query.isRanked ? placesOf(glob, query, rows) : undefined
+  function* places(): Generator<Position | void> {
+    const { size, ranked } = yield* words.find(
+      query.search!,
+      among,
+      isNarrower ? accepts : undefined,
+    )
+    // If the matches are spread evenly, a walk in order finds one in each `words.size / size` entries.
+    if (byOrder?.isOrdered && size ** 2 > query.limit * words.size) {
+      found.isOrdered = true
+      return yield* byOrder.places
+    }
+    for (const each of ranked) yield each && { path: each.path, created: 0n, key: each.key }
+  }
+  const found = { places: places(), isOrdered: query.isRanked }
+  return found
 }

@@ -20,7 +20,7 @@ function findingOf(index: IndexStatus): Finding | undefined {
   if (state !== 'too-large' && state !== 'failed') return undefined
   return {
     ...{ kind: 'index', urgency: 'later', action: 'See why' },
-    says: `The index of ${pattern} is out of use: ${error ?? 'it does not fit into memory'}.`,
+    says: `The ${index.text ? 'text index' : 'index'} of ${pattern} is out of use: ${error ?? 'it does not fit into memory'}.`,
     advice:
       state === 'failed'
         ? 'The next query builds it again.'

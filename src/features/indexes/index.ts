@@ -3,12 +3,14 @@ import type { Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import { intersect, matches } from '../../core/path.ts'
 import type { Key } from '../../core/query/key.ts'
+import type { TextIndex } from '../../core/query/text-index.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { caughtUp } from '../../state/reads/search.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
 import { LONG_CHARACTERS } from '../../store/store-engine.ts'
 import { Rows, take, type Update } from './rows.ts'
 import { IndexSnapshot, type SnapshotOptions } from './snapshots.ts'
+import { TextRows } from './text-rows.ts'
 
 /** The most duplicate values per field, and paths per value, listed in the status. */
 const MAX_NAMED = 10
@@ -36,6 +38,8 @@ export interface IndexStatus {
   readonly pattern: string
   readonly members: readonly string[]
   readonly unique: readonly string[]
+  /** Set for an index of words, which serves full-text search. */
+  readonly text?: true
   /**
    * - `building`: queries wait for the index.
    * - `checking`: the index serves list queries while it is rebuilt, after a restart or a large delete.
@@ -59,7 +63,7 @@ export interface IndexContext {
   readonly snapshots?: SnapshotOptions | undefined
 }
 
-export type IndexDefinition = Pick<IndexStatus, 'pattern' | 'members' | 'unique'>
+export type IndexDefinition = Pick<IndexStatus, 'pattern' | 'members' | 'unique' | 'text'>
 
 /**
  * A secondary index on some fields of a glob's entries. It lives in memory and follows the store's commits, so it works
@@ -98,6 +102,11 @@ export class Index {
    */
   get rows(): Rows {
     return this.#rows
+  }
+
+  /** The words of a text index; undefined for any other. */
+  get words(): TextIndex | undefined {
+    return this.#rows instanceof TextRows ? this.#rows.words : undefined
   }
 
   get bytes(): number {
@@ -175,6 +184,7 @@ export class Index {
         changed.push({ path, before: undefined, after, isBeforeKnown: false })
     }
     if (changed.length > 0) this.#take(changed)
+    if (this.state === 'ready' && this.words?.isWasteful) this.#rebuild('checking')
     this.snapshot?.refresh()
   }
 
@@ -222,7 +232,8 @@ export class Index {
   /** Sets the index's state and abandons any running build. Also empties the index, unless `state` is `checking`. */
   #reset(state: IndexStatus['state']): void {
     this.state = state
-    this.#scanned = new Rows(this.definition.members, this.definition.unique)
+    const { members, unique, text } = this.definition
+    this.#scanned = text ? new TextRows(members) : new Rows(members, unique)
     if (state !== 'checking') this.#rows = this.#scanned
     this.#changedDuringBuild = state === 'building' || state === 'checking' ? new Set() : undefined
   }
@@ -246,13 +257,15 @@ export class Index {
   async #scan(rows: Rows): Promise<void> {
     const { store, env } = this.#options
     const batch: Update[] = []
+    // A batch of long texts would outlast a time slice.
+    const size = this.definition.text ? 1 : BATCH
     const flush = (): void => {
       if (this.#scanned !== rows) throw new Error('this build was given up')
       rows.apply(batch.splice(0).filter(({ path }) => !this.#changedDuringBuild!.has(path)))
       if (!this.#hasRoom()) this.#reset('too-large')
     }
     const add = (entry: Entry): void => {
-      if (batch.push({ path: entry.path, row: rows.rowOf(entry), old: null }) === BATCH) flush()
+      if (batch.push({ path: entry.path, row: rows.rowOf(entry), old: null }) === size) flush()
     }
     try {
       // Lets the other listeners of a commit finish first.

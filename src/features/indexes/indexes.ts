@@ -9,7 +9,7 @@ import type { Position, Query } from '../../core/query/query.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { SecondaryIndexes } from '../../state/indexes.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
-import { matchingRows, placesOf } from './candidates.ts'
+import { matchingRows, placesByText, placesOf } from './candidates.ts'
 import { Index, type IndexContext, type IndexStatus } from './index.ts'
 import { Moment } from './moment.ts'
 import { UniqueFields } from './uniqueness.ts'
@@ -20,6 +20,8 @@ const READS_AT_ONCE = 32
 export interface IndexOptions extends IndexContext {
   /** The fields to index, by glob. Default none. */
   readonly index?: Readonly<Record<string, readonly string[]>>
+  /** The fields to index for full-text search, by glob. Default none. */
+  readonly textIndex?: Readonly<Record<string, readonly string[]>>
   /** Unique constraints: maps a glob to the JSON fields that must be unique. Each gets an index. Default none. */
   readonly unique?: Readonly<Record<string, readonly string[]>>
   /** The memory limit of all indexes together, by estimate. Default: no limit. */
@@ -42,20 +44,26 @@ export class Indexes implements SecondaryIndexes {
     this.#env = env
     const hasRoom = () => this.#all.reduce((sum, { bytes }) => sum + bytes, 0) <= maxBytes
     const [indexed, uniques] = [new Map(Object.entries(index)), new Map(Object.entries(unique))]
-    this.#all = Object.keys({ ...index, ...unique }).map((pattern) => {
+    const byValue = Object.keys({ ...index, ...unique }).map((pattern) => {
       const unique = uniques.get(pattern) ?? []
       const named = new Set([...(indexed.get(pattern) ?? []), ...unique])
       const members = [...named].filter((field) => field !== PATH)
       return new Index({ pattern, members, unique }, options, hasRoom)
     })
+    const unsaved = { store, env }
+    const byText = Object.entries(options.textIndex ?? {})
+      .filter(([, members]) => members.length > 0)
+      .map(
+        ([pattern, members]) =>
+          new Index({ pattern, members, unique: [], text: true }, unsaved, hasRoom),
+      )
+    this.#all = [...byValue, ...byText]
     if (this.#all.length > 0) {
       store.watch((commit) => this.#all.forEach((each) => each.follow(commit)))
     }
     const withUnique = this.#all.filter(({ definition }) => definition.unique.length > 0)
     if (withUnique.length > 0) this.uniqueness = new UniqueFields(store, env, withUnique)
-    snapshots?.files
-      .keepOnly(this.#all.map(({ snapshot }) => snapshot!.name))
-      .catch(snapshots.failed)
+    snapshots?.files.keepOnly(byValue.map(({ snapshot }) => snapshot!.name)).catch(snapshots.failed)
   }
 
   /** Saves a final snapshot of each index before shutdown. Later commits still update the indexes in memory. */
@@ -69,7 +77,7 @@ export class Indexes implements SecondaryIndexes {
   }
 
   serves(glob: string, query: Query): boolean {
-    return this.#selective(glob, query) !== undefined
+    return (this.#forSearch(glob, query) ?? this.#selective(glob, query)) !== undefined
   }
 
   examples(glob: string, field: string): Key[] {
@@ -84,13 +92,19 @@ export class Indexes implements SecondaryIndexes {
     visitor: (entry: Entry) => void,
   ): Promise<boolean> {
     const index = this.#selective(glob, query)
-    if (index === undefined || !(await index.isCurrent())) return false
-    const { places, isOrdered } = placesOf(glob, query, index.rows)
+    const text = this.#forSearch(glob, query)
+    const isTextCurrent = text && (await text.isCurrent())
+    const rows = index && (await index.isCurrent()) ? index.rows : undefined
+    const found =
+      isTextCurrent && text.isUsable
+        ? placesByText(glob, query, text, rows)
+        : rows && placesOf(glob, query, rows)
+    if (found === undefined) return false
     const isDone = (next: Position): boolean => {
       const { last } = selection
-      return isOrdered && last !== undefined && query.compare(next, last) > 0
+      return found.isOrdered && last !== undefined && query.compare(next, last) > 0
     }
-    return this.#read(glob, places, visitor, isDone)
+    return this.#read(glob, found.places, visitor, isDone)
   }
 
   /** Visits the entries that may match a query. Reads no entry if one index has all fields that are needed. */
@@ -100,6 +114,10 @@ export class Indexes implements SecondaryIndexes {
     fieldNames: readonly string[],
     visitor: (place: Position, fields: Fields) => void,
   ): Promise<boolean> {
+    if (query.search)
+      return this.select(glob, query, { last: undefined }, (entry) =>
+        visitor(entry, fieldsOf(entry)),
+      )
     const needed = [...fieldNames, ...query.allClauses.map(({ field }) => field)]
     const best = this.#best(glob, needed)
     const selective = this.#selective(glob, query)
@@ -127,6 +145,17 @@ export class Indexes implements SecondaryIndexes {
     return this.#read(glob, unread(), (entry) => visitor(entry, fieldsOf(entry)))
   }
 
+  /** Finds a text index with all fields of the query's search. */
+  #forSearch(glob: string, { search }: Query): Index | undefined {
+    return search && this.#covering(glob).find(({ words }) => words?.serves(search))
+  }
+
+  #covering(glob: string): Index[] {
+    return this.#all.filter(
+      ({ definition, state }) => state !== 'too-large' && covers(definition.pattern, glob),
+    )
+  }
+
   /** Finds an index for a filter field, or for one of each branch. With a limit, the sort field qualifies too. */
   #selective(glob: string, query: Query): Index | undefined {
     const { orderBy } = query.options
@@ -142,15 +171,15 @@ export class Indexes implements SecondaryIndexes {
   /** Picks the best index for a glob: the one that includes the most of `fields`. */
   #best(glob: string, fields: readonly string[]): Index | undefined {
     const score = ({ rows }: Index): number => fields.filter((field) => rows.has(field)).length
-    return this.#all
-      .filter(({ definition, state }) => state !== 'too-large' && covers(definition.pattern, glob))
+    return this.#covering(glob)
+      .filter(({ definition }) => !definition.text)
       .sort((a, b) => score(b) - score(a) || a.rows.size - b.rows.size)[0]
   }
 
   /** Visits the entries of rows that were just looked up, as they are now. Resolves to false if it had to give up. */
   async #read(
     glob: string,
-    places: Iterable<Position | undefined>,
+    places: Iterable<Position | void>,
     visitor: (entry: Entry) => void,
     isDone?: (next: Position) => boolean,
   ): Promise<boolean> {

@@ -184,6 +184,27 @@ export class Rows {
   candidates(query: Query, wanted: readonly string[] = []): Candidates {
     if (query.plans.length === 1) return this.#candidates(query.clauses, wanted, query)
     const needed = [...wanted, ...query.members]
+    const best = this.#smallestPlan(query)
+    const { orderBy } = query.options
+    const isSorted = orderBy !== undefined && query.limit < Infinity && this.has(orderBy)
+    if (best === undefined || (isSorted && best.size >= MANY))
+      return this.#candidates(query.clauses, needed, query)
+    const lookups = best.plan.map((clauses) => this.#candidates(clauses, needed).rows)
+    return { rows: { [Symbol.iterator]: () => distinct(lookups) }, isOrdered: false }
+  }
+
+  /** Lists the paths that may meet a query's conditions; undefined if there are more than `most`. */
+  fewPaths(query: Query, most: number): string[] | undefined {
+    const best = this.#smallestPlan(query)
+    if (best === undefined || best.size > most) return undefined
+    const rows = take(
+      distinct(best.plan.map((clauses) => this.#candidates(clauses, []).rows)),
+      most + 1,
+    )
+    return rows.length > most ? undefined : rows.flatMap((row) => row?.path ?? [])
+  }
+
+  #smallestPlan(query: Query) {
     const sizeOf = (clauses: Conjunction): number =>
       Math.min(
         ...clauses.flatMap(({ field }) => (this.has(field) ? this.#estimate(field, clauses) : [])),
@@ -191,12 +212,7 @@ export class Rows {
     const [best] = this.plansOf(query)
       .map((plan) => ({ plan, size: plan.reduce((sum, clauses) => sum + sizeOf(clauses), 0) }))
       .sort((a, b) => a.size - b.size)
-    const { orderBy } = query.options
-    const isSorted = orderBy !== undefined && query.limit < Infinity && this.has(orderBy)
-    if (best === undefined || (isSorted && best.size >= MANY))
-      return this.#candidates(query.clauses, needed, query)
-    const lookups = best.plan.map((clauses) => this.#candidates(clauses, needed).rows)
-    return { rows: { [Symbol.iterator]: () => distinct(lookups) }, isOrdered: false }
+    return best
   }
 
   /**

@@ -1,6 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 import type { CountOptions } from '../../core/query/options.ts'
-import { invalidRange, whereOf } from '../../core/query/words.ts'
+import { invalidRange, searchOf, whereOf } from '../../core/query/words.ts'
 import type { Range } from '../../state/reads/range.ts'
 import { AFTER, placeOf } from './paging.ts'
 
@@ -10,8 +10,7 @@ const MAX_HINTS_CHARACTERS = 1500
 const WHOLE = /^\d{1,19}$/
 
 /**
- * Parses the URL parameters for listing a glob: `where`, `orderBy`, `order`, `collate`, `limit`, `after`, `from` and
- * `to`. Ignores other parameters.
+ * Parses the URL parameters for listing a glob: its conditions, search, order and page. Ignores other parameters.
  * @throws SKERRY_RANGE_INVALID
  */
 export function rangeOf(glob: string, query: URLSearchParams): Range {
@@ -25,6 +24,7 @@ export function rangeOf(glob: string, query: URLSearchParams): Range {
   const after = single(query, AFTER)
   return {
     where: whereOf(query.getAll('where')),
+    search: searchOf(single(query, 'search'), single(query, 'searchFields'), isSet(query, 'typos')),
     orderBy: single(query, 'orderBy'),
     collate: single(query, 'collate'),
     readable: isReadable(query),
@@ -68,8 +68,12 @@ export function hintsHeader(hints: readonly string[] = []): string {
 }
 
 export function isReadable(query: URLSearchParams): boolean {
-  const text = single(query, 'readable') ?? 'false'
-  if (!['', 'true', 'false'].includes(text)) invalidRange('readable', text, 'use true or false')
+  return isSet(query, 'readable')
+}
+
+function isSet(query: URLSearchParams, name: string): boolean {
+  const text = single(query, name) ?? 'false'
+  if (!['', 'true', 'false'].includes(text)) invalidRange(name, text, 'use true or false')
   return text !== 'false'
 }
 

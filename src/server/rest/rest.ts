@@ -4,7 +4,7 @@ import { skerryError } from '../../core/errors.ts'
 import { DELETED_HEADER } from '../../core/headers.ts'
 import { EVERYTHING, isGlob, isReserved, lastSegment, STATUS_PATH } from '../../core/path.ts'
 import { exactJson } from '../../core/query/target.ts'
-import { HINTS_HEADER, SOURCE_HEADER, whereOf } from '../../core/query/words.ts'
+import { HINTS_HEADER, SEARCH_HEADER, SOURCE_HEADER, whereOf } from '../../core/query/words.ts'
 import { turnEnd } from '../../runtime/event-loop.ts'
 import type { State } from '../../state/state.ts'
 import type { Performed } from '../../state/writes/commitment.ts'
@@ -91,6 +91,7 @@ async function list(
   const query = targetQuery(request.raw.url!)
   const range = allowedRange(request.principal, glob, rangeOf(glob, query))!
   const counted = countOf(query)
+  if (range.search) void reply.header(SEARCH_HEADER, 'applied')
   const { capacity } = reply.server
   const release = await capacity.lists.take(clientOf(request.principal, request.ip), 1)
   // The caller may have disconnected while it waited.

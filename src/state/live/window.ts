@@ -81,6 +81,6 @@ function visiblePart({ limit, compare }: Query, held: Timeline): Timeline {
 export function admitted(query: Query, entry: Entry): (Entry & Position) | undefined {
   const fields = fieldsOf(entry)
   if (!query.accepts(entry, fields)) return undefined
-  if (query.options.orderBy === undefined) return entry
+  if (query.options.orderBy === undefined && !query.isRanked) return entry
   return Object.assign({}, entry, query.placeOf(entry, fields))
 }

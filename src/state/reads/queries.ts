@@ -134,7 +134,8 @@ export class Queries {
     const { query, selection, source, hints } = await this.#select(glob, range, MAX_HELD_CHARACTERS)
     const { listed } = selection
     const entries = selection.entries() ?? this.#fetch(glob, query, selection.places(), listed)
-    return { entries, last: selection.last, source, hints }
+    const hasCursor = range.search === undefined || range.orderBy !== undefined
+    return { entries, last: hasCursor ? selection.last : undefined, source, hints }
   }
 
   /** Counts a glob's entries, except those hidden by read filters. Can also group them, and sum a JSON field. */
@@ -142,10 +143,10 @@ export class Queries {
     glob: string,
     options: CountOptions & Pick<Range, 'within' | 'anyOf'> = {},
   ): Promise<Count> {
-    const { where, from, to, within, anyOf, groupBy, sum } = options
+    const { where, search, from, to, within, anyOf, groupBy, sum } = options
     let tally = new Tally(options, invalidRange)
     const restart = () => (tally = new Tally(options, invalidRange))
-    const query = await this.#checkedQuery(glob, { where, from, to, within, anyOf })
+    const query = await this.#checkedQuery(glob, { where, search, from, to, within, anyOf })
     const members = [groupBy, sum].filter((field) => field !== undefined)
     const hints = new Hints(query, options)
     const source = await this.#search.each(glob, query, { members, hints, restart }, (fields) =>

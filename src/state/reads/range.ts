@@ -11,7 +11,7 @@ export interface Range extends Omit<QueryOptions, 'after'> {
 }
 
 /** The options of a list without those that refer to fields of the data. */
-export type PlainRange = Omit<Range, 'where' | 'orderBy' | 'collate'>
+export type PlainRange = Omit<Range, 'where' | 'search' | 'orderBy' | 'collate'>
 
 /**
  * Validates list options, and builds the query and its paging cursor.

@@ -58,7 +58,9 @@ export class Search {
     if (await this.byIndex(glob, query, add, selection)) return this.#indexed(glob, hints)
     selection.clear()
     const isInOrder =
-      (query.options.orderBy ?? CREATED) === CREATED && query.limit <= MAX_ONE_BY_ONE
+      !query.isRanked &&
+      (query.options.orderBy ?? CREATED) === CREATED &&
+      query.limit <= MAX_ONE_BY_ONE
     // Entries with equal creation times come in any order, so read all that tie with the last one.
     const isPast = ({ created }: Entry) => selection.hasMore && created !== selection.last!.created
     const range = isInOrder ? pageRangeOf(query) : periodOf(query)
@@ -176,8 +178,8 @@ export class Search {
 }
 
 /** Entries that are found by creation time count as scanned if other conditions had to be tested on them. */
-function sourceOf({ allClauses }: Query): Source {
-  return allClauses.every(({ field }) => field === CREATED) ? 'index' : 'scan'
+function sourceOf({ allClauses, search }: Query): Source {
+  return !search && allClauses.every(({ field }) => field === CREATED) ? 'index' : 'scan'
 }
 
 /** Waits until the store has announced all its commits to this server's listeners. Returns false on timeout. */

@@ -1,6 +1,6 @@
 import { excerpt } from '../../core/errors/excerpt.ts'
 
-const MATCHING = ['where', 'from', 'to', 'readable']
+const MATCHING = ['where', 'search', 'from', 'to', 'readable']
 
 const KNOWN = {
   list: [...MATCHING, 'orderBy', 'order', 'collate', 'limit', 'after'],

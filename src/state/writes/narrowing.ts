@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 /** The names that narrow or condition a request somewhere in Skerry. A write honours each of them, or refuses it. */
 export const NARROWINGS: readonly string[] = [
   ...['where', 'orderBy', 'order', 'collate', 'limit', 'after', 'from', 'to', 'readable'],
-  ...['count', 'groupBy', 'sum', 'before', 'since', 'filter'],
+  ...['count', 'groupBy', 'sum', 'before', 'since', 'filter', 'search', 'searchFields', 'typos'],
   ...['ifMatch', 'ifNoneMatch', 'ifUnmodifiedSince', 'commit', 'dryRun'],
 ]
 

@@ -69,10 +69,11 @@ type Shelf = { shop: Shop; pick(line: Omit<Line, 'count'>): void }
 /** Searches the articles that the device keeps, so it needs no connection. */
 function Articles({ shop, pick }: Shelf) {
   const [text, setText] = useState('')
-  const where = /^\d{8,}$/.test(text) ? { barcode: text } : text ? { name: { contains: text } } : {}
+  const search = { text, fields: ['name'], typos: true } as const
   const { value: articles = [] } = useWatch(shop, 'articles/*', {
-    where,
-    orderBy: 'name',
+    ...(/^\d{8,}$/.test(text) ? { where: { barcode: text } } : { search }),
+    // Without an order, the best match comes first.
+    orderBy: text ? undefined : 'name',
     limit: 24,
   })
   return (

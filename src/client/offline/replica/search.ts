@@ -28,7 +28,7 @@ export function firstAccepted(
   accepts: (version: Version) => boolean,
 ): Version[] {
   const { query } = selector
-  if (query.limit === Infinity) return candidates(set, selector).filter(accepts)
+  if (query.limit === Infinity || query.isRanked) return candidates(set, selector).filter(accepts)
   const glob = patternOf(selector.target)
   const { orderBy = CREATED, collate } = query.options
   const isLeftToWalk = (clause: Clause) =>

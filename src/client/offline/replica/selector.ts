@@ -7,6 +7,13 @@ import { exactJson, patternOf } from '../../../core/query/target.ts'
 import { clientError } from '../../error.ts'
 import { isListed, type Version } from './version.ts'
 
+/** Starts the text of a search among the conditions. */
+const SEARCH = 'search '
+
+export function isSearch({ conditions }: Pick<Selector, 'conditions'>): boolean {
+  return conditions.some((each) => each.startsWith(SEARCH))
+}
+
 interface Known {
   /** The paths and globs that the token may read. */
   readonly rights: readonly string[]
@@ -32,9 +39,10 @@ export class Selector {
     this.globs = options.readable
       ? sharedKeys([patternOf(target)], known.rights)
       : [patternOf(target)]
-    const { where = {}, from, to, after } = options
+    const { where = {}, search, from, to, after } = options
     this.conditions = [
       ...Object.entries(where).map(exactJson),
+      ...(search === undefined ? [] : [SEARCH + exactJson(search)]),
       ...(from === undefined && to === undefined ? [] : [`${from} ${to}`]),
       ...(after === undefined ? [] : [target]),
     ]

@@ -6,6 +6,7 @@ import { isFull } from '../error.ts'
 import { Blocks, layoutFor, type Line, lineOf, linesIn, trustedRows, versionOf } from './blocks.ts'
 import { convert } from './conversion.ts'
 import { type Coverage, HEAD_KEY, LAYOUT_KEY, type Tables } from '../storage/schema.ts'
+import { isSearch } from './selector.ts'
 import type { Storage } from '../storage/storage.ts'
 import { openChannel } from '../tabs.ts'
 import { areCovered, type EntryTable } from './table.ts'
@@ -262,6 +263,8 @@ export class TableStore {
     const coverages = targets
       .flatMap((target) => table.coverages.get(target) ?? [])
       .filter((each) => this.#hasRoomFor(each.globs) && !hasLostLast(each))
+      // Tabs of earlier releases fail on a list with an option that they don't know.
+      .filter((each) => !isSearch(each))
     ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
     // The lists of other tabs may have lost entries too.
     const stale = forgets || !head ? await tables.coverages.all() : []

@@ -1,15 +1,15 @@
-import { isField, QUOTED } from '../../../core/query/field-name.ts'
+import { isField } from '../../../core/query/field-name.ts'
+import { splitFields } from '../../../core/query/words.ts'
 import { byPath, list, text } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
 
 const field = text('<field>', 'a field of the data, such as price or address.city', isField)
-const LISTED = new RegExp(`(?<=^|,)(?:${QUOTED}|[^,])*`, 'g')
 const fields = list(field)
 
 /** Parser and schema for options that map a glob to JSON field names. A CLI flag separates the names by commas. */
 const fieldsByGlob = byPath<string | readonly string[], readonly string[]>('<glob=field>', {
   repeats: true,
-  parse: (given) => given.match(LISTED),
+  parse: splitFields,
   schema: { anyOf: [field.schema, fields.schema] },
   read: (name, given) => fields.read(name, typeof given === 'string' ? [given] : given),
 })
@@ -18,6 +18,11 @@ export const indexOptions = group('Data', {
   index: {
     kind: fieldsByGlob,
     text: 'Field to [index](queries.md#indexes) for the entries of a glob, such as `articles/*=barcode`.',
+    default: {},
+  },
+  textIndex: {
+    kind: fieldsByGlob,
+    text: 'Field to index for [full-text search](queries.md#full-text-search), such as `articles/*=name`.',
     default: {},
   },
   unique: {

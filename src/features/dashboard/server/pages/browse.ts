@@ -38,7 +38,7 @@ export async function browsePage(
   const index = isPlain && principal.may('read', EVERYTHING) ? await inspector.paths() : undefined
   const { all, keys, ...counts } =
     index === undefined
-      ? await scan(inspector, principal, matcher, new Ranking(sort, search))
+      ? await scan(inspector, principal, matcher, new Ranking(sort, search, matcher))
       : { all: index, ...(await searchPaths(index, search)) }
   if (principal.anonymous && all.size === 0) assertMay(principal, 'read', EVERYTHING)
   const groups = all.firstGroups(MAX_GROUPS).map((name) => ({ name, count: all.groups.get(name)! }))

@@ -23,7 +23,7 @@ export async function foundPage(
 ) {
   const search = { ...searchIn(query), page: 1, limit: MAX_ENTRIES }
   const matcher = new Matcher(search)
-  const ranking = new Ranking(query.get('sort') || 'path', search)
+  const ranking = new Ranking(query.get('sort') || 'path', search, matcher)
   const texts = new Map<string, { text: string; stamp: string }>()
   let characters = 0
   await inspector.scan(true, (entry) => {

@@ -3,8 +3,11 @@ import { matches } from '../../../../core/path.ts'
 import { fieldsOf } from '../../../../core/query/fields.ts'
 import { Hints } from '../../../../core/query/hints.ts'
 import { Query } from '../../../../core/query/query.ts'
+import { SCORE, type SearchWord } from '../../../../core/query/search-word.ts'
+import { folded } from '../../../../core/query/texts.ts'
+import { spaced } from '../../../../core/query/tokenizer.ts'
 import { invalidRange, whereOf } from '../../../../core/query/words.ts'
-import { type SearchTerms, termsOf } from '../../search-terms.ts'
+import { hitsIn, type SearchTerms, searchWordOf, termsOf } from '../../search-terms.ts'
 import { groupOf } from '../sorted-paths.ts'
 import type { Search } from './search.ts'
 
@@ -25,6 +28,7 @@ export class Matcher {
   readonly #hints: Hints
   #isPath = false
   readonly #terms: SearchTerms
+  readonly #words: readonly SearchWord[]
   readonly #group: string
   readonly #query: Query
 
@@ -42,6 +46,7 @@ export class Matcher {
       const most = `${MAX_TERMS} terms and ${MAX_FILTER_CHARACTERS} characters`
       throw skerryError('REQUEST_INVALID', `a search has at most ${most}`)
     }
+    this.#words = this.#terms.words.map(searchWordOf)
     const where = whereOf(this.#terms.conditions.map(({ text }) => text))
     this.#query = new Query({ where }, invalidRange)
     this.#hints = new Hints(this.#query)
@@ -69,8 +74,8 @@ export class Matcher {
   /** True if the entry contains all words of the search, and meets all its conditions, such as `price<5`. */
   accepts(path: string, data: string): boolean {
     const { words, conditions } = this.#terms
-    const text = words.length === 0 ? '' : `${path}\n${searched(data)}`.toLowerCase()
-    if (!words.every((word) => text.includes(word))) return false
+    const text = words.length === 0 ? '' : textOf(path, data)
+    if (!this.#words.every((word) => word.isIn(text))) return false
     // A path such as `user:42` looks like a condition.
     if (conditions.every((condition) => path.includes(condition.text))) return (this.#isPath = true)
     if (data.length > MAX_SEARCHED_CHARACTERS) return false
@@ -79,14 +84,24 @@ export class Matcher {
     return this.#query.meets(fields)
   }
 
+  /** Scores an accepted entry as a full-text search does. A term with punctuation counts as a part of a word. */
+  score(path: string, data: string): number {
+    const words = spaced(textOf(path, data))
+    return this.#words.reduce((sum, word) => sum + (word.scoreIn(words) || SCORE.inside), 0)
+  }
+
   /** Returns an excerpt of `data` around the first search word that does not occur in `path`. */
   excerpt(path: string, data: string): string | undefined {
     const word = this.#terms.words.find((one) => !path.toLowerCase().includes(one))
     if (word === undefined) return undefined
     const text = searched(data)
-    const at = text.toLowerCase().indexOf(word)
+    const [[at] = [-1]] = hitsIn(text, word)
     return at === -1 ? undefined : text.slice(Math.max(0, at - EXCERPT_BEFORE), at + EXCERPT_AFTER)
   }
+}
+
+function textOf(path: string, data: string): string {
+  return `${folded(path)}\n${folded(searched(data))}`
 }
 
 /** Returns the searchable prefix of a JSON text. Decodes escapes, so that a search for `ë` finds `\u00eb`. */

@@ -2,7 +2,7 @@ import BTreeModule from 'sorted-btree'
 import { type Entry, timestampOf } from '../../../../core/entry.ts'
 import { skerryError } from '../../../../core/errors.ts'
 import { jsonKind, fieldsIn } from '../../../../core/json.ts'
-import { MAX_SEARCHED_CHARACTERS } from './matcher.ts'
+import { type Matcher, MAX_SEARCHED_CHARACTERS } from './matcher.ts'
 import type { Search } from './search.ts'
 
 /** The deepest row that paging can reach: all earlier rows are held in memory while a page is built. */
@@ -11,7 +11,7 @@ const MAX_ROWS = 200_000
 /** Strings are sorted by only this many leading characters, to bound memory. */
 const SORTED_CHARACTERS = 48
 
-const SORT = /^(-?)(?:(path|changed)|data\.(.+))$/s
+const SORT = /^(-?)(?:(path|changed|rank)|data\.(.+))$/s
 
 type Key = number | bigint | string | undefined
 
@@ -27,13 +27,13 @@ export class Ranking {
   readonly #kept: number
 
   /**
-   * @param sort `path`, `changed` or `data.FIELD`; a `-` before it reverses the order
+   * @param sort `path`, `changed`, `rank` or `data.FIELD`; a `-` before it reverses the order
    * @throws SKERRY_RANGE_INVALID
    */
-  constructor(sort: string, { page, limit }: Search) {
+  constructor(sort: string, { page, limit }: Search, matcher: Matcher) {
     const [known, minus, column, field] = SORT.exec(sort) ?? []
     if (known === undefined) {
-      throw skerryError('RANGE_INVALID', 'sort', sort, 'use path, changed or data.FIELD')
+      throw skerryError('RANGE_INVALID', 'sort', sort, 'use path, changed, rank or data.FIELD')
     }
     this.needsValues = field !== undefined
     this.#kept = page * limit
@@ -42,6 +42,8 @@ export class Ranking {
       throw skerryError('RANGE_INVALID', 'page', page, `narrow the search to ${MAX_ROWS} entries`)
     }
     if (field !== undefined) this.#keyOf = ({ data }) => fieldKey(data!, field)
+    else if (column === 'rank' && matcher.needsValues)
+      this.#keyOf = ({ path, data }) => -matcher.score(path, data!)
     else this.#keyOf = column === 'changed' ? timestampOf : ({ path }) => path
     const direction = minus === '' ? 1 : -1
     this.#rows = new BTreeModule.default<Row, undefined>(

@@ -1,0 +1,95 @@
+import { isObject } from '../value.ts'
+import { canonical, isField } from './field-name.ts'
+import type { Fields } from './key.ts'
+import type { SearchOptions } from './options.ts'
+import { SCORE, SearchWord } from './search-word.ts'
+import { folded } from './texts.ts'
+import { spaced, wordsOf } from './tokenizer.ts'
+
+const MAX_CHARACTERS = 256
+const MAX_WORDS = 16
+const MAX_FIELDS = 8
+
+/** Longer texts rank as if they had this length, so that a rank is a small integer. */
+const MAX_RANKED_LENGTH = 2 ** 20 - 1
+
+/**
+ * The rule of a full-text search: which entries match, and their rank. Both depend on the entry and the query alone.
+ * Statistics, as in BM25, would differ on a device with a part of the data, and reveal entries that permissions hide.
+ */
+export class TextSearch {
+  /** The distinct words, longest first, since those rule out the most entries. */
+  readonly words: readonly SearchWord[]
+  /** The distinct fields, in their canonical spelling. */
+  readonly fields: readonly string[]
+  /** The same text for all searches with the same words, fields and typos. */
+  readonly signature: string
+  readonly #typos: boolean
+
+  constructor(
+    options: SearchOptions,
+    refuse: (name: string, value: unknown, why: string) => never,
+  ) {
+    if (!isObject(options)) refuse('search', options, 'use an object with text and fields')
+    const { text, fields, typos = false, ...others } = options
+    for (const name of Object.keys(others)) refuse('search', name, 'use text, fields, typos')
+    if (typeof text !== 'string' || text.length > MAX_CHARACTERS)
+      refuse('search.text', text, `use a string of at most ${MAX_CHARACTERS} characters`)
+    const count = Array.isArray(fields) ? fields.length : 0
+    if (count === 0 || count > MAX_FIELDS || !Array.from(fields).every(isField))
+      refuse('search.fields', fields, `list 1 to ${MAX_FIELDS} fields, such as name or maker.name`)
+    if (typeof typos !== 'boolean') refuse('search.typos', typos, 'use true or false')
+    const words = [...new Set(wordsOf(folded(text)))].sort().sort((a, b) => b.length - a.length)
+    if (words.length > MAX_WORDS) refuse('search.text', text, `use at most ${MAX_WORDS} words`)
+    this.words = words.map((word) => new SearchWord(word, typos))
+    this.fields = [...new Set(fields.map(canonical))]
+    this.signature = JSON.stringify({ words, fields: this.fields, typos })
+    this.#typos = typos
+  }
+
+  matches(fields: Fields): boolean {
+    const texts = textsOf(fields, this.fields)
+    if (!this.words.every((word) => texts.some((text) => word.mayBeIn(text)))) return false
+    return !this.#typos || this.rankOf(fields) !== undefined
+  }
+
+  /** Returns a number that is lower for a better match; undefined if the entry does not match. */
+  rankOf(fields: Fields): number | undefined {
+    const texts = textsOf(fields, this.fields)
+    const words = texts.map(spaced)
+    let [sum, best] = [0, 0]
+    for (const word of this.words) {
+      const match = Math.max(...words.map((each, field) => matchOf(word.scoreIn(each), field)))
+      if (scoreOf(match) === SCORE.none) return undefined
+      sum += scoreOf(match)
+      best = Math.max(best, match)
+    }
+    return rankFor(sum, best, texts[fieldOfMatch(best)]!.length)
+  }
+}
+
+/** Reads the folded text of each field; empty for a field without text. */
+export function textsOf(fields: Fields, names: readonly string[]): string[] {
+  // Finds all fields in one pass over the data.
+  fields(names[0]!, names)
+  return names.map((name) => fields.whole!(name).folded ?? '')
+}
+
+/** Packs a score and the position of its field into one byte, which is higher for a better match. */
+export function matchOf(score: number, field: number): number {
+  return score * MAX_FIELDS + (MAX_FIELDS - 1 - field)
+}
+
+export function scoreOf(match: number): number {
+  return Math.floor(match / MAX_FIELDS)
+}
+
+export function fieldOfMatch(match: number): number {
+  return MAX_FIELDS - 1 - (match % MAX_FIELDS)
+}
+
+/** Ranks by the sum of the scores, then by the field of the best match, then by the length of that field's text. */
+export function rankFor(sum: number, best: number, length: number): number {
+  const group = (MAX_WORDS * SCORE.whole - sum) * MAX_FIELDS + fieldOfMatch(best)
+  return group * (MAX_RANKED_LENGTH + 1) + Math.min(length, MAX_RANKED_LENGTH)
+}

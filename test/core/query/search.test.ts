@@ -1,0 +1,119 @@
+import { expect, test } from 'vitest'
+import { hasDigit, wordsOf } from '../../../src/core/query/tokenizer.ts'
+import type { ServerOptions } from '../../../src/index.ts'
+import { run } from '../../cli/in-process.ts'
+import { connected } from '../../client/connected.ts'
+import { releasedBuild } from '../../released/builds.ts'
+import { listening } from '../../released/stored.ts'
+import { runningNode } from '../../server/running.ts'
+import { names } from './shop.ts'
+
+const search = { text: 'tea green', fields: ['name', 'notes'] }
+const FLAGS = ['--search', 'tea grean', '--search-fields', 'name,notes', '--typos']
+
+async function catalogue(options?: ServerOptions) {
+  const node = await runningNode(options)
+  await node.state.set('a/tea', { name: 'Green tea 250 g', code: 4006 })
+  await node.state.set('a/steak', { name: 'Steak', notes: 'with green pepper' })
+  await node.state.set('a/pot', { name: 'Teapot, green' })
+  await node.state.set('a/coffee', { name: 'Filterkaffee Crème' })
+  return node
+}
+
+test('the tables of words and digits agree with Unicode', () => {
+  const units = Array.from({ length: 0xd800 }, (_, unit) => String.fromCharCode(unit))
+  const letters = units.filter((unit) => /[\p{L}\p{N}\p{M}]/u.test(unit))
+  expect(wordsOf(letters.join(''))).toHaveLength(1)
+  expect(letters.filter(hasDigit)).toEqual(letters.filter((unit) => /\p{Nd}/u.test(unit)))
+  expect(wordsOf('a_b–c€d❤️e🍵f、g')).toEqual(Array.from('abcdefg'))
+})
+
+test('a text without words filters nothing', async () => {
+  const { state } = await catalogue({ textIndex: { 'a/*': search.fields } })
+  expect(await state.list('a/*', { search: { ...search, text: ' - ' } })).toEqual(
+    await state.list('a/*'),
+  )
+})
+
+test('invalid searches are refused, and doubtful fields get a hint', async () => {
+  const { state } = await catalogue()
+  const invalid = [
+    ...[{ text: 5 }, { text: 'a'.repeat(257) }, { text: Array.from('abcdefghijklmnopq').join() }],
+    ...[
+      { fields: [] },
+      { fields: 'name' },
+      { fields: ['a..b'] },
+      { fields: Array.from('abcdefghi') },
+    ],
+    ...[{ typos: 1 }, { fuzzy: true }],
+  ].map((change) => ({ search: { ...search, ...change } }))
+  const after = await state.get('a/tea')
+  for (const options of [
+    ...invalid,
+    { search: 'tea' },
+    { search: null },
+    { search, after },
+    { search, order: 'asc' },
+  ])
+    await expect(state.list('a/*', options as never)).rejects.toMatchObject({
+      code: 'SKERRY_RANGE_INVALID',
+    })
+  const { hints } = await state.list('a/*', { search: { text: '4006', fields: ['nmae', 'code'] } })
+  expect(hints!.join()).toMatch(/'nmae' is in none.*'code' holds numbers/)
+})
+
+test('REST confirms a search, and links to a next page only with orderBy', async () => {
+  const { url } = await catalogue()
+  const target = `${url}/a/*?search=tea+green&searchFields=name,notes&limit=2`
+  const best = await fetch(target)
+  expect(names(await best.json())).toBe('tea pot')
+  expect([best.headers.get('skerry-search'), best.headers.get('link')]).toEqual(['applied', null])
+  const link = (await fetch(`${target}&orderBy=name`)).headers.get('link')!
+  expect(names(await (await fetch(new URL(/<(.*)>/.exec(link)![1]!, target))).json())).toBe('pot')
+  expect((await fetch(`${url}/a/*?search=tea`)).status).toBe(400)
+})
+
+test('a delete refuses a search', async () => {
+  const { url, state } = await catalogue()
+  expect((await fetch(`${url}/a/*?search=tea`, { method: 'DELETE' })).status).toBe(400)
+  for (const writer of [state, connected(url)])
+    await expect(writer.delete('a/*', { search } as never)).rejects.toThrow('search')
+  expect(await state.keys()).toHaveLength(4)
+})
+
+test('the commands list and count by a search', async () => {
+  const given = ['a/*', '--url', (await catalogue()).url, ...FLAGS]
+  const { stdout, stderr } = await run(['list', ...given])
+  expect(stdout.match(/^\S+/gm)).toEqual(['a/tea', 'a/pot', 'a/steak'])
+  expect(stderr).toContain('--text-index')
+  expect((await run(['count', ...given])).stdout).toBe('3\n')
+})
+
+test('the dashboard ranks its results, ignores accents, and allows a typo after a tilde', async () => {
+  const { url } = await catalogue()
+  for (const api of ['browse', 'found']) {
+    const found = async (filter: string) =>
+      (await (await fetch(`${url}/?api=${api}&sort=rank&filter=${filter}`)).text()).match(/a\/\w+/g)
+    expect(await found('green tea')).toEqual(['a/tea', 'a/pot', 'a/steak'])
+    expect(await found('creme')).toEqual(['a/coffee'])
+    expect([await found('peppre'), await found('peppre~')]).toEqual([null, ['a/steak']])
+  }
+})
+
+test.for(['af1b43ed', '26987e77', 'f2f22282'] as const)(
+  'a search at a node of %s fails',
+  async (commit) => {
+    const { createServer } = await releasedBuild(commit)
+    const { url, state } = await listening(createServer({ memory: true, port: 0 }))
+    await state.set('a/1', { name: 'Coffee' })
+    const unsupported = { code: 'SKERRY_FIND_UNSUPPORTED' }
+    for (const client of [connected(url), connected(url, { offline: true })]) {
+      await expect(client.list('a/*', { search })).rejects.toMatchObject(unsupported)
+      await expect(client.count('a/*', { search })).rejects.toMatchObject(unsupported)
+      const watch = client.watch('a/*', { search })
+      await expect.poll(() => watch.failure).toMatchObject(unsupported)
+    }
+    const { stdout, stderr } = await run(['list', 'a/*', '--url', url, ...FLAGS])
+    expect([stdout, stderr]).toEqual(['', expect.stringContaining('too old')])
+  },
+)
