@@ -18,8 +18,11 @@ import { makePrivateDirectory } from '../store/sqlite/files.ts'
 import type { StoreEngine } from '../store/store-engine.ts'
 import { type BackupPiece, backupPieces } from '../store/backup/reader.ts'
 import {
+  type AnyManifest,
   type BackupManifest,
   type BackupProgress,
+  type ByteTransform,
+  ENCRYPTED_FILE,
   MANIFEST_FILE,
   markRestored,
   RECORDS_FILE,
@@ -32,6 +35,7 @@ import { lockDirectory } from '../store/sqlite/lock.ts'
  * (id), so that peers compare their entries with it and send what is missing.
  * @param data must be empty or missing; it is left so after an error
  * @throws SKERRY_BACKUP_INVALID, SKERRY_DIR_NOT_EMPTY
+ * @throws SKERRY_BACKUP_LOCKED if it is encrypted; use `skerry restore --identity`
  * @throws SKERRY_FILE_FAILED if the disk fails
  */
 export async function restoreBackup(
@@ -39,7 +43,8 @@ export async function restoreBackup(
   data: string,
   progress: BackupProgress = () => undefined,
 ): Promise<BackupManifest> {
-  return (await restoreNode(dir, data, progress)).manifest
+  // Without an identity, only an unencrypted backup is restored.
+  return (await restoreNode(dir, data, progress)).manifest as BackupManifest
 }
 
 /** Restores as {@link restoreBackup} does, and also reports whether other nodes may follow the restored one. */
@@ -47,12 +52,15 @@ export async function restoreNode(
   dir: string,
   data: string,
   progress: BackupProgress,
-): Promise<{ manifest: BackupManifest; hasFollowers: boolean }> {
+  identityFile?: string,
+): Promise<{ manifest: AnyManifest; hasFollowers: boolean }> {
   const manifest = await readManifest(dir)
   await assertVacant(data)
-  const file = join(dir, RECORDS_FILE)
+  const decrypt = await decryptionOf(manifest, identityFile)
+  const name = manifest.format === 3 ? ENCRYPTED_FILE : RECORDS_FILE
+  const file = join(dir, name)
   if ((await sha256(file)) !== manifest.sha256) {
-    throw skerryError('BACKUP_INVALID', `${RECORDS_FILE} is not the file that it was`)
+    throw skerryError('BACKUP_INVALID', `${name} is not the file that it was`)
   }
   const isThere = await readdir(data).then(
     () => true,
@@ -65,7 +73,8 @@ export async function restoreNode(
   try {
     makePrivateDirectory(data)
     await rm(building, { recursive: true, force: true })
-    const { hasFollowers } = await restoreRecords(file, manifest, building, progress)
+    const pieces = piecesIn(file, decrypt)
+    const { hasFollowers } = await restoreRecords(pieces, manifest, building, progress)
     // Only the owner can change the mode of a directory. A restore by another user works without that.
     await chmod(data, PRIVATE_DIRECTORY).catch(() => undefined)
     const unlock = await lockDirectory(data)
@@ -86,9 +95,20 @@ export async function restoreNode(
   }
 }
 
+async function decryptionOf(
+  manifest: AnyManifest,
+  identityFile: string | undefined,
+): Promise<ByteTransform> {
+  if (manifest.format !== 3) return (bytes) => bytes
+  if (identityFile === undefined)
+    throw skerryError('BACKUP_LOCKED', 'no identity was given', manifest.recipients)
+  const { decryptionBy } = await import('../server/backup/age.ts')
+  return decryptionBy(identityFile, manifest.recipients)
+}
+
 async function restoreRecords(
-  file: string,
-  { taken }: BackupManifest,
+  pieces: AsyncIterable<BackupPiece>,
+  { taken }: AnyManifest,
   building: string,
   progress: BackupProgress,
 ): Promise<{ hasFollowers: boolean }> {
@@ -97,7 +117,7 @@ async function restoreRecords(
   try {
     // The store stays open until the end: its lock tells another restore that this one is running.
     engines.set(STORE, await openForCopy(building))
-    for await (const [part, items] of piecesIn(file)) {
+    for await (const [part, items] of pieces) {
       if (part === FILES) {
         await new FolderVolume(building).restore(items)
         progress((records += items.length))
@@ -120,9 +140,10 @@ async function restoreRecords(
   }
 }
 
-async function* piecesIn(file: string): AsyncGenerator<BackupPiece> {
+async function* piecesIn(file: string, decrypt: ByteTransform): AsyncGenerator<BackupPiece> {
+  const stored = createReadStream(file)
   // An error of either stream surfaces in the iteration below.
-  const bytes = pipeline(createReadStream(file), createGunzip(), () => undefined)
+  const bytes = pipeline(decrypt(stored), createGunzip(), () => stored.destroy())
   try {
     yield* backupPieces(bytes, crc32)
   } catch (error) {
@@ -132,12 +153,15 @@ async function* piecesIn(file: string): AsyncGenerator<BackupPiece> {
 }
 
 /** @throws SKERRY_BACKUP_INVALID */
-export async function readManifest(dir: string): Promise<BackupManifest> {
+export async function readManifest(dir: string): Promise<AnyManifest> {
   try {
     const text = await readFile(join(dir, MANIFEST_FILE), 'utf8')
-    const manifest = JSON.parse(text) as Partial<BackupManifest>
-    const isKnown = manifest.format === 1 || manifest.format === 2
-    if (isKnown && typeof manifest.sha256 === 'string') return manifest as BackupManifest
+    const manifest = JSON.parse(text) as Partial<AnyManifest>
+    const isKnown =
+      manifest.format === 1 ||
+      manifest.format === 2 ||
+      (manifest.format === 3 && Array.isArray(manifest.recipients))
+    if (isKnown && typeof manifest.sha256 === 'string') return manifest as AnyManifest
   } catch (error) {
     throw skerryErrorFrom(error, 'BACKUP_INVALID', `${MANIFEST_FILE}: ${messageOf(error)}`)
   }

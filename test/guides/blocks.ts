@@ -43,6 +43,7 @@ export const RUN_ELSEWHERE = [
   ['docs/features/redis.md', 'ACL SETUSER', 'test/features/redis/connection.long.test.ts'],
   ['docs/sync.md', 'skerry withheld', 'test/cli/fleet.long.test.ts'],
   ['docs/operate/backup.md', 'skerry recover', 'test/cli/recover.test.ts'],
+  ['docs/operate/backup.md', '--encrypt-to', 'test/cli/encrypted-backup.test.ts'],
   ['docs/operate.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
   ['docs/operate/regions.md', 'CREATE USER', 'test/features/postgres/deployment.long.test.ts'],
   ['docs/operate/proxies.md', '/state/', 'test/server/proxy.test.ts'],

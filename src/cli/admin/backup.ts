@@ -3,7 +3,7 @@ import { dirname, join, resolve } from 'node:path'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { counted } from '../../core/fleet/format.ts'
-import type { BackupManifest } from '../../server/backup/backup.ts'
+import type { AnyManifest, BackupEncryption } from '../../server/backup/backup.ts'
 import { count, writeErr, writeOut } from '../output.ts'
 import { Progress } from '../progress.ts'
 import {
@@ -22,10 +22,12 @@ interface BackupFlags extends RemoteFlags, AnswerFlags {
   readonly data?: string
   readonly for?: string
   readonly keep?: number
+  readonly encryptTo?: readonly string[]
 }
 
 interface RestoreFlags extends AnswerFlags {
   readonly data: string
+  readonly identity?: string
 }
 
 const JSON_FLAG = ['--json', 'answer in JSON on a terminal too'] as const
@@ -45,6 +47,11 @@ export function addBackup(program: Command): void {
       'write a dated folder under <dir>, and keep only the newest n',
       wholeNumberOf,
     )
+    .option(
+      '--encrypt-to <recipient>',
+      'encrypt it to this public key of age; repeat for more',
+      (recipient, before: string[] | undefined) => [...(before ?? []), recipient],
+    )
     .option('--data <dir>', "the node's data directory, if it may not be running")
     .option(
       '--for <version>',
@@ -58,6 +65,7 @@ export function addBackup(program: Command): void {
     .description('restore a backup into a new data directory; its peers then send what is newer')
     .argument('<dir>', 'the backup')
     .option('--data <dir>', 'where to; must be empty or not there', 'skerry-data')
+    .option('--identity <file>', 'the secret key of an encrypted backup, from age-keygen')
     .option(...JSON_FLAG)
     .action(restore)
 }
@@ -68,6 +76,8 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
     const why = 'such a backup has no files, so it must not replace others; leave out --keep'
     throw skerryError('OPTION_INVALID', 'for', flags.for, why)
   }
+  const encryption = await encryptionOf(flags)
+  const { gapsIn } = await import('../../server/backup/backup.ts')
   const { datedName, removeIfEmpty, rotate } = await import('./rotation.ts')
   const name = datedName(new Date())
   const dir = keep === undefined ? target : join(target, name)
@@ -78,7 +88,8 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
     hasLoss = true
     writeErr(`records are missing that the disk has lost: ${why}\n`)
   }
-  const write = () => take(dir, flags, (records) => progress.reach(records), lost)
+  const write = () =>
+    take(dir, { ...flags, encryption }, (records) => progress.reach(records), lost)
   const manifest = await (keep === undefined ? write() : writeDated(dir, write))
     .finally(() => progress.end())
     .catch(async (error: unknown) => {
@@ -92,36 +103,46 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
           const why = `the new backup in ${dir} is complete, but older ones stay: ${messageOf(error)}`
           throw skerryError('FILE_FAILED', target, why)
         })
-  const { removed = [], spared = [], keptBecause } = rotation ?? {}
+  const { removed = [], spared = [], otherRecipients = [], keptBecause } = rotation ?? {}
   answer(flags, { event: 'backup', dir, ...manifest, ...rotation }, [
     `Backed up ${contentsOf(manifest)} to ${dir}.`,
     ...(removed.length > 0 ? [`Removed ${counted(removed.length, 'older backup')}.`] : []),
     LACKS,
-    `To restore it: skerry restore ${shellWord(dir)} --data NEW_DIRECTORY`,
+    `To restore it: skerry restore ${shellWord(dir)} --data NEW_DIRECTORY${encryption ? ' --identity KEY_FILE' : ''}`,
   ])
   if (keptBecause) writeErr(`No older backup was removed, since ${keptBecause}.\n`)
   if (spared.length > 0) {
     const those = `${count(spared.length, 'backup is', 'backups are')} of another node or from before a restore`
     writeErr(`${those}, up to ${spared.at(-1)}. Remove those by hand, once you don't need them.\n`)
   }
-  const { damaged = [], faultyFiles = [] } = manifest
-  if (faultyFiles.length > 0) {
-    const files = count(faultyFiles.length, 'file is', 'files are')
+  if (otherRecipients.length > 0) {
     writeErr(
-      `${files} missing or damaged; the manifest in ${dir} lists which. Keep older backups\n`,
+      `These backups have other recipients, or none: ${naming(otherRecipients)}. Remove them by hand, once you have restored a newer one.\n`,
     )
   }
-  if (damaged.length > 0) {
-    const missing = count(damaged.length, 'damaged record is', 'damaged records are')
-    writeErr(`${missing} missing; the manifest in ${dir} lists what is\n`)
+  const gaps = gapsIn(manifest)
+  const listing = encryption ? 'skerry check' : `the manifest in ${dir}`
+  if (gaps.files > 0) {
+    const files = count(gaps.files, 'file is', 'files are')
+    writeErr(`${files} missing or damaged; ${listing} lists which. Keep older backups\n`)
+  }
+  if (gaps.records > 0) {
+    const missing = count(gaps.records, 'damaged record is', 'damaged records are')
+    writeErr(`${missing} missing; ${listing} lists what is\n`)
   }
 }
 
+async function encryptionOf(flags: BackupFlags): Promise<BackupEncryption | undefined> {
+  if (flags.encryptTo === undefined) return undefined
+  if (flags.for !== undefined) {
+    const why = 'that version restores no encrypted backup; leave out --encrypt-to'
+    throw skerryError('OPTION_INVALID', 'for', flags.for, why)
+  }
+  return (await import('../../server/backup/age.ts')).encryptionTo(flags.encryptTo)
+}
+
 /** Writes the folder of a run with `--keep`. Cleans up after interrupted runs first, since it may need their space. */
-async function writeDated(
-  dir: string,
-  write: () => Promise<BackupManifest>,
-): Promise<BackupManifest> {
+async function writeDated(dir: string, write: () => Promise<AnyManifest>): Promise<AnyManifest> {
   const { removeInterrupted, whileLocked } = await import('./unfinished-backups.ts')
   try {
     const unfinished = await removeInterrupted(dirname(dir))
@@ -139,22 +160,27 @@ async function writeDated(
 /** Takes a backup from the data directory if that is not in use, otherwise through the running node. */
 async function take(
   dir: string,
-  flags: BackupFlags,
+  flags: BackupFlags & { readonly encryption: BackupEncryption | undefined },
   reached: (records: number) => void,
   lost: (why: string) => void,
 ) {
-  const { data, for: version } = flags
-  const { restingBackup, writeBackup } = await import('../../server/backup/backup.ts')
+  const { data, for: version, encryption } = flags
+  const { restingBackup, writeBackup, writeEncryptedBackup } =
+    await import('../../server/backup/backup.ts')
+  const write = (bytes: AsyncIterable<Uint8Array>): Promise<AnyManifest> =>
+    encryption
+      ? writeEncryptedBackup(dir, bytes, reached, encryption)
+      : writeBackup(dir, bytes, reached)
   if (version !== undefined) {
     const why = 'the only one is 0.1.0, and it needs --data with the directory of a stopped node'
     if (version !== '0.1.0' || data === undefined) {
       throw skerryError('OPTION_INVALID', 'for', version, why)
     }
-    return writeBackup(dir, restingBackup(data, lost, version), reached)
+    return write(restingBackup(data, lost, version))
   }
   if (data !== undefined) {
     try {
-      return await writeBackup(dir, restingBackup(data, lost), reached)
+      return await write(restingBackup(data, lost))
     } catch (error) {
       if (!(error instanceof SkerryError) || error.code !== 'SKERRY_DATA_DIR_IN_USE') throw error
     }
@@ -162,18 +188,24 @@ async function take(
   const remote = new Remote(flags)
   const target = withQuery('/_skerry/backup', { data: data && resolve(data) })
   const stream = await remote.ask('GET', target, { unhurried: true })
-  return writeBackup(dir, stream.pieces(), reached)
+  return write(stream.pieces())
 }
 
 async function restore(dir: string, flags: RestoreFlags): Promise<void> {
   const { data } = flags
   const { readManifest, restoreNode } = await import('../../assembly/restore.ts')
   const progress = new Progress('records restored', (await readManifest(dir)).records)
-  const { manifest, hasFollowers } = await restoreNode(dir, data, (records) =>
-    progress.reach(records),
+  const { manifest, hasFollowers } = await restoreNode(
+    dir,
+    data,
+    (records) => progress.reach(records),
+    flags.identity,
   ).finally(() => progress.end())
-  const lacking = (manifest.damaged?.length ?? 0) + (manifest.faultyFiles?.length ?? 0)
-  const gaps = `The backup lacks ${counted(lacking, 'record or file', 'records or files')}; backup.json in ${dir} lists which.`
+  const { gapsIn } = await import('../../server/backup/backup.ts')
+  const { records, files } = gapsIn(manifest)
+  const lacking = records + files
+  const listing = manifest.format === 3 ? '' : `; backup.json in ${dir} lists which`
+  const gaps = `The backup lacks ${counted(lacking, 'record or file', 'records or files')}${listing}.`
   answer(flags, { event: 'restored', data, ...manifest }, [
     `Restored ${contentsOf(manifest)} to ${data}, as of ${new Date(manifest.taken).toLocaleString()}.`,
     ...(lacking > 0 ? [gaps] : []),
@@ -199,7 +231,7 @@ function answer(flags: AnswerFlags, facts: object, words: readonly string[]): vo
   )
 }
 
-function contentsOf({ records, node }: BackupManifest): string {
+function contentsOf({ records, node }: AnyManifest): string {
   return `${counted(records, 'record')} of node '${node}'`
 }
 

@@ -1,6 +1,11 @@
 import { readdir, readFile, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type BackupManifest, MANIFEST_FILE, RECORDS_FILE } from '../../server/backup/backup.ts'
+import {
+  type AnyManifest,
+  gapsIn,
+  MANIFEST_FILE,
+  RECORDS_FILES,
+} from '../../server/backup/backup.ts'
 import { LOCK } from '../../store/sqlite/files.ts'
 
 const NAME = /^skerry-\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z$/
@@ -10,6 +15,8 @@ export interface Rotation {
   readonly removed: readonly string[]
   /** The backups of another node, or from before a restore. Only an operator removes these. */
   readonly spared: readonly string[]
+  /** The backups with other recipients, or with none. Nobody may have the key of the new one, so these stay too. */
+  readonly otherRecipients?: readonly string[]
   /** The reason why no backup was removed, if the new backup can't replace the old ones. */
   readonly keptBecause?: string
 }
@@ -30,32 +37,40 @@ export async function datedFolders(parent: string): Promise<string[]> {
 /** Removes the oldest dated backups under `parent`, and keeps `keep` of them, including the new backup `name`. */
 export async function rotate(
   parent: string,
-  { name, manifest, hasLoss }: { name: string; manifest: BackupManifest; hasLoss?: boolean },
+  { name, manifest, hasLoss }: { name: string; manifest: AnyManifest; hasLoss?: boolean },
   keep: number,
 ): Promise<Rotation> {
-  const [own, spared]: [string[], string[]] = [[], []]
+  const [own, spared, otherRecipients]: [string[], string[], string[]] = [[], [], []]
   for (const other of (await datedFolders(parent)).filter((each) => each !== name)) {
-    const { node, epoch } = await manifestIn(join(parent, other))
-    if (node === undefined) continue
+    const found = await manifestIn(join(parent, other))
+    if (found.node === undefined) continue
     // A restore, an empty disk and a loss of data each begin a new epoch.
-    ;(node === manifest.node && epoch === manifest.epoch ? own : spared).push(other)
+    if (found.node !== manifest.node || found.epoch !== manifest.epoch) spared.push(other)
+    else if (recipientsOf(found) !== recipientsOf(manifest)) otherRecipients.push(other)
+    else own.push(other)
   }
+  const listed = { spared, ...(otherRecipients.length > 0 && { otherRecipients }) }
   const keptBecause = hasLoss ? 'the disk has lost records' : faultOf(manifest)
-  if (keptBecause !== undefined) return { removed: [], spared, keptBecause }
+  if (keptBecause !== undefined) return { removed: [], ...listed, keptBecause }
   // Keep later backups, or two simultaneous runs would remove each other's backup.
   const older = own.filter((other) => other < name)
   const removed = older.slice(0, Math.max(0, older.length + 1 - keep))
   for (const old of removed) await remove(join(parent, old))
-  return { removed, spared }
+  return { removed, ...listed }
 }
 
-function faultOf({ damaged, faultyFiles, beganEmpty }: BackupManifest): string | undefined {
-  if (beganEmpty) return 'the node began empty; see skerry status'
-  return (damaged ?? faultyFiles) ? 'the new one lacks damaged records or files' : undefined
+function recipientsOf(manifest: Partial<AnyManifest>): string {
+  return manifest.format === 3 ? String(manifest.recipients) : ''
+}
+
+function faultOf(manifest: AnyManifest): string | undefined {
+  if (manifest.beganEmpty) return 'the node began empty; see skerry status'
+  const { records, files } = gapsIn(manifest)
+  return records + files > 0 ? 'the new one lacks damaged records or files' : undefined
 }
 
 /** Reads a folder's manifest. The result is empty without one, as while another backup is being written. */
-async function manifestIn(folder: string): Promise<Partial<BackupManifest>> {
+async function manifestIn(folder: string): Promise<Partial<AnyManifest>> {
   try {
     return { ...(JSON.parse(await readFile(join(folder, MANIFEST_FILE), 'utf8')) as object) }
   } catch {
@@ -65,7 +80,7 @@ async function manifestIn(folder: string): Promise<Partial<BackupManifest>> {
 
 /** Removes the manifest first, so that an interruption leaves nothing that looks complete. Other files stay. */
 async function remove(folder: string): Promise<void> {
-  for (const file of [MANIFEST_FILE, RECORDS_FILE, LOCK])
+  for (const file of [MANIFEST_FILE, ...RECORDS_FILES, LOCK])
     await rm(join(folder, file), { force: true })
   await removeIfEmpty(folder)
 }

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { MANIFEST_FILE, RECORDS_FILE } from '../../server/backup/backup.ts'
+import { MANIFEST_FILE, RECORDS_FILES } from '../../server/backup/backup.ts'
 import { LOCK, makePrivateDirectory } from '../../store/sqlite/files.ts'
 import { lockDirectory } from '../../store/sqlite/lock.ts'
 import { datedFolders, removeIfEmpty } from './rotation.ts'
@@ -40,7 +40,7 @@ export async function removeInterrupted(parent: string): Promise<string[]> {
 /** @throws SKERRY_DATA_DIR_IN_USE if the folder's run is still alive */
 async function removeIfAbandoned(folder: string): Promise<boolean> {
   const files = await readdir(folder)
-  if (!files.includes(LOCK) || files.some((file) => file !== LOCK && file !== RECORDS_FILE))
+  if (!files.includes(LOCK) || files.some((file) => file !== LOCK && !RECORDS_FILES.includes(file)))
     return false
   for (const file of files)
     if (Date.now() - (await stat(join(folder, file))).mtimeMs < MIN_IDLE_MS) return false
@@ -48,7 +48,7 @@ async function removeIfAbandoned(folder: string): Promise<boolean> {
   unlock()
   // The run may have finished since the folder was listed.
   if (existsSync(join(folder, MANIFEST_FILE))) return false
-  for (const file of [RECORDS_FILE, LOCK]) await rm(join(folder, file), { force: true })
+  for (const file of [...RECORDS_FILES, LOCK]) await rm(join(folder, file), { force: true })
   await removeIfEmpty(folder)
   return true
 }

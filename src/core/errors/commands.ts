@@ -49,6 +49,11 @@ export const commandErrors = {
     status: 400,
     message: (why: string) => `this backup can't be used: ${why}; nothing was restored from it`,
   },
+  BACKUP_LOCKED: {
+    status: 403,
+    message: (why: string, recipients: readonly string[]) =>
+      `this backup is encrypted, and ${why}; nothing was restored. Run skerry restore with --identity and the key file of ${recipients.join(' or ')}`,
+  },
   BACKUP_FAILED: {
     status: 500,
     message: (dir: string, why: string) => `no backup is in '${dir}': ${why}; take it anew`,

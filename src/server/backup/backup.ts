@@ -52,8 +52,39 @@ export interface BackupManifest {
   readonly taken: string
 }
 
+/** The contents of `backup.json` in an encrypted backup. It names no path, and `sha256` is that of the ciphertext. */
+export interface EncryptedManifest extends Omit<
+  BackupManifest,
+  'format' | 'damaged' | 'faultyFiles'
+> {
+  readonly format: 3
+  /** The public keys of age, sorted. */
+  readonly recipients: readonly string[]
+  readonly damagedCount: number
+  readonly faultyFileCount: number
+}
+
+export type AnyManifest = BackupManifest | EncryptedManifest
+
+export type ByteTransform = (bytes: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
+
+export interface BackupEncryption {
+  readonly recipients: readonly string[]
+  readonly encrypt: ByteTransform
+}
+
+/** Counts the records and files that a backup lacks. */
+export function gapsIn(manifest: AnyManifest): { records: number; files: number } {
+  return manifest.format === 3
+    ? { records: manifest.damagedCount, files: manifest.faultyFileCount }
+    : { records: manifest.damaged?.length ?? 0, files: manifest.faultyFiles?.length ?? 0 }
+}
+
 export const MANIFEST_FILE = 'backup.json'
 export const RECORDS_FILE = 'records.msgpack.gz'
+export const ENCRYPTED_FILE = `${RECORDS_FILE}.age`
+/** A backup has one of these. */
+export const RECORDS_FILES = [RECORDS_FILE, ENCRYPTED_FILE]
 
 /** The gzip settings. Level 3 takes less than half the time of the default, for a tenth more bytes. */
 const COMPRESSION = { level: 3, chunkSize: 256 * 1024 }
@@ -77,11 +108,35 @@ export async function writeBackup(
   bytes: AsyncIterable<Uint8Array>,
   progress: BackupProgress = () => undefined,
 ): Promise<BackupManifest> {
+  return writeFolder<BackupManifest>(dir, async () => {
+    const found = await writeRecords(join(dir, RECORDS_FILE), bytes, progress)
+    return { format: 2, ...found, taken: new Date().toISOString() }
+  })
+}
+
+/** Like {@link writeBackup}, but encrypts the records before they reach the disk. */
+export function writeEncryptedBackup(
+  dir: string,
+  bytes: AsyncIterable<Uint8Array>,
+  progress: BackupProgress,
+  { recipients, encrypt }: BackupEncryption,
+): Promise<EncryptedManifest> {
+  return writeFolder<EncryptedManifest>(dir, async () => {
+    const found = await writeRecords(join(dir, ENCRYPTED_FILE), bytes, progress, encrypt)
+    const { damaged = [], faultyFiles = [], ...facts } = found
+    const gaps = { damagedCount: damaged.length, faultyFileCount: faultyFiles.length }
+    return { format: 3, ...facts, ...gaps, recipients, taken: new Date().toISOString() }
+  })
+}
+
+async function writeFolder<M extends AnyManifest>(
+  dir: string,
+  write: () => Promise<M>,
+): Promise<M> {
   await assertVacant(dir)
   try {
     makePrivateDirectory(dir)
-    const found = await writeRecords(join(dir, RECORDS_FILE), bytes, progress)
-    const manifest: BackupManifest = { format: 2, ...found, taken: new Date().toISOString() }
+    const manifest = await write()
     await writeFile(join(dir, MANIFEST_FILE), `${JSON.stringify(manifest, null, 2)}\n`, {
       flush: true,
       mode: PRIVATE_FILE,
@@ -89,7 +144,7 @@ export async function writeBackup(
     await syncUpwards(dir)
     return manifest
   } catch (error) {
-    for (const name of [MANIFEST_FILE, RECORDS_FILE]) await rm(join(dir, name), { force: true })
+    for (const name of [MANIFEST_FILE, ...RECORDS_FILES]) await rm(join(dir, name), { force: true })
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'BACKUP_FAILED', dir, causeOf(error))
   }
@@ -148,6 +203,7 @@ async function writeRecords(
   file: string,
   bytes: AsyncIterable<Uint8Array>,
   progress: BackupProgress,
+  encrypt: ByteTransform = (packed) => packed,
 ): Promise<Found> {
   const gzip = createGzip(COMPRESSION)
   const sum = createHash('sha256')
@@ -161,7 +217,7 @@ async function writeRecords(
   const tally = new Tally(progress)
   let written: Promise<void> | undefined
   const target = (packed: AsyncIterable<Uint8Array>) =>
-    (written = writeInSteps(file, hashed(packed)))
+    (written = writeInSteps(file, hashed(encrypt(packed))))
   try {
     await pipeline(verified(inPiecesOf(WRITTEN_BYTES, bytes), tally), gzip, target)
   } catch (error) {

@@ -1,0 +1,61 @@
+import { readFile } from 'node:fs/promises'
+import { ReadableStream } from 'node:stream/web'
+import { Decrypter, Encrypter } from 'age-encryption'
+import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import type { BackupEncryption, ByteTransform } from './backup.ts'
+
+// Encrypts backups in the age format. The library's parsing errors may quote a secret key, so none is passed on.
+
+/** @throws SKERRY_OPTION_INVALID if one of them is no public key */
+export function encryptionTo(given: readonly string[]): BackupEncryption {
+  const recipients = [...new Set(given)].sort()
+  const encrypter = new Encrypter()
+  for (const recipient of recipients) {
+    try {
+      encrypter.addRecipient(recipient)
+    } catch {
+      const shown = /^age1\w*$/.test(recipient) ? recipient : '…'
+      const why = 'use a public key that begins with age1, exactly as age-keygen -y prints it'
+      throw skerryError('OPTION_INVALID', 'encrypt-to', shown, why)
+    }
+  }
+  return {
+    recipients,
+    async *encrypt(bytes) {
+      yield* await encrypter.encrypt(ReadableStream.from(bytes))
+    },
+  }
+}
+
+/**
+ * Reads a file of secret keys, as `age-keygen` writes it.
+ * @throws SKERRY_BACKUP_LOCKED if it is no such file. The result throws the same if none of its keys fits.
+ */
+export async function decryptionBy(
+  identityFile: string,
+  recipients: readonly string[],
+): Promise<ByteTransform> {
+  const locked = (why: string) => skerryError('BACKUP_LOCKED', why, recipients)
+  if (/AGE-SECRET-KEY-(PQ-)?1/.test(identityFile))
+    throw locked('--identity takes a file, not the key itself')
+  const text = await readFile(identityFile, 'utf8').catch((error: unknown) => {
+    throw skerryErrorFrom(error, 'FILE_FAILED', identityFile, messageOf(error))
+  })
+  const decrypter = new Decrypter()
+  for (const [at, line] of text.split('\n').entries()) {
+    try {
+      if (!/^\s*(#|$)/.test(line)) decrypter.addIdentity(line.trim())
+    } catch {
+      throw locked(`line ${at + 1} of '${identityFile}' is no secret key of age-keygen`)
+    }
+  }
+  // Identities are tried in order, so this one tells a wrong key from a damaged header.
+  decrypter.addIdentity({
+    unwrapFileKey() {
+      throw locked(`no identity in '${identityFile}' opens it`)
+    },
+  })
+  return async function* (bytes) {
+    yield* await decrypter.decrypt(ReadableStream.from(bytes))
+  }
+}

@@ -1,0 +1,129 @@
+import { execFileSync } from 'node:child_process'
+import { createHash, randomBytes } from 'node:crypto'
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { basename } from 'node:path'
+import { gunzipSync } from 'node:zlib'
+import { generateX25519Identity, identityToRecipient } from 'age-encryption'
+import { expect, test } from 'vitest'
+import { encryptionTo } from '../../src/server/backup/age.ts'
+import { restingBackup, writeEncryptedBackup } from '../../src/server/backup/backup.ts'
+import { connected } from '../client/connected.ts'
+import { markersIn } from '../markers.ts'
+import { whyMissing } from '../packages.ts'
+import { runningNode } from '../server/running.ts'
+import { scratchDir } from './command.ts'
+import { run } from './in-process.ts'
+
+const noAge = whyMissing('age')
+const MARKERS = ['marker-of-the-path', 'marker-of-the-entry', 'marker-of-the-photo']
+const PATH = `visits/${MARKERS[0]}`
+const FILE = 'records.msgpack.gz.age'
+
+async function keyPair() {
+  const [secret, file] = [await generateX25519Identity(), `${scratchDir()}/backup.key`]
+  writeFileSync(file, `# a comment\r\n${secret}\r\n`)
+  return { secret, file, recipient: await identityToRecipient(secret) }
+}
+
+async function office() {
+  const data = scratchDir()
+  const node = await runningNode({ id: 'office', memory: false, data })
+  const client = connected(node.url)
+  const photo = await client.files.put(new Blob([MARKERS[2]!.repeat(50), randomBytes(200_000)]))
+  await client.set(PATH, { text: MARKERS[1], photo })
+  const backUp = async (recipients: string[], dir = scratchDir(), ...more: string[]) => {
+    const flags = recipients.flatMap((recipient) => ['--encrypt-to', recipient])
+    const result = await run(['backup', dir, '--url', node.url, ...flags, ...more])
+    return { ...result, ...(JSON.parse(result.stdout || '{}') as { dir: string }) }
+  }
+  return { node, data, photo, backUp }
+}
+
+test('a backup hides entries, paths and photos only with --encrypt-to, and each recipient restores it', async () => {
+  const [{ backUp, photo }, keys] = [await office(), [await keyPair(), await keyPair()]]
+  expect(markersIn((await backUp([])).dir, MARKERS)).toEqual(MARKERS)
+  const { dir } = await backUp(keys.map(({ recipient }) => recipient))
+  expect(readdirSync(dir)).toEqual(['backup.json', FILE])
+  expect(markersIn(dir, [...MARKERS, photo.$file])).toEqual([])
+  for (const { file } of keys) {
+    const data = scratchDir()
+    expect((await run(['restore', dir, '--data', data, '--identity', file])).code).toBe(0)
+    const { url } = await runningNode({ id: 'office', memory: false, data })
+    expect(await (await fetch(`${url}/_skerry/files/${PATH}`)).text()).toContain(MARKERS[2])
+  }
+})
+
+test('the program age makes the key and opens the file', async (context) => {
+  if (noAge) context.skip(noAge)
+  const key = `${scratchDir()}/backup.key`
+  execFileSync('age-keygen', ['-o', key], { stdio: 'ignore' })
+  const recipient = execFileSync('age-keygen', ['-y', key], { encoding: 'utf8' }).trim()
+  const { dir } = await (await office()).backUp([recipient])
+  const records = gunzipSync(execFileSync('age', ['-d', '-i', key, `${dir}/${FILE}`]))
+  expect(MARKERS.filter((marker) => records.includes(marker))).toEqual(MARKERS)
+  expect((await run(['restore', dir, '--data', scratchDir(), '--identity', key])).code).toBe(0)
+})
+
+test('a wrong identity or a cut file restores nothing, and the error says which it is', async () => {
+  const [key, other] = [await keyPair(), await keyPair()]
+  const { dir } = await (await office()).backUp([key.recipient])
+  const failure = async (...flags: string[]) => {
+    const data = `${scratchDir()}/new`
+    const { code, stderr } = await run(['restore', dir, '--data', data, ...flags])
+    expect([code !== 0, existsSync(data)]).toEqual([true, false])
+    expect(stderr).not.toMatch(/AGE-SECRET-KEY/i)
+    return stderr
+  }
+  expect(await failure()).toContain(key.recipient)
+  expect(await failure('--identity', other.file)).toContain('no identity in')
+  expect(await failure('--identity', key.secret)).toContain('takes a file')
+  writeFileSync(other.file, key.secret.slice(0, -1))
+  expect(await failure('--identity', other.file)).toContain('line 1')
+
+  const cut = readFileSync(`${dir}/${FILE}`).subarray(0, -1)
+  writeFileSync(`${dir}/${FILE}`, cut)
+  expect(await failure('--identity', key.file)).toContain('is not the file that it was')
+  const manifest = JSON.parse(readFileSync(`${dir}/backup.json`, 'utf8')) as object
+  const sha256 = createHash('sha256').update(cut).digest('hex')
+  writeFileSync(`${dir}/backup.json`, JSON.stringify({ ...manifest, sha256 }))
+  expect(await failure('--identity', key.file)).toContain("this backup can't be used")
+})
+
+test('a bad recipient or a stream that ends early leaves no file', async () => {
+  const [{ node, data, backUp }, key, dir] = [await office(), await keyPair(), scratchDir()]
+  for (const recipient of ['', key.recipient.slice(0, -1), key.secret]) {
+    const { stderr } = await backUp([recipient], dir)
+    expect(stderr).toContain('use a public key')
+    expect(stderr).not.toContain('SECRET')
+  }
+  expect((await backUp([key.recipient], dir, '--for', '0.1.0')).stderr).toContain('leave out')
+  await node.close()
+  async function* cut() {
+    for await (const piece of restingBackup(data)) {
+      yield piece
+      if (piece.length > 100_000) return
+    }
+  }
+  const written = writeEncryptedBackup(dir, cut(), () => undefined, encryptionTo([key.recipient]))
+  await expect(written).rejects.toMatchObject({ code: 'SKERRY_BACKUP_INVALID' })
+  expect(readdirSync(dir)).toEqual([])
+})
+
+test('--keep removes only backups with the same recipients, and none if the new one lacks a file', async () => {
+  const [{ node, data, backUp }, parent] = [await office(), scratchDir()]
+  const [a, b] = [(await keyPair()).recipient, (await keyPair()).recipient]
+  const night = (...to: string[]) => backUp(to, parent, '--keep', '1', '--data', data)
+  const kept = [await night(), await night(a)]
+  await night(a, b)
+  kept.push(await night(b, a))
+  const names = () => kept.map(({ dir }) => basename(dir))
+  expect(readdirSync(parent)).toEqual(names())
+  expect(kept[2]!.stderr).toContain(`or none: ${names()[0]}, ${names()[1]}.`)
+
+  await node.close()
+  rmSync(`${data}/files`, { recursive: true })
+  kept.push(await night(a, b))
+  expect(kept[3]!.stderr).toContain('No older backup was removed')
+  expect(readdirSync(parent)).toEqual(names())
+  expect(markersIn(kept[3]!.dir, MARKERS)).toEqual([])
+})
