@@ -20,7 +20,6 @@ import { createServer } from '../src/index.ts'
 const GLOB = 'articles/*'
 const LIMIT = 20
 const BATCH = 1000
-const PHRASES = 12
 const fields = ['name', 'notes']
 
 const PEER_FOLDER = fileURLToPath(new URL('../node_modules/.cache/bench-search/', import.meta.url))
@@ -41,7 +40,11 @@ const sizes = process.argv.slice(3).map(Number)
 for (const size of sizes.length > 0 ? sizes : [50_000, 500_000]) {
   const articles = catalogueOf(size)
   console.log(`${size} articles`)
-  console.table({ MiniSearch: await peer(articles), device: await device(articles), ...(await node(articles)) })
+  console.table({
+    MiniSearch: await peer(articles),
+    device: await device(articles),
+    ...(await node(articles)),
+  })
 }
 
 /** Makes articles with a number each, and nine of 20,000 made-up words, whose frequencies follow Zipf's law. */
@@ -50,7 +53,9 @@ function catalogueOf(size: number) {
   const random = () => (seed = (seed * 48_271) % 2_147_483_647) / 2_147_483_647
   const pick = (letters: string) => letters[Math.floor(random() * letters.length)]!
   const syllable = () => pick('bcdfghklmnprstvwz') + pick('aeiou') + pick('nrls    ').trim()
-  const words = Array.from({ length: 20_000 }, (_, n) => Array.from({ length: 2 + (n % 2) }, syllable).join(''))
+  const words = Array.from({ length: 20_000 }, (_, n) =>
+    Array.from({ length: 2 + (n % 2) }, syllable).join(''),
+  )
   const text = (length: number) =>
     Array.from({ length }, () => words[Math.floor(words.length ** random())]).join(' ')
   return Array.from({ length: size }, (_, n) => {
@@ -70,13 +75,20 @@ async function peer(articles: Articles) {
 async function device(articles: Articles) {
   const table = new EntryTable(Date.now)
   for (const { id: path, ...value } of articles)
-    table.set(path, { path, data: JSON.stringify(value), created: 1n, updated: 0n, node: '', atMs: 0 })
+    table.set(path, {
+      path,
+      data: JSON.stringify(value),
+      created: 1n,
+      updated: 0n,
+      node: '',
+      atMs: 0,
+    })
   const answers = new Answers(table, new Overlay(table))
   const find: Find = (text, typos) => {
     const target = targetOf(GLOB, { search: { text, fields, typos }, limit: LIMIT })
     return answers.find(new Selector(target, table)).versions.map(entryOf)
   }
-  // A scan flattens the stored texts, which would otherwise change the memory during the build.
+  // Parsing flattens the stored texts, which would otherwise change the memory during the build.
   for (const { data } of table.matching(GLOB)) JSON.parse(data!)
   const built = await building(() => find('first', false))
   return { ...(await typing(articles, find)), ...built }
@@ -84,13 +96,21 @@ async function device(articles: Articles) {
 
 async function node(articles: Articles) {
   const data = mkdtempSync(join(tmpdir(), 'skerry-bench-'))
-  const server = await createServer({ data, textIndex: { [GLOB]: fields }, index: { [GLOB]: ['shop'] } })
+  const server = await createServer({
+    data,
+    textIndex: { [GLOB]: fields },
+    index: { [GLOB]: ['shop'] },
+  })
   try {
     for (let at = 0; at < articles.length; at += BATCH)
-      await server.state.batch(articles.slice(at, at + BATCH).map(({ id, ...data }) => ({ op: 'set', path: id, data })))
+      await server.state.batch(
+        articles.slice(at, at + BATCH).map(({ id, ...data }) => ({ op: 'set', path: id, data })),
+      )
     const anyOf = [scopeOf({ where: { shop: 0 } }, invalidRange)]
-    const finder = (more: object): Find => (text, typos) =>
-      server.state.text.list(GLOB, { search: { text, fields, typos }, limit: LIMIT, ...more })
+    const finder =
+      (more: object): Find =>
+      (text, typos) =>
+        server.state.text.list(GLOB, { search: { text, fields, typos }, limit: LIMIT, ...more })
     return {
       'node on SQLite': await typing(articles, finder({})),
       'the same, permitted 1 %': await typing(articles, finder({ anyOf })),
@@ -109,23 +129,33 @@ async function typing(articles: Articles, find: Find) {
       const phrase = articles[100 * n]!.name.split(' ', 2).join(' ')
       for (let end = 1; end <= phrase.length; end++) {
         const startMs = processorMs()
-        if ((await find(phrase.slice(0, end), typos)).length === 0) throw new Error(`missed ${phrase}`)
+        if ((await find(phrase.slice(0, end), typos)).length === 0)
+          throw new Error(`missed ${phrase}`)
         times.push(processorMs() - startMs)
       }
     }
     return times.sort((a, b) => a - b)
   }
+  const phrases = articles.length > 100_000 ? 3 : 12
   // Warms up with other phrases.
-  await timesOf(PHRASES, 4, true)
-  const [exact, lenient] = [await timesOf(0, PHRASES, false), await timesOf(0, PHRASES, true)]
-  const at = (times: number[], share: number) => +times[Math.floor(share * times.length)]!.toFixed(1)
-  return { 'p50, ms': at(exact, 0.5), 'p95, ms': at(exact, 0.95), 'p50 with typos, ms': at(lenient, 0.5) }
+  await timesOf(phrases, phrases / 3, true)
+  const [exact, lenient] = [await timesOf(0, phrases, false), await timesOf(0, phrases, true)]
+  const at = (times: number[], share: number) =>
+    +times[Math.floor(share * times.length)]!.toFixed(1)
+  return {
+    'p50, ms': at(exact, 0.5),
+    'p95, ms': at(exact, 0.95),
+    'p50 with typos, ms': at(lenient, 0.5),
+  }
 }
 
 async function building(build: () => unknown) {
   const [bytes, startMs] = [heapBytes(), processorMs()]
   await build()
-  return { 'build, ms': Math.round(processorMs() - startMs), 'index, MB': Math.round((heapBytes() - bytes) / 1e6) }
+  return {
+    'build, ms': Math.round(processorMs() - startMs),
+    'index, MB': Math.round((heapBytes() - bytes) / 1e6),
+  }
 }
 
 function heapBytes(): number {

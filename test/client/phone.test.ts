@@ -156,6 +156,24 @@ test('a phone sends no password to an address that redirects', async () => {
   expect(JSON.stringify(lines)).not.toContain('signed in')
 })
 
+test('a phone searches by words', async () => {
+  const node = await runningNode()
+  await node.state.set('a/1', { name: 'Зелёный чай、緑茶' })
+  const { connect, sqliteStorage } = phone({ Intl: undefined })
+  const database = sqlDatabase(`${scratchDir()}/skerry.db`)
+  onTestFinished(() => database.close())
+  const client = connect(node.url, {
+    offline: 'van',
+    storage: sqliteStorage(database),
+    keep: ['a/*'],
+  })
+  await client.sync.caughtUp()
+  const found = await client.list('a/*', {
+    search: { text: '茶 зилен', fields: ['name'], typos: true },
+  })
+  expect([found.length, found.source]).toEqual([1, 'device'])
+})
+
 test('a phone follows the feed', async () => {
   const node = await runningNode()
   await stored(node, 'checks/1', 1)

@@ -214,7 +214,7 @@ test(
       const found = () => tab.locator('.articles strong').allTextContents()
       await tab.getByLabel('Name or barcode').fill(article(31_337).barcode)
       await expect.poll(found, PATIENCE).toEqual(['Lamp no. 31337'])
-      await tab.getByLabel('Name or barcode').fill('afe no. 49999')
+      await tab.getByLabel('Name or barcode').fill('49999 afe')
       await expect.poll(found, PATIENCE).toEqual(['Café no. 49999'])
       expect(await tab.getByText('not on this till yet').count()).toBe(0)
     }

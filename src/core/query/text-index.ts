@@ -9,7 +9,7 @@ import { Vocabulary } from './vocabulary.ts'
 const MAX_INDEXED_CHARACTERS = 65_536
 
 /** Sorts an entry whose words are not indexed before all others. */
-const UNKNOWN_RANK = -1
+export const UNKNOWN_RANK = -1
 
 /** The estimated memory of an entry besides its path and words. */
 const ENTRY_BYTES = 100

@@ -80,7 +80,11 @@ function Articles({ shop, pick }: Shelf) {
     <section className="articles">
       <label>
         Name or barcode{' '}
-        <input type="search" onChange={({ target }) => setText(target.value.trim())} />
+        <input
+          type="search"
+          maxLength={32}
+          onChange={({ target }) => setText(target.value.trim())}
+        />
       </label>
       {articles.map(({ index, data: { name, cents, picture } }) => (
         <Article key={index} article={index} {...{ shop, pick, name, cents, picture }} />

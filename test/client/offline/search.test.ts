@@ -1,5 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { runThrough } from '../../../src/core/backlog.ts'
+import { WordIndex } from '../../../src/client/offline/replica/word-index.ts'
+import { TextSearch } from '../../../src/core/query/text-search.ts'
+import { invalidRange } from '../../../src/core/query/words.ts'
 import { names } from '../../core/query/shop.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
@@ -7,6 +11,36 @@ import { untilOnline } from '../connected.ts'
 import { NOWHERE, tablet } from './tablet.ts'
 
 const search = { text: 'tea', fields: ['name'] }
+
+test('an index follows the changes during its build and after it', () => {
+  const version = (n: number, name = 'tea') => ({
+    path: `a/${n}`,
+    data: JSON.stringify({ name }),
+    created: 1n,
+    updated: 0n,
+    node: '',
+    atMs: 0,
+  })
+  const index = new WordIndex(
+    'a/*',
+    search.fields,
+    [0, 1, 2, 3, 4].map((n) => version(n)),
+  )
+  const found = () =>
+    [...runThrough(index.words.find(new TextSearch(search, invalidRange))).ranked].flatMap(
+      (each) => each?.path ?? [],
+    )
+  index.building!.next()
+  index.replace('a/0', version(0), version(0, 'teapot'))
+  index.replace('a/1', version(1), version(1, 'coffee'))
+  index.replace('a/2', version(2), undefined)
+  index.replace('a/3', version(3), version(3))
+  runThrough(index.building!)
+  expect(found()).toEqual(['a/3', 'a/4', 'a/0'])
+  index.replace('a/1', version(1, 'coffee'), version(1))
+  index.replace('a/3', version(3), undefined)
+  expect(found()).toEqual(['a/1', 'a/4', 'a/0'])
+})
 
 test("a search's result never passes for the whole glob, and is not saved as a complete list", async () => {
   const node = await runningNode()

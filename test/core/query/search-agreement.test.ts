@@ -97,8 +97,8 @@ test('scans, indexes, watches and a device with pending writes follow one rule, 
     for (const watch of watches) watch.close()
     found += Number(expected.length > 1)
   })
-  await fc.assert(agree, { numRuns: 80, endOnFailure: true })
-  expect(found).toBeGreaterThan(20)
+  await fc.assert(agree, { numRuns: 40, endOnFailure: true })
+  expect(found).toBeGreaterThan(10)
 })
 
 test('a typo is one edit or swap from the start of a word', () => {

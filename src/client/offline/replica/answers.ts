@@ -79,6 +79,8 @@ export class Answers {
   /** Lists likely mistakes in a query. Judges a large glob by examples from its indexes. */
   hints({ query, options, target }: Selector, found: readonly Version[]): string[] {
     const [hints, glob] = [new Hints(query, options), patternOf(target)]
+    // A keystroke without a match must not read every entry.
+    if (query.search && this.#table.textIndexOf(glob, query.search.fields)) return []
     for (const version of found) hints.see(fieldsOf(version))
     if (found.length > 0 && hints.texts().length === 0) return []
     // A count without a lookup has read most entries anyway, and its fields need no index.

@@ -1,8 +1,10 @@
+import { runThrough } from '../../../core/backlog.ts'
 import { keyOf } from '../../../core/query/key.ts'
 import { CREATED, isNested } from '../../../core/query/field-name.ts'
 import { OPERATORS } from '../../../core/query/operators.ts'
 import { type Clause, isEquality, type Query } from '../../../core/query/query.ts'
 import { patternOf } from '../../../core/query/target.ts'
+import { type TextCandidates, UNKNOWN_RANK } from '../../../core/query/text-index.ts'
 import { type FieldIndex, type Lookup, type Start } from './field-index.ts'
 import type { Selector } from './selector.ts'
 import type { VersionSet } from './version-set.ts'
@@ -10,6 +12,9 @@ import type { Version } from './version.ts'
 
 /** The number of entries that are read sooner than another index is built to narrow them down. */
 const FEW = 64
+
+/** The most matches of a condition that narrow a full-text search before entries are read. */
+const MAX_INTERSECTED = 8192
 
 /** Lists the versions of a path or glob, without most of those that fail the selector's conditions. */
 export function candidates(set: VersionSet, { target, query }: Selector): Version[] {
@@ -28,8 +33,12 @@ export function firstAccepted(
   accepts: (version: Version) => boolean,
 ): Version[] {
   const { query } = selector
-  if (query.limit === Infinity || query.isRanked) return candidates(set, selector).filter(accepts)
+  if (query.limit === Infinity) return candidates(set, selector).filter(accepts)
   const glob = patternOf(selector.target)
+  if (query.isRanked) {
+    const found = lookUpWords(set, glob, query, lookUpValues(set, glob, query, isIndexable))
+    return found ? bestRanked(set, found, query, accepts) : set.matching(glob).filter(accepts)
+  }
   const { orderBy = CREATED, collate } = query.options
   const isLeftToWalk = (clause: Clause) =>
     clause.field === orderBy &&
@@ -62,8 +71,53 @@ function walk(index: FieldIndex, query: Query, accepts: (version: Version) => bo
   return found
 }
 
-/** Finds the smallest lookup that has all matches of the query. With `$or`, that may be one lookup for each branch. */
+/** Reads the candidates of a full-text search, best first, until no further one can be within the limit. */
+function bestRanked(
+  set: VersionSet,
+  { ranked }: TextCandidates,
+  { limit }: Query,
+  accepts: (version: Version) => boolean,
+): Version[] {
+  const found: Version[] = []
+  let inOrder = 0
+  for (const candidate of ranked) {
+    const version = candidate && set.get(candidate.path)
+    if (!version || !accepts(version)) continue
+    found.push(version)
+    // An entry that is too long to be indexed comes early, whatever its rank.
+    if (candidate.key !== UNKNOWN_RANK && ++inOrder === limit) break
+  }
+  return found
+}
+
+function lookUpWords(set: VersionSet, glob: string, { search }: Query, byValues?: Lookup) {
+  const index = search && set.textIndexOf(glob, search.fields)
+  if (!index) return undefined
+  const among = byValues && byValues.size <= MAX_INTERSECTED ? byValues.versions() : undefined
+  return runThrough(
+    index.find(
+      search,
+      among?.map(({ path }) => path),
+    ),
+  )
+}
+
+/** Finds a lookup that has all matches of the query, by its conditions and its full-text search. */
 function lookUp(
+  set: VersionSet,
+  glob: string,
+  query: Query,
+  isUsable: (clause: Clause) => boolean,
+): Lookup | undefined {
+  const byValues = lookUpValues(set, glob, query, isUsable)
+  const found = lookUpWords(set, glob, query, byValues)
+  if (!found) return byValues
+  const versions = () => [...found.ranked].flatMap((each) => (each && set.get(each.path)) ?? [])
+  return { size: found.size, versions }
+}
+
+/** Finds the smallest lookup for the query's conditions. With `$or`, that may be one lookup for each branch. */
+function lookUpValues(
   set: VersionSet,
   glob: string,
   query: Query,

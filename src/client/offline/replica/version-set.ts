@@ -1,9 +1,11 @@
 import { EVERYTHING, isGlob, matches } from '../../../core/path.ts'
 import type { Key } from '../../../core/query/key.ts'
+import type { TextIndex } from '../../../core/query/text-index.ts'
 import type { Platform } from '../../platform.ts'
 import { inSlices, type Steps } from '../slices.ts'
 import { FieldIndex } from './field-index.ts'
 import type { Version } from './version.ts'
+import { WordIndex } from './word-index.ts'
 
 /** The number of entries from which a glob gets an index for a field that is searched or sorted by. */
 const INDEXED_FROM = 256
@@ -24,7 +26,7 @@ export class VersionSet {
   /** The versions by path, in one map for all paths that differ only in the last segment. */
   readonly #folders = new Map<string, Map<string, Version>>()
   /** The indexes, the least recently used first. The first query that needs one builds it. */
-  readonly #indexes = new Map<string, FieldIndex>()
+  readonly #indexes = new Map<string, FieldIndex | WordIndex>()
   #mayInterrupt = false
 
   get(path: string): Version | undefined {
@@ -39,7 +41,10 @@ export class VersionSet {
     if (version === undefined) folder.delete(path)
     else folder.set(path, version)
     if (folder.size === 0) this.#folders.delete(name)
-    for (const index of this.#indexes.values()) index.replace(path, before, version)
+    for (const [key, index] of this.#indexes) {
+      index.replace(path, before, version)
+      if (index instanceof WordIndex && index.words.isWasteful) this.#indexes.delete(key)
+    }
     return before
   }
 
@@ -59,12 +64,29 @@ export class VersionSet {
 
   /** Returns the index of a glob's entries by a field; undefined while they are so few that a scan is as fast. */
   indexOf(glob: string, field: string, collate?: string): FieldIndex | undefined {
-    const [indexes, key] = [this.#indexes, `${glob}\n${collate ?? ''}\n${field}`]
-    let index = indexes.get(key)
+    const create = (versions: Version[]) => new FieldIndex(glob, field, versions, collate)
+    return this.#cached(glob, `${collate ?? ''}\n${field}`, create)
+  }
+
+  /** Like {@link VersionSet.indexOf}, for the words in some fields. */
+  textIndexOf(glob: string, fields: readonly string[]): TextIndex | undefined {
+    const create = (versions: Version[]) => new WordIndex(glob, fields, versions)
+    const index = this.#cached(glob, JSON.stringify([...fields].sort()), create)
+    while (index?.building) index.building.next()
+    return index?.words
+  }
+
+  #cached<I extends FieldIndex | WordIndex>(
+    glob: string,
+    name: string,
+    create: (versions: Version[]) => I,
+  ): I | undefined {
+    const [indexes, key] = [this.#indexes, `${glob}\n${name}`]
+    let index = indexes.get(key) as I | undefined
     if (index === undefined) {
       const versions = this.matching(glob)
       if (versions.length < INDEXED_FROM) return undefined
-      index = new FieldIndex(glob, field, versions, collate)
+      index = create(versions)
     }
     indexes.delete(key)
     if (indexes.size === MAX_INDEXES) indexes.delete(indexes.keys().next().value!)
