@@ -125,7 +125,10 @@ function bundlePage(build) {
     platform: 'browser',
     loader: { '.html': 'copy', '.svg': 'copy' },
     // Leave out the device's copy, which the client loads only for the option `offline`.
-    external: ['./src/client/offline/session/device.ts'],
+    external: [
+      './src/client/offline/session/device.ts',
+      './src/client/offline/session/encrypted-databases.ts',
+    ],
     legalComments: 'inline',
     logLevel: 'warning',
   })

@@ -9,7 +9,7 @@ const FOLDER = 'dist/client'
 const ENTRIES = { '.': 'client', './react': 'react', './vue': 'vue' }
 
 /** The libraries that become part of the bundle. */
-const BUNDLED = ['@noble/hashes']
+const BUNDLED = ['@noble/ciphers', '@noble/hashes']
 
 const main = JSON.parse(read('package.json'))
 

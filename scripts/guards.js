@@ -83,7 +83,14 @@ export const GUARDS = {
   },
   backups: {
     files: ['src/cli/admin/{rotation,unfinished-backups}.ts'],
-    tests: ['test/cli/rotation.test.ts'],
+    tests: ['test/cli/{rotation,encrypted-backup}.test.ts'],
+  },
+  encryption: {
+    files: [
+      'src/client/offline/encryption/*.ts',
+      'src/client/offline/session/{encrypted-databases,plain-conversion}.ts',
+    ],
+    tests: ['test/client/offline/encryption.test.ts'],
   },
   files: {
     files: ['src/features/files/collection.ts', 'src/features/files/server/access.ts'],

@@ -97,6 +97,7 @@ export class Client {
         directory: resolved.directory,
         device: resolved.device,
         storage: resolved.storage,
+        encryption: resolved.encryption,
         keep: resolved.keep,
         keptTargets: resolved.keptTargets,
         roams: resolved.urls.length > 1,
@@ -355,13 +356,19 @@ export class Client {
    * Closes the client, and erases the signed-in user's data from this device. The user's clients in other tabs close
    * too, with SKERRY_CLIENT_ERASED as their `lastError`. While nobody is signed in, erases the data of all users.
    * @param options.unsent true to erase the caller's undelivered writes too
+   * @param options.allUsers with `unsent`: true to erase the data and unsent work of all users. It needs no key.
    * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost. The client then stays open, unless they were
    * made during this call.
    * @throws SKERRY_ERASE_INCOMPLETE if data stays because of another user's unsent work; the client is closed
    * @throws SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
    */
-  async erase({ unsent = false }: { readonly unsent?: boolean } = {}): Promise<void> {
+  async erase({
+    unsent = false,
+    allUsers = false,
+  }: { readonly unsent?: boolean; readonly allUsers?: boolean } = {}): Promise<void> {
     this.#assertOpen()
+    if (allUsers && !unsent)
+      throw clientError('CLIENT_OPTION_INVALID', 'allUsers', 'it needs unsent')
     if (!unsent && this.#isDelivering())
       await delivered(this.#platform, this.sync, () => this.#isDelivering())
     const left = unsent ? 0 : await this.#offline?.unsent()
@@ -372,7 +379,7 @@ export class Client {
       shared.clear()
       shared.end()
     }
-    await this.#end({ unsent })
+    await this.#end({ unsent, allUsers })
   }
 
   /** Ends this client after another tab has signed its user out. */
@@ -388,7 +395,10 @@ export class Client {
     this.sync.change({ pending: 0, refused: [], overruled: [], lastError })
   }
 
-  #end(erase?: { readonly unsent: boolean }): Promise<void> | undefined {
+  #end(erase?: {
+    readonly unsent: boolean
+    readonly allUsers: boolean
+  }): Promise<void> | undefined {
     this.#connection.close()
     this.#requests.close(clientError('CLIENT_CLOSED'))
     this.sync.change({ online: false })

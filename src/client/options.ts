@@ -3,6 +3,7 @@ import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
 import { targetFor } from './find.ts'
 import type { OpenEngine } from './offline/storage/engine.ts'
+import { encryptedName } from './offline/storage/names.ts'
 import type { Platform, SocketClass } from './platform.ts'
 import type { SignedIn } from './sign-in.ts'
 import { liveUrl } from './url.ts'
@@ -15,6 +16,14 @@ export interface KeptList<Glob extends string = string> {
   readonly glob: Glob
   readonly where?: Where | undefined
 }
+
+/**
+ * Supplies 32 random bytes or a passphrase. `isNew` is true if the device has no key yet, so that the answer sets it.
+ * After an error or a wrong answer, the client asks again.
+ */
+export type DeviceEncryption =
+  | { readonly key: (device: { isNew: boolean }) => Uint8Array | Promise<Uint8Array> }
+  | { readonly passphrase: (device: { isNew: boolean }) => string | Promise<string> }
 
 /**
  * The options of `connect`. A variable whose `keep` has conditions needs the type `ClientOptions<string | KeptList>`.
@@ -51,6 +60,11 @@ export interface ClientOptions<Kept extends string | KeptList = string> {
   readonly keep?: readonly Kept[]
   /** With `offline`: opens a storage of your own by its name. Default IndexedDB, or a file in Node. */
   readonly storage?: OpenEngine
+  /**
+   * With `offline`: encrypts all that the device stores, including what it has already. Default none.
+   * @example { key: () => keystore.get() }
+   */
+  readonly encryption?: DeviceEncryption
 }
 
 /** The options with each form of `keep`. */
@@ -60,6 +74,7 @@ interface ResolvedClientOptions extends Target {
   /** The name of the device's storage; undefined without offline mode. */
   readonly name: string | undefined
   readonly storage: OpenEngine | undefined
+  readonly encryption: DeviceEncryption | undefined
   readonly keep: readonly string[]
   readonly keptTargets: readonly string[]
   readonly directory: string
@@ -76,6 +91,7 @@ const NAMES: readonly string[] = [
   'device',
   'keep',
   'storage',
+  'encryption',
 ] satisfies (keyof ClientOptions)[]
 
 /** Validates a client's options, and fills in the defaults. Throws SKERRY_CLIENT_OPTION_INVALID. */
@@ -101,6 +117,7 @@ export function resolveClientOptions(
   const addresses = [url].flat()
   const urls = addresses.map((address) => liveUrl(address, platform.globals))
   if (urls.length === 0) throw clientError('CLIENT_OPTION_INVALID', 'url', 'the list is empty')
+  const name = `skerry ${offline === true ? urls[0] : offline}`
   return Object.freeze({
     urls,
     tokens: tokensOf(token, addresses, urls),
@@ -119,16 +136,23 @@ export function resolveClientOptions(
     directory,
     device: options.device === true,
     ...offlineOptionsOf(options),
-    name: offline === false ? undefined : `skerry ${offline === true ? urls[0] : offline}`,
+    name: offline === false ? undefined : options.encryption ? encryptedName(name) : name,
   })
 }
 
-function offlineOptionsOf({ offline = false, keep, storage }: AnyClientOptions) {
+function offlineOptionsOf({ offline = false, keep, storage, encryption }: AnyClientOptions) {
   const refuse = (name: string, why: string): never => {
     throw clientError('CLIENT_OPTION_INVALID', name, why)
   }
   if (offline === false && (keep ?? storage)) refuse(keep ? 'keep' : 'storage', 'it needs offline')
   if (storage !== undefined && typeof storage !== 'function') refuse('storage', 'it is no function')
+  if (encryption !== undefined) {
+    const fields = Object.entries(encryption ?? {}).map(
+      ([name, value]) => `${name} ${typeof value}`,
+    )
+    if (offline === false || !/^(key|passphrase) function$/.test(fields.join()))
+      refuse('encryption', 'it needs offline, and one function: { key } or { passphrase }')
+  }
   const isPattern = (each: unknown): boolean =>
     typeof each === 'string' && each.split('/').every((segment) => /^(\*|[^*\n]+)$/.test(segment))
   const isKept = (each: KeptList | undefined): boolean =>
@@ -139,7 +163,7 @@ function offlineOptionsOf({ offline = false, keep, storage }: AnyClientOptions) 
   const given: NonNullable<AnyClientOptions['keep']> = keep ?? []
   const lists = given.map((each): KeptList => (typeof each === 'string' ? { glob: each } : each))
   const keptTargets = lists.map(({ glob, where }) => targetFor(glob, { where }))
-  return { keep: lists.map(({ glob }) => glob), keptTargets, storage }
+  return { keep: lists.map(({ glob }) => glob), keptTargets, storage, encryption }
 }
 
 /** Asks a `token` function once for each node if it takes the node, and otherwise once for all. */

@@ -59,6 +59,8 @@ export interface SyncState {
    * open.
    */
   readonly storage: 'lasting' | 'week' | 'memory' | undefined
+  /** True if the option `encryption` protects the storage. Absent until the storage is open. */
+  readonly encrypted?: boolean
   /** The data that was evicted for unsent writes and files, or never fit. An offline reload would lack it. */
   readonly noRoomFor: readonly Unfit[]
   /** The number of writes that wait to be delivered; 0 without offline mode. */
@@ -68,8 +70,8 @@ export interface SyncState {
   /** Writes that lost to newer ones, wholly or in part, oldest first. They stay on this device until dismissed. */
   readonly overruled: readonly OverruledWrite[]
   /**
-   * Unsent work that this client will not deliver, as after a change of address or user. It is found soon after the
-   * start.
+   * Unsent work that this client will not deliver, as after a change of address or user, or without the encryption key.
+   * It is found soon after the start.
    */
   readonly stranded: readonly Stranded[]
   /**

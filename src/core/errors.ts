@@ -3,6 +3,7 @@ import { clientErrors } from './errors/client.ts'
 import { clusterErrors } from './errors/cluster.ts'
 import { commandErrors } from './errors/commands.ts'
 import { deviceErrors } from './errors/device.ts'
+import { encryptionErrors } from './errors/encryption.ts'
 import { eventErrors } from './errors/events.ts'
 import { limitErrors } from './errors/limits.ts'
 import { linkErrors } from './errors/links.ts'
@@ -24,6 +25,7 @@ const table = {
   ...commandErrors,
   ...clusterErrors,
   ...deviceErrors,
+  ...encryptionErrors,
   ...eventErrors,
   ...limitErrors,
   ...linkErrors,

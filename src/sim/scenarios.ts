@@ -25,7 +25,7 @@ import { thin } from './scenes/thin.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
 import { carersScenario } from './tills/carers.ts'
-import { tillsScenario } from './tills/season.ts'
+import { encryptedTillsScenario, tillsScenario } from './tills/season.ts'
 import { seasonScenario } from './season.ts'
 
 /** The randomised scenarios for each way of linking nodes. */
@@ -76,6 +76,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     restoresScenario(),
     evictionScenario(),
     tillsScenario(),
+    encryptedTillsScenario(),
     carersScenario,
     replacementScenario(),
     rolloutScenario(),

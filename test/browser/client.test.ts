@@ -49,6 +49,12 @@ test('the client weighs less than 22 kB, and offline mode is loaded only where i
   expect(weight).toBeGreaterThan(4000)
 })
 
+test('only the chunk for encryption has its cipher', async () => {
+  const chunks = [...(await chunksOf('src/client.ts'))]
+  const found = chunks.filter(([, text]) => /expand 32-byte k|ENCRYPTION_KEY_WRONG/.test(text))
+  expect(found.map(([name]) => name)).toEqual([expect.stringMatching(/^encrypted-databases-/)])
+})
+
 test('in Chromium: what is written offline survives a reload offline, and is delivered once', async (context) => {
   const scene = await Scene.open(context)
   await scene.server.state.text.set('box/a', '"of the node"')

@@ -4,7 +4,10 @@ import { bytesOf, type Content } from './content.ts'
 const STEP = 8192
 
 export async function toBase64(content: Content): Promise<string> {
-  const bytes = await bytesOf(content)
+  return bytesToBase64(await bytesOf(content))
+}
+
+export function bytesToBase64(bytes: Uint8Array): string {
   let binary = ''
   // Spreading would step through an iterator, which is several times slower.
   for (let at = 0; at < bytes.length; at += STEP)

@@ -1,4 +1,5 @@
 import type { Route } from '../files/transport.ts'
+import type { DeviceEncryption } from '../options.ts'
 import type { Platform } from '../platform.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import type { SyncStatus } from '../status.ts'
@@ -12,6 +13,7 @@ export interface OfflineHost extends Requester {
   readonly name: string
   readonly directory: string
   readonly storage: OpenEngine | undefined
+  readonly encryption: DeviceEncryption | undefined
   /** The paths and globs of the option `keep`. */
   readonly keep: readonly string[]
   /** The same, each with its conditions. */

@@ -231,11 +231,17 @@ export class Offline {
 
   async #load(): Promise<Device> {
     const host = this.#host
-    const [{ Device }] = await Promise.all([
+    const [{ Device }, encryption] = await Promise.all([
       host.platform.load(() => import('./session/device.ts'), 'Device'),
+      host.encryption &&
+        host.platform.load(() => import('./session/encrypted-databases.ts'), 'EncryptedDatabases'),
       this.#firstToken,
     ])
-    this.#device = new Device(host, this.#tokens)
+    this.#device = new Device(
+      host,
+      this.#tokens,
+      encryption && new encryption.EncryptedDatabases(host),
+    )
     if (this.#failedStarts > 0 && !this.#isClosed) {
       for (const shared of host.watches.values()) void this.openWatch(shared)
       host.reconnect()

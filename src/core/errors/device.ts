@@ -18,6 +18,10 @@ export const deviceErrors = {
     message: () =>
       "data stays on this device, since it includes another user's unsent writes or files; have them delivered, or erase with that user's token",
   },
+  STORAGE_ENCRYPTED: {
+    status: 403,
+    message: () => "this device's storage is encrypted; connect with the option encryption",
+  },
   RETRY_PENDING: {
     status: 409,
     message: () => 'a write is being retried; dismiss it if it is refused again',

@@ -43,12 +43,14 @@ class Season {
     this.#tills = [new Till(world, 'shared', shop, true), new Till(world, 'personal', shop, false)]
   }
 
-  async play(): Promise<void> {
+  /** @param encryptionDay the day on which the app turns on encryption; default never */
+  async play(encryptionDay?: number): Promise<void> {
     const { random } = this.#world
     this.#cluster.start()
     await this.#stockUp()
     for (const till of this.#tills) for (const place of [0, 1]) till.open(place, random.pick(USERS))
     for (let day = 0; day < DAYS; day++) {
+      if (day === encryptionDay) for (const till of this.#tills) await this.#encrypt(till)
       const till = random.pick(this.#tills)
       for (let sales = random.below(3); sales > 0; sales--)
         void this.#sales.sell(random.pick(till.tabs))
@@ -66,6 +68,22 @@ class Season {
     this.#sales.check(this.#cluster.nodes[0]!)
     this.#prices.check(this.#cluster.nodes[0]!)
     await stopAll(this.#cluster)
+  }
+
+  /** Kills a tab several times while it converts the storage. The other tab goes on selling without encryption. */
+  async #encrypt(till: Till): Promise<void> {
+    const { random } = this.#world
+    till.key = Uint8Array.from({ length: 32 }, () => random.below(256))
+    // Sealed rows are larger.
+    till.databases.quotaCharacters *= 2
+    for (let starts = 0; starts < 6; starts++) {
+      till.open(0, random.pick(USERS))
+      for (let sales = 0; sales < 3; sales++) {
+        await this.#world.run(random.within([0, 250]))
+        void this.#sales.sell(random.pick(till.tabs))
+      }
+    }
+    till.open(1, random.pick(USERS))
   }
 
   async #stockUp(): Promise<void> {
@@ -132,6 +150,10 @@ class Season {
       return pending + refused.length + files.unsent + files.missing === 0
     })
     await this.#checkKept(tab)
+    const { key, databases } = tab.till
+    const plain =
+      key && databases.rows.find((row) => /secret of|articles\/|"sales\/|\$file/.test(row))
+    if (plain) this.#world.fail('privacy', `an encrypted till stores ${plain.slice(0, 100)}`)
     await this.#checkErase(tab)
   }
 
@@ -169,6 +191,14 @@ class Season {
     this.#world.fail('sales', `${failure}, though all faults have ended`)
     // This throws the violation.
     await this.#world.run(0)
+  }
+}
+
+export function encryptedTillsScenario(): Scenario {
+  return {
+    name: 'encrypted-tills',
+    summary: 'the same tills turn on encryption, and are killed while they convert their storage',
+    run: (world) => new Season(world, {}).play(world.random.below(DAYS / 2)),
   }
 }
 

@@ -26,6 +26,8 @@ export class Till {
   readonly tabs: Tab[] = []
   /** Counts the reloads and sign-ins of all tabs. */
   userChanges = 0
+  /** Once it is set, new tabs encrypt with it. */
+  key: Uint8Array | undefined
 
   constructor(world: World, name: string, shop: Shop, isShared: boolean) {
     this.world = world
@@ -56,7 +58,7 @@ export class Tab {
   readonly #screen = new Map<string, readonly Entry[]>()
 
   constructor(till: Till, name: string, user: string) {
-    const { world, browser, databases } = till
+    const { world, browser, databases, key } = till
     world.note(`${name} opens for ${user}`)
     this.till = till
     this.user = user
@@ -66,6 +68,7 @@ export class Tab {
       'shop:8800',
       {
         ...{ offline: 'till', keep: [KEPT], device: till.isShared, token: tokenOf(user) },
+        ...(key && { encryption: { key: () => key } }),
         WebSocket: this.network.WebSocket,
         storage: (storageName) => databases.open(storageName, this.process),
       },

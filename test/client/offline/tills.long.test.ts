@@ -1,13 +1,17 @@
 import { expect, test } from 'vitest'
 import { override } from '../../../src/sim/override.ts'
 import { simulate } from '../../../src/sim/scenario.ts'
-import { tillsScenario } from '../../../src/sim/tills/season.ts'
+import { encryptedTillsScenario, tillsScenario } from '../../../src/sim/tills/season.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import type { Delivery } from '../../../src/store/store.ts'
 import { expectFoundOut, failures, STORY_RUNS } from '../../sim/seeds.ts'
 
 test('each sale that a page showed as kept is at the office once, and whole', async () => {
   expect(await failures(tillsScenario(), 4 * STORY_RUNS)).toEqual([])
+})
+
+test('the same holds if the tills turn on encryption, with kills during the conversion', async () => {
+  expect(await failures(encryptedTillsScenario(), 2 * STORY_RUNS)).toEqual([])
 })
 
 test('a seed replays whole clients, with each of their messages', async () => {

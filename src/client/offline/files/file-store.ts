@@ -154,7 +154,7 @@ export class FileStore {
     this.#adding.add(draft)
     try {
       for (let at = 0; at < file.size; at += CHUNK_BYTES) {
-        const bytes = contentOf([await bytesOf(content.slice(at, at + CHUNK_BYTES))])
+        const bytes = await bytesOf(content.slice(at, at + CHUNK_BYTES))
         await this.#putChunk(draft, `${id} ${at}`, bytes)
       }
       // Another tab may have evicted the draft.
@@ -188,7 +188,10 @@ export class FileStore {
       // Copy a stored Blob: it would keep its room while the app holds it, or vanish with its row.
       const bytes =
         'blob' in chunk ? new Uint8Array(await chunk.blob.arrayBuffer()) : fromBase64(chunk.text)
-      parts.push(contentOf([bytes]))
+      const cipher = await this.#chunksOf(row).chunkCipher()
+      const plain = cipher ? cipher.open(`${row.id} ${at}`, bytes) : bytes
+      if (plain === undefined) throw clientError('FILE_DAMAGED', row.file.$file)
+      parts.push(contentOf([plain]))
     }
     return contentOf(parts).slice(start - first, end - first)
   }
@@ -256,19 +259,29 @@ export class FileStore {
   }
 
   /** Stores a Blob where that is possible: Chromium frees its room at once, and that of a text only much later. */
-  async #putChunk(draft: FileRow, key: string, content: Content): Promise<void> {
+  async #putChunk(draft: FileRow, key: string, plain: Uint8Array<ArrayBuffer>): Promise<void> {
     const bytes = this.#chunksOf(draft)
+    const cipher = await bytes.chunkCipher()
+    const content = contentOf([cipher ? cipher.seal(key, plain) : plain])
     const put = async (chunk: ChunkRow): Promise<void> => {
       if (!this.#adding.has(draft)) throw clientError('CLIENT_ERASED')
-      await bytes.changeIfRoom(RECORD, async ({ chunks }) => chunks.put(chunk))
+      await bytes.changeIfRoom(RECORD, async ({ chunks }) =>
+        chunks.put(cipher ? { isSealed: true, ...chunk } : chunk),
+      )
     }
+    let isStored = false
     try {
-      if (hasBlobs() && (await bytes.holdsBlobs())) return await put({ key, blob: content as Blob })
+      if (hasBlobs() && (await bytes.holdsBlobs())) {
+        await put({ key, blob: content as Blob })
+        isStored = true
+      }
     } catch (error) {
       // The private windows of Safari refuse Blobs.
       if (isFull(error)) throw error
     }
-    await put({ key, text: await toBase64(content) })
+    if (!isStored) await put({ key, text: await toBase64(content) })
+    // The put may have reopened a cleared database, to which another tab has given a new key.
+    if (cipher && cipher !== (await bytes.chunkCipher())) await this.#putChunk(draft, key, plain)
   }
 
   #chunksOf({ isCached }: FileRow): Storage {

@@ -13,6 +13,7 @@ import { tellTabs } from '../outbox/outbox.ts'
 import { Quota } from '../storage/quota.ts'
 import type { StorageMap } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
+import type { EncryptedDatabases } from './encrypted-databases.ts'
 import {
   authorOf,
   isPersonal,
@@ -52,6 +53,7 @@ type Choice = (
 export class Device implements Users {
   readonly #host: OfflineHost
   readonly #storages: Storages
+  readonly #encrypted: EncryptedDatabases | undefined
   readonly #quota: Quota
   readonly #stranded: StrandedWork
   readonly #reopenTimer: Timer
@@ -68,10 +70,11 @@ export class Device implements Users {
   #isClosed = false
 
   /** @param tokens undefined while they are unavailable, to open the storage that was used last */
-  constructor(host: OfflineHost, tokens: NodeTokens | undefined) {
+  constructor(host: OfflineHost, tokens: NodeTokens | undefined, encrypted?: EncryptedDatabases) {
     this.#host = host
+    this.#encrypted = encrypted
     this.#quota = new Quota(host.platform, host.status, () => this.#storages.all)
-    this.#storages = new Storages(host, (write) => this.#quota.run(write))
+    this.#storages = new Storages(host, (write) => this.#quota.run(write), encrypted?.connect)
     this.#stranded = new StrandedWork(host, this.#storages)
     this.#reopenTimer = new Timer(host.platform)
     this.#user = tokens ? userOf(host, tokens) : { base: host.name, key: 'last' }
@@ -186,6 +189,8 @@ export class Device implements Users {
   }
 
   async close(erase?: EraseOptions): Promise<void> {
+    if (erase?.allUsers) return this.#eraseAllUsers()
+    if (!erase) this.#encrypted?.cancel()
     this.#isClosed = true
     this.#stranded.close()
     this.#sync?.end()
@@ -225,6 +230,16 @@ export class Device implements Users {
       }
     }
     if (!isComplete) throw deviceError('ERASE_INCOMPLETE')
+  }
+
+  async #eraseAllUsers(): Promise<void> {
+    // Closing fails if no storage could be opened, as without the key.
+    await this.close().catch(() => undefined)
+    const { eraseAllUsers } = await this.#host.platform.load(
+      () => import('./encrypted-databases.ts'),
+      'eraseAllUsers',
+    )
+    await eraseAllUsers(this.#host)
   }
 
   async #erase(stored: UserStorage, options: EraseOptions): Promise<boolean> {

@@ -117,7 +117,7 @@ function isOwned(storageMap: StorageMap, name: string | undefined): boolean {
   return Object.entries(storageMap).some(([key, value]) => key[0] === 'h' && value === name)
 }
 
-function unused(storageMap: StorageMap, base: string): string {
+export function unused(storageMap: StorageMap, base: string): string {
   const names = Object.values(storageMap)
   let name = base
   for (let n = 2; names.includes(name); n++) name = `${base} ${n}`

@@ -1,8 +1,9 @@
+import { deviceError } from '../device-error.ts'
 import type { OfflineHost } from '../host.ts'
 import { BrowserDatabases } from '../storage/browser.ts'
 import { storageOf } from '../storage/open.ts'
-import { STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
-import type { Storage, WithEviction } from '../storage/storage.ts'
+import { ENCRYPTED_KEY, STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
+import { type Connect, Storage, type WithEviction } from '../storage/storage.ts'
 import { UserStorage } from './user-storage.ts'
 
 /** The databases of a device, and the stored map of their owners. Each is opened at its first use. */
@@ -10,11 +11,14 @@ export class Storages {
   readonly #host: OfflineHost
   readonly #withEviction: WithEviction
   readonly #browser: BrowserDatabases
+  readonly #connect: ((name: string) => Connect) | undefined
   readonly #databases = new Map<string, Storage>()
   readonly #users = new Map<string, UserStorage>()
   #map: StorageMap = {}
 
-  constructor(host: OfflineHost, withEviction: WithEviction) {
+  /** @param connect opens the databases, if these are not the host's plain ones */
+  constructor(host: OfflineHost, withEviction: WithEviction, connect?: (name: string) => Connect) {
+    this.#connect = connect
     this.#host = host
     this.#browser = new BrowserDatabases(host.platform)
     this.#withEviction = withEviction
@@ -38,11 +42,12 @@ export class Storages {
 
   named(name: string): UserStorage {
     const { platform, name: base } = this.#host
+    const [own, cache] = byteStorageNames(base)
     const stored =
       this.#users.get(name) ??
       new UserStorage(platform, name, this.#database(name), {
-        own: this.#database(`${base} bytes of files`),
-        cache: this.#database(`${base} bytes of fetched files`),
+        own: this.#database(own),
+        cache: this.#database(cache),
       })
     this.#users.set(name, stored)
     return stored
@@ -81,7 +86,8 @@ export class Storages {
     let isRead = false
     try {
       await this.#database(this.#host.name).changeShared(async (tables) => {
-        const before = await mapIn(tables)
+        const [before, mark] = await Promise.all([mapIn(tables), tables.records.get(ENCRYPTED_KEY)])
+        if (mark) throw deviceError('STORAGE_ENCRYPTED')
         const places = change(before)
         isRead = true
         if (JSON.stringify(places) !== JSON.stringify(before))
@@ -97,12 +103,20 @@ export class Storages {
   #database(name: string): Storage {
     const { platform, directory, storage: open } = this.#host
     const settings = { open, withEviction: this.#withEviction, browser: this.#browser }
-    const database = this.#databases.get(name) ?? storageOf(platform, name, directory, settings)
+    const database =
+      this.#databases.get(name) ??
+      (this.#connect
+        ? new Storage(platform, this.#connect(name), this.#withEviction)
+        : storageOf(platform, name, directory, settings))
     this.#databases.set(name, database)
     return database
   }
 }
 
-async function mapIn({ storageMap }: Tables): Promise<StorageMap> {
+export function byteStorageNames(base: string): [own: string, cache: string] {
+  return [`${base} bytes of files`, `${base} bytes of fetched files`]
+}
+
+export async function mapIn({ storageMap }: Tables): Promise<StorageMap> {
   return (await storageMap.get(STORAGE_MAP_KEY))?.places ?? {}
 }

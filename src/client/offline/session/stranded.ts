@@ -4,6 +4,7 @@ import type { OfflineHost } from '../host.ts'
 import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import type { Engine } from '../storage/engine.ts'
 import { type DatabaseFactory, IndexedEngine } from '../storage/indexeddb.ts'
+import { plainName } from '../storage/names.ts'
 import { isNode } from '../storage/node.ts'
 import { rowsIn } from '../storage/schema.ts'
 import { ownerOf } from './storage-map.ts'
@@ -62,7 +63,7 @@ export class StrandedWork {
 
   async #ofOtherUsers(): Promise<Stranded[]> {
     const { map, all } = this.#storages
-    const storage = this.#host.name.replace('skerry ', '')
+    const storage = plainName(this.#host.name).replace('skerry ', '')
     const found: Stranded[] = []
     for (const stored of all) {
       const user = ownerOf(map, stored.name)
@@ -87,8 +88,9 @@ async function catalogueOf({ platform: { globals }, directory }: OfflineHost): P
 async function strandedIn(catalogue: Catalogue): Promise<Stranded[]> {
   const counts = new Map<string, number>()
   for (const name of catalogue.names) {
-    const address = NAMED_BY_ADDRESS.exec(name)?.[1]
-    if (!address || [...clients].some((client) => client.name === `skerry ${address}`)) continue
+    const address = NAMED_BY_ADDRESS.exec(plainName(name))?.[1]
+    if (!address || [...clients].some((client) => plainName(client.name) === `skerry ${address}`))
+      continue
     const engine = await catalogue.open(name)
     const unsent = await engine
       .read(WRITE_TABLES, (tables) => unsentIn(rowsIn(tables)))

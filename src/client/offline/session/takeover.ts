@@ -13,11 +13,13 @@ import { queuedClaims } from '../outbox/references.ts'
 import { byTimestamp, partsOf } from '../parts.ts'
 import {
   type ClaimRow,
+  CLIENT_KEY,
   type FileRow,
   keyOf,
   outboxRowOf,
   type QueuedWrite,
   type Receipt,
+  type RefusedRow,
   REPORT_KEY,
   type Tables,
   withoutRowFields,
@@ -37,13 +39,17 @@ export interface Takeover {
   readonly isDevice: boolean
   /** True if the emptied storage is abandoned, so all its work must be moved. */
   readonly takesAll?: boolean
+  /** True if the work stays with its user, so that refused writes are neither retried nor newly held. */
+  readonly keepsRefused?: boolean
 }
 
-interface UnsentWork {
+export interface UnsentWork {
   /** The id of this takeover. */
   readonly id: string
   /** The pending and refused writes, oldest first. */
   readonly writes: readonly QueuedWrite[]
+  /** The rows of the refused ones, as they were. */
+  readonly refused: readonly RefusedRow[]
   readonly receipts: readonly Receipt[]
   readonly files: readonly FileRow[]
   readonly claims: readonly ClaimRow[]
@@ -76,7 +82,7 @@ export async function copyUnreferenced(from: FileStore, into: FileStore): Promis
  * Writes the client id into each write, and gives the storage a new one. Two storages must not write under one id: the
  * node would skip the writes with lower timestamps as duplicates.
  */
-async function release(
+export async function release(
   tables: Tables,
   { platform, author, takesAll }: Takeover,
 ): Promise<UnsentWork | undefined> {
@@ -104,11 +110,15 @@ async function release(
   putRecord(tables, { ...record, ...(writes.length > 0 && { client: id }), takeover: id })
   for (const row of pending) tables.outbox.put(named(row))
   for (const row of refused) tables.refused.put({ ...row, write: named(row.write) })
-  return { id, writes, receipts, files, claims, deviceIds }
+  return { id, writes, refused, receipts, files, claims, deviceIds }
 }
 
 /** Returns false and adds nothing if another write of this storage has the timestamp of one of them. */
-async function adopt(tables: Tables, work: UnsentWork, takeover: Takeover): Promise<boolean> {
+export async function adopt(
+  tables: Tables,
+  work: UnsentWork,
+  takeover: Takeover,
+): Promise<boolean> {
   const record = await recordIn(tables)
   const own = [
     ...(await tables.outbox.all()),
@@ -124,9 +134,14 @@ async function adopt(tables: Tables, work: UnsentWork, takeover: Takeover): Prom
   }
   // A retry needs a new client id, as in `OutboxStore.requeue`.
   const client = takeover.platform.randomHex(32)
+  const kept = new Map(
+    takeover.keepsRefused ? work.refused.map((row) => [row.write.stamp, row]) : [],
+  )
   for (const write of fresh) {
     const { refusal } = write
-    if (refusal === undefined) tables.outbox.put(outboxRowOf(write))
+    const row = kept.get(write.stamp)
+    if (row) tables.refused.put({ ...row, key: keyOf(write), write: withoutRowFields(write) })
+    else if (refusal === undefined || takeover.keepsRefused) tables.outbox.put(outboxRowOf(write))
     else if (mayRetry(write, takeover)) tables.outbox.put(outboxRowOf({ ...write, client }))
     else
       tables.refused.put({
@@ -162,9 +177,9 @@ function mayRetry({ author, refusal }: QueuedWrite, { taker, isDevice }: Takeove
  * Removes all writes or none. A node treats a write as delivered if a later one from its outbox has no pending
  * predecessor.
  */
-async function remove(tables: Tables, work: UnsentWork): Promise<void> {
+export async function remove(tables: Tables, work: UnsentWork): Promise<void> {
   const { id, writes, files, claims, deviceIds } = work
-  if ((await recordIn(tables)).takeover !== id) return
+  if ((await tables.client.get(CLIENT_KEY))?.takeover !== id) return
   const parts = writes.flatMap(partsOf)
   const [moved, timestamps] = [
     new Set(parts.map(identityOf)),

@@ -64,7 +64,7 @@ export class UserSession {
     quota.activeUser = undefined
     const storage = lifetimeOf(platform, await stored.storage.open())
     if (storage !== status.state.storage) warnIfTemporary(platform, storage)
-    status.change({ storage })
+    status.change({ storage, encrypted: this.#host.encryption !== undefined })
     try {
       await replica.load(stored.name)
       quota.activeUser = { stored, files, entries: replica.store }

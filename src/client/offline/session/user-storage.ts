@@ -12,6 +12,8 @@ import type { Storage } from '../storage/storage.ts'
 export interface EraseOptions {
   /** True to erase undelivered writes and files too. */
   readonly unsent: boolean
+  /** True to erase all that the device has, without opening any user's storage. */
+  readonly allUsers?: boolean
   /** True if `unsent` also covers the work that was adopted from this user. Default: false. */
   readonly isOwn?: (author: string) => boolean
 }

@@ -1,3 +1,4 @@
+import { ClientError } from '../../error.ts'
 import { type Frame, type PageDocument, type Platform, sleep } from '../../platform.ts'
 import { isFull } from '../error.ts'
 import type { Engine } from './engine.ts'
@@ -35,7 +36,7 @@ export class BrowserDatabases {
       try {
         if (!globals.indexedDB) return undefined
         engine = await this.#connect(name)
-        await begin(engine)
+        engine = await begin(engine)
         this.#wasOpen = true
         // Without persistence, the browser may clear the storage when the disk is full.
         globals.navigator?.storage?.persist?.().catch(() => false)
@@ -43,7 +44,7 @@ export class BrowserDatabases {
       } catch (error) {
         if (engine === undefined && !this.#wasOpen && isForbidden(error)) return undefined
         engine?.close()
-        if (isFull(error) || tries === OPEN_TRIES) throw error
+        if (isFull(error) || error instanceof ClientError || tries === OPEN_TRIES) throw error
         await sleep(this.#platform, tries * OPEN_PAUSE_MS)
       }
     }

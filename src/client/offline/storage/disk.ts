@@ -303,7 +303,7 @@ export async function namesOnDisk(directory: string): Promise<string[]> {
       return []
     })
   return files.flatMap((file) =>
-    /^skerry%20.*\.log$/.test(file) ? decodeURIComponent(file.slice(0, -4)) : [],
+    /^skerry(-encrypted)?%20.*\.log$/.test(file) ? decodeURIComponent(file.slice(0, -4)) : [],
   )
 }
 

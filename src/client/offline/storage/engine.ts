@@ -22,7 +22,7 @@ export type Step<T> = (tables: Readonly<Record<TableName, Table>>) => Promise<T>
 export interface Engine {
   /** True if the data outlives the page or process. */
   readonly lasts: boolean
-  /** True if a row may hold a `Blob`. */
+  /** True if a row may hold a `Blob` or a `Uint8Array`. */
   readonly holdsBlobs?: boolean
   /** True if rows stay on the disk until they are read. Otherwise a device's files are limited to 128 MiB. */
   readonly readsOnDemand?: boolean
@@ -42,6 +42,13 @@ export interface Engine {
   /** Rewrites the storage's files without deleted and replaced rows. Only a storage that appends to a log needs it. */
   compactLog?(): Promise<void>
   close(): void
+}
+
+/** Seals the chunks of files outside a transaction, since reading a Blob would end that. */
+export interface ChunkCipher {
+  seal(key: string, bytes: Uint8Array): Uint8Array<ArrayBuffer>
+  /** Returns undefined if the chunk is damaged. */
+  open(key: string, bytes: Uint8Array): Uint8Array<ArrayBuffer> | undefined
 }
 
 /** Opens or creates the storage of this name. Each user of a device has a name. */

@@ -31,20 +31,32 @@ interface StorageSettings {
   readonly browser?: BrowserDatabases
 }
 
-/** Creates an offline storage. Without `open`, Node.js keeps it in `directory`, and browsers in IndexedDB or memory. */
 export function storageOf(
   platform: Platform,
   name: string,
   directory: string,
-  { open, withEviction, browser = new BrowserDatabases(platform) }: StorageSettings = {},
+  settings: StorageSettings = {},
 ): Storage {
-  if (open) return new Storage(platform, async (begin) => begin(await open(name)), withEviction)
-  const connect: Connect = async (begin) => {
+  return new Storage(
+    platform,
+    connectTo(platform, name, directory, settings),
+    settings.withEviction,
+  )
+}
+
+/** Opens a database. Without `open`, Node.js keeps it in `directory`, and browsers in IndexedDB or memory. */
+export function connectTo(
+  platform: Platform,
+  name: string,
+  directory: string,
+  { open, browser = new BrowserDatabases(platform) }: StorageSettings,
+): Connect {
+  if (open) return async (begin) => begin(await open(name))
+  return async (begin) => {
     const engine = await browser.open(name, begin)
     if (engine !== undefined) return engine
     if (!isNode || hasIndexedDb(platform)) return begin(new MemoryEngine())
     const { diskEngine } = await import('./disk.ts')
     return begin(await diskEngine(directory, name))
   }
-  return new Storage(platform, connect, withEviction)
 }

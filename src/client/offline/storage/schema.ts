@@ -40,6 +40,9 @@ interface StorageMapRow {
   readonly places: StorageMap
 }
 
+/** A row without further fields in the first plain database. It says that the device's data is encrypted. */
+export const ENCRYPTED_KEY = 'encrypted'
+
 export interface QueuedWrite extends PendingWrite {
   /** The last refusal, while the write is being retried. To another user it is still a refused write. */
   readonly refusal?: Refusal
@@ -111,7 +114,7 @@ export interface ClaimRow {
 }
 
 /** A part of a file, as a Blob or in Base64. */
-export type ChunkRow = { readonly key: string } & (
+export type ChunkRow = { readonly key: string; readonly isSealed?: true } & (
   { readonly text: string } | { readonly blob: Blob }
 )
 

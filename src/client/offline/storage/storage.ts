@@ -3,10 +3,11 @@ import type { Platform } from '../../platform.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { byTimestamp } from '../parts.ts'
 import { Timer } from '../timer.ts'
-import type { Engine, Step, TableName } from './engine.ts'
+import type { ChunkCipher, Engine, Step, TableName } from './engine.ts'
 import {
   CLIENT_KEY,
   type ClientRecord,
+  ENCRYPTED_KEY,
   outboxRowOf,
   rowsIn,
   STORAGE_MAP_KEY,
@@ -71,6 +72,11 @@ export class Storage {
 
   async holdsBlobs(): Promise<boolean> {
     return (await this.#engine()).holdsBlobs === true
+  }
+
+  /** Undefined if the storage is not encrypted. */
+  async chunkCipher(): Promise<ChunkCipher | undefined> {
+    return ((await this.#engine()) as { chunkCipher?: ChunkCipher }).chunkCipher
   }
 
   read<T>(names: readonly TableName[], run: Transaction<T>): Promise<T> {
@@ -140,7 +146,8 @@ export class Storage {
       isComplete = !spared?.size
       for (const rows of [records, outbox, refused] as (typeof records)[])
         for (const { key } of await rows.all())
-          if (key !== STORAGE_MAP_KEY && !spared?.has(key)) rows.delete(key)
+          if (key !== STORAGE_MAP_KEY && key !== ENCRYPTED_KEY && !spared?.has(key))
+            rows.delete(key)
       clear('copies')
     })
     return isComplete

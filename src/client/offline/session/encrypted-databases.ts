@@ -1,0 +1,196 @@
+import { serial } from '../../../core/serial.ts'
+import { type ClientError, clientError } from '../../error.ts'
+import { databasesIn, KEY_ROW, Keyring } from '../encryption/keyring.ts'
+import { SealedEngine } from '../encryption/sealed-engine.ts'
+import type { OfflineHost } from '../host.ts'
+import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { tellTabs } from '../outbox/outbox.ts'
+import { BrowserDatabases } from '../storage/browser.ts'
+import { type Engine, type Step, type TableName, TABLES } from '../storage/engine.ts'
+import { encryptedName, plainName } from '../storage/names.ts'
+import { connectTo } from '../storage/open.ts'
+import { ENCRYPTED_KEY, rowsIn, STORAGE_MAP_KEY } from '../storage/schema.ts'
+import type { Connect } from '../storage/storage.ts'
+import { withLock } from '../tabs.ts'
+import { convertToEncrypted } from './plain-conversion.ts'
+import { byteStorageNames } from './storages.ts'
+
+/** Opens the databases of a client with the option `encryption`. This file is loaded on demand. */
+export class EncryptedDatabases {
+  readonly #host: OfflineHost
+  readonly #databases: BareDatabases
+  readonly #keyring: Keyring
+  readonly #cancelled = new AbortController()
+  #converting: Promise<void> | undefined
+  /** True if the plain database tells clients without the option that the device is encrypted. */
+  #isMarked = false
+  #hasCounted = false
+
+  constructor(host: OfflineHost) {
+    const databases = new BareDatabases(host)
+    this.#host = host
+    this.#databases = databases
+    this.#keyring = new Keyring(host.platform, host.encryption!, (use) =>
+      databases.with(databases.keys, use),
+    )
+  }
+
+  /** The first connection waits until no plain data is left. */
+  readonly connect =
+    (name: string): Connect =>
+    async (begin) => {
+      try {
+        await (this.#converting ??= this.#convert().catch((error: unknown) => {
+          this.#converting = undefined
+          throw error
+        }))
+        return await this.#sealed(name, (isNew) => this.#mark(isNew))(begin)
+      } catch (error) {
+        // The caller needs the first error. A count that fails is tried again with the next connection.
+        if (!this.#keyring.isUnlocked) await this.#reportUnsent().catch(() => undefined)
+        throw error
+      }
+    }
+
+  /** Stops waiting for the key, so that the client can close. */
+  cancel(): void {
+    this.#keyring.cancel()
+    this.#cancelled.abort()
+  }
+
+  #sealed(name: string, unlocked?: (isNew: boolean) => Promise<void>): Connect {
+    const { platform, status } = this.#host
+    const repaired = (lastError: ClientError) => status.change({ lastError })
+    return (begin) =>
+      this.#databases.connect(name)(async (inner) => {
+        try {
+          const { cipher, isNew } = await this.#keyring.unlock(name, inner)
+          await unlocked?.(isNew)
+          return await begin(new SealedEngine(inner, { platform, cipher, name, repaired }))
+        } catch (error) {
+          inner.close()
+          throw error
+        }
+      })
+  }
+
+  async #convert(): Promise<void> {
+    const [host, databases] = [this.#host, this.#databases]
+    if (typeof TextDecoder === 'undefined')
+      throw clientError('CLIENT_PLATFORM_LACKS', 'TextDecoder', 'encrypt with SQLCipher instead')
+    const rows = await databases.with(databases.plain, (engine) => {
+      if (!engine.lasts && host.storage === undefined)
+        throw clientError(
+          'CLIENT_PLATFORM_LACKS',
+          'IndexedDB',
+          'encryption needs a durable storage',
+        )
+      return engine.read(['record'], (tables) => rowsIn(tables).records.all())
+    })
+    // The conversion would take the sealed rows for plain ones, and erase them.
+    if (rows.some(({ key }) => key === KEY_ROW))
+      throw clientError('CLIENT_OPTION_INVALID', 'storage', 'each name needs a storage of its own')
+    this.#isMarked = rows.some(({ key }) => key === ENCRYPTED_KEY)
+    if (rows.every(({ key }) => key === ENCRYPTED_KEY)) return
+    const { signal } = this.#cancelled
+    await withLock(host.platform, `${host.name}\nconversion`, signal, async () => {
+      if (signal.aborted) throw clientError('CLIENT_CLOSED')
+      await convertToEncrypted(host, {
+        plain: (name) => databases.connect(name),
+        sealed: (name) => this.#sealed(name),
+      })
+    })
+    this.#isMarked = true
+  }
+
+  async #mark(mayBeCleared: boolean): Promise<void> {
+    if (this.#isMarked && !mayBeCleared) return
+    await this.#databases.with(this.#databases.plain, (engine) =>
+      engine.change(['record'], async ({ record }) => {
+        if (!(await record.get(ENCRYPTED_KEY))) record.put({ key: ENCRYPTED_KEY })
+      }),
+    )
+    this.#isMarked = true
+  }
+
+  /** Tells the app how much work is lost if the key is. */
+  async #reportUnsent(): Promise<void> {
+    if (this.#hasCounted) return
+    const databases = this.#databases
+    const ofBytes = byteStorageNames(this.#host.name)
+    let unsent = 0
+    for (const name of [...(await databases.sealedNames()), ...(await databases.plainNames())]) {
+      if (ofBytes.includes(name)) continue
+      unsent += await databases.with(name, (engine) =>
+        engine.read(WRITE_TABLES, (tables) => unsentIn(rowsIn(tables))),
+      )
+    }
+    this.#hasCounted = true
+    const storage = databases.plain.replace('skerry ', '')
+    if (unsent > 0) this.#host.status.change({ stranded: [{ storage, unsent }] })
+  }
+}
+
+/** Empties the plain and encrypted databases of all users, without the key. A second call ends an interrupted one. */
+export async function eraseAllUsers(host: OfflineHost): Promise<void> {
+  const databases = new BareDatabases(host)
+  const all = Object.keys(TABLES) as TableName[]
+  const clear: Step<void> = async (tables) => all.forEach((table) => tables[table].clear())
+  // The databases that list others come after those.
+  for (const name of [
+    ...(await databases.sealedNames()),
+    databases.keys,
+    ...byteStorageNames(databases.plain),
+    ...(await databases.plainNames()).reverse(),
+  ]) {
+    await databases.with(name, (engine) => engine.purge?.(all, clear) ?? engine.change(all, clear))
+    tellTabs(host.platform, name)
+  }
+}
+
+/** The databases of a device as they are stored, without any key. */
+class BareDatabases {
+  /** The name of the first plain database. */
+  readonly plain: string
+  /** The name of the key database. */
+  readonly keys: string
+  readonly #host: OfflineHost
+  readonly #browser: BrowserDatabases
+  /** An app's own storage may allow only one open engine for each name. */
+  readonly #inOrder = serial()
+
+  constructor(host: OfflineHost) {
+    this.#host = host
+    this.#browser = new BrowserDatabases(host.platform)
+    this.plain = plainName(host.name)
+    this.keys = this.plain.replace('skerry ', 'skerry-key ')
+  }
+
+  connect(name: string): Connect {
+    const { platform, directory, storage: open } = this.#host
+    return connectTo(platform, name, directory, { open, browser: this.#browser })
+  }
+
+  with<T>(name: string, use: (engine: Engine) => Promise<T>): Promise<T> {
+    return this.#inOrder(async () => {
+      const engine = await this.connect(name)((bare) => Promise.resolve(bare))
+      try {
+        return await use(engine)
+      } finally {
+        engine.close()
+      }
+    })
+  }
+
+  async sealedNames(): Promise<string[]> {
+    return [...new Set([encryptedName(this.plain), ...(await this.with(this.keys, databasesIn))])]
+  }
+
+  /** Lists the plain storages of users, beginning with the first. */
+  async plainNames(): Promise<string[]> {
+    const row = await this.with(this.plain, (engine) =>
+      engine.read(['record'], (tables) => rowsIn(tables).storageMap.get(STORAGE_MAP_KEY)),
+    )
+    return [...new Set([this.plain, ...Object.values(row?.places ?? {})])]
+  }
+}
