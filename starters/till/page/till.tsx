@@ -70,10 +70,9 @@ type Shelf = { shop: Shop; pick(line: Omit<Line, 'count'>): void }
 function Articles({ shop, pick }: Shelf) {
   const [text, setText] = useState('')
   const search = { text, fields: ['name'], typos: true } as const
+  const query = /^\d{8,}$/.test(text) ? { where: { barcode: text } } : { search }
   const { value: articles = [] } = useWatch(shop, 'articles/*', {
-    ...(/^\d{8,}$/.test(text) ? { where: { barcode: text } } : { search }),
-    // Without an order, the best match comes first.
-    orderBy: text ? undefined : 'name',
+    ...(text ? query : { orderBy: 'name' }),
     limit: 24,
   })
   return (
