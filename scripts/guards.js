@@ -7,6 +7,10 @@ export const GUARDS = {
     files: ['src/state/writes/guard.ts'],
     tests: ['test/state/write-guard.test.ts'],
   },
+  migrations: {
+    files: ['src/features/migrations/migrator.ts', 'src/features/migrations/server/*.ts'],
+    tests: ['test/features/migrations/{writes,node}.test.ts'],
+  },
   webhooks: {
     files: ['src/features/webhooks/{position,webhook}.ts'],
     tests: ['test/features/webhooks/{delivery,simulation,node}.test.ts'],

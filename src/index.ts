@@ -95,3 +95,4 @@ export type {
   RolloutState,
   Trial,
 } from './features/rollouts/plugin.ts'
+export type { Migrations, MigrationStep } from './features/migrations/plugin.ts'

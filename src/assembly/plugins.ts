@@ -8,6 +8,7 @@ import { files } from '../features/files/plugin.ts'
 import { indexes } from '../features/indexes/plugin.ts'
 import { history } from '../server/history/plugin.ts'
 import { metrics } from '../features/status/metrics/plugin.ts'
+import { migrations } from '../features/migrations/plugin.ts'
 import { openapi } from '../server/openapi/plugin.ts'
 import { operator } from '../server/operator/plugin.ts'
 import { users } from '../features/users/plugin.ts'
@@ -24,6 +25,7 @@ import type { Plugin } from '../server/feature.ts'
 /** The parts that plug into the server, in start order. `events` depends on `cluster`, so it must come later. */
 export const plugins: readonly Plugin[] = [
   indexes,
+  migrations,
   tokens,
   users,
   redis,

@@ -98,6 +98,7 @@ export class Client {
         device: resolved.device,
         storage: resolved.storage,
         encryption: resolved.encryption,
+        migrations: resolved.migrations,
         keep: resolved.keep,
         keptTargets: resolved.keptTargets,
         roams: resolved.urls.length > 1,

@@ -1,4 +1,5 @@
 import type { Where } from '../core/query/options.ts'
+import type { Migrations } from '../core/migration.ts'
 import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
 import { targetFor } from './find.ts'
@@ -65,6 +66,8 @@ export interface ClientOptions<Kept extends string | KeptList = string> {
    * @example { key: () => keystore.get() }
    */
   readonly encryption?: DeviceEncryption
+  /** With `offline`: the nodes' option `migrations`. Stored entries and queued writes then show in the new shape. */
+  readonly migrations?: Migrations
 }
 
 /** The options with each form of `keep`. */
@@ -77,6 +80,7 @@ interface ResolvedClientOptions extends Target {
   readonly encryption: DeviceEncryption | undefined
   readonly keep: readonly string[]
   readonly keptTargets: readonly string[]
+  readonly migrations: Migrations | undefined
   readonly directory: string
   readonly device: boolean
   readonly usesTokens: boolean
@@ -92,6 +96,7 @@ const NAMES: readonly string[] = [
   'keep',
   'storage',
   'encryption',
+  'migrations',
 ] satisfies (keyof ClientOptions)[]
 
 /** Validates a client's options, and fills in the defaults. Throws SKERRY_CLIENT_OPTION_INVALID. */
@@ -106,6 +111,8 @@ export function resolveClientOptions(
   const { token, onToken, offline = false, directory = 'skerry-client' } = options
   if (onToken !== undefined && typeof onToken !== 'function')
     throw clientError('CLIENT_OPTION_INVALID', 'onToken', 'it is no function')
+  if (options.migrations !== undefined && offline === false)
+    throw clientError('CLIENT_OPTION_INVALID', 'migrations', 'it needs offline')
   const { WebSocket = platform.globals.WebSocket } = options
   if (WebSocket === undefined) {
     throw clientError(
@@ -134,6 +141,7 @@ export function resolveClientOptions(
     WebSocket,
     platform,
     directory,
+    migrations: options.migrations,
     device: options.device === true,
     ...offlineOptionsOf(options),
     name: offline === false ? undefined : options.encryption ? encryptedName(name) : name,

@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import type { Env } from '../core/env.ts'
 import type { Audit, Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
+import type { MigrationReport } from '../core/fleet/report.ts'
 import type { StateOptions } from '../state/options.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
@@ -103,6 +104,7 @@ export interface BuiltInFeature extends Feature {
    * know that node.
    */
   auditMember?(id: string): Promise<Audit | undefined>
+  migrationReports?(): readonly MigrationReport[]
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
   readonly diagnoseRegion?: SyncOptions['diagnoseRegion']

@@ -391,6 +391,7 @@ export class Server {
       startedMs,
       disk: this.#space.report,
       app: this.#site?.version(),
+      migrations: this.#builtIn.find((one) => 'migrationReports' in one)?.migrationReports?.(),
       url: outsideUrl(this.url, this.#options),
       ...this.#diagnose(),
     })

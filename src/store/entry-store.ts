@@ -5,6 +5,7 @@ import type { Edit, Restoration } from '../core/merge/merge.ts'
 import type { CreationIndex } from './creation-index.ts'
 import type { DiskHealth } from './disk-health.ts'
 import type { RangeDelete } from './range-delete.ts'
+import type { Migrator } from './migrator.ts'
 
 /**
  * Computes a write from the current entry: JSON text to store, null to delete, undefined to change nothing.
@@ -263,6 +264,8 @@ export interface EntryStore {
   isDeleting?(pattern: string): boolean
   /** False while the store's backend is out of reach. */
   readonly available?: boolean
+  /** Set by the option `migrations`, before the first write. */
+  migrator?: Migrator | undefined
   /** Disk health; absent if the store does not track it. */
   readonly disk?: DiskHealth
   /** An index of entries by creation time. If it is absent, queries in that order must scan and sort. */

@@ -33,11 +33,13 @@ import { StoreFollower } from './shared/follower.ts'
 import * as port from './store.ts'
 import type { Sharing, StoreEngine } from './store-engine.ts'
 import type { LocalStoreOptions } from './opener.ts'
+import type { Migrator } from './migrator.ts'
 
 /** A store that reads from its own process: from memory, from SQLite, or from its copy of a store on PostgreSQL. */
 export class LocalStore implements port.Store {
   readonly keepsOrder = true
   generation = 0
+  migrator: Migrator | undefined
   readonly lastStampAtStart: bigint
   readonly lead?: Sharing['lead']
   readonly catchUp?: Sharing['catchUp']
@@ -306,6 +308,14 @@ export class LocalStore implements port.Store {
     return this.#submit((group) => ops.forEach((op) => group.keep(op)))
   }
 
+  migrate(paths: readonly string[]): Promise<string[]> {
+    return this.#submit(async (group) => {
+      const unchanged: string[] = []
+      await group.slice.each(paths, (path) => group.migrate(path) || unchanged.push(path))
+      return unchanged
+    })
+  }
+
   annotate(annotator: port.Annotator): void {
     this.#annotator = annotator
   }
@@ -488,6 +498,7 @@ export class LocalStore implements port.Store {
       clock: this.#clock,
       tombstoneTtlMs: this.#tombstoneTtlMs,
       annotator: this.#annotator,
+      migrator: this.migrator,
       hash: this.#env.hash,
       held: (path: string) => this.pages.get(path),
       note: (key: string) => this.#engine.get(key),

@@ -73,6 +73,8 @@ const BACKED_UP = {
   jwks: 'jwks',
   /** The paths with uncertain counters, so that their finding outlasts a restart. */
   uncertainCounters: 'doubts',
+  /** The position of the backfill of migrations, its unconverted entries, and the last writes of old fields. */
+  backfill: 'backfill',
   /** The parts of an import, by id and number. Part 0 is saved last, and commits them. */
   importPart: 'import ',
   /** The dashboard's incidents, conflicts and samples. */

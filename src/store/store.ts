@@ -74,6 +74,8 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
    * Redis.
    */
   evict?(versions: readonly SequencedEntry[], records: readonly MetadataRecord[]): Promise<number>
+  /** Applies the migrator to stored entries in one commit. Resolves to the unchanged paths. Absent on Redis. */
+  migrate?(paths: readonly string[]): Promise<string[]>
   /** Sets the one annotator of the store. */
   annotate?(annotator: Annotator): void
   /** Streams a snapshot of the store as a backup. Absent if the backend, such as Redis, has its own backups. */

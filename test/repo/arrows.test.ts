@@ -37,7 +37,7 @@ const arrows: Record<string, readonly string[]> = {
   examples: ['door'],
   // The web page. Of the doors it imports only that of clients, see below. It shares the verdict on a
   // fleet with the command line, and the journal's format and search terms with its server side.
-  'src/dashboard': ['door', 'core', 'status', 'dashboard', 'rollouts', 'users'],
+  'src/dashboard': ['door', 'core', 'status', 'dashboard', 'migrations', 'rollouts', 'users'],
 }
 
 for (const name of FEATURES)
@@ -102,6 +102,8 @@ test('other source files import core/merge only through merge.ts, and its rule f
   const mayImport = (path: string, target: string): boolean => {
     if (!path.startsWith('src/') || !target.startsWith(folder)) return true
     if (path.startsWith(`${folder}rule/`)) return target.startsWith(`${folder}rule/`)
+    // The client loads the rule of migrations without the encoding of merge metadata.
+    if (path.startsWith('src/client/')) return target === `${folder}migration/translation.ts`
     return path.startsWith(folder) || target === `${folder}merge.ts`
   }
   const strays = [...graph].flatMap(([path, { files }]) =>

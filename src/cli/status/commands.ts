@@ -8,6 +8,7 @@ import { userRows } from './users.ts'
 import { relocationRows } from './relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
+import { migrationRows } from '../../features/migrations/format.ts'
 
 interface StatusFlags extends RemoteFlags {
   readonly json?: true
@@ -65,6 +66,17 @@ function statusLines(status: NodeStatus): string[] {
       ['shares', sync.keys.join(' ')],
       ...deleteRows(sync),
       ...appRows(status),
+      ...migrationRows(status.fleet).map(
+        ({ node, pattern, checksum, left, unconverted, oldFields }) => {
+          const facts = [
+            `steps ${checksum}`,
+            `${left} left`,
+            `${unconverted} unconverted`,
+            ...oldFields,
+          ]
+          return ['migration', `${pattern} at ${node}: ${facts.join(', ')}`]
+        },
+      ),
       ...(status.fileTransfers ? [['files', fileWords(status.fileTransfers)]] : []),
       ...decisionRows(sync),
       // Older nodes lack this field.

@@ -5,6 +5,8 @@ import type { SharedWatch } from '../shared-watch.ts'
 import type { SyncStatus } from '../status.ts'
 import type { OpenEngine } from './storage/engine.ts'
 import type { Requester } from './node-requests.ts'
+import type { Migrations } from '../../core/migration.ts'
+import type { Translator } from '../../core/merge/migration/translation.ts'
 
 /** The options and parts of a client that its offline mode uses. */
 export interface OfflineHost extends Requester {
@@ -14,6 +16,9 @@ export interface OfflineHost extends Requester {
   readonly directory: string
   readonly storage: OpenEngine | undefined
   readonly encryption: DeviceEncryption | undefined
+  readonly migrations?: Migrations | undefined
+  /** Applies `migrations`. Set once its code is loaded, before a storage opens. */
+  translator?: Translator | undefined
   /** The paths and globs of the option `keep`. */
   readonly keep: readonly string[]
   /** The same, each with its conditions. */

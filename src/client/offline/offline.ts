@@ -236,6 +236,7 @@ export class Offline {
       host.encryption &&
         host.platform.load(() => import('./session/encrypted-databases.ts'), 'EncryptedDatabases'),
       this.#firstToken,
+      host.migrations && this.#loadTranslator(),
     ])
     this.#device = new Device(
       host,
@@ -247,6 +248,15 @@ export class Offline {
       host.reconnect()
     }
     return this.#device
+  }
+
+  async #loadTranslator(): Promise<void> {
+    const host = this.#host
+    const importer = () => import('../../core/merge/migration/translation.ts')
+    const { Translator } = await host.platform.load(importer, 'Translator')
+    host.translator = new Translator(host.migrations!, (why) => {
+      throw clientError('CLIENT_OPTION_INVALID', 'migrations', why)
+    })
   }
 
   async #withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {

@@ -1,4 +1,5 @@
 import { jsonKind, fieldsIn } from '../json.ts'
+import { isChecksumField } from '../migration.ts'
 import { entryChecksums } from './checksums.ts'
 import { csvCell } from './csv-cell.ts'
 import {
@@ -53,6 +54,7 @@ function headingsOf(entries: ReadonlyMap<string, string>, tooLarge: TooLarge): H
   const columns = new Map<string, { type: ColumnType; count: number; hasEmpty: boolean }>()
   for (const data of entries.values()) {
     for (const [name, value] of fieldsOf(data) ?? []) {
+      if (isChecksumField(name, value)) continue
       const type = typeOf(value)
       const column = columns.get(name) ?? { type, count: 0, hasEmpty: false }
       if (column.type !== type) column.type = 'json'

@@ -48,6 +48,7 @@ export const FINDINGS = {
   damaged: row('has damaged records', 'SkerryDataDamaged'),
   withheld: row('knows of withheld versions'),
   index: row('has an index with duplicates, or out of use'),
+  migration: row('has a migration that is incomplete, or differs from a peer’s'),
   app: row('can’t update its app'),
   relocation: row('moves, and not all nodes will follow'),
   undeliverable: row('has versions that can’t be delivered'),

@@ -1,4 +1,5 @@
 import { NODE_ID } from '../entry.ts'
+import { MAX_MIGRATED_PATTERNS, MAX_MIGRATION_STEPS } from '../migration.ts'
 import { type Diagnosis, type Finding, FINDING_KINDS, type OnlyHere } from './findings.ts'
 
 /** Limit on the JSON text of a node's report on itself and its peers. A leader with 1,000 peers fits. */
@@ -27,6 +28,24 @@ export interface DiskReport {
   readonly filledBy?: readonly (readonly [what: string, bytes: number])[] | undefined
   /** Set if the data is on Redis instead of a disk. */
   readonly medium?: 'redis' | 'postgres'
+}
+
+/** The migration of one path or glob at one node. */
+export interface MigrationReport {
+  readonly pattern: string
+  /** Equal at nodes with the same steps. */
+  readonly checksum: string
+  /** The entries that the backfill has yet to migrate; omitted until they are counted. */
+  readonly left?: number | undefined
+  readonly unconverted: number
+  /** True if there may be more unconverted entries than were counted. */
+  readonly hasMoreUnconverted: boolean
+  readonly oldFields: readonly {
+    readonly field: string
+    readonly retired: boolean
+    /** The time of the last write to the field that this node has translated, in Unix milliseconds. */
+    readonly writtenMs?: number | undefined
+  }[]
 }
 
 /** A peer as the reporting node sees it. */
@@ -63,6 +82,7 @@ export interface NodeReport extends Diagnosis {
   readonly version: string
   /** The version of the web app that the node serves; see the option `app`. */
   readonly app?: string | undefined
+  readonly migrations?: readonly MigrationReport[] | undefined
   readonly startedMs?: number | undefined
   /** The result of {@link allLinkedSinceMs} for the peers that were left out of this report. */
   readonly othersLinkedMs?: number | undefined
@@ -86,6 +106,7 @@ export function readReport(text: string): NodeReport | undefined {
     madeMs,
     version,
     app,
+    migrations,
     startedMs,
     othersLinkedMs,
     url,
@@ -100,6 +121,7 @@ export function readReport(text: string): NodeReport | undefined {
     madeMs,
     version: typeof version === 'string' ? version.slice(0, MAX_VERSION_CHARACTERS) : '',
     app: typeof app === 'string' && /^\w{1,64}$/.test(app) ? app : undefined,
+    migrations: listIn(migrations, (each) => migrationIn(fieldsOf(each)), MAX_MIGRATED_PATTERNS),
     startedMs: numberIn(startedMs),
     url: typeof url === 'string' && ORIGIN.test(url) ? url : undefined,
     disk: disk === undefined ? undefined : diskIn(fieldsOf(disk)),
@@ -140,8 +162,12 @@ function textIn(value: unknown): string | undefined {
   return value.slice(0, MAX_TEXT_CHARACTERS).replace(/\p{Cc}/gu, ' ')
 }
 
-function listIn<T>(value: unknown, read: (each: unknown) => T): T[] | undefined {
-  return Array.isArray(value) ? value.slice(0, MAX_REPORTED_FINDINGS).map(read) : undefined
+function listIn<T>(
+  value: unknown,
+  read: (each: unknown) => T,
+  most = MAX_REPORTED_FINDINGS,
+): T[] | undefined {
+  return Array.isArray(value) ? value.slice(0, most).map(read) : undefined
 }
 
 const MAX_VERSION_CHARACTERS = 64
@@ -164,6 +190,22 @@ function diskIn(disk: Fields): DiskReport {
       return [textIn(what) ?? '', numberIn(bytes) ?? 0] as const
     }),
     ...((medium === 'redis' || medium === 'postgres') && { medium }),
+  }
+}
+
+function migrationIn(migration: Fields): MigrationReport {
+  const { pattern, checksum, left, unconverted, hasMoreUnconverted, oldFields } = migration
+  const oldFieldIn = (each: unknown) => {
+    const { field, retired, writtenMs } = fieldsOf(each)
+    return { field: textIn(field) ?? '', retired: retired === true, writtenMs: numberIn(writtenMs) }
+  }
+  return {
+    pattern: textIn(pattern) ?? '',
+    checksum: textIn(checksum) ?? '',
+    left: numberIn(left),
+    unconverted: numberIn(unconverted) ?? 0,
+    hasMoreUnconverted: hasMoreUnconverted === true,
+    oldFields: listIn(oldFields, oldFieldIn, MAX_MIGRATION_STEPS) ?? [],
   }
 }
 

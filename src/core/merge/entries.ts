@@ -1,6 +1,6 @@
 import { withAuthor } from '../author.ts'
 import { crc32 } from '../crc32.ts'
-import { compareVersions, type Entry, type Hash, timestampOf } from '../entry.ts'
+import { compareVersions, type Entry, type Hash, timestampOf, tombstone } from '../entry.ts'
 import { messageOf } from '../errors.ts'
 import { isFormat4, packHead, pagesIn, unpackMergeMetadata } from './encoding/head.ts'
 import { joinPaged, type Version, withNullsCounted } from './encoding/paged.ts'
@@ -11,6 +11,7 @@ import { isSame } from './rule/changes.ts'
 import type { Ledger } from './rule/ledger.ts'
 import { isObject } from './rule/tree.ts'
 import { lastWrite, type Field } from './rule/writes.ts'
+import { lastWriteBeforeMigration } from './migration/derived.ts'
 
 // An entry with merge metadata is an ordinary version too: it has the data that readers see, a timestamp above all that
 // went into that, and an origin made of the checksum of its metadata. So digests, ETags and peers that know only whole
@@ -19,6 +20,9 @@ import { lastWrite, type Field } from './rule/writes.ts'
 
 /** The most bytes of merge metadata after a merge. A larger one leaves a flat copy. */
 export const MAX_MERGED_BYTES = 4 * 1024 * 1024
+
+/** Migrations and their joins add 1 ns each to an entry's timestamp. A revert adds far more than this. */
+const MAX_MIGRATION_NS = 1000n
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
 
@@ -91,7 +95,10 @@ export function joinEntries(stored: Entry, offered: Entry, hash: Hash): Entry {
     if (isFlatCopy(newer, older)) return older
     if (!isWaiting(older, timestampOf(newer))) return newer
   }
-  if (older.members === undefined && !isWholeWrite(older, newer)) return newer
+  if (older.members === undefined && !isWholeWrite(older, newer))
+    return isMigrationOfDeleted(newer, older)
+      ? tombstone(newer.path, timestampOf(newer), newer.origin)
+      : newer
   const [own, other] = [versionIn(newer), versionIn(older)]
   const version = joinPaged(
     sideOf(withNullsCounted(own), older, other),
@@ -112,6 +119,14 @@ export function joinEntries(stored: Entry, offered: Entry, hash: Hash): Entry {
   const salt = parseInt(hash(version.object).slice(0, 8), 16)
   const joined = mergedEntry(stored.path, version, timestampOf(newer) + 1n, salt)
   return newer.overrules ? { ...joined, overrules: true } : joined
+}
+
+/** True if `entry` is newer than an automatic delete only because it was migrated. The delete then applies to it. */
+function isMigrationOfDeleted(entry: Entry, deleted: Entry): boolean {
+  if (deleted.data !== null || entry.data === null) return false
+  if (timestampOf(entry) - timestampOf(deleted) > MAX_MIGRATION_NS) return false
+  const write = lastWriteBeforeMigration(versionIn(entry))
+  return write !== undefined && write.stamp <= timestampOf(deleted)
 }
 
 /** Prepares an entry's version for the join with `other`, so that no copy replaces its original. */
@@ -151,8 +166,18 @@ export function wholeOrigin(entry: Entry): string {
 /** Returns the id of the writer that set the entry's timestamp, or a synthetic `merged.…` id if a merge set it. */
 export function timestampOrigin(entry: Entry): string {
   if (entry.members === undefined) return entry.origin
-  const { stamp, author } = lastWrite(versionIn(entry))
+  const version = versionIn(entry)
+  // A write stays its writer's own if it was migrated, so that a clock correction applies to it.
+  const migrated = lastWriteBeforeMigration(version)
+  if (migrated && migrated.stamp + 1n === timestampOf(entry)) return migrated.author.origin
+  const { stamp, author } = lastWrite(version)
   return stamp === timestampOf(entry) ? author.origin : entry.origin
+}
+
+/** True if an entry's newest change may be a migration, and not a user's write. */
+export function mayBeBackfilled(entry: Entry): boolean {
+  const write = entry.members && lastWriteBeforeMigration(versionIn(entry))
+  return write !== undefined && write.stamp < timestampOf(entry)
 }
 
 /** Returns why a received entry's per-field merge metadata is invalid; undefined if it is valid. */

@@ -16,6 +16,7 @@ import {
   lastAssignment,
   lastWrite,
 } from './rule/writes.ts'
+import { isMigrationWrite } from './migration/derived.ts'
 
 /** Describes the data that an entry's version lost when it was merged with a concurrent write. */
 export interface Loss {
@@ -97,6 +98,7 @@ export function losesUnseenWrites(
 function overwritten(before: Version, after: Version): string[] {
   const keys = [...before.fields].flatMap(([key, { assignment: lost }]) => {
     if (lost === undefined || lost.author.origin === NESTED.origin) return []
+    if (isMigrationWrite(key, lost)) return []
     const won = lastAssignment(after, key)
     const isKnown =
       'knew' in won && (won.author.origin === lost.author.origin || won.knew >= lost.stamp)

@@ -24,6 +24,7 @@ export { type EntryChange, foldIn, recountedMergeMetadata } from './recount.ts'
 export {
   isMergedOrigin,
   isWaiting,
+  mayBeBackfilled,
   timestampOrigin,
   versionIn,
   wholeOrigin,
@@ -64,3 +65,18 @@ export {
 } from './encoding/pages.ts'
 export { flatCopy, inFormat4, MAX_MERGED_BYTES } from './entries.ts'
 export { SharedTuples } from './format-4/shared-tuple.ts'
+
+// Keep an old and a new field in sync.
+export { conversionOf, migratedEntry } from './migrating.ts'
+export { isDerived, RETIRED_ORIGIN } from './migration/derived.ts'
+export {
+  fieldKey,
+  overlaps,
+  parseMigrations,
+  type Step,
+  stepsAt,
+  type StepsByPattern,
+  stepsWithin,
+  touches,
+} from './migration/steps.ts'
+export { translate, withPairsKept } from './migration/translation.ts'

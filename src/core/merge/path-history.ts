@@ -4,6 +4,7 @@ import { assignmentsIn } from './reading.ts'
 import type { Signature } from './rule/tally.ts'
 import { isRevert, lastWrite, type Timestamped, type Whole } from './rule/writes.ts'
 import type { SeenVersion } from './timeline.ts'
+import { isDerived, lastWriteBeforeMigration } from './migration/derived.ts'
 
 // Lists the writes in the history of one path, and selects those of a mistake.
 
@@ -67,6 +68,8 @@ export class PathWrites {
       if (whole.instead === null) this.#authors.set(idOf(whole), whole.author)
       else if (lastWrite(version) === whole)
         this.#authors.set(idOf(whole), { ...whole.author, by: entry.by, via: entry.via })
+      else if (lastWriteBeforeMigration(version) === whole && !this.#authors.has(idOf(whole)))
+        this.#authors.set(idOf(whole), { ...whole.author, by: whole.author.by ?? entry.by })
       if (isLostDelivery(past)) continue
       for (const write of assignmentsIn(entry)) {
         if (!seen.has(idOf(write)))
@@ -83,14 +86,26 @@ export class PathWrites {
 
   isMadeHere(write: Timestamped): boolean {
     const { origin, via = origin } = this.authorOf(write) ?? write.author
-    return via === this.nodeId
+    return via === this.nodeId || isDerived(write)
   }
 
   isOf(mistake: Mistake, write: Timestamped): boolean {
+    const source = this.#sourceOf(write)
+    if (source) return this.isOf(mistake, source)
     if (!isInPeriod(mistake, write)) return false
     if (mistake.by !== undefined) return isExactlyBy(this.authorOf(write), mistake.by)
     // An entry that another node or a device has created in that time may well be legitimate.
     return !(isWhole(write) && isCreation(write) && write.author.origin !== this.nodeId)
+  }
+
+  /** Finds the write from which a migration has derived this one. They are reverted together. */
+  #sourceOf(derived: Timestamped): Timestamped | undefined {
+    if (!isDerived(derived) || isRevert(derived)) return undefined
+    const seen = this.all.find(({ write }) => idOf(write) === idOf(derived))
+    return this.all.findLast(
+      ({ write, storedAt }) =>
+        write.stamp === derived.stamp - 1n && storedAt <= (seen?.storedAt ?? storedAt),
+    )?.write
   }
 }
 

@@ -30,6 +30,8 @@ import {
   revertOrigin,
   type Timestamped,
 } from './rule/writes.ts'
+import { conversionOf, migratedVersion } from './migrating.ts'
+import type { Step } from './migration/steps.ts'
 
 // Makes the entries of writes that change single fields, and of the writes of offline clients.
 
@@ -83,6 +85,8 @@ export interface ClientWrite extends Timestamped {
 /** A revert that is made on this node. */
 export interface Revert extends Pick<LocalWrite, 'next' | 'by'> {
   readonly restoration: Restoration
+  /** The migration of the path. The restored values may be older than it. */
+  readonly steps?: readonly Step[] | undefined
   /** True if the entry is a tombstone that peers may have purged. */
   readonly isPurged: boolean
   /** Applies the filters to the resulting entry. Undefined leaves the stored one. */
@@ -124,11 +128,12 @@ export class EntryWriter {
    * Replaces the writes of a mistake. Returns undefined if other writes have replaced them meanwhile, or if the
    * revert's `decide` declines.
    */
-  restore({ restoration, next, by, isPurged, decide }: Revert): Entry | undefined {
+  restore({ restoration, steps, next, by, isPurged, decide }: Revert): Entry | undefined {
     const { nodeId } = this.#node
     const stored = withNullsCounted(versionIn(this.#entry))
     let version = restored(stored, restoration, { by, via: nodeId })
     if (version === stored) return undefined
+    if (steps) version = migratedVersion(version, conversionOf(version, steps))
     const stamp = next > this.#ceiling ? next : this.#ceiling + 1n
     const now = { stamp, author: { origin: revertOrigin(nodeId), by, via: nodeId } }
     const [{ created, instead }, { object }] = [version.whole, version]

@@ -1,5 +1,6 @@
 import { fieldsOf } from '../json.ts'
 import type { Line } from './listing.ts'
+import { isChecksumField } from '../../core/migration.ts'
 
 /** A table column for a JSON field that most listed entries have. */
 export interface Column {
@@ -58,6 +59,7 @@ function columnOf(
   for (const [path, fields] of objects) {
     const text = fields.get(name)
     if (text === undefined || /^[[{n]/.test(text) || text.length > MAX_CELL_CHARACTERS) continue
+    if (isChecksumField(name, text)) continue
     if (!/^[-\d]/.test(text)) isNumber = false
     cells.set(path, text.startsWith('"') ? (JSON.parse(text) as string) : text)
   }

@@ -1,5 +1,6 @@
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { joinFields } from '../../core/json.ts'
+import { isChecksumField } from '../../core/migration.ts'
 import type { Count } from '../../features/dashboard/count.ts'
 import { elementsOf, fieldsOf, visible } from '../json.ts'
 import { focus } from '../parts.tsx'
@@ -62,23 +63,25 @@ export function Fields({ isList = false, ...props }: FieldsProps & { isList?: bo
   const next = String(parts.size + 1)
   return (
     <div class="fields">
-      {shown.map((name) => (
-        <Field
-          key={`${removed.filter((one) => isList || one === name).length} ${name}`}
-          shared={shared}
-          names={[...names, name]}
-          schema={schemaOf(name)}
-          value={parts.get(name)}
-          changed={(part) => set(name, part)}
-          isRequired={schema.required?.includes(name) === true}
-          addedAs={added?.name === name ? added.kind : undefined}
-          remove={() => {
-            setRemoved([...removed, name])
-            setAdded(undefined)
-            set(name, undefined)
-          }}
-        />
-      ))}
+      {shown
+        .filter((name) => !isChecksumField(name, parts.get(name)))
+        .map((name) => (
+          <Field
+            key={`${removed.filter((one) => isList || one === name).length} ${name}`}
+            shared={shared}
+            names={[...names, name]}
+            schema={schemaOf(name)}
+            value={parts.get(name)}
+            changed={(part) => set(name, part)}
+            isRequired={schema.required?.includes(name) === true}
+            addedAs={added?.name === name ? added.kind : undefined}
+            remove={() => {
+              setRemoved([...removed, name])
+              setAdded(undefined)
+              set(name, undefined)
+            }}
+          />
+        ))}
       <Adder
         taken={isList ? undefined : shown}
         likely={isList ? kindOf([...parts.values()].at(-1), schemaOf(next)) : 'text'}

@@ -5,6 +5,8 @@ export type Names = readonly string[]
 
 /** How a record differs from the entry at its path, as `POST /_skerry/compare` reports it. */
 export interface Comparison {
+  /** The checksum fields of migrations that the record lacks, as keys and JSON text. They are not in `removed`. */
+  readonly pairs?: readonly (readonly [key: string, value: string])[] | undefined
   /** The fields that the record adds or gives another value. `was` is the type of the present one. */
   readonly changed: readonly {
     readonly names: Names

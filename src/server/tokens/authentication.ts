@@ -21,6 +21,8 @@ import { silent, warnOperator } from '../log.ts'
 import { readSecretFile, shownName, warnIfWritable } from '../access/secret-file.ts'
 import { pitfallsOf } from './pitfalls.ts'
 import { Sessions } from './sessions.ts'
+import type { TokenFile } from './schema.ts'
+import { parseTokenFile } from './token-file.ts'
 import { Tokens } from './tokens.ts'
 import { WatchedFiles } from '../access/watch.ts'
 import type { Store } from '../../store/store.ts'
@@ -46,6 +48,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
   #more: TokenSource | undefined
+  #checkFile: ((file: TokenFile) => void) | undefined
 
   constructor(options: ResolvedOptions, env: Env) {
     const { tokenFile, jwt, logger = silent } = options
@@ -64,6 +67,11 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   /** The tokens and users of the token file; undefined without one. */
   get file(): Tokens | undefined {
     return this.#tokens
+  }
+
+  /** Sets a check for changes of the token file. If it throws, the earlier tokens stay in use. */
+  checkReloads(check: (file: TokenFile) => void): void {
+    this.#checkFile = check
   }
 
   extend(source: TokenSource): void {
@@ -200,7 +208,9 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const { tokenFile, jwt } = this.#options
     if (tokenFile !== undefined) {
       try {
-        this.#tokens = new Tokens(readSecretFile(tokenFile, this.logger), this.#tokens)
+        const file = parseTokenFile(readSecretFile(tokenFile, this.logger))
+        this.#checkFile?.(file)
+        this.#tokens = new Tokens(file, this.#tokens)
       } catch (error) {
         const shown = shownName(tokenFile, error)
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))

@@ -26,7 +26,7 @@ import { queryOf } from '../reads/range.ts'
 import type { Search } from '../reads/search.ts'
 import type { Rules } from '../rules/rules.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
-import { amountsIn, applyAddition, isSame } from '../../core/merge/merge.ts'
+import { amountsIn, applyAddition, type Edit, isSame } from '../../core/merge/merge.ts'
 import { WriteGuard } from './guard.ts'
 import { assertReadsShown } from './hidden.ts'
 import { PatchEdit } from './patch-edit.ts'
@@ -183,7 +183,8 @@ export class Planner {
    */
   admit({ path, data }: Pick<Entry, 'path' | 'data'>, by?: Writer, stored?: Entry): string | null {
     this.#options.rules.assertOpen(path, data === null ? 'delete' : 'write')
-    if (data !== null) return this.#admitted(path, data, by, stored)
+    // The commit has migrated the data already, so the edit names no field to translate.
+    if (data !== null) return this.#admitted(path, data, by, { before: stored, edit: new Map() })
     this.#options.rules.delete(path, by)
     return null
   }
@@ -234,7 +235,7 @@ export class Planner {
     const { path, data, by } = request
     const decide: Decide = (stored, isDamaged) => {
       this.#assertCondition(request, stored, isDamaged)
-      const admitted = this.#admitted(path, data, by, stored)
+      const admitted = this.#admitted(path, data, by, { before: stored })
       const isSkipped =
         request.skipsUnchanged && isSame(stored?.data ?? undefined, admitted, admitted)
       return isSkipped ? undefined : admitted
@@ -275,7 +276,7 @@ export class Planner {
       const fields = edit.check(stored, patched)
       const metadata = (stored.members?.length ?? 0) / METADATA_BYTES
       count?.(Math.max(patched.length, stored.data!.length, metadata), fields, read)
-      return this.#admitted(path, patched, request.by, stored)
+      return this.#admitted(path, patched, request.by, { before: stored, edit: edit.of(stored) })
     }
     const idempotencyKey = request.form === 'add' ? request.idempotencyKey : undefined
     const isFiltered = idempotencyKey !== undefined && this.#options.rules.judgesWrites(path)
@@ -361,10 +362,13 @@ export class Planner {
     rules.assertOpen(glob, 'read')
     await rules.beforeRead(glob)
     const reader = rules.reader(glob)
+    const assertMigrated = this.#options.store.migrator?.guardDelete(glob, query.members)
     const decide: Decide = (stored) => {
       const shown = stored && reader ? runThrough(reader.showAll([stored]))[0] : stored
       const fields = shown && fieldsOf(shown)
-      return fields && query.accepts(shown, fields) && !misfitIn(query, fields) ? null : undefined
+      if (!fields || !query.accepts(shown, fields) || misfitIn(query, fields)) return undefined
+      assertMigrated?.(stored!)
+      return null
     }
     const writes: Write[] = []
     const unseen = refusesUnknownFields ? negatedIn(query) : new Set<string>()
@@ -420,12 +424,21 @@ export class Planner {
   ): void {
     if (isUnconditional(request)) return
     if (isDamaged) throw skerryError('ENTRY_DAMAGED', request.path)
-    this.#options.versions.assert(request.path, stored, request)
+    const { versions, store } = this.#options
+    versions.assert(request.path, stored && (store.migrator?.storedOf(stored) ?? stored), request)
   }
 
   /** Runs the write filters, checks the size limit and unique constraints, and returns the data to store. */
-  #admitted(path: string, data: string, by: Writer | undefined, before?: Entry): string {
-    const admitted = this.#options.rules.write(path, data, by, before)
+  #admitted(
+    path: string,
+    data: string,
+    by: Writer | undefined,
+    { before, edit }: { before?: Entry | undefined; edit?: Edit | undefined } = {},
+  ): string {
+    const { store, rules } = this.#options
+    const admitted = store.migrator
+      ? store.migrator.admit(path, data, edit, (text) => rules.write(path, text, by, before))
+      : rules.write(path, data, by, before)
     this.#assertSize(admitted)
     this.#options.uniqueness?.claim(path, admitted)
     return admitted

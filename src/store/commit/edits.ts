@@ -51,6 +51,7 @@ export function restoredEntry(
   const { entry } = record
   return writerOf(record, context).restore({
     restoration: restoration!,
+    steps: context.migrator?.stepsAt(entry.path),
     next: context.clock.next(),
     by: authorName(by),
     isPurged: entry.data === null && (stored === undefined || wholeTimestamp(entry) <= horizon),

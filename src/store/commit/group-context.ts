@@ -6,6 +6,7 @@ import type { StoredVersion } from '../stored-version.ts'
 import type { RangeDelete } from '../range-delete.ts'
 import type { Knowledge } from './replaced.ts'
 import type { WithholdingContext } from '../withheld/withholding.ts'
+import type { Migrator } from '../migrator.ts'
 
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
@@ -15,6 +16,7 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   /** Returns an upper bound on the timestamps of any garbage-collected tombstones for `path`. */
   horizon(path: string): bigint
   readonly archive?: VersionHistory | undefined
+  readonly migrator?: Migrator | undefined
   readonly annotator?: Annotator | undefined
   /** Returns the record that is durably stored for a path; undefined if there is none. */
   held(path: string): StoredVersion | undefined

@@ -159,7 +159,8 @@ export class Group extends Staging {
       typeof path === 'string' ? undefined : mint(path, clock, (at) => this.held(at) !== undefined)
     const at = minted?.path ?? (path as string)
     const stored = this.held(at)
-    const seen = visible(stored)
+    const base = write.edit ? this.#previewMigration(stored) : stored
+    const seen = visible(base)
     const isDamaged = stored === undefined && this.#context.isDamaged?.(at) === true
     const data = decide(seen, isDamaged, stored?.visibleEntry !== undefined)
     const isThere = seen !== undefined || isDamaged
@@ -170,12 +171,37 @@ export class Group extends Staging {
     const next = least < now ? least : now
     const by = write.restated ? seen?.by : authorName(write.by)
     const made = { path: at, data, next, by }
-    const edited = (write.edit ?? write.restated) && editedEntry(stored, write, made, this.#context)
-    const entry = edited ?? this.#version(stored, made)
+    const edited = (write.edit ?? write.restated) && editedEntry(base, write, made, this.#context)
+    const entry = this.#migrated(edited ?? this.#version(stored, made))
     if (write.restated && data === stored?.entry.data) this.#recordRestamped(entry, stored)
     else this.#put(entry, '', stored)
     if (!write.restated && !write.relayed) this.#annotate(entry, seen)
     return { entry, changed: true, seq: this.seq }
+  }
+
+  /** Migrates a stored entry, and adds no history. Returns false if that changes nothing. */
+  migrate(path: string): boolean {
+    const stored = this.held(path)
+    if (stored === undefined || stored.visibleEntry !== undefined) return false
+    const entry = this.#migrated(stored.entry)
+    if (entry !== stored.entry) this.record(this.#numbered(entry, JOINED, stored), stored)
+    return entry !== stored.entry
+  }
+
+  #migrated(entry: Entry): Entry {
+    const { migrator, clock } = this.#context
+    // Merge metadata would make a future-dated version visible.
+    if (migrator === undefined || this.#mustDefer(entry)) return entry
+    const migrated = migrator.migrated(entry)
+    if (migrated !== entry) clock.observe(timestampOf(migrated))
+    return migrated
+  }
+
+  /** Migrates the base of a patch first, so that the fields which it does not name keep their timestamps. */
+  #previewMigration(stored: StoredVersion | undefined): StoredVersion | undefined {
+    const { migrator } = this.#context
+    if (!migrator || !stored || stored.visibleEntry !== undefined) return stored
+    return { ...stored, entry: migrator.preview(stored.entry) }
   }
 
   #restore(write: Write): Written {
@@ -285,7 +311,9 @@ export class Group extends Staging {
       )
       return dry === 'known' ? dry : 'overruled'
     }
-    const [outcome, entry] = deliveredEntry(stored, delivery, hand, this.#context)
+    const base = this.#previewMigration(stored)
+    const [outcome, delivered] = deliveredEntry(base, delivery, hand, this.#context)
+    const entry = delivered && this.#migrated(delivered)
     if (outcome !== 'known' && delivery.authorize) {
       const isDeferred = stored?.visibleEntry !== undefined
       if (delivery.authorize(visible(stored), isDamaged(), isDeferred) === undefined) return 'left'
@@ -357,8 +385,11 @@ export class Group extends Staging {
       const winner = joined.members ? await this.#recounted(stored?.entry, joined) : joined
       if (stored) contests.push(...conflictsOf(entry, stored, winner, this.#context.nodeId))
       if (winner !== stored?.entry) {
-        this.#take(winner, winner === entry ? source.peer : JOINED, stored)
-        this.#markGap(winner)
+        const taken = this.#migrated(winner)
+        // A join that makes a plain tombstone has repeated an automatic delete, which is a local change.
+        const madeBy = taken.data === null && !taken.members ? '' : JOINED
+        this.#take(taken, taken === entry ? source.peer : madeBy, stored)
+        this.#markGap(taken)
         changed++
       }
       if (winner !== entry && order !== 0) {
@@ -389,10 +420,14 @@ export class Group extends Staging {
     return stored === undefined ? offered : joinEntries(stored.entry, offered, this.#context.hash)
   }
 
+  /** Merged versions are not deferred: one fast clock would hide the changes of all other nodes. */
+  #mustDefer(entry: Entry): boolean {
+    return this.#context.clock.isAhead(timestampOf(entry)) && !entry.overrules && !entry.members
+  }
+
   #take(entry: Entry, from: string, stored: StoredVersion | undefined): void {
     const timestamp = timestampOf(entry)
-    // Merged versions are not deferred: one fast clock would hide the changes of all other nodes.
-    if (this.#context.clock.isAhead(timestamp) && !entry.overrules && entry.members === undefined) {
+    if (this.#mustDefer(entry)) {
       this.#put(entry, from, stored, visible(stored) ?? null)
     } else {
       this.#context.clock.observe(timestamp)
@@ -445,7 +480,7 @@ export class Group extends Staging {
       return true
     }
     const decided = how === 'release' ? entry : tombstoneOf(entry)
-    const winner = this.#winner(stored, decided)
+    const winner = this.#migrated(this.#winner(stored, decided))
     if (winner !== stored?.entry) this.#take(winner, winner.members ? JOINED : '', stored)
     return true
   }
@@ -463,6 +498,7 @@ export class Group extends Staging {
     const seq = coveredBy(stored, this.rangeDeletes) ? ++this.seq : stored.seq
     const record = { entry, seq, from, ...(replaced && { replaced }) }
     this.#replace(stored, record)
+    if (this.#context.migrator) this.migrate(path)
   }
 
   /**

@@ -7,6 +7,7 @@ import {
   type PeerReport,
   readReport,
 } from '../../core/fleet/report.ts'
+import { intersect } from '../../core/path.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
@@ -104,6 +105,14 @@ export class Gossip {
     const about = this.#ownFacts
     if (about === undefined) return []
     return [this.#makeOwnReport(about()), ...this.#others().map(({ report }) => report)]
+  }
+
+  /** The report of each linked peer, with the patterns whose changes this node receives from it. */
+  get linkedPeers(): { report: NodeReport; received: readonly string[] }[] {
+    return [...this.#context.admitted.values()].flatMap(({ peer, session }) => {
+      const report = this.#reports.get(peer!.nodeId)?.report
+      return report && session ? { report, received: session.sharing.taken } : []
+    })
   }
 
   /** Returns a node's latest report as the JSON text that was received. */
@@ -279,13 +288,16 @@ export class Gossip {
 }
 
 /** Leaves the other nodes out of a report. A peer with limited permissions also gets no details of the findings. */
-function aboutItself(report: NodeReport, { restricted, peer }: Link): NodeReport {
+function aboutItself(report: NodeReport, { restricted, peer, session }: Link): NodeReport {
   const othersLinkedMs = allLinkedSinceMs([report], peer!.nodeId) || undefined
   if (!restricted) return { ...report, peers: [], othersLinkedMs }
   const ofEachKind = new Map(report.findings?.toReversed().map((one) => [one.kind, one]))
   const findings =
     report.findings && [...ofEachKind.values()].map((one) => summarized(one, report.id))
-  return { ...report, peers: [], othersLinkedMs, findings, onlyHere: undefined }
+  const migrations = report.migrations?.filter(({ pattern }) =>
+    session?.keys.some((shared) => intersect(shared, pattern)),
+  )
+  return { ...report, peers: [], othersLinkedMs, findings, migrations, onlyHere: undefined }
 }
 
 function encode(report: NodeReport): EncodedReport {

@@ -1,7 +1,7 @@
 import { entryFault } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { mergeMetadataFault, wholeOrigin } from '../../core/merge/merge.ts'
+import { mayBeBackfilled, mergeMetadataFault, wholeOrigin } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, StoredConflict } from '../../store/store.ts'
 import {
@@ -182,6 +182,9 @@ export class Intake {
       author: origin === peer.nodeId ? 'sender' : host.isKnownPeer(origin) ? 'peer' : 'other',
       isPatched: entry.members !== undefined,
       ...facts,
+      // A backfill gives an old entry a new sequence number, so its sender takes it for one that nobody has seen.
+      ...(!facts.wasHere &&
+        mayBeBackfilled(entry) && { isUnacknowledged: false, wasHere: undefined }),
     })
   }
 }

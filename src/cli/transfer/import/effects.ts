@@ -4,6 +4,7 @@ import { skerryError } from '../../../core/errors.ts'
 import { jsonKind, fieldsIn } from '../../../core/json.ts'
 import { isObject, keyOf, FieldTree } from '../../../core/merge/merge.ts'
 import { fieldChecksum } from '../../../core/csv/checksums.ts'
+import { isChecksumField } from '../../../core/migration.ts'
 import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
 import { count } from '../../output.ts'
 import { Conflicts, isChangedSinceExport } from './conflicts.ts'
@@ -82,7 +83,10 @@ export function replacing(records: readonly PathRecord[], compared: Compared): E
       changed.push(change)
       fields.add(was ? 'changed' : 'added', path, names, { before, after })
     }
-    const isRepaired = changed.length < comparison.changed.length
+    // With its checksums, a migration can tell whether the old or the new column was edited.
+    const pairs = comparison.pairs ?? []
+    for (const [key, value] of pairs) tree.set(key, value)
+    const isRepaired = changed.length < comparison.changed.length || pairs.length > 0
     writes.push({ line, path, data: isRepaired ? tree.text : data, record })
     for (const names of lacking) fields.add('removed', path, names)
     const touched = [...changed.map(({ names }) => names), ...lacking]
@@ -268,7 +272,8 @@ export function hasChecksums({ exported }: PathRecord): boolean {
 
 function noteNew(fields: FieldChanges, { path, data }: PathRecord): void {
   if (!isObject(data)) return fields.add('added', path, [], { after: data })
-  for (const [name, after] of fieldsIn(data)) fields.add('added', path, [name], { after })
+  for (const [name, after] of fieldsIn(data))
+    if (!isChecksumField(name, after)) fields.add('added', path, [name], { after })
 }
 
 function isDamagedCell(

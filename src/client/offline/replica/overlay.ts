@@ -4,15 +4,17 @@ import { byTimestamp, type ShownChange, type ShownWrite } from '../parts.ts'
 import type { EntryTable } from './table.ts'
 import { VersionSet } from './version-set.ts'
 import { deletion, type Version } from './version.ts'
+import type { Translator } from '../../../core/merge/migration/translation.ts'
 
 /** A device's table as the app sees it: with the writes of the outbox on top. */
 export class Overlay {
   /** The paths that may look different since this set was last cleared. */
   readonly changed = new Set<string>()
   readonly #table: EntryTable
-  /** The versions that are shown at the paths with writes. */
+  readonly #translator: Translator | undefined
+  /** The versions that are shown at the paths with writes, and in place of those that need a translation. */
   readonly #shown = new VersionSet()
-  /** The paths with writes at which `#shown` is out of date. */
+  /** The paths at which `#shown` is out of date. */
   readonly #stale = new Set<string>()
   /** The last version that was shown of each path with additions. It has each of them once. */
   readonly #counted = new Map<string, Version | undefined>()
@@ -21,7 +23,8 @@ export class Overlay {
   /** The deletes by their glob, oldest first. */
   readonly #globDeletes = new Map<string, readonly ShownWrite[]>()
 
-  constructor(table: EntryTable) {
+  constructor(table: EntryTable, translator?: Translator) {
+    this.#translator = translator
     this.#table = table
     table.listeners.push({ version: (path) => this.#touch(path), coverage: () => undefined })
   }
@@ -51,7 +54,15 @@ export class Overlay {
   }
 
   get(path: string): Version | undefined {
-    if (!this.#writes.has(path)) return this.#replayed(path)
+    if (!this.#writes.has(path)) {
+      if (!this.#translator?.covers(path)) return this.#replayed(path)
+      const stored = this.#table.get(path)
+      if (this.#stale.delete(path)) {
+        const version = this.#replayed(path)
+        this.#shown.set(path, version === stored ? undefined : version)
+      }
+      return this.#shown.get(path) ?? stored
+    }
     if (this.#stale.delete(path)) this.#shown.set(path, this.#replayed(path))
     return this.#shown.get(path)
   }
@@ -63,7 +74,10 @@ export class Overlay {
   search<T>(search: (set: VersionSet, isShown: (version: Version) => boolean) => T[]): T[] {
     for (const path of this.#stale) this.get(path)
     const isUntouched = (version: Version) =>
-      !this.#writes.has(version.path) && this.#replayed(version.path, version) === version
+      !this.#writes.has(version.path) &&
+      (this.#translator?.covers(version.path)
+        ? this.#shown.get(version.path) === undefined
+        : this.#replayed(version.path, version) === version)
     return search(this.#table, isUntouched).concat(search(this.#shown, () => true))
   }
 
@@ -117,7 +131,7 @@ export class Overlay {
     for (const [glob, deletes] of this.#globDeletes)
       if (matches(glob, path))
         writes = writes.concat(deletes.map((write) => ({ ...write, path }))).sort(byTimestamp)
-    let version = stored
+    let version = stored && (this.#translator?.translate(stored) ?? stored)
     const first = writes.find(isAddition)
     // A newer version may have some of the additions already, so it shows once those are answered.
     const isUnclear = first && version?.data && timestampOf(version) >= first.stamp
@@ -129,15 +143,17 @@ export class Overlay {
   }
 
   #applied(version: Version | undefined, write: ShownWrite, hasAdditions: boolean) {
-    const next =
+    const raw =
       written(version, write, '', this.#table.nowMs()) ??
       (hasAdditions ? undefined : patched(version, write))
+    const patch = write.kind === 'set' ? undefined : write.data
+    const next = raw && (this.#translator?.translate(raw, patch) ?? raw)
     const { refused } = write
     return next ? { pending: true as const, ...(refused && { refused }), ...next } : version
   }
 
   #touch(path: string): void {
-    if (this.#writes.has(path)) this.#stale.add(path)
+    if (this.#writes.has(path) || this.#translator?.covers(path)) this.#stale.add(path)
     this.changed.add(path)
   }
 }

@@ -60,7 +60,7 @@ export class Replica {
   constructor(storage: Storage, host: ReplicaHost) {
     this.#host = host
     this.#table = new EntryTable(host.platform.nowMs)
-    this.#overlay = new Overlay(this.#table)
+    this.#overlay = new Overlay(this.#table, host.translator)
     this.#answers = new Answers(this.#table, this.#overlay)
     this.#trees = new KeptTrees(this.#table)
     this.#lists = new KeptLists(host.keptTargets, this.#table)

@@ -109,7 +109,8 @@ async function openSide(context: NodeContext, listensAt: () => string | undefine
     syncAtStart: resolved.autoSyncOnStart,
     keepRemovedMs: resolved.tombstoneTtlMs,
     changed: () => board?.changed(),
-    merge: context.options.merge,
+    // A Go leader is recognised only after the start. Migrated entries then raise the warning about merged fields.
+    merge: [...(context.options.merge ?? []), ...Object.keys(context.options.migrations)],
     warn: (error) => context.options.logger?.warn({ err: error }, 'pivot'),
   })
   await pivot.open()

@@ -9,6 +9,7 @@ import {
   lastAssignment,
   FieldTree,
   namesOf,
+  touches,
   valuesOf,
   versionIn,
 } from '../../../core/merge/merge.ts'
@@ -16,6 +17,7 @@ import { scanData } from '../../../core/json-scan.ts'
 import { assertKey, EVERYTHING } from '../../../core/path.ts'
 import { fieldChecksum } from '../../../core/csv/checksums.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
+import { isChecksumField } from '../../../core/migration.ts'
 import { assertMay, type Principal } from '../../../server/access/access.ts'
 import { unseenPeers } from '../../../server/history/unseen.ts'
 import { targetQuery } from '../../../server/http/address.ts'
@@ -81,11 +83,22 @@ async function compared(
   scanData(data)
   const entry = await state.get(path)
   if (entry === undefined) return null
-  const differences = differencesOf(entry.data!, data).map(({ key, ...texts }) => ({
+  const all = differencesOf(entry.data!, data).map(({ key, ...texts }) => ({
     key,
     names: key === undefined ? [] : namesOf(key),
     ...texts,
   }))
+  const differences = all.filter(({ key, before, after }) => !isChecksumField(key, after ?? before))
+  // Checksums beside only one field of a pair would make the other one count as removed on purpose.
+  const isIncomplete = (checksums: string | undefined) => {
+    const step = state.parts.store.migrator
+      ?.stepsAt(path)
+      ?.find((one) => one.checksums === checksums)
+    return differences.some(({ key, after }) => !after && (!step || touches(step, key)))
+  }
+  const pairs = all.filter(
+    ({ key, before, after }) => !after && isChecksumField(key, before) && !isIncomplete(key),
+  )
   const shown = new FieldTree(entry.data)
   const { counters, version, unfiltered } = await writesAt(state, path)
   // A write between the two reads must not be mistaken for the effect of a filter.
@@ -131,6 +144,7 @@ async function compared(
       return isObject(after) ? [] : Array.from(valuesOf(before).keys(), (name) => [...names, name])
     }),
     counts: counters.filter((key) => shown.has(key)).map(namesOf),
+    pairs: pairs.length > 0 ? pairs.map(({ key, before }) => [key!, before!]) : undefined,
     written: written?.toString(),
     checksum: checksumAt(undefined, []),
     version: state.versionOf(entry),

@@ -1,0 +1,40 @@
+import { type Entry, timestampOf } from '../entry.ts'
+import { joinPaged, plain, type Version, withNullsCounted } from './encoding/paged.ts'
+import { NO_PAGES } from './encoding/pages.ts'
+import { mergedEntry, versionIn } from './entries.ts'
+import { Conversion } from './migration/conversion.ts'
+import type { Step } from './migration/steps.ts'
+import { withoutAdditions } from './rule/version.ts'
+import type { Assignment, Field } from './rule/writes.ts'
+
+// Merges the writes of a migration into a stored version.
+
+export function conversionOf(version: Version, steps: readonly Step[]): Conversion {
+  const applicable = version.whole.instead === undefined ? steps : []
+  return new Conversion(version, applicable).retire(applicable)
+}
+
+export function migratedVersion(stored: Version, conversion: Conversion): Version {
+  if (conversion.assigned.size === 0) return stored
+  const version = withNullsCounted(stored)
+  const { whole } = version
+  const values = withoutAdditions(plain(version))
+  const fields = new Map<string, Field>()
+  for (const [key, write] of conversion.assigned) {
+    const { stamp, author, knew = stamp - 1n } = write as typeof write & Partial<Assignment>
+    values.set(key, conversion.values.get(key))
+    // A writer who has seen a write is in no conflict with the one derived from it, 1 ns later.
+    const seen = (knew > whole.stamp ? knew : whole.stamp) + 1n
+    fields.set(key, { assignment: { stamp, author, knew: seen } })
+  }
+  return joinPaged(version, { whole, fields, pages: NO_PAGES, object: values.text })
+}
+
+/** The entry's timestamp grows by 1 ns, as in a join, so every node makes the same entry. */
+export function migratedEntry(entry: Entry, conversion: Conversion): Entry {
+  const stored = versionIn(entry)
+  const version = migratedVersion(stored, conversion)
+  if (version === stored) return entry
+  const next = mergedEntry(entry.path, version, timestampOf(entry) + 1n)
+  return entry.overrules ? { overrules: true, ...next } : next
+}

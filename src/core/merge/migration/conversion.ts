@@ -1,0 +1,207 @@
+import { crc32OfAscii } from '../../crc32.ts'
+import { isSameJson } from '../../json.ts'
+import { FieldTree, isObject, wayTo } from '../rule/tree.ts'
+import {
+  isCounter,
+  isWrite,
+  lastAssignment,
+  newestOf,
+  type Timestamped,
+  type Writes,
+} from '../rule/writes.ts'
+import { DERIVED_ORIGIN, isDerived, RETIRED_ORIGIN } from './derived.ts'
+import { canonicalJson, type Step } from './steps.ts'
+
+// The rule of migrations. "Migrations" in `../README.md` states it.
+
+/** The JSON text of a field; undefined if the field is missing. */
+type Value = string | undefined
+type Side = 'from' | 'to'
+
+/** The old field of a rename, the new one and their checksums, each with its last write. */
+type Pair = Record<Side | 'checksums', { readonly value: Value; readonly write: Timestamped }>
+
+const OTHER = { from: 'to', to: 'from' } as const
+const NO_ROW = Symbol('no row has this value')
+
+/** Origins are compared as text, so the number of a correction has one digit. */
+const MAX_CORRECTION = 9
+
+/** Applies steps to one object, and collects the writes that this takes. */
+export class Conversion {
+  readonly values: FieldTree
+  readonly assigned = new Map<string, Timestamped>()
+  /** The timestamp of the write to the old field, for each step that has translated one. */
+  readonly oldWrites = new Map<Step, bigint>()
+  /** True if a step had to leave its fields as they are. */
+  isUnconverted = false
+  readonly #stored: Writes
+  #changes = 0
+
+  constructor(stored: Writes & { readonly object: string }, steps: readonly Step[]) {
+    this.values = new FieldTree(stored.object)
+    this.#stored = stored
+    const newestFirst = [...steps].reverse()
+    // Each round carries a change at least one step along a chain.
+    for (let round = 0, before = -1; before !== this.#changes && round <= steps.length; round++) {
+      before = this.#changes
+      this.isUnconverted = false
+      for (const step of newestFirst) {
+        if (step.from === undefined) this.#fillDefault(step)
+        else if (this.#isPlainValue(step.from) && this.#isPlainValue(step.to)) this.#syncPair(step)
+        else this.isUnconverted = true
+      }
+    }
+  }
+
+  /** Removes retired fields, unless one of them may have the only copy of a value. */
+  retire(steps: readonly Step[]): this {
+    for (const { from, checksums, isRetired } of this.isUnconverted ? [] : steps)
+      for (const key of isRetired ? [from!, checksums] : [])
+        if (this.values.has(key)) this.#derive(key, undefined, RETIRED_ORIGIN)
+    return this
+  }
+
+  #fillDefault({ to, fallback }: Step): void {
+    const isRemovedByPatch = this.#hasOwnWrite(to) && !isDerived(this.#lastWrite(to))
+    if (this.values.has(to) || isRemovedByPatch) return
+    if (this.#isPlainValue(to)) this.#derive(to, fallback)
+    else this.isUnconverted = true
+  }
+
+  /** False for a counter, an object, and a field that can't be set without replacing a value on the way to it. */
+  #isPlainValue(key: string): boolean {
+    if (isObject(this.values.get(key)) || isCounter(this.#stored.fields.get(key))) return false
+    const parents = wayTo(key).slice(0, -1)
+    return parents.every((each) => /^[{n]/.test(this.values.get(each) ?? 'null'))
+  }
+
+  #syncPair(step: Step): void {
+    const read = (key: string) => ({ value: this.values.get(key), write: this.#lastWrite(key) })
+    const pair = { from: read(step.from!), to: read(step.to), checksums: read(step.checksums) }
+    const { from, to, checksums } = pair
+    const later = laterEdit(pair)
+    const source = later && pair[later].write
+    const changed = changedSides(pair, source)
+    let isInSync = changed !== undefined && !changed.from && !changed.to
+    if (later === undefined) {
+      // Checksums round long numbers as JavaScript does, so they miss a change of the last digits.
+      if (isInSync && !step.rows && from.value && to.value && from.value !== 'null')
+        this.isUnconverted ||= !isSameJson(from.value, to.value)
+      if (isInSync || !(from.value ?? to.value ?? checksums.value ?? step.fallback)) return
+      isInSync = changed === undefined && isRowOf(step, pair)
+    }
+    const leader = later ?? leaderOfTie(pair, changed)
+    const follower = OTHER[leader]
+    const isRemoved = step.isRetired && !from.value && !checksums.value
+    if (isRemoved && leader === 'to') return
+    if (leader === 'from' && !isInSync && (source ?? from.value))
+      this.oldWrites.set(step, from.write.stamp)
+    const value = isInSync ? pair[follower].value : converted(step, pair[leader].value, leader)
+    if (value === NO_ROW) this.isUnconverted = true
+    else if (this.#put(step[follower]!, value, source) && (source || !isRemoved)) {
+      const both = [step.from!, step.to].map((key) => checksumOf(this.values.get(key)))
+      this.#put(step.checksums, `"${both.join('')}"`, source)
+    }
+  }
+
+  /** Sets a field as part of the write `source` if that wins the merge, and otherwise by a derived write. */
+  #put(key: string, value: Value, source: Timestamped | undefined): boolean {
+    const last = this.#lastWrite(key)
+    // A write of the whole entry, or of an outer field, wins a tie of timestamps.
+    if (source && isLater(source, last) && (source.stamp > last.stamp || this.#hasOwnWrite(key)))
+      return this.#assign(key, value, source)
+    return value === this.values.get(key) || this.#derive(key, value)
+  }
+
+  /** Sets a field just after its last write. Returns false if the field is retired, or was corrected too often. */
+  #derive(key: string, value: Value, origin?: string): boolean {
+    const { stamp, author } = this.#lastWrite(key)
+    if (author.origin === RETIRED_ORIGIN) return false
+    const isCorrection = author.origin.startsWith(DERIVED_ORIGIN) && this.#hasOwnWrite(key)
+    const correction = isCorrection
+      ? parseInt(author.origin.slice(DERIVED_ORIGIN.length)) + (this.assigned.has(key) ? 0 : 1)
+      : 1
+    if (correction > MAX_CORRECTION && origin === undefined) {
+      this.isUnconverted = true
+      return false
+    }
+    return this.#assign(key, value, {
+      stamp: isCorrection ? stamp : stamp + 1n,
+      // No `via`: a node that finds its id in a write that it lacks concludes that it has lost data.
+      author: { origin: origin ?? DERIVED_ORIGIN + correction, by: author.by },
+    })
+  }
+
+  #assign(key: string, value: Value, write: Timestamped): true {
+    this.values.set(key, value)
+    this.assigned.set(key, write)
+    this.#changes++
+    return true
+  }
+
+  #lastWrite(key: string): Timestamped {
+    return this.assigned.get(key) ?? lastAssignment(this.#stored, key)
+  }
+
+  #hasOwnWrite(key: string): boolean {
+    return this.assigned.has(key) || this.#stored.fields.get(key)?.assignment !== undefined
+  }
+}
+
+/** True if a user wrote the field. A write that drops a field together with the checksums did not know the field. */
+function isEdited(pair: Pair, side: Side): boolean {
+  const [{ value, write }, { checksums }] = [pair[side], pair]
+  return !isDerived(write) && !(!value && !checksums.value && isWrite(checksums.write, write))
+}
+
+function laterEdit(pair: Pair): Side | undefined {
+  return (['from', 'to'] as const).find(
+    (side) => isEdited(pair, side) && isLater(pair[side].write, pair[OTHER[side]].write),
+  )
+}
+
+function isLater(write: Timestamped, other: Timestamped): boolean {
+  return !isWrite(write, other) && newestOf([write, other]) === write
+}
+
+/** Compares both fields with their checksums; undefined if those are missing, or belong to another write. */
+function changedSides({ from, to, checksums }: Pair, source: Timestamped | undefined) {
+  const { value, write } = checksums
+  const isCurrent = source
+    ? isWrite(write, source)
+    : isDerived(write) || isWrite(write, from.write) || isWrite(write, to.write)
+  if (value === undefined || !isCurrent) return undefined
+  return {
+    from: value.slice(1, 9) !== checksumOf(from.value),
+    to: value.slice(9, 17) !== checksumOf(to.value),
+  }
+}
+
+/** Picks the leading field if neither was edited later: the one that changed, and in doubt the new one. */
+function leaderOfTie(pair: Pair, changed: Record<Side, boolean> | undefined): Side {
+  const { from, to } = pair
+  if (changed) return changed.to && (to.value || !changed.from || !from.value) ? 'to' : 'from'
+  if (!from.value || !to.value) return to.value ? 'to' : 'from'
+  return isEdited(pair, 'from') && !isEdited(pair, 'to') ? 'from' : 'to'
+}
+
+function isRowOf(step: Step, { from: { value: from }, to: { value: to } }: Pair): boolean {
+  if (from === undefined || to === undefined) return false
+  return converted(step, from, 'from') === to || converted(step, to, 'to') === from
+}
+
+/** Translates the value of one side to the other side. */
+function converted({ rows, fallback }: Step, value: Value, side: Side): Value | typeof NO_ROW {
+  const empty = side === 'from' ? fallback : undefined
+  if (value === undefined || rows === undefined) return value ?? empty
+  const text = canonicalJson(JSON.parse(value))
+  const row = rows.find((each) => each[side] === text)
+  return row?.[OTHER[side]] ?? (text === 'null' ? (empty ?? text) : NO_ROW)
+}
+
+/** Hashes a value to 8 hex digits, which stay the same when an app parses the value and writes it back. */
+function checksumOf(value: Value): string {
+  const ascii = value === undefined ? '' : encodeURI(canonicalJson(JSON.parse(value)))
+  return crc32OfAscii(ascii)!.toString(16).padStart(8, '0')
+}

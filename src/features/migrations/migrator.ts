@@ -1,0 +1,109 @@
+import type { Entry } from '../../core/entry.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import { isWithinLimits, scanData } from '../../core/json-scan.ts'
+import * as merge from '../../core/merge/merge.ts'
+import { matches } from '../../core/path.ts'
+import type { Migrator } from '../../store/migrator.ts'
+
+export interface MigratorOptions {
+  readonly steps: merge.StepsByPattern
+  /** The patterns that only the leader migrates. A follower's own version would look like one that the leader lost. */
+  readonly pulled: readonly string[]
+  readonly maxDataCharacters: number
+  readonly now: () => bigint
+}
+
+/** Applies a node's steps to its writes and stored entries. */
+export class NodeMigrator implements Migrator {
+  readonly options: MigratorOptions
+  /** The time of the last translated write to each step's old field, in Unix milliseconds. */
+  readonly oldWritesMs = new Map<merge.Step, number>()
+  /** False while the backfill has entries left. */
+  isBackfilled = false
+  readonly #previewed = new WeakMap<Entry, Entry>()
+
+  constructor(options: MigratorOptions) {
+    this.options = options
+  }
+
+  stepsAt(path: string): readonly merge.Step[] | undefined {
+    const { steps, pulled } = this.options
+    return pulled.some((each) => matches(each, path)) ? undefined : merge.stepsAt(steps, path)
+  }
+
+  /** Works out what a migration would do to an entry; undefined if no step applies. */
+  inspect(entry: Entry | undefined) {
+    const steps = entry?.data && this.stepsAt(entry.path)
+    if (!steps) return undefined
+    const conversion = merge.conversionOf(merge.versionIn(entry), steps)
+    const data = conversion.assigned.size > 0 ? conversion.values.text : undefined
+    const maxLength = Math.max(this.options.maxDataCharacters, entry.data.length)
+    const isTooLarge = data !== undefined && (data.length > maxLength || !isWithinLimits(data))
+    return {
+      conversion,
+      isDue: data !== undefined && !isTooLarge,
+      isUnconverted: conversion.isUnconverted || isTooLarge,
+    }
+  }
+
+  migrated(entry: Entry): Entry {
+    const found = this.inspect(entry)
+    if (!found?.isDue) return entry
+    for (const [step, timestamp] of found.conversion.oldWrites) this.#noteOldWrite(step, timestamp)
+    return merge.migratedEntry(entry, found.conversion)
+  }
+
+  preview(stored: Entry): Entry {
+    const entry = this.migrated(stored)
+    if (entry !== stored) this.#previewed.set(entry, stored)
+    return entry
+  }
+
+  storedOf(entry: Entry): Entry {
+    return this.#previewed.get(entry) ?? entry
+  }
+
+  admit(...[path, given, edit, filter]: Parameters<Migrator['admit']>): string {
+    const steps = this.stepsAt(path)
+    if (steps === undefined) return filter(given)
+    const leaves = edit && merge.leavesOf(edit)
+    for (const [key, amount] of leaves ?? []) {
+      if (amount === undefined || !steps.some((step) => merge.touches(step, key))) continue
+      const why = `'${merge.dotted(key)}' is part of a migration, so it can't be a counter`
+      throw skerryError('PATCH_INVALID', why)
+    }
+    const patched = leaves?.map(([key]) => key)
+    const { data, oldFields } = merge.translate(given, steps, patched)
+    if (data !== given) scanData(data)
+    for (const step of oldFields) this.#noteOldWrite(step, this.options.now())
+    return merge.withPairsKept(data, filter(data), steps)
+  }
+
+  guardDelete(glob: string, fields: readonly string[]): ((entry: Entry) => void) | undefined {
+    const keys = fields.map(merge.fieldKey)
+    const steps = merge
+      .stepsWithin(this.options.steps, glob)
+      .filter((step) => keys.some((key) => merge.touches(step, key)))
+    if (steps.length === 0) return undefined
+    const refuse = (why: string): never => {
+      throw skerryError('CONDITION_INVALID', `'where' names a field of a migration, and ${why}`)
+    }
+    const old = steps.filter(({ from }) => keys.some((key) => merge.overlaps(from, key)))
+    if (old.some(({ isRetired }) => isRetired)) refuse('that is retired; name the new field')
+    if (!this.isBackfilled) refuse('the backfill has not ended; try again when it has')
+    return (entry) => {
+      const { isDue, isUnconverted } = this.inspect(entry) ?? {}
+      if (isDue || isUnconverted) refuse(`'${entry.path}' is not converted; correct that first`)
+      const version = merge.versionIn(entry)
+      const origins = old.map(({ from }) => merge.lastAssignment(version, from!).author.origin)
+      if (origins.includes(merge.RETIRED_ORIGIN))
+        refuse('another node has retired it; name the new field')
+    }
+  }
+
+  #noteOldWrite(step: merge.Step, timestamp: bigint): void {
+    const ms = Number(timestamp / NS_PER_MS)
+    if (ms > (this.oldWritesMs.get(step) ?? 0)) this.oldWritesMs.set(step, ms)
+  }
+}

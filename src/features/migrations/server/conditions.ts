@@ -1,0 +1,60 @@
+import { fieldKey, overlaps, stepsWithin, type StepsByPattern } from '../../../core/merge/merge.ts'
+import { EVERYTHING } from '../../../core/path.ts'
+import type { Where } from '../../../core/query/options.ts'
+import { invalid } from '../../../server/options/kinds.ts'
+import type { ResolvedOptions } from '../../../server/options/resolve.ts'
+import type { TokenFile } from '../../../server/tokens/schema.ts'
+
+// A condition such as `ne` matches a missing field. An old field is missing once it is retired, and a new one until
+// the backfill.
+
+/** A field that a setting relies on. */
+export interface FieldUse {
+  readonly user: string
+  readonly pattern: string
+  readonly field: string
+}
+
+export function usesInOptions({ unique, webhooks }: ResolvedOptions): FieldUse[] {
+  const ofWebhooks = Object.entries(webhooks).flatMap(([name, { path, where }]) =>
+    usesInWhere(`the webhook '${name}'`, path, where),
+  )
+  const ofUnique = Object.entries(unique).flatMap(([pattern, fields]) =>
+    fields.map((field) => ({ user: "'unique'", pattern, field })),
+  )
+  return [...ofUnique, ...ofWebhooks]
+}
+
+export function usesInTokenFile(file: TokenFile): FieldUse[] {
+  const { roles = {}, tokens = [], anonymous = [] } = file
+  const own = tokens.flatMap(({ rights = [] }) => rights)
+  return [...Object.values(roles).flat(), ...own, ...anonymous].flatMap(({ paths, where }) =>
+    (paths ?? [EVERYTHING]).flatMap((path) =>
+      usesInWhere('a permission', path.replace(/\{\w+\}/g, '*'), where),
+    ),
+  )
+}
+
+function usesInWhere(user: string, pattern: string, where: Where = {}): FieldUse[] {
+  return Object.entries(where).flatMap(([field, condition]) =>
+    field === '$or' && Array.isArray(condition)
+      ? condition.flatMap((branch) => usesInWhere(user, pattern, branch as Where))
+      : { user, pattern, field },
+  )
+}
+
+/** @throws SKERRY_OPTION_INVALID */
+export function assertNoRetiredField(uses: readonly FieldUse[], steps: StepsByPattern): void {
+  for (const { user, pattern, field } of uses) {
+    const retired = stepsWithin(steps, pattern).filter(({ isRetired }) => isRetired)
+    if (!retired.some(({ from }) => overlaps(from, fieldKey(field)))) continue
+    const why = `${user} names the retired field '${field}'; change it to the new field`
+    invalid('migrations', pattern, why)
+  }
+}
+
+export function usesNewField(uses: readonly FieldUse[], steps: StepsByPattern): boolean {
+  return uses.some(({ pattern, field }) =>
+    stepsWithin(steps, pattern).some(({ to }) => overlaps(to, fieldKey(field))),
+  )
+}

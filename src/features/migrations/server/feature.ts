@@ -1,0 +1,64 @@
+import { skerryError } from '../../../core/errors.ts'
+import { parseMigrations } from '../../../core/merge/merge.ts'
+import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
+import type { Links } from '../../../server/links/links.ts'
+import { pulledKeys } from '../../../server/options/keys.ts'
+import { invalid } from '../../../server/options/kinds.ts'
+import type { Authentication } from '../../../server/tokens/authentication.ts'
+import { Backfill } from '../backfill.ts'
+import { migrationFindings } from '../findings.ts'
+import { NodeMigrator } from '../migrator.ts'
+import { assertNoRetiredField, usesInOptions, usesInTokenFile, usesNewField } from './conditions.ts'
+import { NO_REDIS } from './options.ts'
+
+/** @throws SKERRY_OPTION_INVALID */
+export async function migrationsFeature(context: NodeContext): Promise<BuiltInFeature> {
+  const { store, env, options, accessControl } = context
+  const refuse = (why: string) => invalid('migrations', options.migrations, why)
+  const steps = parseMigrations(options.migrations, refuse)
+  if (store.migrate === undefined) refuse(NO_REDIS)
+  const tokens = accessControl.tokens as Authentication | undefined
+  const uses = [...usesInOptions(options), ...usesInTokenFile(tokens?.file?.file ?? {})]
+  assertNoRetiredField(uses, steps)
+
+  const migrator = new NodeMigrator({
+    steps,
+    pulled: pulledKeys(options.allKeys),
+    maxDataCharacters: options.bodyLimitBytes,
+    now: () => store.time(),
+  })
+  store.migrator = migrator
+  const backfill = new Backfill(store, env, migrator)
+  const waitsForBackfill = usesNewField(uses, steps)
+  if (waitsForBackfill) {
+    options.logger?.info(
+      {},
+      'a setting names a migrated field, so the start waits for the backfill',
+    )
+    await backfill.catchUp()
+    if (!migrator.isBackfilled) {
+      await backfill.stop()
+      throw skerryError('WRITE_FAILED', `the backfill of 'migrations' failed: ${backfill.failure}`)
+    }
+  }
+  tokens?.checkReloads((file) => {
+    const reloaded = usesInTokenFile(file)
+    assertNoRetiredField(reloaded, steps)
+    if (!waitsForBackfill && !migrator.isBackfilled && usesNewField(reloaded, steps))
+      refuse('a permission names a new field; save the token file again after the backfill')
+  })
+
+  let links: Links
+  return {
+    name: 'migrations',
+    attach(parts) {
+      links = parts.links
+      void backfill.catchUp().then(() => links.reportChanged())
+    },
+    migrationReports: () => backfill.report(),
+    diagnose: () => ({
+      findings: migrationFindings(store.nodeId, backfill, links.sync.fleet.gossip.linkedPeers),
+    }),
+    stop: () => backfill.stop(),
+  }
+}

@@ -1,0 +1,206 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { createServer, type ServerOptions } from '../../../src/index.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { run } from '../../cli/in-process.ts'
+import { connected } from '../../client/connected.ts'
+import { dataOf, NOWHERE, tablet } from '../../client/offline/tablet.ts'
+import { runningNode } from '../../server/running.ts'
+import { backfilled, migrations, RETIRED, STATUS, STEPS, stopAt } from './scene.ts'
+
+const retired = { 'stops/*': RETIRED }
+const filters = { '**': { read: () => undefined } }
+
+function tokenFileWith(where: object, file = join(scratchDir(), 'tokens.json')): string {
+  const anonymous = [{ verbs: ['read'], paths: ['stops/*'], where }]
+  writeFileSync(file, JSON.stringify({ tokens: [], anonymous }), { mode: 0o600 })
+  return file
+}
+
+test.each<[string, () => ServerOptions]>([
+  ["overlaps 'stops/*'", () => ({ migrations: { ...migrations, 'stops/1': STEPS } })],
+  ['Redis does not', () => ({ memory: false, redis: `redis://${NOWHERE}` })],
+  ['pivot protocol', () => ({ nodesKey: 'nodes/*' })],
+  ['read filter', () => ({ filters })],
+  ['read filter', () => ({ filters: { 'stops/*': { readList: () => [] } } })],
+  ["'unique' names the retired", () => ({ unique: { 'stops/*': ['done'] } })],
+  [
+    'a permission names the retired',
+    () => ({ tokenFile: tokenFileWith({ $or: [{ a: 1 }, { done: { ne: true } }] }) }),
+  ],
+  [
+    "'erp' names the retired",
+    () => ({
+      webhooks: {
+        erp: {
+          path: 'stops/*',
+          url: `http://${NOWHERE}`,
+          secretFile: 'secret',
+          where: { done: true },
+        },
+      },
+    }),
+  ],
+])('a node refuses to start: %s', async (why, options) => {
+  await expect(createServer({ memory: true, migrations: retired, ...options() })).rejects.toThrow(
+    why,
+  )
+})
+
+test('a changed token file that names a retired field is not loaded', async () => {
+  const tokenFile = tokenFileWith({ status: 'open' })
+  const steps = [{ ...STATUS, retired: true, filtered: true }]
+  const node = await runningNode({ tokenFile, filters, migrations: { 'stops/*': steps } })
+  tokenFileWith({ done: { ne: true } }, tokenFile)
+  await expect.poll(() => node.status().accessErrors.join()).toContain("retired field 'done'")
+})
+
+test('a unique field and an index cover the stored entries from the start', async () => {
+  const disk = {
+    memory: false,
+    data: scratchDir(),
+    index: { 'stops/*': ['status'] },
+    textIndex: { 'stops/*': ['place.street'] },
+  }
+  const old = await runningNode(disk)
+  await old.state.set('stops/1', { address: 'Quay', done: true })
+  await old.close()
+  const node = await createServer({ ...disk, migrations, unique: { 'stops/*': ['place.street'] } })
+  try {
+    expect(await stopAt(node)).toMatchObject({ status: 'delivered' })
+    await expect(node.state.set('stops/2', { address: 'Quay' })).rejects.toMatchObject({
+      code: 'SKERRY_VALUE_TAKEN',
+    })
+    expect(await node.state.list('stops/*', { where: { status: 'delivered' } })).toHaveLength(1)
+    const search = { text: 'quay', fields: ['place.street'] }
+    expect(await node.state.list('stops/*', { search })).toHaveLength(1)
+  } finally {
+    await node.close()
+  }
+})
+
+test('the status shows each node, unconverted entries, and peers that need other steps', async () => {
+  const office = await runningNode({ id: 'office', migrations })
+  const leader = office.url
+  await runningNode({ id: 'north', leader, migrations })
+  await runningNode({ id: 'south', leader })
+  await runningNode({ id: 'kiosk', leader, pullKey: ['stops/*'] })
+  await office.state.set('stops/1', { done: 'maybe' })
+  const unconverted = () =>
+    office
+      .status()
+      .fleet.map((node) => node.migrations?.[0]?.unconverted ?? 0)
+      .sort((a, b) => a - b)
+  const status = async () => (await run(['status', '--url', leader])).stdout
+  await expect.poll(() => status().then(unconverted)).toEqual([0, 0, 1, 1])
+  const text = await status()
+  expect(text).toMatch(
+    /stops\/\* at office: steps \w{8}, 0 left, 1 unconverted, done written .* ago, address not written here/,
+  )
+  expect(text).toContain('stops/* at north')
+  expect(text).toContain('office can’t convert 1 entry, such as stops/1.')
+  expect(text).toContain('office has other migration steps for stops/* than south.')
+})
+
+test('a table has no checksum column, and its import applies an edit of the old column', async () => {
+  const node = await runningNode({ migrations })
+  await node.state.set('stops/1', { done: false })
+  const file = join(scratchDir(), 'stops.csv')
+  await run(['export', file, '--url', node.url])
+  const table = readFileSync(file, 'utf8')
+  writeFileSync(file, table.replace('false', 'true'))
+  const { code, stdout, stderr } = await run([
+    'import',
+    file,
+    '--into',
+    'stops/*',
+    '--url',
+    node.url,
+  ])
+  expect(code, stderr).toBe(0)
+  expect(table + stdout + stderr).not.toContain('_pair_')
+  expect(await stopAt(node)).toMatchObject({ done: true, status: 'delivered' })
+})
+
+test('a revert takes back what the backfill has derived from a mistake', async () => {
+  const disk = { memory: false, data: scratchDir(), history: { 'stops/*': 10 } }
+  const old = await runningNode(disk)
+  await old.state.set('stops/1', { done: false, priority: 'high' })
+  const sinceMs = Date.now() + 2
+  await expect.poll(() => Date.now()).toBeGreaterThan(sinceMs + 2)
+  await old.state.set('stops/1', { done: true })
+  await old.close()
+  const node = await runningNode({ ...disk, migrations })
+  await backfilled(node)
+  const revert = [
+    'revert',
+    'stops/*',
+    '--since',
+    new Date(sinceMs).toISOString(),
+    '--yes',
+    '--url',
+    node.url,
+  ]
+  expect(await run(revert)).toMatchObject({ code: 0 })
+  expect(await stopAt(node)).toMatchObject({ done: false, status: 'open', priority: 'high' })
+  const { seq } = node.store
+  await run(revert)
+  expect(node.store.seq).toBe(seq)
+})
+
+test('an app that is updated offline finds its copy and its queued writes in the new shape', async () => {
+  const node = await runningNode()
+  const paths = Array.from({ length: 300 }, (_, n) => `stops/${n}`)
+  await Promise.all(paths.map((path, n) => node.state.set(path, { done: n === 2 })))
+  const device = tablet({ keep: ['stops/*'] })
+  const where = { status: 'delivered' }
+  expect(await (await device.visit(node)).list('stops/*', { where })).toEqual([])
+  await (await device.start()).patch('stops/1', { done: true })
+
+  const app = await device.start(undefined, { migrations })
+  const delivered = async () => dataOf(await app.list('stops/*', { where }))
+  expect(Object.keys(await delivered())).toEqual(['1', '2'])
+  expect(await app.list('stops/*')).toHaveLength(300)
+  const search = { text: 'delivered', fields: ['status'] }
+  expect(await app.list('stops/*', { search })).toHaveLength(2)
+  await app.patch('stops/2', { status: 'failed' })
+  expect(Object.keys(await delivered())).toEqual(['1'])
+  expect((await app.get('stops/2'))!.data).toMatchObject({ done: false, priority: 'normal' })
+
+  await device.visit(node, { migrations })
+  expect(await stopAt(node), 'the outbox stays as written').toEqual({ done: true })
+})
+
+test('a client refuses invalid steps, and steps without offline mode', async () => {
+  expect(() => connected(NOWHERE, { migrations })).toThrow('it needs offline')
+  const app = connected(NOWHERE, { offline: true, migrations: { 'stops/*': [{ to: 'a' }] } })
+  await expect(app.get('stops/1')).rejects.toThrow("step 1 of 'stops/*' needs 'from'")
+})
+
+test('the backfill of a shop that has missed a purged delete does not bring the entry back', async () => {
+  const office = await runningNode({ leaderWins: ['stops/*'] })
+  const disk = { id: 'shop', memory: false, data: scratchDir() }
+  let shop = await runningNode({ ...disk, leader: office.url })
+  await shop.state.set('stops/1', { done: true })
+  await expect.poll(() => stopAt(office)).toBeDefined()
+  await expect.poll(() => shop.store.wasAcknowledged('stops/1', 1)).toBe(true)
+  await shop.close()
+  await office.state.delete('stops/1')
+  expect(
+    await office.store.collect({
+      waitFor: [],
+      expired: office.store.time() + 1000n,
+      keys: ['**'],
+      linked: true,
+    }),
+  ).toBe(1)
+  shop = await runningNode({ ...disk, leader: NOWHERE, migrations })
+  await backfilled(shop)
+  await shop.close()
+  shop = await runningNode({ ...disk, leader: office.url, migrations })
+  await expect.poll(() => office.store.withheldCount).toBe(1)
+  await office.store.resolveWithheld(['stops/1'], 'drop')
+  await expect.poll(() => stopAt(shop)).toBeUndefined()
+  expect(await stopAt(office)).toBeUndefined()
+})

@@ -1,0 +1,207 @@
+import { describe, expect, test, vi } from 'vitest'
+import { timestampOf } from '../../../src/core/entry.ts'
+import { parseMigrations } from '../../../src/core/merge/merge.ts'
+import { code, scene, type SceneOptions } from '../../state/scene.ts'
+import { migrate, PRIORITY, refuse, RETIRED, send, STATUS, STEPS, stopAt, STREET } from './scene.ts'
+
+/** A store with one stop in the old shape. */
+async function depot(options: SceneOptions = {}, data: object = { address: 'Quay', done: false }) {
+  const made = await scene(options)
+  await made.values.set('stops/1', data)
+  made.env.stepClock(10)
+  return { ...made, stop: (id?: number) => stopAt({ state: made.values }, id) }
+}
+
+test.each<[string, unknown[]]>([
+  ['functions are not supported', [{ ...STATUS, values: () => 1 }]],
+  ["unknown option 'form'", [{ form: 'a', to: 'b' }]],
+  ["needs 'from'", [{ to: 'b' }]],
+  ['needs a field', [{ from: 'a..b', to: 'b' }]],
+  ['needs rows', [{ ...STATUS, values: [[1]] }]],
+  ['true or false', [{ ...STATUS, retired: 'no' }]],
+  ['an object as its default', [{ to: 'a', default: {} }]],
+  ['overlapping fields', [{ from: 'a', to: 'a.b' }]],
+  ['overlaps a field', [STREET, { from: 'town', to: 'place' }]],
+  ['overlaps a field', [STREET, { from: 'town', to: 'place_street' }]],
+  ['overlaps a field', [STATUS, { from: 'done', to: 'closed' }]],
+  ['without a cycle', [STATUS, { from: 'status', to: 'done' }]],
+  ["move the 'default'", [PRIORITY, { from: 'priority', to: 'rank' }]],
+  ['retire that first', [STATUS, { from: 'status', to: 'state', retired: true }]],
+])('invalid steps are refused: %s', (why, steps) => {
+  expect(() => parseMigrations({ 'stops/*': steps as never }, refuse)).toThrow(why)
+})
+
+test('a schema sees the translated write, and a condition names the stored version', async () => {
+  const node = await scene({
+    filters: { 'stops/*': { schema: { type: 'object', required: ['status'] } } },
+  })
+  await node.take('stops/1', 1n, '{"done":false}')
+  migrate(node)
+  const ifMatch = node.state.versionOf((await node.store.read('stops/1'))!)
+  await node.values.patch('stops/1', { note: 1 }, { ifMatch })
+  await expect(node.values.patch('stops/1', {}, { ifMatch })).rejects.toMatchObject(
+    code('PRECONDITION_FAILED'),
+  )
+  await node.values.set('stops/2', { done: true })
+})
+
+test('a value that a write filter drops under both names is not put back', async () => {
+  const write = (_: string, { status }: { status: string }) => ({ status })
+  const node = await depot({ filters: { 'stops/*': { write } } })
+  migrate(node)
+  await node.values.set('stops/1', { address: 'Quay', done: true })
+  expect(await node.stop()).toMatchObject({ done: true, status: 'delivered' })
+  expect(JSON.stringify(await node.stop())).not.toContain('Quay')
+})
+
+test('an addition to a field of a step is refused, and an existing counter stays', async () => {
+  const node = await depot({}, { left: 1 })
+  await node.values.add('stops/1', { left: 2 })
+  await migrate(node, [{ from: 'left', to: 'stock', retired: true }]).catchUp()
+  await expect(node.values.add('stops/1', { stock: 1 })).rejects.toThrow('part of a migration')
+  expect(await node.stop()).toEqual({ left: 3 })
+})
+
+describe('the backfill', () => {
+  test.each<[string, object]>([
+    ['a value without a row', { done: 'maybe' }],
+    ['an object', { address: { line: 1 } }],
+    ['a value in the way of the new field', { address: 'Quay', place: 'Kiel' }],
+    ['an entry that would grow too large', { address: 'x'.repeat(180) }],
+  ])('keeps %s through retirement, and counts it until it is corrected', async (_, data) => {
+    const node = await depot({}, data)
+    const start = () =>
+      migrate(node, [...RETIRED, { ...STREET, retired: true }], { maxDataCharacters: 200 })
+    const first = start()
+    await first.catchUp()
+    await first.stop()
+    const second = start()
+    await second.catchUp()
+    expect(await node.stop()).toEqual(data)
+    expect(second.report()).toMatchObject([{ left: 0, unconverted: 1 }])
+    await node.values.set('stops/1', { done: true })
+    await second.catchUp()
+    expect(await node.stop()).toEqual({ status: 'delivered' })
+    expect(second.report()).toMatchObject([{ unconverted: 0 }])
+  })
+
+  test('resumes at its saved position, and starts over with other steps', async () => {
+    const node = await scene()
+    await node.store.write(
+      Array.from({ length: 450 }, (_, n) => ({
+        path: `stops/${n}`,
+        decide: () => '{"done":true}',
+      })),
+    )
+    const first = migrate(node)
+    const stopped = new Promise((resolve) => {
+      const unwatch = node.store.watch(() => {
+        unwatch()
+        resolve(first.stop())
+      })
+    })
+    await Promise.all([first.catchUp(), stopped])
+    expect(first.report()).toMatchObject([{ left: 250 }])
+    const reads = vi.spyOn(node.store, 'changesAfter')
+    await migrate(node).catchUp()
+    expect(reads.mock.calls[0]![0]).toBe(200)
+    expect(await node.values.list('stops/*', { where: { status: 'delivered' } })).toHaveLength(450)
+    await migrate(node, RETIRED).catchUp()
+    expect(await node.values.list('stops/*', { where: { done: true } })).toEqual([])
+  })
+
+  test('reports the last write of an old field, also after a restart', async () => {
+    const node = await depot()
+    const first = migrate(node, [STATUS])
+    await first.catchUp()
+    await node.values.patch('stops/1', { done: true })
+    const writtenMs = Number(node.env.now() / 1_000_000n)
+    node.env.stepClock(500)
+    await node.values.patch('stops/1', { status: 'failed' })
+    await node.values.set('stops/1', { ...(await node.stop()), note: 1 })
+    await first.stop()
+    const second = migrate(node, RETIRED)
+    await second.catchUp()
+    expect(second.report()[0]!.oldFields).toEqual([{ field: 'done', retired: true, writtenMs }])
+  })
+
+  test('leaves pulled entries to the leader', async () => {
+    const node = await depot()
+    await migrate(node, STEPS, { pulled: ['stops/*'] }).catchUp()
+    expect(await node.stop()).not.toHaveProperty('status')
+  })
+
+  test.each([
+    ['set', 'deleting'],
+    ['set', 'migrating'],
+    ['patch', 'deleting'],
+    ['patch', 'migrating'],
+  ] as const)(
+    'does not undo the automatic delete of a %s, if the %s node merges first',
+    async (op, merger) => {
+      const [deleting, migrating, editing] = [await depot(), await scene(), await scene()]
+      await deleting.values[op]('stops/1', { done: true })
+      for (const node of [migrating, editing]) await send(deleting, node)
+      await deleting.store.write([{ path: 'stops/1', inferred: true, decide: () => null }])
+      await migrate(migrating, [STATUS]).catchUp()
+      if (merger === 'deleting') await send(migrating, deleting)
+      await send(deleting, migrating)
+      await send(migrating, deleting)
+      expect([await deleting.paths(), await migrating.paths()]).toEqual([[], []])
+
+      migrate(editing)
+      editing.env.stepClock(20)
+      await editing.values.patch('stops/1', { note: 'a real edit' })
+      await send(editing, deleting)
+      expect(await deleting.stop()).toMatchObject({ note: 'a real edit' })
+    },
+  )
+
+  test('causes no conflict with a set that crosses it', async () => {
+    const [shop, office] = [await depot(), await scene()]
+    await send(shop, office)
+    await migrate(office).catchUp()
+    await shop.values.set('stops/1', { done: true })
+    expect((await send(shop, office)).contests).toEqual([])
+  })
+})
+
+test('a future-dated version stays hidden, and is migrated when it shows', async () => {
+  const node = await depot()
+  migrate(node)
+  await node.take('stops/2', node.env.now() + 120_000_000_000n, '{"done":true}')
+  await node.store.migrate(['stops/2'])
+  expect(await node.stop(2)).toBeUndefined()
+  await node.pass(120_000, 10_000)
+  expect(await node.stop(2)).toMatchObject({ status: 'delivered' })
+})
+
+test('a clock correction applies to a write whose old field was retired', async () => {
+  const node = await scene()
+  migrate(node, RETIRED)
+  node.env.stepClock(3_600_000)
+  await node.values.set('stops/1', { done: true })
+  node.store.correctClock(-3_600_000_000_000n)
+  expect(await node.store.restamp()).toBe(1)
+  const entry = (await node.store.read('stops/1'))!
+  expect(timestampOf(entry)).toBeLessThan(node.store.time() + 1000n)
+  expect(entry.data).toBe('{"status":"delivered"}')
+})
+
+test('a delete by conditions is refused wherever a migration leaves their field missing', async () => {
+  const node = await depot()
+  await node.values.set('stops/2', { done: 'maybe' })
+  const remove = (field: string, ne: string | boolean) =>
+    node.values.delete('stops/*', { where: { [field]: { ne } } })
+  const backfill = migrate(node)
+  await expect(remove('status', 'open')).rejects.toThrow('the backfill has not ended')
+  await backfill.catchUp()
+  await expect(remove('status', 'open')).rejects.toThrow("'stops/2' is not converted")
+  await node.values.patch('stops/2', { done: true })
+  await remove('status', 'open')
+  await migrate(node, RETIRED).catchUp()
+  await expect(remove('done', false)).rejects.toThrow('that is retired')
+  await migrate(node).catchUp()
+  await expect(remove('done', false)).rejects.toThrow('another node has retired it')
+  expect(await node.paths()).toEqual(['stops/1'])
+})
