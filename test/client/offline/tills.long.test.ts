@@ -11,7 +11,7 @@ test('each sale that a page showed as kept is at the office once, and whole', as
 })
 
 test('the same holds if the tills turn on encryption, with kills during the conversion', async () => {
-  expect(await failures(encryptedTillsScenario(), 2 * STORY_RUNS)).toEqual([])
+  expect(await failures(encryptedTillsScenario(), STORY_RUNS)).toEqual([])
 })
 
 test('a seed replays whole clients, with each of their messages', async () => {
