@@ -127,7 +127,7 @@ function bundlePage(build) {
     // Leave out the device's copy, which the client loads only for the option `offline`.
     external: [
       './src/client/offline/session/device.ts',
-      './src/client/offline/session/encrypted-databases.ts',
+      './src/client/offline/session/encrypted-device.ts',
     ],
     legalComments: 'inline',
     logLevel: 'warning',

@@ -3,8 +3,8 @@ import type { Migrations } from '../core/migration.ts'
 import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
 import { targetFor } from './find.ts'
+import type { DeviceEncryption } from './offline/encryption-option.ts'
 import type { OpenEngine } from './offline/storage/engine.ts'
-import { encryptedName } from './offline/storage/names.ts'
 import type { Platform, SocketClass } from './platform.ts'
 import type { SignedIn } from './sign-in.ts'
 import { liveUrl } from './url.ts'
@@ -17,14 +17,6 @@ export interface KeptList<Glob extends string = string> {
   readonly glob: Glob
   readonly where?: Where | undefined
 }
-
-/**
- * Supplies 32 random bytes or a passphrase. `isNew` is true if the device has no key yet, so that the answer sets it.
- * After an error or a wrong answer, the client asks again.
- */
-export type DeviceEncryption =
-  | { readonly key: (device: { isNew: boolean }) => Uint8Array | Promise<Uint8Array> }
-  | { readonly passphrase: (device: { isNew: boolean }) => string | Promise<string> }
 
 /**
  * The options of `connect`. A variable whose `keep` has conditions needs the type `ClientOptions<string | KeptList>`.
@@ -124,7 +116,6 @@ export function resolveClientOptions(
   const addresses = [url].flat()
   const urls = addresses.map((address) => liveUrl(address, platform.globals))
   if (urls.length === 0) throw clientError('CLIENT_OPTION_INVALID', 'url', 'the list is empty')
-  const name = `skerry ${offline === true ? urls[0] : offline}`
   return Object.freeze({
     urls,
     tokens: tokensOf(token, addresses, urls),
@@ -144,7 +135,7 @@ export function resolveClientOptions(
     migrations: options.migrations,
     device: options.device === true,
     ...offlineOptionsOf(options),
-    name: offline === false ? undefined : options.encryption ? encryptedName(name) : name,
+    name: offline === false ? undefined : `skerry ${offline === true ? urls[0] : offline}`,
   })
 }
 

@@ -52,7 +52,7 @@ test('the client weighs less than 22 kB, and offline mode is loaded only where i
 test('only the chunk for encryption has its cipher', async () => {
   const chunks = [...(await chunksOf('src/client.ts'))]
   const found = chunks.filter(([, text]) => /expand 32-byte k|ENCRYPTION_KEY_WRONG/.test(text))
-  expect(found.map(([name]) => name)).toEqual([expect.stringMatching(/^encrypted-databases-/)])
+  expect(found.map(([name]) => name)).toEqual([expect.stringMatching(/^encrypted-device-/)])
 })
 
 test('in Chromium: what is written offline survives a reload offline, and is delivered once', async (context) => {

@@ -1,5 +1,5 @@
 import type { Route } from '../files/transport.ts'
-import type { DeviceEncryption } from '../options.ts'
+import type { DeviceEncryption } from './encryption-option.ts'
 import type { Platform } from '../platform.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import type { SyncStatus } from '../status.ts'

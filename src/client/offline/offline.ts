@@ -231,18 +231,16 @@ export class Offline {
 
   async #load(): Promise<Device> {
     const host = this.#host
-    const [{ Device }, encryption] = await Promise.all([
-      host.platform.load(() => import('./session/device.ts'), 'Device'),
-      host.encryption &&
-        host.platform.load(() => import('./session/encrypted-databases.ts'), 'EncryptedDatabases'),
+    const [{ Device }] = await Promise.all([
+      host.platform.load(
+        () =>
+          host.encryption ? import('./session/encrypted-device.ts') : import('./session/device.ts'),
+        'Device',
+      ),
       this.#firstToken,
       host.migrations && this.#loadTranslator(),
     ])
-    this.#device = new Device(
-      host,
-      this.#tokens,
-      encryption && new encryption.EncryptedDatabases(host),
-    )
+    this.#device = new Device(host, this.#tokens)
     if (this.#failedStarts > 0 && !this.#isClosed) {
       for (const shared of host.watches.values()) void this.openWatch(shared)
       host.reconnect()

@@ -1,25 +1,17 @@
 import { serial } from '../../../core/serial.ts'
 import { ClientError, clientError } from '../../error.ts'
-import type { DeviceEncryption } from '../../options.ts'
+import type { DeviceEncryption } from '../encryption-option.ts'
 import type { Platform } from '../../platform.ts'
 import type { Engine, Table } from '../storage/engine.ts'
+import { KEY_ROW } from '../storage/schema.ts'
 import { Cipher, isIntact, KEY_BYTES, type Secret, type WrappedKey } from './cipher.ts'
 import { encryptionError } from './error.ts'
-
-/** The row of the table `record` with the wrapped key. The key database has it, and each sealed one a copy. */
-export const KEY_ROW = 'wrapped key'
 
 /** Opens a database for the time of `use`. */
 export type WithEngine = <T>(use: (engine: Engine) => Promise<T>) => Promise<T>
 
 export function keyIn(record: Table): Promise<WrappedKey | undefined> {
   return record.get(KEY_ROW) as Promise<WrappedKey | undefined>
-}
-
-/** Lists the sealed databases by the key database's rows. It needs no key. */
-export async function databasesIn(keys: Engine): Promise<string[]> {
-  const rows = await keys.read(['record'], ({ record }) => record.all())
-  return (rows as { key: string }[]).map(({ key }) => key).filter((key) => key !== KEY_ROW)
 }
 
 /** Gets the app's secret, and with it the data key of each database. */

@@ -11,11 +11,11 @@ import {
   type TableName,
   TABLES,
 } from '../storage/engine.ts'
-import { HEAD_KEY, LAYOUT_KEY } from '../storage/schema.ts'
+import { HEAD_KEY, KEY_ROW, LAYOUT_KEY } from '../storage/schema.ts'
 import { fromText, toText } from '../storage/text.ts'
 import type { Cipher } from './cipher.ts'
 import { encryptionError } from './error.ts'
-import { KEY_ROW, keyIn } from './keyring.ts'
+import { keyIn } from './keyring.ts'
 
 type Key = string | number
 type Fields = Readonly<Record<string, unknown>>

@@ -13,6 +13,7 @@ import { tellTabs } from '../outbox/outbox.ts'
 import { Quota } from '../storage/quota.ts'
 import type { StorageMap } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
+import { eraseAllUsers } from './bare-databases.ts'
 import type { EncryptedDatabases } from './encrypted-databases.ts'
 import {
   authorOf,
@@ -235,10 +236,6 @@ export class Device implements Users {
   async #eraseAllUsers(): Promise<void> {
     // Closing fails if no storage could be opened, as without the key.
     await this.close().catch(() => undefined)
-    const { eraseAllUsers } = await this.#host.platform.load(
-      () => import('./encrypted-databases.ts'),
-      'eraseAllUsers',
-    )
     await eraseAllUsers(this.#host)
   }
 

@@ -1,21 +1,16 @@
-import { serial } from '../../../core/serial.ts'
 import { type ClientError, clientError } from '../../error.ts'
-import { databasesIn, KEY_ROW, Keyring } from '../encryption/keyring.ts'
+import { Keyring } from '../encryption/keyring.ts'
 import { SealedEngine } from '../encryption/sealed-engine.ts'
 import type { OfflineHost } from '../host.ts'
 import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
-import { tellTabs } from '../outbox/outbox.ts'
-import { BrowserDatabases } from '../storage/browser.ts'
-import { type Engine, type Step, type TableName, TABLES } from '../storage/engine.ts'
-import { encryptedName, plainName } from '../storage/names.ts'
-import { connectTo } from '../storage/open.ts'
-import { ENCRYPTED_KEY, rowsIn, STORAGE_MAP_KEY } from '../storage/schema.ts'
+import { ENCRYPTED_KEY, KEY_ROW, rowsIn } from '../storage/schema.ts'
 import type { Connect } from '../storage/storage.ts'
 import { withLock } from '../tabs.ts'
+import { BareDatabases } from './bare-databases.ts'
 import { convertToEncrypted } from './plain-conversion.ts'
 import { byteStorageNames } from './storages.ts'
 
-/** Opens the databases of a client with the option `encryption`. This file is loaded on demand. */
+/** Opens the databases of a client with the option `encryption`. */
 export class EncryptedDatabases {
   readonly #host: OfflineHost
   readonly #databases: BareDatabases
@@ -128,69 +123,5 @@ export class EncryptedDatabases {
     this.#hasCounted = true
     const storage = databases.plain.replace('skerry ', '')
     if (unsent > 0) this.#host.status.change({ stranded: [{ storage, unsent }] })
-  }
-}
-
-/** Empties the plain and encrypted databases of all users, without the key. A second call ends an interrupted one. */
-export async function eraseAllUsers(host: OfflineHost): Promise<void> {
-  const databases = new BareDatabases(host)
-  const all = Object.keys(TABLES) as TableName[]
-  const clear: Step<void> = async (tables) => all.forEach((table) => tables[table].clear())
-  // The databases that list others come after those.
-  for (const name of [
-    ...(await databases.sealedNames()),
-    databases.keys,
-    ...byteStorageNames(databases.plain),
-    ...(await databases.plainNames()).reverse(),
-  ]) {
-    await databases.with(name, (engine) => engine.purge?.(all, clear) ?? engine.change(all, clear))
-    tellTabs(host.platform, name)
-  }
-}
-
-/** The databases of a device as they are stored, without any key. */
-class BareDatabases {
-  /** The name of the first plain database. */
-  readonly plain: string
-  /** The name of the key database. */
-  readonly keys: string
-  readonly #host: OfflineHost
-  readonly #browser: BrowserDatabases
-  /** An app's own storage may allow only one open engine for each name. */
-  readonly #inOrder = serial()
-
-  constructor(host: OfflineHost) {
-    this.#host = host
-    this.#browser = new BrowserDatabases(host.platform)
-    this.plain = plainName(host.name)
-    this.keys = this.plain.replace('skerry ', 'skerry-key ')
-  }
-
-  connect(name: string): Connect {
-    const { platform, directory, storage: open } = this.#host
-    return connectTo(platform, name, directory, { open, browser: this.#browser })
-  }
-
-  with<T>(name: string, use: (engine: Engine) => Promise<T>): Promise<T> {
-    return this.#inOrder(async () => {
-      const engine = await this.connect(name)((bare) => Promise.resolve(bare))
-      try {
-        return await use(engine)
-      } finally {
-        engine.close()
-      }
-    })
-  }
-
-  async sealedNames(): Promise<string[]> {
-    return [...new Set([encryptedName(this.plain), ...(await this.with(this.keys, databasesIn))])]
-  }
-
-  /** Lists the plain storages of users, beginning with the first. */
-  async plainNames(): Promise<string[]> {
-    const row = await this.with(this.plain, (engine) =>
-      engine.read(['record'], (tables) => rowsIn(tables).storageMap.get(STORAGE_MAP_KEY)),
-    )
-    return [...new Set([this.plain, ...Object.values(row?.places ?? {})])]
   }
 }

@@ -43,6 +43,9 @@ interface StorageMapRow {
 /** A row without further fields in the first plain database. It says that the device's data is encrypted. */
 export const ENCRYPTED_KEY = 'encrypted'
 
+/** The row of the table `record` with the wrapped key. The key database has it, and each sealed one a copy. */
+export const KEY_ROW = 'wrapped key'
+
 export interface QueuedWrite extends PendingWrite {
   /** The last refusal, while the write is being retried. To another user it is still a refused write. */
   readonly refusal?: Refusal

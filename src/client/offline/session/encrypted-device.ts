@@ -1,0 +1,13 @@
+import type { NodeTokens } from '../../connection.ts'
+import type { OfflineHost } from '../host.ts'
+import { encryptedName } from '../storage/names.ts'
+import { Device as PlainDevice } from './device.ts'
+import { EncryptedDatabases } from './encrypted-databases.ts'
+
+/** A client with the option `encryption` loads this in place of `device.ts`, so that no other downloads a cipher. */
+export class Device extends PlainDevice {
+  constructor(given: OfflineHost, tokens: NodeTokens | undefined) {
+    const host = { ...given, name: encryptedName(given.name) }
+    super(host, tokens, new EncryptedDatabases(host))
+  }
+}
