@@ -6,6 +6,9 @@ export const SCORE = { whole: 4, start: 3, inside: 2, typo: 1, none: 0 } as cons
 
 const MIN_TYPO_LETTERS = 5
 
+/** Typos are sought only this far into a text, since that takes a step for each of its words. */
+export const MAX_TYPO_CHARACTERS = 65_536
+
 /** One folded word of a full-text search. */
 export class SearchWord {
   readonly text: string
@@ -45,8 +48,12 @@ export class SearchWord {
       if (!includes(words, ` ${text}`)) return SCORE.inside
       return includes(words, ` ${text} `) ? SCORE.whole : SCORE.start
     }
-    if (this.#letters.length === 0 || !this.mayBeIn(words)) return SCORE.none
-    for (let at = 1; at < words.length; at = words.indexOf(' ', at) + 1)
+    if (this.#letters.length === 0) return SCORE.none
+    for (
+      let at = 1;
+      at < words.length && at <= MAX_TYPO_CHARACTERS;
+      at = words.indexOf(' ', at) + 1
+    )
       if (this.#isMistypedAt(words, at)) return SCORE.typo
     return SCORE.none
   }

@@ -1,12 +1,13 @@
 import type { Job } from '../backlog.ts'
 import { detached } from '../text.ts'
 import { canonical } from './field-name.ts'
+import { MAX_TYPO_CHARACTERS } from './search-word.ts'
 import { fieldOfMatch, matchOf, rankFor, scoreOf, type TextSearch } from './text-search.ts'
 import { wordsOf } from './tokenizer.ts'
 import { Vocabulary } from './vocabulary.ts'
 
 /** An entry with more text is a candidate for every search instead. That bounds the cost of a write. */
-const MAX_INDEXED_CHARACTERS = 65_536
+const MAX_INDEXED_CHARACTERS = MAX_TYPO_CHARACTERS
 
 /** Sorts an entry whose words are not indexed before all others. */
 export const UNKNOWN_RANK = -1

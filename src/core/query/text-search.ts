@@ -2,6 +2,7 @@ import { isObject } from '../value.ts'
 import { canonical, isField } from './field-name.ts'
 import type { Fields } from './key.ts'
 import type { SearchOptions } from './options.ts'
+import { includes } from './search.ts'
 import { SCORE, SearchWord } from './search-word.ts'
 import { folded } from './texts.ts'
 import { spaced, wordsOf } from './tokenizer.ts'
@@ -24,7 +25,6 @@ export class TextSearch {
   readonly fields: readonly string[]
   /** The same text for all searches with the same words, fields and typos. */
   readonly signature: string
-  readonly #typos: boolean
 
   constructor(
     options: SearchOptions,
@@ -44,13 +44,13 @@ export class TextSearch {
     this.words = words.map((word) => new SearchWord(word, typos))
     this.fields = [...new Set(fields.map(canonical))]
     this.signature = JSON.stringify({ words, fields: this.fields, typos })
-    this.#typos = typos
   }
 
   matches(fields: Fields): boolean {
     const texts = textsOf(fields, this.fields)
     if (!this.words.every((word) => texts.some((text) => word.mayBeIn(text)))) return false
-    return !this.#typos || this.rankOf(fields) !== undefined
+    const isExact = this.words.every((word) => texts.some((text) => includes(text, word.text)))
+    return isExact || this.rankOf(fields) !== undefined
   }
 
   /** Returns a number that is lower for a better match; undefined if the entry does not match. */

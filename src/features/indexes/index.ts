@@ -110,7 +110,9 @@ export class Index {
   }
 
   get bytes(): number {
-    return this.#rows.bytes
+    // A text index lives in the heap, which must also have room for its replacement.
+    const isDoubled = this.definition.text && this.#scanned !== this.#rows
+    return this.#rows.bytes + (isDoubled ? this.#scanned.bytes : 0)
   }
 
   get #isGivenUp(): boolean {

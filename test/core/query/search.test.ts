@@ -35,6 +35,14 @@ test('a text without words filters nothing', async () => {
   )
 })
 
+test('far into a long text, words are found but typos are not', async () => {
+  const { state } = await runningNode({ textIndex: { 'a/*': search.fields } })
+  await state.set('a/1', { notes: `green ${'x '.repeat(40_000)}pepper` })
+  const found = (text: string) => state.list('a/*', { search: { ...search, text, typos: true } })
+  expect(await found('grean pepper')).toHaveLength(1)
+  expect(await found('green peppre')).toHaveLength(0)
+})
+
 test('invalid searches are refused, and doubtful fields get a hint', async () => {
   const { state } = await catalogue()
   const invalid = [
