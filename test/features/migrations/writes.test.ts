@@ -45,6 +45,17 @@ test('a schema sees the translated write, and a condition names the stored versi
   await node.values.set('stops/2', { done: true })
 })
 
+test('a value that an app only spells differently does not count as changed', async () => {
+  const node = await scene()
+  migrate(node)
+  for (const address of ['"K\\u00f6ln"', '1.50', '[ {"b":1, "a":2} ]']) {
+    await node.state.set('stops/1', `{"address": ${address} }`)
+    const stop = () => stopAt({ state: node.values })
+    await node.values.set('stops/1', { ...(await stop()), address: 'Hill' })
+    expect(await stop()).toMatchObject({ place: { street: 'Hill' } })
+  }
+})
+
 test('a value that a write filter drops under both names is not put back', async () => {
   const write = (_: string, { status }: { status: string }) => ({ status })
   const node = await depot({ filters: { 'stops/*': { write } } })

@@ -43,7 +43,9 @@ export class Conversion {
     this.#stored = stored
     const newestFirst = [...steps].reverse()
     // Each round carries a change at least one step along a chain.
-    for (let round = 0, before = -1; before !== this.#changes && round <= steps.length; round++) {
+    const hasChain = steps.some(({ from }) => steps.some(({ to }) => to === from))
+    const lastRound = hasChain ? steps.length : 0
+    for (let round = 0, before = -1; before !== this.#changes && round <= lastRound; round++) {
       before = this.#changes
       this.isUnconverted = false
       for (const step of newestFirst) {
@@ -195,13 +197,18 @@ function isRowOf(step: Step, { from: { value: from }, to: { value: to } }: Pair)
 function converted({ rows, fallback }: Step, value: Value, side: Side): Value | typeof NO_ROW {
   const empty = side === 'from' ? fallback : undefined
   if (value === undefined || rows === undefined) return value ?? empty
-  const text = canonicalJson(JSON.parse(value))
+  const text = canonical(value)
   const row = rows.find((each) => each[side] === text)
   return row?.[OTHER[side]] ?? (text === 'null' ? (empty ?? text) : NO_ROW)
 }
 
+function canonical(value: string): string {
+  const hasOneSpelling = /^["tfn]/.test(value) && !value.includes('\\')
+  return hasOneSpelling ? value : canonicalJson(JSON.parse(value))
+}
+
 /** Hashes a value to 8 hex digits, which stay the same when an app parses the value and writes it back. */
 function checksumOf(value: Value): string {
-  const ascii = value === undefined ? '' : encodeURI(canonicalJson(JSON.parse(value)))
-  return crc32OfAscii(ascii)!.toString(16).padStart(8, '0')
+  const text = value === undefined ? '' : canonical(value)
+  return (crc32OfAscii(text) ?? crc32OfAscii(encodeURI(text))!).toString(16).padStart(8, '0')
 }

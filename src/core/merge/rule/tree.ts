@@ -4,12 +4,16 @@ import { isEmpty, plus } from './amount.ts'
 // A field's key is the list of names that lead to it, each escaped as in JSON, with line feeds between. So a key is
 // valid UTF-8, and sorts before the keys within it.
 
+/** Matches most keys, and none that needs unescaping. */
+const PLAIN_KEY = /^[\w\n]*$/
+
 export function keyOf(name: string, outer?: string): string {
   const escaped = JSON.stringify(name).slice(1, -1)
   return outer === undefined ? escaped : `${outer}\n${escaped}`
 }
 
 export function namesOf(key: string): string[] {
+  if (PLAIN_KEY.test(key)) return key.includes('\n') ? key.split('\n') : [key]
   return key.split('\n').map((escaped) => JSON.parse(`"${escaped}"`) as string)
 }
 
@@ -23,7 +27,8 @@ export function wayTo(key: string): string[] {
   const way: string[] = []
   for (let at = key.indexOf('\n'); at !== -1; at = key.indexOf('\n', at + 1))
     way.push(key.slice(0, at))
-  return [...way, key]
+  way.push(key)
+  return way
 }
 
 export function isObject(text: string | null | undefined): text is string {
