@@ -56,6 +56,17 @@ test('a value that an app only spells differently does not count as changed', as
   }
 })
 
+test('a change beyond the precision of checksums is not lost to retirement', async () => {
+  const node = await scene()
+  migrate(node, [STREET])
+  const { data } = await node.state.set('stops/1', '{"address":12345678901234567890}')
+  await node.state.set('stops/1', data!.replace('567890,', '567891,'))
+  const backfill = migrate(node, [{ ...STREET, retired: true }])
+  await backfill.catchUp()
+  expect([...backfill.unconverted]).toEqual(['stops/1'])
+  expect((await node.store.read('stops/1'))!.data).toContain('567891')
+})
+
 test('a value that a write filter drops under both names is not put back', async () => {
   const write = (_: string, { status }: { status: string }) => ({ status })
   const node = await depot({ filters: { 'stops/*': { write } } })

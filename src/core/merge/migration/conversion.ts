@@ -1,5 +1,4 @@
 import { crc32OfAscii } from '../../crc32.ts'
-import { isSameJson } from '../../json.ts'
 import { FieldTree, isObject, wayTo } from '../rule/tree.ts'
 import {
   isCounter,
@@ -88,8 +87,8 @@ export class Conversion {
     let isInSync = changed !== undefined && !changed.from && !changed.to
     if (later === undefined) {
       // Checksums round long numbers as JavaScript does, so they miss a change of the last digits.
-      if (isInSync && !step.rows && from.value && to.value && from.value !== 'null')
-        this.isUnconverted ||= !isSameJson(from.value, to.value)
+      if (isInSync && !step.rows && from.value && from.value !== to.value)
+        this.isUnconverted ||= longNumbersIn(from.value) !== longNumbersIn(to.value)
       if (isInSync || !(from.value ?? to.value ?? checksums.value ?? step.fallback)) return
       isInSync = changed === undefined && isRowOf(step, pair)
     }
@@ -200,6 +199,10 @@ function converted({ rows, fallback }: Step, value: Value, side: Side): Value | 
   const text = canonical(value)
   const row = rows.find((each) => each[side] === text)
   return row?.[OTHER[side]] ?? (text === 'null' ? (empty ?? text) : NO_ROW)
+}
+
+function longNumbersIn(value = ''): string {
+  return (value.match(/\d{16,}/g) ?? []).sort().join()
 }
 
 function canonical(value: string): string {

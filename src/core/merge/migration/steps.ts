@@ -5,7 +5,7 @@ import {
   type Migrations,
   type MigrationStep,
 } from '../../migration.ts'
-import { intersect, matches, pathFault } from '../../path.ts'
+import { intersect, matches } from '../../path.ts'
 import { isField, namesOf } from '../../query/field-name.ts'
 import { isObject } from '../../value.ts'
 import { MAX_FIELD_DEPTH } from '../rule/addition.ts'
@@ -35,8 +35,8 @@ export function parseMigrations(migrations: Migrations, refuse: Refuse): StepsBy
     refuse(`use an object with lists of steps, for at most ${MAX_MIGRATED_PATTERNS} paths or globs`)
   const parsed = new Map<string, Step[]>()
   for (const [pattern, list] of Object.entries(migrations)) {
-    const sample = pattern.replace(/(^|\/)\*\*?(?=\/|$)/g, '$1x')
-    if (pathFault(sample)) refuse(`'${pattern}' is not a path or glob`)
+    if (!pattern.split('/').every((segment) => /^(\*\*?|[^*]+)$/.test(segment)))
+      refuse(`'${pattern}' is not a path or glob`)
     if (!Array.isArray(list) || list.length > MAX_MIGRATION_STEPS)
       refuse(`'${pattern}' needs a list of at most ${MAX_MIGRATION_STEPS} steps`)
     const other = [...parsed.keys()].find((each) => intersect(each, pattern))
