@@ -92,17 +92,9 @@ export class Client {
     )
     if (resolved.name !== undefined) {
       this.#offline = new Offline({
-        platform,
+        ...resolved,
         name: resolved.name,
-        directory: resolved.directory,
-        device: resolved.device,
-        storage: resolved.storage,
-        encryption: resolved.encryption,
-        migrations: resolved.migrations,
-        keep: resolved.keep,
-        keptTargets: resolved.keptTargets,
         roams: resolved.urls.length > 1,
-        usesTokens: resolved.usesTokens,
         status: this.sync,
         watches: this.#watches,
         route,

@@ -103,8 +103,6 @@ export function resolveClientOptions(
   const { token, onToken, offline = false, directory = 'skerry-client' } = options
   if (onToken !== undefined && typeof onToken !== 'function')
     throw clientError('CLIENT_OPTION_INVALID', 'onToken', 'it is no function')
-  if (options.migrations !== undefined && offline === false)
-    throw clientError('CLIENT_OPTION_INVALID', 'migrations', 'it needs offline')
   const { WebSocket = platform.globals.WebSocket } = options
   if (WebSocket === undefined) {
     throw clientError(
@@ -132,18 +130,24 @@ export function resolveClientOptions(
     WebSocket,
     platform,
     directory,
-    migrations: options.migrations,
     device: options.device === true,
     ...offlineOptionsOf(options),
     name: offline === false ? undefined : `skerry ${offline === true ? urls[0] : offline}`,
   })
 }
 
-function offlineOptionsOf({ offline = false, keep, storage, encryption }: AnyClientOptions) {
+function offlineOptionsOf({
+  offline = false,
+  keep,
+  storage,
+  encryption,
+  migrations,
+}: AnyClientOptions) {
   const refuse = (name: string, why: string): never => {
     throw clientError('CLIENT_OPTION_INVALID', name, why)
   }
-  if (offline === false && (keep ?? storage)) refuse(keep ? 'keep' : 'storage', 'it needs offline')
+  for (const [name, value] of Object.entries({ keep, storage, migrations }))
+    if (offline === false && value) refuse(name, 'it needs offline')
   if (storage !== undefined && typeof storage !== 'function') refuse('storage', 'it is no function')
   if (encryption !== undefined) {
     const fields = Object.entries(encryption ?? {}).map(
@@ -162,7 +166,7 @@ function offlineOptionsOf({ offline = false, keep, storage, encryption }: AnyCli
   const given: NonNullable<AnyClientOptions['keep']> = keep ?? []
   const lists = given.map((each): KeptList => (typeof each === 'string' ? { glob: each } : each))
   const keptTargets = lists.map(({ glob, where }) => targetFor(glob, { where }))
-  return { keep: lists.map(({ glob }) => glob), keptTargets, storage, encryption }
+  return { keep: lists.map(({ glob }) => glob), keptTargets, storage, encryption, migrations }
 }
 
 /** Asks a `token` function once for each node if it takes the node, and otherwise once for all. */

@@ -238,7 +238,10 @@ export class Offline {
         'Device',
       ),
       this.#firstToken,
-      host.migrations && this.#loadTranslator(),
+      host.migrations &&
+        host.platform
+          .load(() => import('./session/migrating-device.ts'), 'addTranslator')
+          .then(({ addTranslator }) => addTranslator(host)),
     ])
     this.#device = new Device(host, this.#tokens)
     if (this.#failedStarts > 0 && !this.#isClosed) {
@@ -246,15 +249,6 @@ export class Offline {
       host.reconnect()
     }
     return this.#device
-  }
-
-  async #loadTranslator(): Promise<void> {
-    const host = this.#host
-    const importer = () => import('../../core/merge/migration/translation.ts')
-    const { Translator } = await host.platform.load(importer, 'Translator')
-    host.translator = new Translator(host.migrations!, (why) => {
-      throw clientError('CLIENT_OPTION_INVALID', 'migrations', why)
-    })
   }
 
   async #withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {

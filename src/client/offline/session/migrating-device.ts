@@ -1,0 +1,13 @@
+import { Translator } from '../../../core/merge/migration/translation.ts'
+import { clientError } from '../../error.ts'
+import type { OfflineHost } from '../host.ts'
+
+// Sharing all of the device's imports keeps bundlers from splitting the client's first download into more chunks.
+export { Device } from './device.ts'
+
+/** A client with the option `migrations` loads this beside its device, so that no other downloads the rule. */
+export function addTranslator(host: OfflineHost): void {
+  host.translator = new Translator(host.migrations!, (why) => {
+    throw clientError('CLIENT_OPTION_INVALID', 'migrations', why)
+  })
+}
