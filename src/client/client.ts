@@ -393,6 +393,8 @@ export class Client {
     readonly allUsers: boolean
   }): Promise<void> | undefined {
     this.#connection.close()
+    // A later `close()` must not wait for a first connection.
+    this.#hasTriedConnecting = true
     this.#requests.close(clientError('CLIENT_CLOSED'))
     this.sync.change({ online: false })
     return this.#offline?.close(erase)

@@ -349,6 +349,37 @@ describe('a plain storage', () => {
     expect(phone.hasPlainText).toBe(false)
   })
 
+  test('does not let an open tab finish a file whose bytes it has erased', async () => {
+    const phone = new Phone()
+    const chunks = () => phone.databases.get('skerry app bytes of files')?.table('record').size ?? 0
+    let resume = (): void => undefined
+    const paused = new Promise<void>((resolve) => (resume = resolve))
+    const old = phone.open({ storage: phone.storage(() => chunks() > 1 && paused) })
+    const put = old.files.put(new Blob([PHOTO])).catch((error: unknown) => error)
+    await expect.poll(chunks).toBe(2)
+    const storage = phone.storage(() => chunks() < 2 && (resume(), put))
+    await phone.open({ ...ON, storage }).set('a', 1)
+    expect(await put).toMatchObject(failure('CLIENT_ERASED'))
+  })
+
+  test('keeps a write that has the timestamp of an encrypted one for a later start', async () => {
+    const [node, phone] = [await runningNode(), new Phone()]
+    await phone.report('a', ON)
+    await phone.report('b', {}, await releasedClient('f2f22282'))
+    const [key] = phone.databases.get(SEALED)!.table('outbox').keys()
+    const outbox = phone.databases.get('skerry app')!.table('outbox')
+    const [write] = outbox.values()
+    outbox.clear()
+    outbox.set(key!, { ...write, key, stamp: BigInt(`0x${key}`) })
+    for (const count of [1, 2]) {
+      const client = phone.open(ON, node.url)
+      await client.sync.caughtUp()
+      await client.close()
+      expect(await node.state.list('reports/*')).toHaveLength(count)
+    }
+    expect(phone.hasPlainText).toBe(false)
+  })
+
   test('stays usable if there is no room to convert it', async () => {
     const phone = new Phone()
     await phone.report('a')

@@ -1,7 +1,8 @@
+import { clientError } from '../../error.ts'
 import { storageError } from '../error.ts'
 import { type FileStore, isDraft } from '../files/file-store.ts'
 import type { OfflineHost } from '../host.ts'
-import { putRecord, recordIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { pendingIn, putRecord, recordIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { tellTabs } from '../outbox/outbox.ts'
 import { plainName } from '../storage/names.ts'
 import { Quota } from '../storage/quota.ts'
@@ -11,11 +12,12 @@ import {
   type FileRow,
   STORAGE_MAP_KEY,
   type StorageMap,
+  type Tables,
 } from '../storage/schema.ts'
 import type { Connect } from '../storage/storage.ts'
 import { ownerOf, unused } from './storage-map.ts'
 import { mapIn, Storages } from './storages.ts'
-import { adopt, release, remove, type Takeover, type UnsentWork } from './takeover.ts'
+import { adopt, release, type Takeover, type UnsentWork } from './takeover.ts'
 import type { UserStorage } from './user-storage.ts'
 
 // Moves a device's plain data into its encrypted databases. Unsent work moves by the steps of a takeover, so a kill
@@ -76,11 +78,7 @@ async function moveAll(host: OfflineHost, plain: Storages, sealed: Storages): Pr
   for (const [at, from] of sources.entries()) {
     const work = copied[at]
     if (work === 'clash') continue
-    if (work) {
-      await from.files.eraseBytes(work.files)
-      await from.storage.purge(WRITE_TABLES, (tables) => remove(tables, work))
-    }
-    await from.erase({ unsent: false })
+    await eraseCopied(from, work)
     for (const { name } of [from, targets[at]!]) tellTabs(platform, name)
   }
   if (copied.includes('clash')) {
@@ -99,6 +97,51 @@ async function moveAll(host: OfflineHost, plain: Storages, sealed: Storages): Pr
     if (isDone) tables.storageMap.delete(STORAGE_MAP_KEY)
   })
   return isDone
+}
+
+/**
+ * Erases a plain storage. Its client record goes first, which stops open tabs from finishing a file whose bytes are gone.
+ * @throws SKERRY_WRITES_UNSENT if it has unsent work that was not copied
+ */
+async function eraseCopied(
+  { storage, files }: UserStorage,
+  work: UnsentWork | undefined,
+): Promise<void> {
+  const copied = new Set(work && namesOf(work))
+  const assertCopied = async (tables: Tables): Promise<void> => {
+    const refused = (await tables.refused.all()).map(({ write }) => write)
+    const { length } = namesOf({
+      writes: [...(await pendingIn(tables)), ...refused],
+      files: (await tables.files.all()).filter(({ isUnsent }) => isUnsent),
+      claims: await tables.claims.all(),
+    }).filter((name) => !copied.has(name))
+    if (length > 0) throw clientError('WRITES_UNSENT', length)
+  }
+  let rows: FileRow[] = []
+  await storage.purge(WRITE_TABLES, async (tables) => {
+    await assertCopied(tables)
+    rows = await tables.files.all()
+    tables.client.delete(CLIENT_KEY)
+  })
+  await files.eraseBytes(rows)
+  await storage.erase(async (tables) => {
+    // A tab that has started since may have written.
+    if (await tables.client.get(CLIENT_KEY)) throw clientError('WRITES_UNSENT', 1)
+    await assertCopied(tables)
+    return new Set()
+  })
+}
+
+function namesOf({
+  writes,
+  files,
+  claims,
+}: Pick<UnsentWork, 'writes' | 'files' | 'claims'>): string[] {
+  return [
+    ...writes.map(({ outbox, stamp }) => `${outbox} ${stamp}`),
+    ...files.flatMap(({ key, paths }) => [key, ...paths.map((path) => `${key} ${path}`)]),
+    ...claims.map(({ key }) => key),
+  ]
 }
 
 /** Adds the users of the plain map to the sealed one. The two may have numbered their storages differently. */
@@ -183,6 +226,9 @@ async function copyFile(row: FileRow, from: FileStore, into: FileStore): Promise
       if (isUnsent && !isLost) throw error
     })
     if (content) await (isUnsent ? into.put(file, content) : into.cache(file, content))
+    // An open tab has delivered or replaced the file, so the next pass must look again.
+    else if (isUnsent && (await from.row(file.$file))?.id !== row.id)
+      throw clientError('WRITES_UNSENT', 1)
   }
   await into.update([file.$file], ({ paths }) => ({
     atMs,

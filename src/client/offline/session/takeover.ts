@@ -13,7 +13,6 @@ import { queuedClaims } from '../outbox/references.ts'
 import { byTimestamp, partsOf } from '../parts.ts'
 import {
   type ClaimRow,
-  CLIENT_KEY,
   type FileRow,
   keyOf,
   outboxRowOf,
@@ -177,9 +176,9 @@ function mayRetry({ author, refusal }: QueuedWrite, { taker, isDevice }: Takeove
  * Removes all writes or none. A node treats a write as delivered if a later one from its outbox has no pending
  * predecessor.
  */
-export async function remove(tables: Tables, work: UnsentWork): Promise<void> {
+async function remove(tables: Tables, work: UnsentWork): Promise<void> {
   const { id, writes, files, claims, deviceIds } = work
-  if ((await tables.client.get(CLIENT_KEY))?.takeover !== id) return
+  if ((await recordIn(tables)).takeover !== id) return
   const parts = writes.flatMap(partsOf)
   const [moved, timestamps] = [
     new Set(parts.map(identityOf)),
