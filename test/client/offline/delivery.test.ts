@@ -118,7 +118,7 @@ describe('a delivery', () => {
     const { env, outbox, storage, pass } = await outboxOf(() => ({ outcome }))
     expect(await outbox.write(set('a'))).toEqual({ paths: ['a'], outcome })
     await pass()
-    const { acknowledged: landed } = await storage.delivered()
+    const { acknowledged: landed } = await storage.contents()
     expect([landed[0]?.data, env.timers]).toEqual([data, 0])
   })
 

@@ -102,7 +102,7 @@ describe('the storage', () => {
         writes,
         refused: end === 'erase' ? [] : [{ error }],
       })
-      expect([await user.entries.rows(), (await storage.delivered()).overruled]).toEqual([[], []])
+      expect([await user.entries.rows(), (await storage.contents()).overruled]).toEqual([[], []])
     },
   )
 

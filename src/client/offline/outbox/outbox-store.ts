@@ -34,6 +34,8 @@ interface StoredSettlement extends Settlement {
   readonly receipts?: readonly Receipt[]
   /** True to wait for the disk, and so to learn if it is full. */
   readonly mustSync?: boolean
+  /** True if another delivery follows at once. {@link OutboxStore.markAcknowledged} must be called if it does not. */
+  readonly isBacklog?: boolean
 }
 
 /** Chooses the writes to discard. */
@@ -48,6 +50,11 @@ export class OutboxStore {
   /** Set while the user's entries are loaded. */
   isKnown: IsKnown | undefined
   readonly #inOrder = serial()
+  /**
+   * The keys of a backlog's acknowledged writes whose rows still say pending. Most rows are deleted by a save of the
+   * entries before they need the mark. To other tabs and after a crash, these are writes whose answer was lost.
+   */
+  #unmarked = new Set<string>()
   /** The writes that wait for the running append, and will share the next transaction. */
   #group: { mints: Mint[]; done: Promise<Promise<PendingWrite>[]> } | undefined
 
@@ -120,31 +127,52 @@ export class OutboxStore {
   /** Removes answered writes from the outbox. This must work on a full device too, or space could never be freed. */
   async settle(settlement: StoredSettlement): Promise<void> {
     const { storage } = this
-    const { written, refused, overruled, mustSync = false } = settlement
+    const { written, refused, overruled, receipts = [], mustSync = false } = settlement
+    const isPlain = !mustSync && refused.length + overruled.length + receipts.length === 0
+    const marks = !(settlement.isBacklog && isPlain)
+    const [earlier, keys] = [this.#unmarked, [...written].map(keyOf)]
+    const step = async (tables: Tables): Promise<void> => {
+      await advanceDelivered(tables, settlement)
+      if (!marks) return
+      // Never mark a write before the earlier ones, or other tabs would hide their additions.
+      for (const row of earlier.size > 0 ? await pendingIn(tables) : [])
+        if (earlier.has(row.key)) tables.outbox.put({ ...row, landed: true })
+      await apply(tables, settlement)
+    }
     try {
       // Safe to lose in a crash, since nodes recognise redelivered writes. They remember only the latest losses.
       const isRepeatable = overruled.length === 0 && !mustSync
-      await storage.change(WRITE_TABLES, (tables) => apply(tables, settlement), isRepeatable)
+      await storage.change(WRITE_TABLES, step, isRepeatable)
+      if (marks) this.#unmarked = new Set()
+      else for (const key of keys) earlier.add(key)
     } catch (error) {
       if (!isFull(error)) throw error
       // The saved entries were evicted, so acknowledged writes need not be kept for them.
       const undone = [...refused, ...overruled].map(({ write }) => write.stamp)
       await storage.purge(['outbox'], async ({ outbox }) => {
-        const rows = await Promise.all([...written].map((write) => outbox.get(keyOf(write))))
+        const rows = await Promise.all([...earlier, ...keys].map((key) => outbox.get(key)))
         // A batch has one row, which is the only copy of a part that waits.
         for (const row of rows)
           if (row && !partsOf(row).some(({ stamp }) => undone.includes(stamp)))
             outbox.delete(row.key)
       })
+      this.#unmarked = new Set()
       await storage
-        .changeIfRoom(WRITE_TABLES, (tables) =>
-          apply(tables, { ...settlement, written: new Set() }),
-        )
+        .changeIfRoom(WRITE_TABLES, async (tables) => {
+          await advanceDelivered(tables, settlement)
+          await apply(tables, { ...settlement, written: new Set() })
+        })
         .catch((again: unknown) => {
           // Only a write that did not take effect needs a row.
           if (undone.length > 0 || !isFull(again)) throw again
         })
     }
+  }
+
+  /** Ends a backlog that was cut short. */
+  async markAcknowledged(): Promise<void> {
+    if (this.#unmarked.size > 0)
+      await this.settle({ settled: [], written: new Set(), refused: [], overruled: [] })
   }
 
   /**
@@ -197,35 +225,50 @@ export class OutboxStore {
     })
   }
 
-  deviceIds(): Promise<readonly string[]> {
-    return this.storage.read(['record'], deviceIdsIn)
-  }
-
+  /** Reads the writes whose rows say that they are unsent. */
   async outgoing(): Promise<Outgoing> {
-    const found = await this.storage.read(WRITE_TABLES, async (tables) => {
-      const [{ client }, rows, failed] = await Promise.all([
-        this.storage.clientIn(tables),
-        pendingIn(tables),
-        tables.refused.all(),
-      ])
-      const refused = failed.map(({ write, error, held }) => ({
-        write,
-        error,
-        ...(held && { held }),
-      }))
-      return { client, writes: rows.map(withoutRowFields), refused }
-    })
-    this.storage.backup = found.writes
-    return found
+    const { client, rows, refused } = await this.storage.read(WRITE_TABLES, (tables) =>
+      this.#writesIn(tables),
+    )
+    const writes = rows.filter(({ landed }) => !landed).map(withoutRowFields)
+    this.storage.backup = writes
+    return { client, writes, refused }
   }
 
-  /** Reads the delivered writes that are still of use: those that the saved entries lack, and those that lost. */
-  delivered(): Promise<{ acknowledged: PendingWrite[]; overruled: OverruledWrite[] }> {
-    return this.storage.read(['record', 'outbox'], async ({ outbox, overruled }) => ({
-      acknowledged: (await outbox.all()).filter(({ landed }) => landed),
-      overruled: (await overruled.all()).map(({ write, partly }) => ({ write, partly })),
-    }))
+  /** Reads all that a tab shows. `acknowledged` are the delivered writes that the saved entries lack. */
+  async contents() {
+    const unmarked = this.#unmarked
+    const [{ rows, refused }, lost, deviceIds] = await this.storage.read(WRITE_TABLES, (tables) =>
+      Promise.all([this.#writesIn(tables), tables.overruled.all(), deviceIdsIn(tables)]),
+    )
+    const isAcknowledged = ({ key, landed }: OutboxRow) =>
+      landed ?? (unmarked.has(key) || this.#unmarked.has(key))
+    const writes = rows.filter((row) => !isAcknowledged(row)).map(withoutRowFields)
+    this.storage.backup = writes
+    const overruled = lost.map(({ write, partly }) => ({ write, partly }))
+    return { writes, refused, acknowledged: rows.filter(isAcknowledged), overruled, deviceIds }
   }
+
+  async #writesIn(tables: Tables) {
+    const [{ client }, rows, failed] = await Promise.all([
+      this.storage.clientIn(tables),
+      tables.outbox.all(),
+      tables.refused.all(),
+    ])
+    const refused = failed.map(({ write, error, held }) => ({
+      write,
+      error,
+      ...(held && { held }),
+    }))
+    return { client, rows, refused }
+  }
+}
+
+async function advanceDelivered(tables: Tables, { settled, refused }: Settlement): Promise<void> {
+  // A refused timestamp may be far ahead, and must not raise `delivered`.
+  const taken = settled.filter((write) => !refused.some((each) => each.write === write))
+  const [record, last] = [await recordIn(tables), taken.at(-1)?.stamp ?? 0n]
+  putRecord(tables, last > record.delivered ? { ...record, delivered: last } : record)
 }
 
 async function apply(tables: Tables, settlement: StoredSettlement): Promise<void> {
@@ -233,10 +276,6 @@ async function apply(tables: Tables, settlement: StoredSettlement): Promise<void
   const stored = await Promise.all(
     refused.map(({ write, batch = write }) => tables.outbox.get(keyOf(batch))),
   )
-  // A refused timestamp may be far ahead, and must not raise `delivered`.
-  const taken = settled.filter((write) => !refused.some((each) => each.write === write))
-  const [record, last] = [await recordIn(tables), taken.at(-1)?.stamp ?? 0n]
-  putRecord(tables, last > record.delivered ? { ...record, delivered: last } : record)
   await saveReceipts(tables, receipts)
   const earlier = overruled.length > 0 ? await tables.overruled.all() : []
   for (const { key } of earlier.slice(0, overruled.length - MAX_OVERRULED))

@@ -91,7 +91,6 @@ export class Outbox {
 
   /** Reads the stored writes, and begins to follow the other tabs. */
   async load(): Promise<void> {
-    await this.#store.storage.open()
     this.#broadcast = openChannel(this.#host.platform, this.#host.name)
     this.#broadcast?.addEventListener('message', () =>
       this.#refreshTimer.set(REFRESH_DELAY_MS, () => void this.#followOtherTab()),
@@ -174,11 +173,7 @@ export class Outbox {
   async refresh(): Promise<void> {
     if (this.#isClosed) return
     const [appended, awaited] = [this.#appended, this.#outcomes.awaited]
-    const [{ writes, refused }, { acknowledged, overruled }, deviceIds] = await Promise.all([
-      this.#store.outgoing(),
-      this.#store.delivered(),
-      this.#store.deviceIds(),
-    ])
+    const { writes, refused, acknowledged, overruled, deviceIds } = await this.#store.contents()
     if (appended !== this.#appended) return this.refresh()
     if (
       refused.length > 0 &&

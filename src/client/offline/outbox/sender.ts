@@ -97,7 +97,9 @@ export class Sender {
     try {
       for (this.#state = 'again'; this.#state === 'again' && this.isOnline;) {
         this.#state = 'sending'
-        await exclusively(platform, name, () => this.#drain())
+        await exclusively(platform, name, () =>
+          this.#drain().finally(() => this.#store.markAcknowledged()),
+        )
       }
     } catch (error) {
       this.backOff(error)
@@ -118,7 +120,7 @@ export class Sender {
       const unsupported = this.#hello.batches ? [] : outgoing.writes.filter(needsBatches)
       if (unsupported.length > 0) {
         const results = unsupported.map(() => ({ error: clientError('BATCH_UNSUPPORTED') }))
-        await this.#settle(unsupported, { results, receipts: [] }, mustSync)
+        await this.#settle(unsupported, { results, receipts: [] }, { mustSync })
         continue
       }
       for (const delivery of deliveriesOf(outgoing, this.#hello.principal)) {
@@ -134,7 +136,8 @@ export class Sender {
         sent.add(id)
         const receipts = await this.#store.receipts(writes, client)
         if (!this.isOnline) return
-        await this.#settle(writes, await this.#send(delivery, receipts), mustSync)
+        const isBacklog = writes.at(-1) !== outgoing.writes.at(-1)
+        await this.#settle(writes, await this.#send(delivery, receipts), { mustSync, isBacklog })
       }
     }
   }
@@ -152,11 +155,11 @@ export class Sender {
   async #settle(
     writes: readonly PendingWrite[],
     { results, receipts }: DeliveryAnswer,
-    mustSync: boolean,
+    how: { mustSync: boolean; isBacklog?: boolean },
   ): Promise<void> {
     const { outcomes, transient, ...settlement } = settlementOf(writes, results)
     for (const [timestamp, outcome] of outcomes) this.#outcomes.resolve(timestamp, outcome)
-    await this.#store.settle({ ...settlement, receipts, mustSync })
+    await this.#store.settle({ ...settlement, receipts, ...how })
     if (settlement.settled.length > 0) this.#failures = 0
     await this.#host.onSettled(settlement)
     if (transient !== undefined) throw transient

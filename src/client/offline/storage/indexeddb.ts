@@ -12,7 +12,9 @@ interface Request<T> {
 
 interface ObjectStore {
   get(key: unknown): Request<unknown>
-  getAll(): Request<unknown[]>
+  readonly keyPath: string
+  getAll(range: unknown, count: number): Request<Record<string, unknown>[]>
+  getAllKeys(range: unknown): Request<unknown[]>
   put(value: unknown): Request<unknown>
   delete(key: unknown): Request<unknown>
   clear(): Request<unknown>
@@ -47,7 +49,18 @@ export interface DatabaseFactory {
   open(name: string, version: number): Request<Database> & { onupgradeneeded: (() => void) | null }
 }
 
+declare const IDBKeyRange: {
+  bound(lower: unknown, upper: unknown): unknown
+  lowerBound(lower: unknown, isOpen: true): unknown
+}
+
 const FORMAT = 1
+
+/** The most rows in one result. The browser decodes a result in one task. */
+const PAGE_ROWS = 500
+
+/** The number of deletes from which it pays to look for a range. */
+const RANGE_FROM = 16
 
 export class IndexedEngine implements Engine {
   readonly lasts = true
@@ -87,7 +100,9 @@ export class IndexedEngine implements Engine {
     })
     try {
       const [result] = await Promise.all([
-        run(tablesOf(transaction, names)).catch((error: unknown) => abort(transaction, error)),
+        withRangeDelete(transaction, names, run).catch((error: unknown) =>
+          abort(transaction, error),
+        ),
         done,
       ])
       return result
@@ -108,6 +123,34 @@ export class IndexedEngine implements Engine {
   }
 }
 
+/** Runs a step, and then deletes its outbox rows: by one request if they are adjacent, as delivered writes are. */
+async function withRangeDelete<T>(
+  transaction: Transaction,
+  names: readonly TableName[],
+  run: Step<T>,
+): Promise<T> {
+  const tables = tablesOf(transaction, names)
+  if (!names.includes('outbox')) return run(tables)
+  const [store, keys] = [transaction.objectStore('outbox'), new Set<unknown>()]
+  tables.outbox.delete = (key) => void keys.add(key)
+  tables.outbox.put = (row) => {
+    keys.delete((row as { key: unknown }).key)
+    store.put(row)
+  }
+  const result = await run(tables)
+  const sorted = [...keys].filter((key) => typeof key === 'string').sort()
+  if (sorted.length >= RANGE_FROM) {
+    const range = IDBKeyRange.bound(sorted[0], sorted.at(-1))
+    // A retry or a takeover may have put an unsent write between them.
+    if ((await resultOf(store.getAllKeys(range))).every((key) => keys.has(key))) {
+      store.delete(range)
+      for (const key of sorted) keys.delete(key)
+    }
+  }
+  for (const key of keys) store.delete(key)
+  return result
+}
+
 function tablesOf(transaction: Transaction, names: readonly TableName[]): Record<TableName, Table> {
   const tables = names.map((name) => [name, tableOf(transaction.objectStore(name))])
   return Object.fromEntries(tables) as Record<TableName, Table>
@@ -116,7 +159,15 @@ function tablesOf(transaction: Transaction, names: readonly TableName[]): Record
 function tableOf(store: ObjectStore): Table {
   return {
     get: (key) => resultOf(store.get(key)),
-    all: () => resultOf(store.getAll()),
+    async all() {
+      const rows: unknown[] = []
+      for (let range; ;) {
+        const page: Record<string, unknown>[] = await resultOf(store.getAll(range, PAGE_ROWS))
+        rows.push(...page)
+        if (page.length < PAGE_ROWS) return rows
+        range = IDBKeyRange.lowerBound(page.at(-1)![store.keyPath], true)
+      }
+    },
     put: (row) => void store.put(row),
     delete: (key) => void store.delete(key),
     clear: () => void store.clear(),
