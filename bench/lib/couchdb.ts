@@ -47,18 +47,22 @@ export async function startCouchDb(...databases: string[]) {
   const program = await Program.start(file, port, () => [], environment)
   const admin = { port, headers: { authorization: `Basic ${btoa(`bench:${password}`)}` } }
   // It listens before it has made its own databases.
-  for (let tries = 1; ; tries++) {
-    try {
-      await ask(admin, 'GET', '_users')
-      break
-    } catch (error) {
-      if (tries === MAX_TRIES) throw error
-      await elapsed(RETRY_MS)
+  const untilReady = async () => {
+    for (let tries = 1; ; tries++) {
+      try {
+        await ask(admin, 'GET', '_users')
+        break
+      } catch (error) {
+        if (tries === MAX_TRIES) throw error
+        await elapsed(RETRY_MS)
+      }
     }
   }
+  await untilReady()
   for (const name of databases) {
     await ask(admin, 'PUT', name)
     await ask(admin, 'PUT', `${name}/_security`, {})
   }
-  return { port, admin, pid: program.pid, stop: () => program.stop() }
+  const restart = () => program.restart().then(untilReady)
+  return { port, admin, restart, pid: program.pid, stop: () => program.stop() }
 }

@@ -38,13 +38,15 @@ export async function freePort(): Promise<number> {
 
 /** Another server that runs beside ours, with a directory of its own. */
 export class Program {
-  readonly #child: ChildProcess
+  #child: ChildProcess
   readonly #dir: string
+  readonly #launch: () => Promise<ChildProcess>
 
   /** Use {@link Program.start}. */
-  constructor(child: ChildProcess, dir: string) {
+  constructor(child: ChildProcess, dir: string, launch: () => Promise<ChildProcess>) {
     this.#child = child
     this.#dir = dir
+    this.#launch = launch
   }
 
   /** Starts it, and resolves once something listens on the port. */
@@ -56,27 +58,39 @@ export class Program {
   ): Promise<Program> {
     const dir = mkdtempSync(join(tmpdir(), 'skerry-bench-'))
     const env = { ...process.env, ...environment?.(dir) }
-    const child = spawn(program, flags(dir), { stdio: 'ignore', env })
-    const kill = (): unknown => child.kill('SIGKILL')
-    process.on('exit', kill)
-    child.once('exit', () => process.off('exit', kill))
-    const deadline = performance.now() + START_MS
-    while (!(await isListening(port))) {
-      if (performance.now() > deadline) throw new Error(`${program} does not listen`)
-      await new Promise((resolve) => setTimeout(resolve, 50))
+    const launch = async () => {
+      const child = spawn(program, flags(dir), { stdio: 'ignore', env })
+      const kill = (): unknown => child.kill('SIGKILL')
+      process.on('exit', kill)
+      child.once('exit', () => process.off('exit', kill))
+      const deadline = performance.now() + START_MS
+      while (!(await isListening(port))) {
+        if (performance.now() > deadline) throw new Error(`${program} does not listen`)
+        await new Promise((resolve) => setTimeout(resolve, 50))
+      }
+      return child
     }
-    return new Program(child, dir)
+    return new Program(await launch(), dir, launch)
   }
 
   get pid(): number {
     return this.#child.pid!
   }
 
+  async restart(): Promise<void> {
+    await this.#kill()
+    this.#child = await this.#launch()
+  }
+
   async stop(): Promise<void> {
+    await this.#kill()
+    rmSync(this.#dir, { recursive: true })
+  }
+
+  async #kill(): Promise<void> {
     const exited = once(this.#child, 'exit')
     this.#child.kill('SIGKILL')
     await exited
-    rmSync(this.#dir, { recursive: true })
   }
 }
 

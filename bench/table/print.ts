@@ -28,7 +28,7 @@ function comparisonOf(rows: readonly Row[]): string[][] {
   const lines = rows.map((row) => [
     `${row.question}, ${row.unit}`,
     ...[row.ours, ...row.peers!.map(({ value }) => value)].map(figure),
-    ...(names.length > 0 ? [judged(row).toFixed(2)] : []),
+    ...(names.length > 0 ? [Number.isFinite(judged(row)) ? judged(row).toFixed(2) : ''] : []),
   ])
   return [
     ['', 'Skerry', ...names, ...names.slice(0, 1).map((name) => `ratio to ${name}`)],
@@ -71,7 +71,8 @@ export function machine(): string {
 }
 
 export function figure(value: number): string {
-  return value >= 100 ? Math.round(value).toLocaleString('en') : value.toPrecision(3)
+  if (Number.isNaN(value)) return ''
+  return value >= 100 || value === 0 ? Math.round(value).toLocaleString('en') : value.toPrecision(3)
 }
 
 /** Puts a section into the manual. The README gets two of the comparisons too, and the headlines of the rest. */

@@ -16,6 +16,7 @@ import type { Row } from './row.ts'
 export const CHROMIUM = pathOf('chromium-headless-shell') ?? pathOf('chromium')
 
 const ARTICLES = 50_000
+const MANY_ARTICLES = 200_000
 const BATCH = 1000
 
 /** Only this benchmark needs these, so it installs them itself, apart from the project's dependencies. */
@@ -26,22 +27,31 @@ const PEER_PACKAGES = [
 const PEER_FOLDER = fromRoot('node_modules/.cache/bench-peers')
 
 /** The rows, each with the aim for our time divided by PouchDB's. */
-const QUESTIONS: readonly [name: keyof Times, question: string, aim?: number][] = [
+const QUESTIONS: readonly [name: string, question: string, aim?: number][] = [
   ['firstSync', `first sync of ${ARTICLES.toLocaleString('en')} articles`, 0.2],
   ['reload', 'reload, until the first barcode is found', 1],
+  ['reloadOfMany', `the same with ${MANY_ARTICLES.toLocaleString('en')} articles`],
+  ['load', 'reload, until all is in memory and indexed'],
   ['barcode', 'a barcode', 0.5],
-  ['firstSort', 'first page by name, once after a reload'],
+  ['firstSort', 'first page by name, once after a reload', 1.5],
   ['firstPage', 'first page by name, from then on', 1],
   ['keystroke', 'a keystroke of a prefix search', 0.5],
   ['sale', `a sale with ${WAITING.toLocaleString('en')} waiting`, 1.7],
-  ['delivery', 'delivering those', 1],
-  ['reconnect', 'reconnect after ten changes', 1],
+  ['delivery', 'delivering those', 0.8],
+  ['firstReconnect', 'first reconnect, after ten changes', 1],
+  ['reconnect', 'the same, from then on', 1],
+  ['afterRestart', 'the same, after the server has restarted', 2],
+  ['block', 'longest block of the tab (0: under 50)'],
 ]
 
 /** Measures what a till feels in Chromium: the offline client, beside PouchDB and RxDB with CouchDB. */
 export async function* till(): AsyncGenerator<Row> {
   if (CHROMIUM === undefined) return
-  const ours = await measure('skerry', skerryBackend)
+  const ours: Times = {
+    ...(await measure('skerry', skerryBackend)),
+    // The first sync of so many would take each peer several minutes.
+    reloadOfMany: (await measure('skerry', skerryBackend, MANY_ARTICLES))['reload'],
+  }
   const peers = new Map<string, Times>()
   if (pathOf(COUCHDB)) {
     const flags = ['--prefix', PEER_FOLDER, '--ignore-scripts', '--no-audit', '--loglevel=error']
@@ -51,21 +61,25 @@ export async function* till(): AsyncGenerator<Row> {
   }
   for (const [key, question, aim] of QUESTIONS) {
     yield {
-      ...{ section: 'till', question, ours: ours[key], unit: 'ms' },
-      peers: [...peers].map(([name, times]) => ({ name, value: times[key] })),
+      ...{ section: 'till', question, ours: ours[key]!, unit: 'ms' },
+      peers: [...peers].map(([name, times]) => ({ name, value: times[key] ?? NaN })),
       ...(aim !== undefined && peers.size > 0 && { goal: { bound: '≤', value: aim } }),
     }
   }
 }
 
-async function measure(side: string, startBackend: () => Promise<Backend>): Promise<Times> {
+async function measure(
+  side: string,
+  startBackend: () => Promise<Backend>,
+  count = ARTICLES,
+): Promise<Times> {
   const { outputFiles } = await build({
     entryPoints: [fromRoot(`bench/till/pages/${side}.js`)],
     alias: { 'skerry/client': fromRoot('dist/src/client.js') },
     nodePaths: [join(PEER_FOLDER, 'node_modules')],
     ...{ bundle: true, minify: true, write: false, globalName: 'side', logLevel: 'error' },
   })
-  const [articles, backend] = [catalogueOf(ARTICLES), await startBackend()]
+  const [articles, backend] = [catalogueOf(count), await startBackend()]
   const line = await openLine(backend.port, outputFiles[0]!.text)
   // With a profile, IndexedDB is on the disk.
   const profile = mkdtempSync(join(tmpdir(), 'skerry-bench-'))
@@ -74,10 +88,10 @@ async function measure(side: string, startBackend: () => Promise<Backend>): Prom
     args: ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
   })
   try {
-    for (let at = 0; at < ARTICLES; at += BATCH) await backend.write(articles.slice(at, at + BATCH))
+    for (let at = 0; at < count; at += BATCH) await backend.write(articles.slice(at, at + BATCH))
     const page = await browser.newPage()
     await page.goto(line.url)
-    return await playDay({ page, line, backend, articles })
+    return await playDay({ page, line, backend, articles, endsAfterReloads: count > ARTICLES })
   } finally {
     await browser.close()
     line.close()

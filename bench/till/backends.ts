@@ -1,5 +1,6 @@
 import { ask, startCouchDb } from '../lib/couchdb.ts'
 import { startNode } from '../lib/node.ts'
+import { freePort } from '../lib/program.ts'
 import type { Article } from './catalogue.ts'
 
 /** The server that a till syncs with. */
@@ -8,13 +9,14 @@ export interface Backend {
   /** Writes up to 1,000 articles. */
   write(articles: readonly Article[]): Promise<unknown>
   countSales(): Promise<number>
+  restart(): Promise<void>
   stop(): Promise<void>
 }
 
 export async function skerryBackend(): Promise<Backend> {
   // A node compresses for each client on another machine.
-  const node = await startNode('--compress', 'always')
-  const server = { port: Number(new URL(node.url).port) }
+  const server = { port: await freePort() }
+  let node = await startNode('--compress', 'always', '--port', `${server.port}`)
   return {
     ...server,
     write(articles) {
@@ -22,6 +24,7 @@ export async function skerryBackend(): Promise<Backend> {
       return ask(server, 'POST', '_skerry/batch', writes)
     },
     countSales: async () => (await ask<{ count: number }>(server, 'GET', 'sales/*?count')).count,
+    restart: async () => void (node = await node.restart()),
     stop: () => node.stop(),
   }
 }

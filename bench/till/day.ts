@@ -20,12 +20,13 @@ export interface Scene {
   readonly line: Awaited<ReturnType<typeof openLine>>
   readonly backend: Backend
   readonly articles: readonly Article[]
+  readonly endsAfterReloads: boolean
 }
 
-export type Times = Awaited<ReturnType<typeof playDay>>
+export type Times = Readonly<Record<string, number | undefined>>
 
 /** Plays a till's day in a page that has one of `pages/` as the global `side`. Checks each answer. Times are in ms. */
-export async function playDay(scene: Scene) {
+export async function playDay(scene: Scene): Promise<Times> {
   const { page, line, backend, articles } = scene
   const names = articles.map(({ name }) => name).sort()
   const spread = (count: number, offset: number) =>
@@ -64,14 +65,26 @@ export async function playDay(scene: Scene) {
 
   const firstSync = await online(`await ${OPEN}.load()`)
   await timed(page, 'await till.index?.()')
-  const [reloads, firstSorts, reconnects] = [[] as number[], [] as number[], [] as number[]]
+  const [reloads, firstSorts, loads, blocks] = [[] as number[], [] as number[], [] as number[], [0]]
+  const takeBlocks = () =>
+    page.evaluate<number[]>('blocks.splice(0).map(({ duration }) => duration)')
   for (let round = 0; round < ROUNDS; round++) {
     await page.reload()
     const loadMs = await page.evaluate<number>('performance.now()')
     reloads.push(loadMs + (await scan(spread(1, 77 + round))))
     firstSorts.push(await firstPages(1))
+    loads.push(
+      ...(await page.evaluate<number[]>('till.warmUp?.().then(() => [performance.now()]) ?? []')),
+    )
     await elapsed(SETTLE_MS)
+    blocks.push(...(await takeBlocks()))
   }
+  const start = {
+    reload: median(reloads),
+    firstSort: median(firstSorts),
+    load: loads.length > 0 ? median(loads) : undefined,
+  }
+  if (scene.endsAfterReloads) return start
   const barcode = await scan(spread(50, 1))
   const firstPage = await firstPages(10)
   const keystroke = await checked(
@@ -79,21 +92,28 @@ export async function playDay(scene: Scene) {
     KEYSTROKES,
     KEYSTROKES.map((text) => names.filter((name) => name.startsWith(text)).slice(0, SUGGESTIONS)),
   )
-  for (let round = 0; round < ROUNDS; round++) {
+  const reconnects: number[] = []
+  for (let round = 0; round < ROUNDS + 2; round++) {
     const changed = spread(10, 3 + round).map((article) => ({ ...article, cents: 1 }))
     await backend.write(changed)
+    if (round > ROUNDS) await backend.restart()
     const code = `await till.pull()
       for (const { barcode } of input)
         if ((await till.find(barcode)).cents !== 1) throw new Error('an old price')`
     reconnects.push(await online(code, changed))
   }
+  blocks.push(...(await takeBlocks()))
   await timed(page, 'await till.sellAll(input)', [sales(WAITING)])
   const sale = (await timed(page, 'await till.sell(input)', sales(30))).ms
+  // No till makes thousands of sales in one task.
+  await takeBlocks()
   const delivery = await online('await till.deliver()')
+  blocks.push(...(await takeBlocks()))
   deepStrictEqual(await backend.countSales(), sold)
   return {
     ...{ firstSync, barcode, firstPage, keystroke, sale, delivery },
-    ...{ reload: median(reloads), firstSort: median(firstSorts), reconnect: median(reconnects) },
+    ...{ ...start, firstReconnect: reconnects[0], afterRestart: reconnects.at(-1) },
+    ...{ reconnect: median(reconnects.slice(1, -1)), block: Math.max(...blocks) },
   }
 }
 

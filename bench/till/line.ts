@@ -6,7 +6,10 @@ import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 
 const HOST = '127.0.0.1'
-const PAGE = '<meta charset=utf-8><link rel=icon href=data:,><script src=/till.js></script>'
+const PAGE = `<meta charset=utf-8><link rel=icon href=data:,><script>
+  blocks = []
+  new PerformanceObserver((tasks) => blocks.push(...tasks.getEntries())).observe({ type: 'longtask' })
+</script><script src=/till.js></script>`
 
 /**
  * Serves a till's page, and passes all else to its server while the line is up. It compresses the answers over HTTP.

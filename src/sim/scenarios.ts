@@ -26,6 +26,7 @@ import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
 import { carersScenario } from './tills/carers.ts'
 import { encryptedTillsScenario, tillsScenario } from './tills/season.ts'
+import { reloadsScenario } from './tills/reloads.ts'
 import { seasonScenario } from './season.ts'
 
 /** The randomised scenarios for each way of linking nodes. */
@@ -77,6 +78,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     evictionScenario(),
     tillsScenario(),
     encryptedTillsScenario(),
+    reloadsScenario(),
     carersScenario,
     replacementScenario(),
     rolloutScenario(),

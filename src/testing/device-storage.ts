@@ -41,6 +41,13 @@ const SCENARIOS: Record<string, (scene: Scene) => Promise<void>> = {
     })
     await holds('outbox', [{ key: 'a', n: 2 }])
   },
+  async 'deleting many rows spares those between them'({ change, holds }) {
+    const rows = Array.from({ length: 600 }, (_, n) => ({ key: `${1000 + n}` }))
+    await change(async ({ outbox }) => rows.forEach((row) => outbox.put(row)))
+    for (const gone of [rows.splice(1, 20), [...rows.splice(5, 10), ...rows.splice(6, 10)]])
+      await change(async ({ outbox }) => gone.forEach(({ key }) => outbox.delete(key)))
+    await holds('outbox', rows)
+  },
   async 'clearing a table spares the others'({ change, holds }) {
     await change(async ({ outbox, refused }) =>
       [outbox, refused].map((one) => one.put({ key: 'a' })),

@@ -1,5 +1,18 @@
 import { connect } from 'skerry/client'
 
+async function storedIndexes() {
+  const { indexedDB } = globalThis
+  const resultOf = (request) =>
+    new Promise((resolve) => (request.onsuccess = () => resolve(request.result)))
+  const [name] = (await indexedDB.databases()).map((each) => each.name).sort()
+  const database = await resultOf(indexedDB.open(name))
+  const { indexes } = await resultOf(
+    database.transaction('copies').objectStore('copies').get('\ndirectory'),
+  )
+  database.close()
+  return indexes.filter(({ runs }) => runs).length
+}
+
 export function open(origin) {
   const client = connect(origin, { offline: true, keep: ['articles/*'] })
   const list = async (options) => (await client.list('articles/*', options)).map(({ data }) => data)
@@ -10,6 +23,17 @@ export function open(origin) {
   const sell = (sale) => client.push('sales/*', sale)
   return {
     load: () => until(({ complete }) => complete),
+    // The client stores an index for each field that a query has used.
+    async index() {
+      for (const orderBy of ['barcode', 'name']) await list({ orderBy, limit: 1 })
+      while ((await storedIndexes()) < 2)
+        await new Promise((resolve) => globalThis.setTimeout(resolve, 200))
+    },
+    // A count waits until all is in memory.
+    async warmUp() {
+      for (const field of ['barcode', 'name'])
+        await client.count('articles/*', { where: { [field]: '' } })
+    },
     async pull() {
       reconnect()
       await until(({ loading }) => loading)

@@ -84,7 +84,12 @@ export class Offline {
         isLastResort || (pending && !this.#host.isConnected())
       return found.complete || found.some(mustShow) ? found : undefined
     }
-    return this.#answer(target, local, () => this.#device!.fetch(target))
+    return this.#answer(
+      target,
+      local,
+      () => this.#device!.fetch(target),
+      (replica) => replica.findEarly(target),
+    )
   }
 
   count(target: string): Promise<Count> {
@@ -96,8 +101,11 @@ export class Offline {
   /** Shows what the device has in a new watch, then subscribes it at the node. */
   async openWatch(shared: SharedWatch): Promise<void> {
     try {
-      const { replica } = await this.#withSession((session) => session)
-      replica.watch(shared)
+      const { loaded } = await this.#withSession(async (session) => {
+        await session.replica.watch(shared)
+        return session
+      })
+      if (this.#host.status.state.online) await loaded
     } catch (error) {
       this.#failed(error)
     }
@@ -135,11 +143,10 @@ export class Offline {
     this.#queued = own.then(() => before)
     try {
       await this.#checked
-      const { outbox, replica } = await this.#withSession((session) => session)
-      for (const { path } of copies) outbox.observe(replica.timestampAt(path))
-      const { paths, outcome } = await outbox.write(copies, queued)
+      const session = await this.#withSession((current) => current)
+      const { paths, outcome } = await session.write(copies, queued)
       // Save what the write was based on too, or a reload right now would show it without that.
-      if (outcome === 'pending') await replica.trySave()
+      if (outcome === 'pending') await session.replica.trySave()
       return written(paths, outcome)
     } catch (error) {
       throw storageError(error)
@@ -259,21 +266,24 @@ export class Offline {
     target: string,
     local: (replica: Replica, isLastResort: boolean) => T | undefined,
     remote: () => Promise<T>,
+    early?: (replica: Replica) => Promise<T | undefined> | undefined,
   ): Promise<T> {
     const host = this.#host
     await this.#queued
     const isLocal = (replica: Replica) => !host.isConnected() || replica.keeps(target)
-    const known = await this.#withSession(
-      async ({ replica }) =>
-        isLocal(replica) && replica.table.withIndexes(host.platform, () => local(replica, false)),
-    )
+    const known = await this.#withSession(async ({ replica }) => {
+      if (!isLocal(replica)) return undefined
+      return (await early?.(replica)) ?? replica.whenLoaded(() => local(replica, false))
+    })
     if (known) return known
     try {
       if (!host.isUnreachable()) return await remote()
     } catch (error) {
       if (!/^SKERRY_(OFFLINE|CONNECTION_LOST)$/.test((error as ClientError).code)) throw error
     }
-    const part = await this.#withSession(({ replica }) => local(replica, true))
+    const part = await this.#withSession(({ replica }) =>
+      replica.whenLoaded(() => local(replica, true)),
+    )
     if (part) return part
     throw clientError('OFFLINE', `too little is kept of '${patternOf(target)}'`)
   }

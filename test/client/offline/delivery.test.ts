@@ -3,6 +3,7 @@ import { SyncStatus } from '../../../src/client/status.ts'
 import type { PendingWrite } from '../../../src/client/writes.ts'
 import { deliveriesOf } from '../../../src/client/offline/outbox/delivery.ts'
 import { Timestamps, withLiveClock } from '../../../src/client/offline/outbox/timestamps.ts'
+import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { passTime } from '../../rules/time.ts'
 import { system } from '../../../src/client/system.ts'
@@ -86,9 +87,39 @@ describe('a refused write', () => {
     const storage = storeOn()
     const write = { kind: 'set', path: 'a', data: 1, stamp: 1n } as const
     const refused = Array(10_000).fill({ write, ...refusal('PATH_INVALID') }) as never
-    vi.spyOn(storage, 'outgoing').mockResolvedValue({ client: 'c', writes: [], refused })
+    const contents = { ...(await storage.contents()), refused }
+    vi.spyOn(storage, 'contents').mockResolvedValue(contents)
     const { outbox } = await outboxOf(() => WRITTEN, storage)
     await expect(outbox.write(set('b'))).rejects.toThrow('10000')
+  })
+})
+
+describe('a backlog', () => {
+  test.each([
+    ['its last delivery', Array(100).fill(WRITTEN), 300],
+    ['a refusal', Array(100).fill(refusal('PATH_INVALID')), 200],
+    ['a failure', refusal('CLOSED', 503), 200],
+    ['an invalid answer', {}, 200],
+  ])('is pending to a second tab until %s ends it', async (_, last, delivered) => {
+    const engine = new MemoryEngine()
+    let answer!: (results: unknown) => void
+    const next = () => new Promise((resolve) => (answer = resolve))
+    const { outbox, connect, pass } = await outboxOf(next, storeOn(engine))
+    const inSecondTab = async () => {
+      const { acknowledged, writes } = await storeOn(engine).contents()
+      return [acknowledged.length, writes.length]
+    }
+    outbox.lost()
+    await Promise.all(Array.from({ length: 300 }, (_, n) => outbox.write(set('a', n))))
+    await connect().then(() => pass())
+    for (const left of [200, 100]) {
+      answer(Array(100).fill(WRITTEN))
+      await pass().then(() => outbox.refresh())
+      expect([outbox.writes.length, await inSecondTab()]).toEqual([left, [0, 300]])
+    }
+    answer(last)
+    await pass()
+    expect(await inSecondTab()).toEqual([delivered, Array.isArray(last) ? 0 : 100])
   })
 })
 

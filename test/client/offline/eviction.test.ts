@@ -3,11 +3,12 @@ import { Quota } from '../../../src/client/offline/storage/quota.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { system } from '../../../src/client/system.ts'
 
-test("files are evicted before entries, and other users' before those of the signed-in one", async () => {
+test("indexes are evicted before files and entries, and other users' before those of the signed-in one", async () => {
   const steps: string[] = []
   /** Makes a step that frees something once. */
   const once = (name: string) => async () => !steps.includes(name) && steps.push(name) > 0
   const userOf = (name: string) => ({
+    evictIndexes: once('indexes'),
     evictFiles: once(`files of ${name}`),
     evictEntries: once(`entries of ${name}`),
   })
@@ -17,6 +18,7 @@ test("files are evicted before entries, and other users' before those of the sig
   const restore = () => undefined
   quota.activeUser = {
     stored: ada,
+    loaded: Promise.resolve(),
     files: {
       settled: async () => {},
       evicted: async () => void steps.push('ada fetches less'),
@@ -26,6 +28,7 @@ test("files are evicted before entries, and other users' before those of the sig
   }
   await expect(quota.run(() => Promise.reject(new Error('ENOSPC')))).rejects.toThrow('ENOSPC')
   expect(steps).toEqual([
+    'indexes',
     'files of bob',
     'files of ada',
     'ada fetches less',

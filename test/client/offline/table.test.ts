@@ -103,18 +103,18 @@ test('eviction keeps active, recent and unsent entries, and marks lists incomple
   expect([hasAll(table, 'kept/*'), hasAll(table, 'listed/*')]).toEqual([true, false])
 })
 
-test('the hash tree of a synced glob follows the table from one comparison to the next', () => {
+test('the hash tree of a synced glob follows the table from one comparison to the next', async () => {
   const table = new EntryTable(system.nowMs)
-  const [trees, selector] = [new KeptTrees(table), new Selector('a/*', table)]
+  const [trees, selector] = [new KeptTrees(system, table), new Selector('a/*', table)]
   for (const path of ['a/changed', 'a/deleted', 'a/forgotten', 'a/same']) put(table, path)
-  const tree = trees.of(selector)
+  const tree = await trees.of(selector)
   const before = tree.sums('')
   for (const path of ['a/changed', 'a/new', 'b/other']) put(table, path, 6)
   table.set('a/deleted', deletion('a/deleted', 7n, 'n', 0))
   table.set('a/forgotten', undefined)
   expect(tree.sums('')).toEqual(before)
-  expect(trees.of(selector).paths('').sort()).toEqual(['a/changed', 'a/new', 'a/same'])
-  expect(tree.sums('')).toEqual(new KeptTrees(table).of(selector).sums(''))
+  expect((await trees.of(selector)).paths('').sort()).toEqual(['a/changed', 'a/new', 'a/same'])
+  expect(tree.sums('')).toEqual((await new KeptTrees(system, table).of(selector)).sums(''))
 })
 
 describe('tabs on one storage', () => {

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { override } from '../../../src/sim/override.ts'
 import { simulate } from '../../../src/sim/scenario.ts'
 import { encryptedTillsScenario, tillsScenario } from '../../../src/sim/tills/season.ts'
+import { reloadsScenario } from '../../../src/sim/tills/reloads.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import type { Delivery } from '../../../src/store/store.ts'
 import { expectFoundOut, failures, STORY_RUNS } from '../../sim/seeds.ts'
@@ -12,6 +13,10 @@ test('each sale that a page showed as kept is at the office once, and whole', as
 
 test('the same holds if the tills turn on encryption, with kills during the conversion', async () => {
   expect(await failures(encryptedTillsScenario(), STORY_RUNS)).toEqual([])
+})
+
+test('a till that is queried and killed while it loads gives whole answers, and loses no sale', async () => {
+  expect(await failures(reloadsScenario(), 3)).toEqual([])
 })
 
 test('a seed replays whole clients, with each of their messages', async () => {

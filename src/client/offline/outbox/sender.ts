@@ -97,9 +97,13 @@ export class Sender {
     try {
       for (this.#state = 'again'; this.#state === 'again' && this.isOnline;) {
         this.#state = 'sending'
-        await exclusively(platform, name, () =>
-          this.#drain().finally(() => this.#store.markAcknowledged()),
-        )
+        await exclusively(platform, name, async () => {
+          try {
+            await this.#drain()
+          } finally {
+            await this.#store.markAcknowledged()
+          }
+        })
       }
     } catch (error) {
       this.backOff(error)

@@ -11,12 +11,20 @@ const MAIN = '\nblock '
 /** Begins the keys of the blocks for entries that are not kept. */
 const OTHER = '\nother '
 
+/** The number of blocks of either kind. IndexedDB takes far longer for many small rows than for a few large ones. */
+const BLOCKS = 1024
+
+/** The most blocks that are read at once, so that no task takes long. */
+const BATCH_BLOCKS = 32
+
 const MAX_EARLIER_GLOBS = 16
 
 export type Line = [...Packed, node: string, atMs: number, isUnlisted?: 0 | 1, own?: Version['own']]
 
 /** The blocks that one transaction reads and changes. */
 export class Blocks {
+  /** For the key of each block that was written, whether it still exists. */
+  readonly written = new Map<string, boolean>()
   readonly #rows: Tables['blocks']
   readonly #kept: readonly string[] | undefined
   /** The lines by their path, in each block that was read. */
@@ -49,6 +57,16 @@ export class Blocks {
     }
   }
 
+  /** Groups changes so that each group concerns a few blocks, and no block is in two groups. */
+  grouped<Change extends { readonly path: string }>(changes: readonly Change[]): Change[][] {
+    const byBlock = new Map<string, Change[]>()
+    for (const change of changes) {
+      const key = this.#keyOf(change.path)
+      ;(byBlock.get(key) ?? byBlock.set(key, []).get(key)!).push(change)
+    }
+    return batchesOf([...byBlock.values()]).map((batch) => batch.flat())
+  }
+
   /** Reads the blocks of these paths, which the methods below need. */
   async read(paths: readonly string[]): Promise<void> {
     const keys = [...new Set(paths.map((path) => this.#keyOf(path)))]
@@ -60,9 +78,9 @@ export class Blocks {
     }
   }
 
-  /** Returns the rank of the saved version of a path. */
-  rankAt(path: string): bigint {
-    return rankIn(this.#read.get(this.#keyOf(path))!.get(path))
+  get(path: string): Version | undefined {
+    const line = this.#read.get(this.#keyOf(path))!.get(path)
+    return line && versionOf(line)
   }
 
   set(path: string, line: Line | undefined): void {
@@ -77,20 +95,46 @@ export class Blocks {
       const lines = [...this.#block(key).values()]
       if (lines.length === 0) this.#rows.delete(key)
       else this.#rows.put({ pattern: key, lines: JSON.stringify(lines) })
+      this.written.set(key, lines.length > 0)
     }
+    this.#changed.clear()
   }
 
-  /**
-   * Names one of 1,024 rows of either kind. IndexedDB takes far longer for many small rows than for a few large ones.
-   */
   #keyOf(path: string): string {
-    const isMain = this.#kept?.some((glob) => matches(glob, path)) ?? true
-    return `${isMain ? MAIN : OTHER}${hashOfPath(path) >>> 20}`
+    return blockKey(path, this.#kept)
   }
 
   #block(key: string): Map<string, Line> {
     return this.#read.get(key) ?? this.#read.set(key, new Map()).get(key)!
   }
+}
+
+export function blockKey(path: string, kept: readonly string[] | undefined): string {
+  const isMain = kept?.some((glob) => matches(glob, path)) ?? true
+  return `${isMain ? MAIN : OTHER}${hashOfPath(path) >>> 20}`
+}
+
+/** Lists the blocks that a directory names. */
+export function blockKeysIn(flags: string): string[] {
+  return flags
+    .split('')
+    .flatMap((flag, at) => (flag === '1' ? `${at < BLOCKS ? MAIN : OTHER}${at % BLOCKS}` : []))
+}
+
+/** Records in a directory's flags whether some blocks exist. */
+export function withBlocks(
+  flags: string,
+  changes: Iterable<readonly [key: string, exists: boolean]>,
+): string {
+  const all = flags.padEnd(2 * BLOCKS, '0').split('')
+  for (const [key, exists] of changes)
+    all[Number(key.split(' ')[1]) + (key.startsWith(MAIN) ? 0 : BLOCKS)] = exists ? '1' : '0'
+  return all.join('')
+}
+
+export function batchesOf<T>(blocks: readonly T[]): T[][] {
+  const length = Math.ceil(blocks.length / BATCH_BLOCKS)
+  return Array.from({ length }, (_, at) => blocks.slice(at * BATCH_BLOCKS, (at + 1) * BATCH_BLOCKS))
 }
 
 /**
@@ -122,6 +166,10 @@ export function trustedRows(rows: readonly CopyRow[]): readonly CopyRow[] {
 
 export function linesIn(row: CopyRow | undefined): Line[] {
   return row && 'lines' in row ? (JSON.parse(row.lines) as Line[]) : []
+}
+
+export function lineAt(row: CopyRow | undefined, path: string): Line | undefined {
+  return linesIn(row).find((line) => line[0] === path)
 }
 
 export function lineOf(version: Version): Line {

@@ -181,7 +181,8 @@ export class KeptGlob {
 
   /** Fetches the branches that differ. Returns false if the node is reading the glob anew. */
   async #compare(selector: Selector): Promise<boolean> {
-    const tree = this.#host.trees.of(selector)
+    const tree = await this.#host.trees.of(selector)
+    if (this.#isEnded) return false
     this.loaded = tree.size('').count
     for (const open: Question[] = [['', this.loaded]]; open.length > 0;) {
       const goneSinceMs = this.#table.nowMs()

@@ -1,5 +1,8 @@
 import { HashTree } from '../../../core/hash-tree.ts'
 import { patternOf } from '../../../core/query/target.ts'
+import { serial } from '../../../core/serial.ts'
+import type { Platform } from '../../platform.ts'
+import { inSlices, STEP_ITEMS, type Steps } from '../slices.ts'
 import type { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
 
@@ -14,24 +17,36 @@ interface Cached {
 export class KeptTrees {
   readonly #table: EntryTable
   readonly #cached = new Map<string, Cached>()
+  readonly #platform: Platform
+  readonly #inOrder = serial()
 
-  constructor(table: EntryTable) {
+  constructor(platform: Platform, table: EntryTable) {
+    this.#platform = platform
     this.#table = table
     table.listeners.push({ version: (path) => this.#note(path), coverage: () => undefined })
   }
 
   /** Returns the tree of the entries that a selector accepts. It stays as it is until the next call for that list. */
-  of(selector: Selector): HashTree {
-    const table = this.#table
+  of(selector: Selector): Promise<HashTree> {
+    return this.#inOrder(() => inSlices(this.#platform, this.#updating(selector)))
+  }
+
+  *#updating(selector: Selector): Steps<HashTree> {
     const { target } = selector
     const cached = this.#cached.get(target)
-    const tree = cached?.tree ?? new HashTree()
-    const paths = cached?.changed ?? table.matching(patternOf(target)).map(({ path }) => path)
-    for (const path of paths) {
-      const version = table.get(path)
-      tree.set(path, version && selector.accepts(version) ? version : undefined)
+    const { tree, changed } = cached ?? { tree: new HashTree(), changed: new Set<string>() }
+    this.#cached.set(target, { selector, tree, changed })
+    const all = cached ? [] : this.#table.matching(patternOf(target)).map(({ path }) => path)
+    let count = 0
+    // The set also yields the paths that change between two steps.
+    for (const paths of [all, changed]) {
+      for (const path of paths) {
+        changed.delete(path)
+        const version = this.#table.get(path)
+        tree.set(path, version && selector.accepts(version) ? version : undefined)
+        if (++count % STEP_ITEMS === 0) yield
+      }
     }
-    this.#cached.set(target, { selector, tree, changed: new Set() })
     return tree
   }
 

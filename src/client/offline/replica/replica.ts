@@ -3,7 +3,7 @@ import { EVERYTHING, isGlob, sharedKeys } from '../../../core/path.ts'
 import { type Count, type Found, type Source, withSource } from '../../../core/query/options.ts'
 import { patternOf } from '../../../core/query/target.ts'
 import type { Hello } from '../../connection.ts'
-import { type Entry, timestampOf } from '../../entry.ts'
+import type { Entry } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { partsOfAnswer } from '../../find.ts'
 import type { OfflineHost } from '../host.ts'
@@ -19,6 +19,11 @@ import { Overlay, written } from './overlay.ts'
 import { ownAfter } from './own-writes.ts'
 import { partsOf, type ShownChange } from '../parts.ts'
 import type { Quota } from '../storage/quota.ts'
+import { timeSlice } from '../slices.ts'
+import { QuickStart } from './quick-start.ts'
+import { firstAccepted } from './search.ts'
+import { openSnapshot, type Snapshot } from './snapshot.ts'
+import { searchableFields } from './stored-search.ts'
 import { Selector } from './selector.ts'
 import type { Storage } from '../storage/storage.ts'
 import { TableStore } from './table-store.ts'
@@ -44,6 +49,7 @@ const shownEntries = new WeakMap<Version, Entry>()
 /** One user's copy of the data on this device. It stores all updates from nodes, and serves all reads. */
 export class Replica {
   readonly #host: ReplicaHost
+  readonly #storage: Storage
   readonly #table: EntryTable
   readonly #overlay: Overlay
   readonly #answers: Answers
@@ -51,6 +57,9 @@ export class Replica {
   readonly #trees: KeptTrees
   readonly #lists: KeptLists
   readonly #views = new Map<SharedWatch, View>()
+  /** Defined while the table loads in the background. Until then it must not be read, changed or saved. */
+  #start: QuickStart | undefined
+  #loaded = Promise.resolve()
   #intake: Intake | undefined
   #kept: KeptGlob[] = []
   /** Resolves once this connection has removed the cached entries that conditional permissions now hide. */
@@ -59,10 +68,11 @@ export class Replica {
 
   constructor(storage: Storage, host: ReplicaHost) {
     this.#host = host
+    this.#storage = storage
     this.#table = new EntryTable(host.platform.nowMs)
     this.#overlay = new Overlay(this.#table, host.translator)
     this.#answers = new Answers(this.#table, this.#overlay)
-    this.#trees = new KeptTrees(this.#table)
+    this.#trees = new KeptTrees(host.platform, this.#table)
     this.#lists = new KeptLists(host.keptTargets, this.#table)
     const eviction = new Eviction(this.#table)
     this.#store = new TableStore(storage, this.#table, {
@@ -88,10 +98,71 @@ export class Replica {
     return this.#store
   }
 
-  async load(name: string): Promise<void> {
-    await this.#store.load(name).catch((error: unknown) => this.#host.failed(error))
-    if (this.#lists.failure) this.#host.failed(this.#lists.failure)
+  get isLoading(): boolean {
+    return this.#start !== undefined
+  }
+
+  /** Loads the table, unless reads can be served without it. {@link Replica.loadRest} must follow. */
+  async open(name: string): Promise<void> {
+    const host = this.#host
+    const keptUnder = (rights: readonly string[]) => {
+      this.#table.rights = rights
+      return this.#lists.targets
+    }
+    const snapshot =
+      host.keep.length > 0
+        ? await openSnapshot(this.#storage, keptUnder).catch(
+            (error: unknown) => void host.failed(error),
+          )
+        : undefined
+    const start = snapshot && new QuickStart(snapshot, host)
+    if (start && this.#lists.selectors.every((list) => start.answers.hasAll(list)))
+      this.#start = start
+    else await this.#load(name, snapshot)
+    if (this.#lists.failure) host.failed(this.#lists.failure)
     this.#progressed()
+  }
+
+  /** Resolves once the table is loaded. */
+  loadRest(name: string): Promise<void> {
+    if (this.#start) this.#loaded = this.#loadBehind(name, this.#start)
+    return this.#loaded
+  }
+
+  async #load(name: string, snapshot: Snapshot | undefined): Promise<void> {
+    const idle = async () => {
+      // No watch has an answer of the table yet, so none needs its changes.
+      this.#overlay.changed.clear()
+      await this.#start?.idle()
+    }
+    await this.#store.load(name, snapshot, idle).catch((error: unknown) => this.#host.failed(error))
+  }
+
+  async #loadBehind(name: string, start: QuickStart): Promise<void> {
+    const [{ platform }, table] = [this.#host, this.#table]
+    // Let the app's first reads go ahead.
+    await timeSlice(platform).next()
+    await this.#load(name, start.snapshot)
+    // The stored indexes serve until those in memory can take over, unless that holds up another read.
+    for (const { glob, field } of start.snapshot.directory.indexes)
+      if (!start.isAwaited && !this.#isClosed)
+        await table.withIndexes(platform, () => table.indexOf(glob, field))
+    for (const { selector } of this.#views.values()) await this.#prepare(selector)
+    start.end()
+    this.#start = undefined
+    this.onAcknowledged([...start.answers.acknowledged.values()])
+    this.#overlay.change({ all: start.answers.writes })
+    for (const permissions of start.permissions) table.restrict(permissions)
+    if (start.permissions.length > 0) this.#store.schedule()
+    this.#resetViews()
+    this.#progressed()
+    // Spare the first connection the hashing.
+    if (!this.#isClosed) for (const list of this.#lists.readable) void this.#trees.of(list)
+  }
+
+  /** Notes a connection that has begun during the load. {@link Replica.opened} must wait for its end. */
+  greeted(hello: Hello): void {
+    this.#start?.greeted(hello)
   }
 
   opened(hello: Hello): void {
@@ -115,9 +186,7 @@ export class Replica {
       .filter((each) => each.data !== null && (each.isUnlisted || !this.#lists.accept(each)))
     this.#revalidated =
       cached.length > 0 ? this.#check(cached.map(({ path }) => path)).catch(failed) : undefined
-    // Permissions decide what `readable` selects.
-    for (const shared of this.#views.keys())
-      this.#views.set(shared, { selector: new Selector(shared.pattern, table) })
+    this.#resetViews()
     this.#store.schedule()
     this.#progressed()
   }
@@ -131,14 +200,17 @@ export class Replica {
     this.#progressed()
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true
+    this.#start?.end()
     this.lost()
+    if (this.#start) await this.#loaded
     return this.#store.close()
   }
 
   /** Resolves once all that the device knows is durable. */
   async save(): Promise<void> {
+    if (this.#start) await this.#loaded
     await this.#store.save()
     if (!this.#lacksKept) return
     // The entries may have been evicted for a save that failed before this call, so try once more.
@@ -149,7 +221,9 @@ export class Replica {
   }
 
   /** Saves like {@link save}, but reports a failure in the sync state instead of throwing it. */
-  trySave(): Promise<void> {
+  async trySave(): Promise<void> {
+    // During the load nothing is unsaved, but a writer also relies on the watches showing its write.
+    if (this.#start) return (await this.#start.hasShownWrites()) ? undefined : this.#loaded
     return this.#store.save().catch((error: unknown) => this.#host.failed(error))
   }
 
@@ -175,14 +249,31 @@ export class Replica {
     return !hasFailed && this.#lists.cover(selector)
   }
 
-  timestampAt(path: string): bigint {
-    const version = this.#table.get(path)
-    return version ? timestampOf(version) : 0n
+  /** Resolves to a table that has the entries at these paths, even during the load. */
+  async tableAt(paths: readonly string[]): Promise<EntryTable> {
+    const single = paths.filter((path) => !isGlob(path))
+    if (single.length === 0) return this.#table
+    return (await this.#start?.tableAt(single)) ?? this.whenLoaded(() => this.#table)
+  }
+
+  /** Answers a read during the load; undefined if it needs the table. */
+  findEarly(target: string): Promise<Found<Entry> | undefined> | undefined {
+    return this.#start?.find(new Selector(target, this.#table))
+  }
+
+  /** Runs a read once the table is loaded and has the indexes for it. It may be run several times. */
+  async whenLoaded<T>(read: () => T): Promise<T> {
+    if (this.#start) {
+      this.#start.isAwaited = true
+      await this.#loaded
+    }
+    return this.#table.withIndexes(this.#host.platform, read)
   }
 
   find(target: string, source: Source = 'device', hints?: string[]): Found<Entry> {
     const selector = new Selector(target, this.#table)
     const { versions, complete } = this.#answers.find(selector)
+    this.#storeIndexes(selector)
     hints ??= complete ? this.#answers.hints(selector, versions) : []
     return withSource(versions.map(entryOf), source, hints, complete)
   }
@@ -208,6 +299,7 @@ export class Replica {
   }
 
   showWrites(change: ShownChange): void {
+    if (this.#start) return this.#start.showWrites(change)
     this.#overlay.change(change)
     this.#show()
   }
@@ -217,7 +309,8 @@ export class Replica {
    * @param isBacklog true if many more are about to follow
    */
   onAcknowledged(writes: readonly PendingWrite[], isBacklog = false): void {
-    if (writes.length === 0) return
+    for (const write of writes) this.#start?.answers.acknowledged.set(write.stamp, write)
+    if (writes.length === 0 || this.#start) return
     const table = this.#table
     const [guessed, listed] = [[] as string[], [] as string[]]
     for (const write of writes.flatMap(partsOf)) {
@@ -249,9 +342,13 @@ export class Replica {
     await this.#check(held.map(({ path }) => path))
   }
 
-  watch(shared: SharedWatch): void {
+  async watch(shared: SharedWatch): Promise<void> {
     try {
-      this.#views.set(shared, { selector: new Selector(shared.pattern, this.#table) })
+      if (!this.#start) await this.#prepare(new Selector(shared.pattern, this.#table))
+      // Permissions may have changed meanwhile.
+      const selector = new Selector(shared.pattern, this.#table)
+      this.#views.set(shared, { selector })
+      if (this.#start) return this.#start.watch(shared, selector)
     } catch (error) {
       return shared.fail(error as ClientError)
     }
@@ -290,6 +387,28 @@ export class Replica {
     }
   }
 
+  /** Builds the indexes of a watch in time slices. */
+  async #prepare(selector: Selector): Promise<void> {
+    const table = this.#table
+    await table.withIndexes(this.#host.platform, () => firstAccepted(table, selector, () => true))
+  }
+
+  /** Has the indexes stored that a query of a complete kept list has used. */
+  #storeIndexes(selector: Selector): void {
+    const glob = patternOf(selector.target)
+    const fields = searchableFields(selector.query).filter((field) =>
+      this.#table.hasIndex(glob, field),
+    )
+    if (fields.length > 0 && this.#lists.cover(selector) && this.#table.hasAll(selector))
+      for (const field of fields) this.#store.indexer.add(glob, field)
+  }
+
+  /** Permissions decide what `readable` selects. */
+  #resetViews(): void {
+    for (const shared of this.#views.keys())
+      this.#views.set(shared, { selector: new Selector(shared.pattern, this.#table) })
+  }
+
   #keptAmong(globs: readonly string[]): KeptGlob[] {
     return this.#kept.filter(({ glob }) => sharedKeys([glob], globs).length > 0)
   }
@@ -306,6 +425,7 @@ export class Replica {
 
   /** Another tab may be behind this one, which has no tombstone of what it has evicted. */
   #adopted(versions: readonly Version[]): void {
+    if (this.#start) return void this.#loaded.then(() => this.#adopted(versions))
     const pathsOf = (is: (version: Version) => unknown) =>
       versions.filter(is).map(({ path }) => path)
     const listed = pathsOf((version) => this.#lists.acceptConditionally(version))
@@ -376,7 +496,10 @@ export class Replica {
     const isSaved =
       status.state.complete || !selectors.some(({ target }) => this.#store.isUnsaved(target))
     const isFailing = this.#lacksKept || [this.#lists, ...this.#kept].some(({ failure }) => failure)
-    const complete = isSaved && !isFailing && selectors.every((list) => this.#table.hasAll(list))
+    const complete =
+      isSaved &&
+      !isFailing &&
+      selectors.every((list) => (this.#start?.answers ?? this.#table).hasAll(list))
     const sum = (name: 'loaded' | 'total') => this.#kept.reduce((all, one) => all + one[name], 0)
     const total = sum('total')
     const isLoading = this.#kept.some(({ isLive, failure }) => !isLive && !failure)
@@ -389,7 +512,7 @@ export class Replica {
   #show(): void {
     const paths = new Set(this.#overlay.changed)
     this.#overlay.changed.clear()
-    if (this.#isClosed) return
+    if (this.#isClosed || this.#start) return
     for (const [shared, view] of this.#views) {
       if (shared.watches === 0) this.#views.delete(shared)
       else if (!shared.ended) this.#showView(shared, view, paths)
@@ -403,6 +526,7 @@ export class Replica {
       : this.#answers.find(selector)
     view.answer = answer
     const { versions, complete } = answer
+    if (complete && !before?.complete) this.#storeIndexes(selector)
     const kept = this.#keptAmong(selector.globs)
     const isKept = kept.length > 0 && this.keeps(shared.pattern)
     const live = isKept ? kept.every(({ isLive }) => isLive) : shared.live || view.isFresh === true

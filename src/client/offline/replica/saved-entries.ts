@@ -1,7 +1,9 @@
 import { ClientError } from '../../error.ts'
 import type { PendingWrite } from '../../writes.ts'
-import { type CopyRow, keyOf } from '../storage/schema.ts'
+import { type CopyRow, DIRECTORY_KEY, keyOf, type Tables } from '../storage/schema.ts'
 import type { Storage, Transaction } from '../storage/storage.ts'
+import { isBuilt } from './indexer.ts'
+import { deleteIndex } from './stored-index.ts'
 
 /** The transactions on the rows in which one user's entries are saved. */
 export class SavedEntries {
@@ -34,6 +36,19 @@ export class SavedEntries {
       throw error
     })
     return result
+  }
+
+  /** Frees the room of the stored indexes. False if there were none. */
+  async evictIndexes(): Promise<boolean> {
+    const builtIn = async ({ directory }: Tables) =>
+      (await directory.get(DIRECTORY_KEY))?.indexes.filter(isBuilt) ?? []
+    if ((await this.#storage.read(['copies'], builtIn)).length === 0) return false
+    await this.#storage.purge(['copies'], async (tables) => {
+      for (const index of await builtIn(tables)) deleteIndex(tables, index)
+      // A full storage would refuse a changed directory. The next save makes a new one.
+      tables.directory.delete(DIRECTORY_KEY)
+    })
+    return true
   }
 
   /** Frees the room of the entries, and of the acknowledged writes that they lack. False if there were none. */

@@ -150,7 +150,7 @@ function smallest<T>(ways: readonly T[], lookUpBy: (way: T) => Lookup | undefine
   return best
 }
 
-function isIndexable({ operator }: Clause): boolean {
+export function isIndexable({ operator }: Clause): boolean {
   return !OPERATORS[operator].isNegative
 }
 

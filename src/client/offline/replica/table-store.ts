@@ -5,8 +5,21 @@ import type { PendingWrite } from '../../writes.ts'
 import { isFull } from '../error.ts'
 import { Blocks, layoutFor, type Line, lineOf, linesIn, trustedRows, versionOf } from './blocks.ts'
 import { convert } from './conversion.ts'
-import { type Coverage, HEAD_KEY, LAYOUT_KEY, type Tables } from '../storage/schema.ts'
 import { isSearch } from './selector.ts'
+import { renewDirectory, updateDirectory } from './directory.ts'
+import { Indexer } from './indexer.ts'
+import type { Snapshot } from './snapshot.ts'
+import type { Replaced } from './stored-index.ts'
+import { timeSlice } from '../slices.ts'
+import {
+  type CopyRow,
+  type Coverage,
+  coverageKey,
+  DIRECTORY_KEY,
+  HEAD_KEY,
+  LAYOUT_KEY,
+  type Tables,
+} from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { openChannel } from '../tabs.ts'
 import { areCovered, type EntryTable } from './table.ts'
@@ -21,7 +34,8 @@ const PAUSE_MS = 250
  */
 const MAX_DEFERRED = 2000
 
-const coverageKey = (target: string): string => `\nlist ${target}`
+/** The size of a table, in characters, from which it is saved with a directory. A smaller one loads fast enough. */
+const DIRECTORY_FROM = 256 * 1024
 
 /** The message by which a tab notifies other tabs of a save. */
 interface Saved {
@@ -51,6 +65,7 @@ export type Extent = 'all' | 'kept' | 'nothing'
 /** Saves the changes of a device's table, and shares them with the other tabs. */
 export class TableStore {
   extent: Extent = 'all'
+  readonly indexer: Indexer
   readonly #storage: Storage
   readonly #saved: SavedEntries
   readonly #table: EntryTable
@@ -67,6 +82,7 @@ export class TableStore {
   #cancelPause: (() => void) | undefined
   /** True until the first save, which arranges the blocks for this tab's `keep`. Later saves use the stored layout. */
   #choosesLayout = true
+  #mayAddDirectory = true
   #isAdopting = false
   #isDue = false
   #isClosed = false
@@ -76,33 +92,64 @@ export class TableStore {
     this.#saved = new SavedEntries(storage)
     this.#table = table
     this.#host = host
+    this.indexer = new Indexer(host.platform, storage, (error) => host.failed(error))
     table.listeners.push({
       version: (path, before) => this.#isAdopting || this.#note(path, rankOf(before)),
       coverage: (target) => this.#isAdopting || this.#targets.add(target),
     })
   }
 
-  async load(name: string): Promise<void> {
+  /**
+   * Reads the saved entries into the table, in time slices. Nothing may be saved until that has ended.
+   * @param idle resolves once more urgent reads have ended
+   */
+  async load(name: string, snapshot?: Snapshot, idle?: () => Promise<unknown>): Promise<void> {
+    const slice = timeSlice(this.#host.platform)
+    const pause = async () => {
+      if (slice.isOver) await slice.next()
+      await idle?.()
+    }
+    // A message may call a list complete, which holds only with all saved entries.
+    let held: Saved[] | undefined = []
     this.#broadcast = openChannel(this.#host.platform, `${name}\nentries`)
     this.#broadcast?.addEventListener('message', ({ data }) => {
-      const { storage, generation, lines, coverages } = data as Saved
-      // A storage of the same name may be another user's: in the memory of another tab, or in another directory.
-      if (storage !== undefined && storage !== this.#storage.id) return
-      this.#generation ??= generation
-      const adopted = this.#adopt(lines, generation === this.#generation ? coverages : [])
-      this.#host.adopted?.(adopted)
-      this.#host.changed()
+      if (held) held.push(data as Saved)
+      else this.#receive(data as Saved)
     })
-    const stored = await this.#saved.rows()
+    this.#generation = ''
+    try {
+      const rows = await snapshot?.all(pause)
+      if (rows === undefined) held = []
+      // After another tab's save, start again in one transaction, which no further save can disturb.
+      await this.#adoptStored(rows ?? (await this.#saved.rows()), pause)
+    } finally {
+      for (const saved of held) this.#receive(saved)
+      held = undefined
+    }
+  }
+
+  #receive({ storage, generation, lines, coverages }: Saved): void {
+    // A storage of the same name may be another user's: in the memory of another tab, or in another directory.
+    if (storage !== undefined && storage !== this.#storage.id) return
+    this.#generation ??= generation
+    const adopted = this.#adopt(lines, generation === this.#generation ? coverages : [])
+    this.#host.adopted?.(adopted)
+    this.#host.changed()
+  }
+
+  async #adoptStored(stored: readonly CopyRow[], pause: () => Promise<void>): Promise<void> {
     const rows = trustedRows(stored)
     const head = rows.find((row) => 'generation' in row)
-    for (const row of rows) {
-      if ('lines' in row) this.#adopt(linesIn(row), [])
-      else if ('coverage' in row && head) this.#adopt([], [row.coverage])
+    for (const row of rows.filter((each) => 'lines' in each)) {
+      this.#adopt(linesIn(row), [], [EVERYTHING])
+      await pause()
     }
+    const coverages = rows.flatMap((row) => ('coverage' in row && head ? row.coverage : []))
+    this.#adopt([], coverages, [EVERYTHING])
+    if (head?.revision) this.indexer.follow(rows.find((row) => 'indexes' in row))
     // Without all saved entries, this tab shares no generation with others, or it would adopt their complete lists.
     this.#generation = rows.length < stored.length ? '' : head?.generation
-    this.#table.rights = head?.rights ?? this.#table.rights
+    this.#table.rights = head?.rights ?? [EVERYTHING]
     const answers = rows.filter((row) => 'value' in row)
     this.#converted = answers.map(({ pattern }) => pattern)
     convert(answers, this.#table)
@@ -131,8 +178,8 @@ export class TableStore {
     const attempt = () =>
       this.#save().catch((error: unknown) => {
         if (!this.#choosesLayout || !this.#host.keep?.length || !isFull(error)) throw error
-        // A better layout is worth no eviction.
-        this.#choosesLayout = false
+        // A better layout or a first directory is worth no eviction.
+        this.#choosesLayout = this.#mayAddDirectory = false
         return this.#save()
       })
     return this.#inOrder(() => this.#storage.withEviction(attempt))
@@ -140,20 +187,33 @@ export class TableStore {
 
   async #save(): Promise<void> {
     this.#host.saving()
-    const [paths, targets, acknowledged] = [this.#paths, this.#targets, this.#acknowledged]
+    const acknowledged = this.#acknowledged
+    let [paths, targets] = [this.#paths, this.#targets]
     if (paths.size + targets.size + acknowledged.length === 0) return
     this.#acknowledged = []
     this.#savingTargets = targets
+    const noteAgain = (): void => {
+      if (paths === this.#paths) return
+      for (const [path, rank] of paths) this.#note(path, rank)
+      for (const target of targets) this.#targets.add(target)
+      paths = this.#paths
+      this.#savingTargets = targets = this.#targets
+    }
     try {
-      const saved = await this.#saved.save(acknowledged, (tables) => this.#write(tables))
-      if (saved === undefined) return
+      const result = await this.#saved.save(acknowledged, (tables) => {
+        // An engine may run a transaction again after a failure.
+        noteAgain()
+        return this.#write(tables)
+      })
+      if (result === undefined) return
+      const { directory, ...saved } = result
+      this.indexer.follow(this.extent === 'all' ? directory : undefined)
       this.#generation = saved.generation
       this.#choosesLayout = false
       this.#converted = []
       this.#broadcast?.postMessage(saved)
     } catch (error) {
-      for (const [path, rank] of paths) this.#note(path, rank)
-      for (const target of targets) this.#targets.add(target)
+      noteAgain()
       this.#acknowledged.push(...acknowledged)
       throw error
     } finally {
@@ -208,6 +268,7 @@ export class TableStore {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cancelPause?.()
+    this.indexer.stop()
     await this.save().catch((error: unknown) => this.#host.failed(error))
     this.#broadcast?.close()
     this.#broadcast = undefined
@@ -217,7 +278,11 @@ export class TableStore {
     if (rank >= (this.#paths.get(path) ?? rank)) this.#paths.set(path, rank)
   }
 
-  #adopt(lines: readonly Line[], coverages: readonly Coverage[]): Version[] {
+  #adopt(
+    lines: readonly Line[],
+    coverages: readonly Coverage[],
+    rights = this.#table.rights,
+  ): Version[] {
     const table = this.#table
     const adopted: Version[] = []
     this.#isAdopting = true
@@ -228,29 +293,37 @@ export class TableStore {
       if (stored && version.own && rankOf(version) <= rankOf(stored)) stored.own = version.own
       const isNews = stored
         ? rankOf(version) > rankOf(stored)
-        : table.rights.some((glob) => matches(glob, path))
+        : rights.some((glob) => matches(glob, path))
       if (!isNews) continue
       table.set(path, version)
       adopted.push(version)
     }
     for (const coverage of coverages)
-      if (areCovered(coverage.globs, table.rights)) table.setCoverage(coverage.target, coverage)
+      if (areCovered(coverage.globs, rights)) table.setCoverage(coverage.target, coverage)
     this.#isAdopting = false
     return adopted
   }
 
-  async #write(tables: Tables): Promise<Saved | undefined> {
+  async #write(tables: Tables) {
+    const { platform, keep = [] } = this.#host
     const table = this.#table
-    const { head, kept, blocks, hasDropped } = await this.#arrange(tables)
+    const [{ head, kept, blocks, hasDropped, isRegrouped }, found] = await Promise.all([
+      this.#arrange(tables),
+      tables.directory.get(DIRECTORY_KEY),
+    ])
     if (this.extent === 'nothing') {
       ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
       return undefined
     }
+    const isLarge = keep.length > 0 && table.characters >= DIRECTORY_FROM
+    const isRenewed = found ? !head?.revision || isRegrouped : isLarge && this.#mayAddDirectory
+    const before = isRenewed ? await renewDirectory(platform, tables) : found
     if (hasDropped || head?.generation !== this.#generation) this.#noteAll()
     // Take versions and coverages at one moment, so that no list is saved as complete before its entries.
     const changes = [...this.#paths]
       .filter(([path]) => this.#hasRoomFor([path]))
       .map(([path, replaced]) => ({ path, replaced, version: table.get(path) }))
+    const { rights } = table
     const forgets = hasDropped || changes.some(({ version }) => version === undefined)
     // The record of a list with a limit has a copy of its last entry, which must leave the disk with that entry.
     const hasLostLast = ({ last }: Coverage) => last && !table.get(last.path)?.data
@@ -267,26 +340,38 @@ export class TableStore {
       .filter((each) => !isSearch(each))
     ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
     // The lists of other tabs may have lost entries too.
-    const stale = forgets || !head ? await tables.coverages.all() : []
-    for (const { pattern } of stale) tables.coverages.delete(pattern)
-    for (const key of [...this.#converted, ...targets.map(coverageKey)]) tables.copies.delete(key)
-    for (const coverage of coverages)
+    const allLists = async () => (await tables.coverages.all()).map(({ pattern }) => pattern)
+    const stale = forgets || !head ? (before?.lists ?? (await allLists())) : []
+    const gone = [...stale, ...this.#converted, ...targets.map(coverageKey)]
+    const lists = new Map(gone.map((key) => [key, false]))
+    for (const key of lists.keys()) tables.copies.delete(key)
+    for (const coverage of coverages) {
       tables.coverages.put({ pattern: coverageKey(coverage.target), coverage })
-    await blocks.read(changes.map(({ path }) => path))
-    const lines: Line[] = []
-    for (const { path, replaced, version } of changes) {
-      const stored = blocks.rankAt(path)
-      // Another tab may have saved a newer version.
-      if (version && stored > replaced && stored > rankOf(version)) continue
-      const line = version && lineOf(version)
-      blocks.set(path, line)
-      if (line) lines.push(line)
+      lists.set(coverageKey(coverage.target), true)
+    }
+    const [lines, replaced] = [[] as Line[], [] as Replaced[]]
+    for (const some of blocks.grouped(changes)) {
+      await blocks.read(some.map(({ path }) => path))
+      for (const { path, replaced: rank, version } of some) {
+        const stored = blocks.get(path)
+        // Another tab may have saved a newer version.
+        if (version && rankOf(stored) > rank && rankOf(stored) > rankOf(version)) continue
+        const line = version && lineOf(version)
+        blocks.set(path, line)
+        replaced.push([path, stored, version])
+        if (line) lines.push(line)
+      }
+      if (!isRegrouped) blocks.write()
     }
     blocks.write()
-    const generation = head && !forgets ? head.generation : this.#host.platform.randomHex(16)
-    tables.head.put({ pattern: HEAD_KEY, generation, rights: table.rights, followsLayout: true })
+    const directory =
+      before &&
+      (await updateDirectory(platform, tables, before, { blocks: blocks.written, lists, replaced }))
+    const generation = head && !forgets ? head.generation : platform.randomHex(16)
+    const revision = directory && { revision: platform.randomHex(16) }
+    tables.head.put({ pattern: HEAD_KEY, generation, rights, followsLayout: true, ...revision })
     if (kept) tables.layout.put({ pattern: LAYOUT_KEY, kept, savedIn: generation })
-    return { storage: this.#storage.id, generation, lines, coverages }
+    return { storage: this.#storage.id, generation, lines, coverages, directory }
   }
 
   /** Chooses the layout of a save. Regroups the blocks if that is new, or if a tab of 0.3.0 has saved since. */
@@ -299,10 +384,10 @@ export class TableStore {
     const kept = this.#choosesLayout || !head ? layoutFor(keep, layout?.kept) : layout?.kept
     const blocks = new Blocks(tables, kept)
     if (kept === undefined || (kept === layout?.kept && head?.followsLayout))
-      return { head, kept, blocks, hasDropped: false }
+      return { head, kept, blocks, hasDropped: false, isRegrouped: false }
     const stored = await tables.copies.all()
     const trusted = trustedRows(stored)
     blocks.regroup(stored, trusted)
-    return { head, kept, blocks, hasDropped: trusted.length < stored.length }
+    return { head, kept, blocks, hasDropped: trusted.length < stored.length, isRegrouped: true }
   }
 }

@@ -95,6 +95,10 @@ export class VersionSet {
     return index
   }
 
+  hasIndex(glob: string, field: string): boolean {
+    return this.#indexes.has(`${glob}\n\n${field}`)
+  }
+
   /** Runs a search that has no side effects. Builds each index that it lacks in time slices, and starts it again. */
   async withIndexes<T>(platform: Platform, search: () => T): Promise<T> {
     for (let builds = 0; ; builds++) {

@@ -133,7 +133,8 @@ export class Device implements Users {
           : selectByPrincipal(map, user, { holder, ...before }),
       (owner ?? '') !== (holder ?? ''),
     )
-    if (this.#host.device || holder)
+    await this.#latest?.loaded
+    if ((this.#host.device || holder) && !this.#isClosed)
       await this.#takeOverOthers(holder).catch((error: unknown) => this.failed(error))
   }
 

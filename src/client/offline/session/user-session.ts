@@ -1,11 +1,15 @@
 import { matches } from '../../../core/path.ts'
+import { serial } from '../../../core/serial.ts'
+import { timestampOf } from '../../entry.ts'
 import type { Hello } from '../../connection.ts'
 import type { Undone } from '../../status.ts'
-import type { PendingWrite } from '../../writes.ts'
+import type { Draft, PendingWrite } from '../../writes.ts'
 import { DeviceFiles } from '../files/device-files.ts'
 import type { OfflineHost } from '../host.ts'
 import { Outbox } from '../outbox/outbox.ts'
-import { partsOf } from '../parts.ts'
+import { claimsOf } from '../outbox/references.ts'
+import { partsOf, type ShownChange } from '../parts.ts'
+import type { EntryTable } from '../replica/table.ts'
 import { Replica } from '../replica/replica.ts'
 import { lifetimeOf, warnIfTemporary } from '../storage/open.ts'
 import type { Quota } from '../storage/quota.ts'
@@ -26,7 +30,14 @@ export class UserSession {
   readonly outbox: Outbox
   readonly replica: Replica
   readonly files: DeviceFiles
+  /** Resolves once the entries are in memory. Nothing is synced before that. */
+  loaded = Promise.resolve()
   readonly #host: SessionHost
+  readonly #inOrder = serial()
+  /** The unfinished writes that have had to wait for their entries. */
+  readonly #delayed = new Set<Promise<unknown>>()
+  /** The greeting of a connection that waits for the load. */
+  #hello: Hello | undefined
   #isErased = false
 
   constructor(stored: UserStorage, host: SessionHost) {
@@ -49,15 +60,14 @@ export class UserSession {
       onConflict: (writes) => void this.replica.reread(writes).catch(failed),
       changedElsewhere: () => this.files.load().catch(failed),
       changed: (change) => {
-        const { writes, refused } = this.outbox
         this.replica.showWrites(change)
-        this.files.setWrites(refused.map(({ write }) => write).concat(writes), change)
+        if (!this.replica.isLoading) this.#tellFiles(change)
         host.changed()
       },
     })
   }
 
-  /** Reads what the user has stored. If that fails, the session is closed. */
+  /** Reads what the user has stored, but may leave the entries to the background. If that fails, the session is closed. */
   async load(): Promise<void> {
     const { stored, replica, files } = this
     const { platform, status, quota, failed } = this.#host
@@ -66,10 +76,15 @@ export class UserSession {
     if (storage !== status.state.storage) warnIfTemporary(platform, storage)
     status.change({ storage, encrypted: this.#host.encryption !== undefined })
     try {
-      await replica.load(stored.name)
-      quota.activeUser = { stored, files, entries: replica.store }
+      await replica.open(stored.name)
+      const active = { stored, files, entries: replica.store, loaded: this.loaded }
+      if (!replica.isLoading) quota.activeUser = active
       await files.load().catch(failed)
       await this.outbox.load()
+      if (replica.isLoading) {
+        this.loaded = replica.loadRest(stored.name).then(() => this.#tellFiles({ all: [] }))
+        quota.activeUser = { ...active, loaded: this.loaded }
+      }
     } catch (error) {
       await this.close()
       throw error
@@ -80,14 +95,41 @@ export class UserSession {
     }
   }
 
+  /** See {@link Outbox.write}. Dates the write after the versions that it replaces, and keeps the order of the calls. */
+  write(drafts: readonly Draft[], queued: () => void): ReturnType<Outbox['write']> {
+    const { outbox, replica } = this
+    const paths = drafts.map(({ path }) => path)
+    const writeOver = (table: EntryTable) => {
+      for (const version of paths.flatMap((path) => table.get(path) ?? []))
+        outbox.observe(timestampOf(version))
+      return outbox.write(drafts, queued)
+    }
+    if (!replica.isLoading && this.#delayed.size === 0) return writeOver(replica.table)
+    const done = this.#inOrder(async () => {
+      // Whether a reference to a file is new depends on the loaded entry.
+      if (claimsOf(drafts).length > 0) await this.loaded
+      // The next write need not wait for the outcome of this one.
+      return { writing: writeOver(await replica.tableAt(paths)) }
+    }).then(({ writing }) => writing)
+    this.#delayed.add(done)
+    return done.finally(() => this.#delayed.delete(done))
+  }
+
   /** Starts syncing. Resolves once the refused writes that a new connection tries again are pending. */
-  connect(hello: Hello): Promise<void> {
+  async connect(hello: Hello): Promise<void> {
+    this.#hello = hello
+    if (this.replica.isLoading) {
+      this.replica.greeted(hello)
+      await this.loaded
+      if (this.#hello !== hello) return
+    }
     this.replica.opened(hello)
     this.files.opened(hello)
     return this.outbox.opened(hello)
   }
 
   disconnect(): void {
+    this.#hello = undefined
     this.replica.lost()
     this.files.lost()
     this.outbox.lost()
@@ -117,10 +159,17 @@ export class UserSession {
 
   /** Stops all work, and saves the entries. */
   async close(): Promise<void> {
+    this.#hello = undefined
     this.files.close()
     this.outbox.close()
     await this.replica.close()
+    await Promise.allSettled(this.#delayed)
     if (this.#isErased) await this.stored.files.abandon()
     this.stored.storage.onErased = this.stored.writes.isKnown = undefined
+  }
+
+  #tellFiles(change: ShownChange): void {
+    const { writes, refused } = this.outbox
+    this.files.setWrites(refused.map(({ write }) => write).concat(writes), change)
   }
 }

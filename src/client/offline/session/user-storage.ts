@@ -34,6 +34,10 @@ export class UserStorage implements Evictable {
     this.files = new FileStore(platform, storage, bytes)
   }
 
+  evictIndexes(): Promise<boolean> {
+    return this.entries.evictIndexes()
+  }
+
   evictFiles(share: number): Promise<boolean> {
     return this.files.evictShare(share)
   }

@@ -15,6 +15,7 @@ const UNFIT: readonly Unfit[] = ['files', 'entries', 'keep']
 
 /** One user's stored data. Each method resolves to false if it has freed nothing. */
 export interface Evictable {
+  evictIndexes(): Promise<boolean>
   /** Removes this share of the bytes of the files that a node has. */
   evictFiles(share: number): Promise<boolean>
   evictEntries(): Promise<boolean>
@@ -23,14 +24,16 @@ export interface Evictable {
 /** The signed-in user, whose session must be notified of evictions, or it would fill the storage again. */
 export interface ActiveUser {
   readonly stored: Evictable
+  /** Resolves once the entries are in memory. An eviction before that would lose them. */
+  readonly loaded: Promise<void>
   readonly files: { settled(): Promise<unknown>; evicted(): Promise<void>; restore(): void }
   readonly entries: { evict(): Promise<boolean>; restore(): void }
 }
 
 /**
  * Decides what to keep when the storage of a device is full. Unsent writes and files are always kept. The rest is
- * evicted in this order: files that a node has, the entries of other users, entries that were only read, and synced
- * entries.
+ * evicted in this order: stored indexes, files that a node has, the entries of other users, entries that were only
+ * read, and synced entries.
  */
 export class Quota {
   activeUser: ActiveUser | undefined
@@ -108,8 +111,10 @@ export class Quota {
   async #evict(tries: number): Promise<boolean> {
     const active = this.activeUser
     const others = this.#allUsers().filter((each) => each !== active?.stored)
+    await active?.loaded
     await active?.files.settled()
     const steps = [
+      ...this.#allUsers().map((user) => () => user.evictIndexes()),
       ...others.map((other) => () => other.evictFiles(1)),
       async () => active && evictOwnFiles(active, Math.min(1, 2 ** tries / 8)),
       ...others.map((other) => () => other.evictEntries()),

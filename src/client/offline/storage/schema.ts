@@ -132,6 +132,37 @@ interface HeadRow {
   readonly rights: readonly string[]
   /** Tabs of 0.3.0 know of no layout, and drop this field with each save. */
   readonly followsLayout?: true
+  /** A random id, renewed by each save that updates the directory. Tabs of 0.3.0 and 0.4.0 drop it. */
+  readonly revision?: string
+}
+
+// Earlier releases recognise a row by a field `value`, `lines`, `generation`, `kept` or `coverage`. New kinds have none.
+
+export const DIRECTORY_KEY = '\ndirectory'
+
+/** Names the other rows. It is valid only while the head has a revision. */
+export interface DirectoryRow {
+  readonly pattern: typeof DIRECTORY_KEY
+  /** One character for each possible block: `1` if it exists. */
+  readonly blocks: string
+  /** The keys of the records of complete lists. */
+  readonly lists: readonly string[]
+  readonly indexes: readonly StoredIndex[]
+}
+
+export interface StoredIndex {
+  readonly glob: string
+  readonly field: string
+  readonly id: string
+  /** The number for its next run; absent until it is built. */
+  readonly runs?: number
+}
+
+/** A run of a stored index, or the bounds of all its runs. */
+export interface IndexRow {
+  readonly pattern: string
+  /** A JSON array of arrays. */
+  readonly tuples: string
 }
 
 export const LAYOUT_KEY = '\nlayout'
@@ -163,6 +194,8 @@ export interface Coverage {
   readonly pinnedAtMs: number
 }
 
+export const coverageKey = (target: string): string => `\nlist ${target}`
+
 interface CoverageRow {
   readonly pattern: string
   readonly coverage: Coverage
@@ -175,7 +208,8 @@ export interface CachedAnswerRow {
   readonly keptAtMs: number
 }
 
-export type CopyRow = HeadRow | LayoutRow | BlockRow | CoverageRow | CachedAnswerRow
+export type CopyRow =
+  HeadRow | LayoutRow | BlockRow | CoverageRow | DirectoryRow | IndexRow | CachedAnswerRow
 
 type KeyOf<Row> = Row extends { key: infer Key extends string | number } ? Key : string
 
@@ -239,7 +273,9 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     layout: new Rows<LayoutRow>(copies, 'kept'),
     blocks: new Rows<BlockRow>(copies, 'lines'),
     coverages: new Rows<CoverageRow>(copies, 'coverage'),
-    /** The four above, and cached answers. */
+    directory: new Rows<DirectoryRow>(copies, 'indexes'),
+    indexes: new Rows<IndexRow>(copies, 'tuples'),
+    /** The six above, and cached answers. */
     copies: new Rows<CopyRow>(copies),
     clear: (name: TableName): void => tables[name].clear(),
   }

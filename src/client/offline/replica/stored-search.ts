@@ -1,0 +1,78 @@
+import { CREATED } from '../../../core/query/field-name.ts'
+import { COMPOSITE, compareKeys, type Key, keyOf } from '../../../core/query/key.ts'
+import { isEquality, type Query } from '../../../core/query/query.ts'
+import { spansOf } from '../../../core/query/spans.ts'
+import { NEWER_NODE, patternOf } from '../../../core/query/target.ts'
+import type { IndexRow } from '../storage/schema.ts'
+import { isIndexable } from './search.ts'
+import type { Selector } from './selector.ts'
+import type { Snapshot } from './snapshot.ts'
+import { type Bounds, indexKey, type Item, tuplesIn } from './stored-index.ts'
+
+/** The most entries that a query reads from an index during the load. Each costs a block. */
+export const MAX_CANDIDATES = 200
+
+/** The most runs that a query reads from an index. */
+const MAX_RUNS = 32
+
+/** The options whose meaning this file knows. */
+const OPTIONS = /^(where|orderBy|order|collate|readable|limit|after|from|to)$/
+
+/** Lists the fields by whose stored index a query may be answered, the most promising first. */
+export function searchableFields(query: Query): string[] {
+  const { options, limit } = query
+  if (!Object.keys(options).every((name) => name === NEWER_NODE || OPTIONS.test(name))) return []
+  // A rounded cursor is corrected by its entry.
+  if (typeof options.after?.key === 'bigint') return []
+  const clauses = lookupsOf(query)
+  const fields = [...clauses.filter(isEquality), ...clauses].map(({ field }) => field)
+  if (limit < MAX_CANDIDATES && options.collate === undefined)
+    fields.push(options.orderBy ?? CREATED)
+  return [...new Set(fields)]
+}
+
+function lookupsOf({ clauses }: Query) {
+  return clauses.filter((clause) => isIndexable(clause) && clause.operator !== 'contains')
+}
+
+/** Reads the bounds of a field's stored index; undefined if there is none. */
+export async function openIndex(snapshot: Snapshot, { target }: Selector, field: string) {
+  const index = snapshot.directory.indexes.find(
+    (each) => each.glob === patternOf(target) && each.field === field,
+  )
+  const row = index && (await snapshot.row(indexKey(index)))
+  return row && { index, bounds: tuplesIn<Bounds>(row as IndexRow) }
+}
+
+/**
+ * Reads the items that may meet a query's conditions on a field; undefined if the index does not narrow them down.
+ * If they are in the query's order, they may be only the first ones. They are then more than {@link MAX_CANDIDATES}.
+ */
+export async function candidatesIn(snapshot: Snapshot, selector: Selector, field: string) {
+  const opened = await openIndex(snapshot, selector, field)
+  if (opened === undefined) return undefined
+  const { query } = selector
+  const { orderBy, collate, after } = query.options
+  // An entry with an array has several items, and different ones may meet different conditions.
+  const hasArrays = opened.bounds.at(-1)?.[2] === COMPOSITE
+  const isInOrder = field === (orderBy ?? CREATED) && collate === undefined && !hasArrays
+  const clauses = lookupsOf(query).filter((clause) => clause.field === field)
+  const spans = spansOf(field, hasArrays ? clauses.slice(0, 1) : clauses)
+  const start = after && (orderBy === undefined ? keyOf(after.created) : after.key)
+  const mayMatch = (first: Key, last: Key) =>
+    spans.some(([low, high]) => compareKeys(last, low) >= 0 && compareKeys(first, high) <= 0) &&
+    (!isInOrder ||
+      !after ||
+      (query.isDescending ? compareKeys(first, start) : compareKeys(start, last)) <= 0)
+  const directed = <T>(list: T[]) => (query.isDescending ? list.reverse() : list)
+  const runs = directed(opened.bounds.filter(([first, , last]) => mayMatch(first, last)))
+  const items: Item[] = []
+  for (const [at, bounds] of runs.entries()) {
+    const row = at < MAX_RUNS && (await snapshot.row(indexKey(opened.index, bounds[3])))
+    if (!row) return undefined
+    items.push(...directed(tuplesIn<Item>(row as IndexRow).filter(([key]) => mayMatch(key, key))))
+    if (items.length > MAX_CANDIDATES)
+      return isInOrder && query.limit < MAX_CANDIDATES ? { items, isInOrder } : undefined
+  }
+  return { items, isInOrder }
+}

@@ -1,0 +1,251 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import fc from 'fast-check'
+import { expect, test, vi } from 'vitest'
+import * as current from '../../../src/client.ts'
+import { MemoryEngine, TABLES, type TableName } from '../../../src/client/offline/storage/engine.ts'
+import type { OutboxRow } from '../../../src/client/offline/storage/schema.ts'
+import { tokenOf } from '../../features/files/scene.ts'
+import { releasedClient } from '../../released/builds.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
+import { runningNode } from '../../server/running.ts'
+import { article, ARTICLES, browserOn, KEPT, stockedNode } from './catalogue.ts'
+import { Quota } from './quota.ts'
+import { sqlDatabase } from './sql-database.ts'
+import { dataOf, NOWHERE } from './tablet.ts'
+
+const RELEASES = {
+  '0.3.0': await releasedClient('26987e77'),
+  '0.4.0': await releasedClient('f2f22282'),
+}
+const ADA = { token: tokenOf('ada') }
+const reading = async (grant: object) => ({
+  tokenFile: await tokenFileOf({ ada: [{ verbs: ['read'], paths: [KEPT], ...grant }] }),
+})
+const byCode = (code: string) => ({ where: { code } })
+const idsOf = (entries: readonly current.Entry[] = []) => entries.map(({ index }) => index)
+
+/** A storage in memory answers within one turn, so a call that takes longer waits for the load. */
+const isEarly = (call: Promise<unknown>) =>
+  Promise.race([
+    call.then(
+      () => true,
+      () => true,
+    ),
+    nextTurn(false),
+  ])
+
+/** Waits until a loading tab has handled its node's greeting, which ends its early answers. */
+const untilGreeted = (tab: current.Client) =>
+  expect.poll(() => isEarly(tab.get('articles/1')), { interval: 5 }).toBe(false)
+
+test.each([
+  ['memory', async () => new MemoryEngine()],
+  ['SQLite', () => current.sqliteStorage(sqlDatabase(':memory:'))('till')],
+])('a till in %s finds, shows and sells articles before it has loaded them', async (_, engine) => {
+  const [node, browser] = [await stockedNode(), browserOn(await engine())]
+  await browser.stockUp(node.url, 'code', 'name')
+  const { tab, resume } = await browser.loading(node.url)
+  expect(tab.sync.state).toMatchObject({ ready: true, complete: true, online: false })
+  expect(dataOf(await tab.list(KEPT, byCode('c7')))).toEqual({ 7: article(7) })
+  expect(idsOf(await tab.list(KEPT, byCode('unknown')))).toEqual([])
+  expect(idsOf(await tab.list(KEPT, { orderBy: 'name', limit: 3 }))).toEqual(['0', '400', '343'])
+  const watch = tab.watch(KEPT, byCode('c7'))
+  await expect.poll(() => idsOf(watch.value)).toEqual(['7'])
+  await Promise.all([tab.add('articles/7', { left: -1 }), tab.push('sales/*', 1)])
+  expect(watch.value).toMatchObject([{ data: { left: 8 }, pending: true }])
+  const outbox = await browser.engine.read(['outbox'], (tables) => tables.outbox.all())
+  expect(outbox).toMatchObject([{ kind: 'add' }, { kind: 'set' }])
+  const all = tab.list(KEPT)
+  resume()
+  expect(await all).toHaveLength(ARTICLES)
+  await tab.sync.caughtUp()
+  expect([await node.state.get('articles/7'), ...watch.value!]).toMatchObject(
+    Array(2).fill({ data: { left: 8 } }),
+  )
+})
+
+test('a write during the load wins over a saved version that is dated later than the clock', async () => {
+  const [node, browser] = [await stockedNode(), browserOn()]
+  vi.setSystemTime(Date.now() + 50_000)
+  await node.state.set('articles/1', 'ahead').finally(() => vi.useRealTimers())
+  await browser.stockUp(node.url)
+  const { tab } = await browser.loading()
+  await tab.set('articles/1', 'mine')
+  expect(await tab.get('articles/1')).toMatchObject({ data: 'mine' })
+})
+
+test('a greeting with a conditional permission ends the early answers', async () => {
+  const browser = browserOn(undefined, ADA)
+  await browser.stockUp((await stockedNode(await reading({}))).url)
+  const node = await runningNode(await reading({ where: { left: 1 } }))
+  await untilGreeted((await browser.loading(node.url)).tab)
+})
+
+test('the stored indexes keep no value of an entry that is deleted, changed or forbidden', async () => {
+  const [node, browser] = [await stockedNode(await reading({})), browserOn(undefined, ADA)]
+  const stored = async () =>
+    (await browser.rows()).map((row) => ('tuples' in row ? row.tuples : '')).join()
+  await browser.stockUp(node.url, 'code')
+  expect(await stored()).toMatch(/"c0".*"c5"/)
+  await node.state.delete('articles/0')
+  await node.state.set('articles/5', { code: 'new' })
+  await browser.stockUp(node.url, 'code')
+  expect((await stored()).match(/"(c0|c5|new)",/g)).toEqual(['"new",', '"new",'])
+  const { tab, resume } = await browser.loading(
+    (await runningNode(await reading({ paths: ['notes/*'] }))).url,
+  )
+  await untilGreeted(tab)
+  resume()
+  await tab.close()
+  expect(await stored()).not.toContain('articles/')
+})
+
+test('a sale on a full device waits for the load, and then displaces only the stored indexes', async () => {
+  const [node, quota] = [await stockedNode(), new Quota(Infinity)]
+  const browser = browserOn(await quota.storage('till'))
+  await browser.stockUp(node.url, 'code')
+  const { tab, resume } = await browser.loading()
+  quota.bytes = quota.used
+  const sale = tab.push('sales/*', 1)
+  expect(await isEarly(sale)).toBe(false)
+  resume()
+  await sale
+  expect([await browser.indexed(), tab.sync.state.noRoomFor]).toEqual([[], []])
+  expect(await browser.open().list(KEPT)).toHaveLength(ARTICLES)
+})
+
+test.each(['0.3.0', '0.4.0'] as const)(
+  'a tab of %s lists, sells and erases beside one that loads',
+  async (release) => {
+    const [node, browser] = [await stockedNode(), browserOn()]
+    await browser.stockUp(node.url, 'code')
+    const { tab, resume } = await browser.loading()
+    expect(await browser.open(NOWHERE, RELEASES[release]).list(KEPT)).toHaveLength(ARTICLES)
+    const old = browser.open(node.url, RELEASES[release])
+    await old.patch('articles/3', { code: 'moved' })
+    await old.sync.caughtUp()
+    const found = Promise.all([tab.list(KEPT), tab.list(KEPT, byCode('moved'))])
+    await nextTurn()
+    resume()
+    expect((await found).map(({ length }) => length)).toEqual([ARTICLES, 1])
+    await browser.stockUp(node.url, 'code')
+    expect(idsOf(await browser.open().list(KEPT, byCode('moved')))).toEqual(['3'])
+    await old.erase()
+    expect(await browser.rows()).toEqual([])
+  },
+)
+
+const id = fc.oneof(fc.nat(12), fc.nat(ARTICLES + 20))
+const odd = fc.constantFrom<unknown>(null, 5, 2 ** 60, true, '', 'zebra')
+const code = id.map((n) => `c${n}`)
+const name = id.map((n) => `name ${n}`)
+const data = fc.record(
+  { code: fc.oneof(code, code, odd), name: fc.oneof(name, name, odd), left: fc.nat(9) },
+  { requiredKeys: [] },
+)
+const path = id.map((n) => `articles/${n}`)
+const writes = fc.array(
+  fc.oneof(
+    { weight: 4, arbitrary: fc.record({ op: fc.constantFrom('set', 'patch'), path, data }) },
+    fc.record({ op: fc.constant('add'), path, data: fc.constant({ left: -1 }) }),
+    fc.record({
+      op: fc.constant('delete'),
+      path: fc.oneof(
+        path,
+        path.map((each) => `${each}*`),
+      ),
+      data: fc.constant({}),
+    }),
+  ),
+  { maxLength: 6 },
+)
+const query = fc.record({
+  where: fc.oneof(
+    fc.constantFrom<object>({}, {}, { left: { ne: 9 } }, { name: { contains: '1' } }),
+    fc.record({ code: fc.oneof(code, odd, fc.record({ in: fc.array(code) })) }),
+    fc.record({
+      name: fc.oneof(fc.record({ startsWith: name }), fc.record({ gt: name, lte: name })),
+    }),
+    fc.record({ 'parts.sku': fc.oneof(fc.nat(99), fc.constant({ lt: 3, gt: 20 })) }),
+  ),
+  orderBy: fc.constantFrom(undefined, 'name', 'name', 'code', 'parts.sku'),
+  order: fc.constantFrom(undefined, 'asc', 'desc'),
+  limit: fc.constantFrom(undefined, 1, 5, 5, 40),
+  after: fc.option(fc.nat(ARTICLES - 1), { nil: undefined, freq: 2 }),
+})
+
+test('an answer during the load equals the one after it', async () => {
+  const [node, narrow] = [
+    await stockedNode(await reading({})),
+    await runningNode(await reading({ paths: ['notes/*'] })),
+  ]
+  const first = browserOn(undefined, ADA)
+  await first.stockUp(node.url, 'code', 'name', 'parts.sku', '$created')
+  const entries = await first.open().list(KEPT)
+  const names = Object.keys(TABLES) as TableName[]
+  const stocked = await first.engine.read(names, (tables) =>
+    Promise.all(names.map((each) => tables[each].all())),
+  )
+  const counts = { early: 0, all: 0 }
+  const scene = fc.record({
+    ...{ saved: writes, acknowledged: writes, pending: writes },
+    event: fc.constantFrom('', '', '', '', 'narrowed', 'older tab before', 'older tab meanwhile'),
+    release: fc.constantFrom('0.3.0', '0.4.0'),
+    reads: fc.array(fc.oneof(path, query, query, query), { minLength: 25, maxLength: 25 }),
+  })
+  const property = fc.asyncProperty(
+    scene,
+    async ({ saved, acknowledged, pending, event, release, reads }) => {
+      const browser = browserOn(undefined, { ...ADA, offline: first.offline })
+      await browser.engine.change(names, async (tables) => {
+        for (const [at, each] of names.entries())
+          for (const row of stocked[at]!) tables[each].put(row as object)
+      })
+      const write = async (tab: current.Client, some: typeof saved) => {
+        for (const { op, path, data } of some)
+          await (op === 'delete' ? tab.delete(path) : tab[op](path, data as never))
+      }
+      /** Leaves the writes as a tab does that is killed after a node's answer. The next tab saves them. */
+      const acknowledge = async (some: typeof saved) => {
+        const tab = browser.open()
+        await write(tab, some)
+        await tab.close()
+        await browser.engine.change(['outbox'], async ({ outbox }) => {
+          for (const row of await outbox.all()) outbox.put({ ...(row as OutboxRow), landed: true })
+        })
+      }
+      const saveByOlderTab = async () => {
+        const old = browser.open(NOWHERE, RELEASES[release])
+        await old.get('articles/1')
+        await old.close()
+      }
+      await acknowledge(saved)
+      await acknowledge([...acknowledged, { op: 'set', path: 'sales/1', data: {} }])
+      if (event === 'older tab before') await saveByOlderTab()
+      const { tab, resume } = await browser.loading(event === 'narrowed' ? narrow.url : NOWHERE)
+      if (event === 'narrowed') await untilGreeted(tab)
+      else if (event !== 'older tab before') await write(tab, pending)
+      if (event === 'older tab meanwhile') await saveByOlderTab()
+      const ask = (read: (typeof reads)[number]) =>
+        (typeof read === 'string'
+          ? tab.list(read)
+          : tab.list(KEPT, { ...read, after: entries[read.after ?? -1] } as never)
+        ).then(
+          (found) => ({ entries: [...found], complete: found.complete }),
+          (error: current.ClientError) => error.code,
+        )
+      const during = reads.map(ask)
+      const early = (await Promise.all(during.map(isEarly))).filter(Boolean).length
+      if (event === '')
+        Object.assign(counts, { early: counts.early + early, all: counts.all + reads.length })
+      resume()
+      await tab.count(KEPT).catch(String)
+      const after = await Promise.all(reads.map(ask))
+      const answers = await Promise.all(during)
+      await tab.close()
+      expect(answers).toEqual(after)
+    },
+  )
+  await fc.assert(property, { numRuns: 20 })
+  expect(counts.early).toBeGreaterThan(counts.all / 3)
+})
