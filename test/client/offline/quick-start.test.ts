@@ -1,8 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import * as current from '../../../src/client.ts'
 import { MemoryEngine, TABLES, type TableName } from '../../../src/client/offline/storage/engine.ts'
+import { Cipher } from '../../../src/client/offline/encryption/cipher.ts'
 import type { OutboxRow } from '../../../src/client/offline/storage/schema.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
@@ -72,6 +73,44 @@ test('a write during the load wins over a saved version that is dated later than
   const { tab } = await browser.loading()
   await tab.set('articles/1', 'mine')
   expect(await tab.get('articles/1')).toMatchObject({ data: 'mine' })
+})
+
+test('early answers are migrated, and searches and lookups by a migrated field wait for the load', async () => {
+  const [node, before] = [await stockedNode(), browserOn()]
+  await before.stockUp(node.url, 'code', 'title', '$created')
+  const migrations = { [KEPT]: [{ from: 'name', to: 'title' }] }
+  const { tab, resume } = await browserOn(before.engine, { migrations }).loading()
+  expect(dataOf(await tab.list(KEPT, byCode('c1')))).toMatchObject({ 1: { title: 'name 7' } })
+  const found = [
+    tab.list(KEPT, { where: { title: 'name 7' }, orderBy: 'code' }),
+    tab.list(KEPT, { search: { text: 'c5', fields: ['code'] }, limit: 1 }),
+  ]
+  const watch = tab.watch(KEPT, { where: { title: 'name 7' } })
+  await nextTurn()
+  expect(watch.value).toBeUndefined()
+  resume()
+  expect((await Promise.all(found)).map((list) => idsOf(list))).toEqual([['1', '401'], ['5']])
+})
+
+test('an encrypted device answers after reading a few rows', async () => {
+  const [node, engines] = [await stockedNode(), new Map<string, MemoryEngine>()]
+  const storage = async (name: string) =>
+    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+  const { open } = browserOn(undefined, { storage, encryption: { key: () => new Uint8Array(32) } })
+  const first = open(node.url)
+  await first.sync.caughtUp()
+  await first.list(KEPT, byCode('c7'))
+  const opened = vi.spyOn(Cipher.prototype, 'open')
+  onTestFinished(() => opened.mockRestore())
+  const rowsUntilAnswer = async () => {
+    opened.mockClear()
+    const tab = open()
+    expect(dataOf(await tab.list(KEPT, byCode('c7')))).toEqual({ 7: article(7) })
+    const rows = opened.mock.calls.length
+    await tab.close()
+    return rows
+  }
+  await expect.poll(rowsUntilAnswer, { interval: 500 }).toBeLessThan(100)
 })
 
 test('a greeting with a conditional permission ends the early answers', async () => {

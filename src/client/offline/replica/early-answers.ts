@@ -2,6 +2,8 @@ import { isGlob } from '../../../core/path.ts'
 import { fieldsOf } from '../../../core/query/fields.ts'
 import { Hints } from '../../../core/query/hints.ts'
 import { compareKeys, type Key } from '../../../core/query/key.ts'
+import { patternOf } from '../../../core/query/target.ts'
+import type { OfflineHost } from '../host.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
 import { Answers } from './answers.ts'
@@ -23,10 +25,12 @@ export class EarlyAnswers {
   writes: ShownWrite[] = []
   readonly #snapshot: Snapshot
   readonly #nowMs: () => number
+  readonly #translator: OfflineHost['translator']
 
-  constructor(snapshot: Snapshot, nowMs: () => number) {
+  constructor(snapshot: Snapshot, host: Pick<OfflineHost, 'platform' | 'translator'>) {
     this.#snapshot = snapshot
-    this.#nowMs = nowMs
+    this.#nowMs = host.platform.nowMs
+    this.#translator = host.translator
   }
 
   /** Follows the outbox. No write is settled during the load, since none is sent. */
@@ -43,10 +47,10 @@ export class EarlyAnswers {
   async tableAt(
     paths: readonly string[],
     acknowledged = this.#acknowledgedParts(),
+    table = this.#emptyTable(),
   ): Promise<EntryTable | undefined> {
     const versions = await this.#snapshot.versions(paths)
     if (versions === undefined) return undefined
-    const table = this.#emptyTable()
     for (const version of versions) table.set(version.path, version)
     for (const write of acknowledged) {
       for (const { path } of isGlob(write.path) ? table.matching(write.path) : [write]) {
@@ -66,14 +70,17 @@ export class EarlyAnswers {
       this.writes.filter(matters),
     ]
     const findAmong = async (paths: readonly string[]) => {
-      const table = await this.tableAt(paths, acknowledged)
-      if (table === undefined) return undefined
-      const overlay = new Overlay(table)
+      const table = this.#emptyTable()
+      const overlay = new Overlay(table, this.#translator)
+      if (!(await this.tableAt(paths, acknowledged, table))) return undefined
       overlay.change({ all: writes.filter(({ path }) => isGlob(path) || paths.includes(path)) })
       const { versions, complete } = new Answers(table, overlay).find(selector)
       return complete ? versions : undefined
     }
     if (!isGlob(target)) return findAmong([target])
+    // Stored indexes have the values from before a migration.
+    if (query.members.some((field) => this.#translator?.mayChange(patternOf(target), field)))
+      return undefined
     for (const field of this.hasAll(selector) ? searchableFields(query) : []) {
       const moved = new Set(
         [...acknowledged, ...writes]

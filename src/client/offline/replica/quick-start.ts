@@ -12,7 +12,7 @@ import type { Snapshot } from './snapshot.ts'
 import { areCovered, type EntryTable } from './table.ts'
 import { entryOf } from './version.ts'
 
-interface StartHost extends Pick<OfflineHost, 'platform'> {
+interface StartHost extends Pick<OfflineHost, 'platform' | 'translator'> {
   failed(error: unknown): void
 }
 
@@ -35,7 +35,7 @@ export class QuickStart {
 
   constructor(snapshot: Snapshot, host: StartHost) {
     this.snapshot = snapshot
-    this.answers = new EarlyAnswers(snapshot, host.platform.nowMs)
+    this.answers = new EarlyAnswers(snapshot, host)
     this.#host = host
   }
 

@@ -147,6 +147,11 @@ export class Replica {
     for (const { glob, field } of start.snapshot.directory.indexes)
       if (!start.isAwaited && !this.#isClosed)
         await table.withIndexes(platform, () => table.indexOf(glob, field))
+    // The first search would otherwise translate all entries in one go.
+    if (this.#host.translator)
+      await timeSlice(platform).each(table.matching(EVERYTHING), ({ path }) =>
+        this.#overlay.get(path),
+      )
     for (const { selector } of this.#views.values()) await this.#prepare(selector)
     start.end()
     this.#start = undefined

@@ -32,7 +32,7 @@ const PAUSE_MS = 250
 /**
  * The most acknowledged writes that wait for a save. More would share more blocks, but hold up a new write for longer.
  */
-const MAX_DEFERRED = 2000
+const MAX_DEFERRED = 5000
 
 /** The size of a table, in characters, from which it is saved with a directory. A smaller one loads fast enough. */
 const DIRECTORY_FROM = 256 * 1024

@@ -1,8 +1,9 @@
 import type { Migrations } from '../../migration.ts'
+import { intersect } from '../../path.ts'
 import { isObject as isParsedObject } from '../../value.ts'
 import { FieldTree, isObject, keyOf } from '../rule/tree.ts'
 import { Conversion } from './conversion.ts'
-import { parseMigrations, type Step, stepsAt, touches } from './steps.ts'
+import { fieldKey, parseMigrations, type Step, stepsAt, touches } from './steps.ts'
 
 // Applies the rule to data without merge metadata. The client loads this file on demand.
 
@@ -62,6 +63,15 @@ export class Translator {
 
   covers(path: string): boolean {
     return stepsAt(this.#steps, path) !== undefined
+  }
+
+  /** False if no translation changes this field of a glob's entries, nor the outermost one that contains it. */
+  mayChange(glob: string, field: string): boolean {
+    const key = fieldKey(field).split('\n')[0]!
+    const changes = (step: Step) => touches(step, key) || step.checksums === key
+    return [...this.#steps].some(
+      ([pattern, steps]) => intersect(pattern, glob) && steps.some(changes),
+    )
   }
 
   /**
