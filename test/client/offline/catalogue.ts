@@ -25,7 +25,7 @@ export async function stockedNode(options = {}) {
 
 /** A browser whose tabs, of any release, share one storage. */
 export function browserOn(
-  engine: Engine = new MemoryEngine(),
+  engine: Engine = Object.assign(new MemoryEngine(), { lasts: true }),
   options: current.ClientOptions = {},
 ) {
   const offline = String(options.offline ?? crypto.randomUUID())

@@ -87,7 +87,7 @@ describe('a refused write', () => {
     const storage = storeOn()
     const write = { kind: 'set', path: 'a', data: 1, stamp: 1n } as const
     const refused = Array(10_000).fill({ write, ...refusal('PATH_INVALID') }) as never
-    const contents = { ...(await storage.contents()), refused }
+    const contents = { ...(await storage.contents()), refused, deviceIds: ['d'] }
     vi.spyOn(storage, 'contents').mockResolvedValue(contents)
     const { outbox } = await outboxOf(() => WRITTEN, storage)
     await expect(outbox.write(set('b'))).rejects.toThrow('10000')

@@ -79,7 +79,10 @@ test('early answers are migrated, and searches and lookups by a migrated field w
   const [node, before] = [await stockedNode(), browserOn()]
   await before.stockUp(node.url, 'code', 'title', '$created')
   const migrations = { [KEPT]: [{ from: 'name', to: 'title' }] }
-  const { tab, resume } = await browserOn(before.engine, { migrations }).loading()
+  const { tab, resume } = await browserOn(before.engine, {
+    migrations,
+    offline: before.offline,
+  }).loading()
   expect(dataOf(await tab.list(KEPT, byCode('c1')))).toMatchObject({ 1: { title: 'name 7' } })
   const found = [
     tab.list(KEPT, { where: { title: 'name 7' }, orderBy: 'code' }),
