@@ -172,6 +172,13 @@ test('an app that is updated offline finds its copy and its queued writes in the
   expect(await stopAt(node), 'the outbox stays as written').toEqual({ done: true })
 })
 
+test('an encrypted device translates its queued writes', async () => {
+  const encryption = { key: () => new Uint8Array(32).fill(7) }
+  const app = connected(NOWHERE, { offline: true, encryption, migrations })
+  await app.set('stops/1', { done: true })
+  expect((await app.get('stops/1'))!.data).toMatchObject({ status: 'delivered' })
+})
+
 test('a client refuses invalid steps, and steps without offline mode', async () => {
   expect(() => connected(NOWHERE, { migrations })).toThrow('it needs offline')
   const app = connected(NOWHERE, { offline: true, migrations: { 'stops/*': [{ to: 'a' }] } })

@@ -1,4 +1,4 @@
-import { joinFields, jsonKind, fieldsIn } from '../../json.ts'
+import { fieldsIn, skipSpace } from '../../json.ts'
 import { isEmpty, plus } from './amount.ts'
 
 // A field's key is the list of names that lead to it, each escaped as in JSON, with line feeds between. So a key is
@@ -32,7 +32,7 @@ export function wayTo(key: string): string[] {
 }
 
 export function isObject(text: string | null | undefined): text is string {
-  return typeof text === 'string' && jsonKind(text) === 'object'
+  return typeof text === 'string' && text[skipSpace(text, 0)] === '{'
 }
 
 /** Splits data into its fields; empty unless the data is an object. */
@@ -102,5 +102,6 @@ export class FieldTree {
 
 function textOf(value: string | Branch): string {
   if (typeof value === 'string') return value
-  return joinFields(new Map(Array.from(value, ([name, inner]) => [name, textOf(inner)])))
+  const fields = Array.from(value, ([name, inner]) => `${JSON.stringify(name)}:${textOf(inner)}`)
+  return `{${fields.join()}}`
 }
