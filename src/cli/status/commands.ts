@@ -8,7 +8,7 @@ import { userRows } from './users.ts'
 import { relocationRows } from './relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
-import { migrationRows } from '../../features/migrations/format.ts'
+import { migrationRows } from '../../core/fleet/migrations.ts'
 
 interface StatusFlags extends RemoteFlags {
   readonly json?: true

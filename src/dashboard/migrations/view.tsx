@@ -1,4 +1,4 @@
-import { migrationRows } from '../../features/migrations/format.ts'
+import { migrationRows } from '../../core/fleet/migrations.ts'
 import { visible } from '../json.ts'
 import { Panel, Pill, Table } from '../parts.tsx'
 import type { FeatureView, ViewProps } from '../status.ts'

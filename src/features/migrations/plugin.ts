@@ -1,6 +1,6 @@
 import { nothingToReport } from '../../core/fleet/findings.ts'
 import type { Plugin } from '../../server/feature.ts'
-import { assertMigratable, migrationOptions } from './server/options.ts'
+import { assertMigratable, migrationOptions } from './server/table.ts'
 
 export type { Migrations, MigrationStep } from '../../core/migration.ts'
 

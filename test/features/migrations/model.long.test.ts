@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Client, connect } from '../../../src/client.ts'
 import { createServer, restoreBackup, type Server } from '../../../src/index.ts'
@@ -10,8 +10,6 @@ import { releasedBuild, releasedClient } from '../../released/builds.ts'
 import { Model, PATHS, seeds, stepsOf, type Stop } from './model.ts'
 
 // The model on real nodes, links and offline clients. One shop and the old app run release 0.4.0.
-
-const PATIENCE = { timeout: 60_000 }
 
 test.each(seeds(2))(
   'a fleet keeps all edits through a migration, a restore and retirement, seed %i',
@@ -91,11 +89,14 @@ test.each(seeds(2))(
     }
 
     const settled = () =>
-      vi.waitFor(async () => {
-        for (const { node } of sites)
-          for (const path of PATHS)
-            model.check(path, (await node!.state.get(path))?.data as Stop, isRetired)
-      }, PATIENCE)
+      expect
+        .poll(async () => {
+          for (const { node } of sites)
+            for (const path of PATHS)
+              model.check(path, (await node!.state.get(path))?.data as Stop, isRetired)
+          return true
+        })
+        .toBe(true)
 
     await deploy(1)
     for (const path of PATHS) {

@@ -9,7 +9,7 @@ import { Backfill } from '../backfill.ts'
 import { migrationFindings } from '../findings.ts'
 import { NodeMigrator } from '../migrator.ts'
 import { assertNoRetiredField, usesInOptions, usesInTokenFile, usesNewField } from './conditions.ts'
-import { NO_REDIS } from './options.ts'
+import { NO_REDIS } from './table.ts'
 
 /** @throws SKERRY_OPTION_INVALID */
 export async function migrationsFeature(context: NodeContext): Promise<BuiltInFeature> {

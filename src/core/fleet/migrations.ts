@@ -1,5 +1,5 @@
-import { countOf, spanOf } from '../../core/fleet/format.ts'
-import type { NodeReport } from '../../core/fleet/report.ts'
+import { countOf, spanOf } from './format.ts'
+import type { NodeReport } from './report.ts'
 
 /** Describes the migration of each pattern at each node, for `skerry status` and the dashboard. */
 export function migrationRows(fleet: readonly NodeReport[] = []) {
