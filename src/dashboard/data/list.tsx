@@ -1,4 +1,4 @@
-import { hasHit, termsOf } from '../../features/dashboard/search-terms.ts'
+import { termsOf } from '../../features/dashboard/search-terms.ts'
 import { visible } from '../json.ts'
 import { go, type Route } from '../route.ts'
 import { shortMoment } from '../time.ts'
@@ -33,7 +33,11 @@ export function List({ lines, place }: { lines: readonly Line[]; place: Route })
       </thead>
       <tbody>
         {lines.map((line) => (
-          <Row key={line.path} {...{ line, place, columns, words }} />
+          <Row
+            key={line.path}
+            {...{ line, place, columns }}
+            words={words.concat(line.spellings ?? [])}
+          />
         ))}
       </tbody>
     </table>
@@ -76,8 +80,8 @@ interface RowProps {
 function Row({ line, place, columns, words }: RowProps) {
   const { path, changedMs, text, error, unread } = line
   const cells = columns.map((column) => column.cells.get(path) ?? '')
-  const inSight = [path, ...cells].join('\n')
-  const unseen = words.filter((word) => !hasHit(inSight, word))
+  const inSight = [path, ...cells].join('\n').toLowerCase()
+  const unseen = words.filter((word) => !inSight.includes(word))
   return (
     <tr class={path === place.open ? 'open' : ''}>
       <th scope="row">

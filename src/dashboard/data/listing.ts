@@ -12,6 +12,8 @@ export interface Line extends Previewed {
   readonly changedMs?: number
   /** The counters that are below 0 or uncertain. */
   readonly counts?: readonly Count[]
+  /** Further words to highlight, which match the search only by their accents or a typo. */
+  readonly spellings?: readonly string[]
   /** The error code if the entry can't be read. */
   readonly error?: string
   /** True if the node did not read the value, because the page had reached its size limit. */

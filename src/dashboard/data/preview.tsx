@@ -1,4 +1,3 @@
-import { hasHit, hitsIn } from '../../features/dashboard/search-terms.ts'
 import { cut, fieldsOf, visible } from '../json.ts'
 
 /** Matches the reference to a file, of which a list shows only the type. */
@@ -23,10 +22,8 @@ export interface Previewed {
 /** Highlights the search words in a text. */
 export function Marked({ text, words }: { text: string; words: readonly string[] }) {
   if (words.length === 0) return <>{visible(text)}</>
-  const cuts = [0]
-  for (const hit of words.flatMap((word) => [...hitsIn(text, word)]).sort(([a], [b]) => a - b))
-    if (hit[0] >= cuts.at(-1)!) cuts.push(...hit)
-  const parts = cuts.map((start, at) => visible(text.slice(start, cuts[at + 1])))
+  const escaped = words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
+  const parts = text.split(new RegExp(`(${escaped.join('|')})`, 'iu')).map(visible)
   return <>{parts.map((part, at) => (at % 2 === 1 ? <mark key={at}>{part}</mark> : part))}</>
 }
 
@@ -40,7 +37,7 @@ export interface PreviewProps {
 /** Shows the first JSON fields of a value, and any others that match a search word. */
 export function Preview({ value, words = [], hitsOnly = false }: PreviewProps) {
   const fields = partsOf(value).filter(([name, text], at) => {
-    const isHit = words.some((word) => hasHit(`${name} ${text}`, word))
+    const isHit = words.some((word) => `${name} ${text}`.toLowerCase().includes(word))
     return isHit || (!hitsOnly && at < MAX_FIELDS)
   })
   return (
@@ -69,8 +66,8 @@ function partsOf({ text = '', excerpt }: Previewed): (readonly [name: string, te
 }
 
 function around(text: string, words: readonly string[]): string {
-  const [hit] = words.flatMap((word) => [...hitsIn(text, word)])
-  const start = (hit?.[0] ?? 0) - CONTEXT_CHARACTERS
+  const places = words.map((word) => text.toLowerCase().indexOf(word))
+  const start = (places.find((at) => at !== -1) ?? 0) - CONTEXT_CHARACTERS
   const isCut = start > 0 && text.length > VALUE_CHARACTERS
   return cut(isCut ? `…${text.slice(start)}` : text, VALUE_CHARACTERS)
 }

@@ -106,6 +106,9 @@ test('the dashboard ranks its results, ignores accents, and allows a typo after 
     expect(await found('creme')).toEqual(['a/coffee'])
     expect([await found('peppre'), await found('peppre~')]).toEqual([null, ['a/steak']])
   }
+  expect(await (await fetch(`${url}/?api=browse&filter=creme`)).json()).toMatchObject({
+    entries: [{ spellings: ['crème'] }],
+  })
 })
 
 test.for(['af1b43ed', '26987e77', 'f2f22282'] as const)(

@@ -74,7 +74,11 @@ describe('servers of one store', () => {
   })
 
   test('are one node, and each way to read shows what another has just acknowledged', async () => {
-    const { a, b } = await pair({ index: { 'p/*': ['n'] }, history: { 'p/*': 5 } })
+    const { a, b } = await pair({
+      index: { 'p/*': ['n'] },
+      textIndex: { 'p/*': ['n'] },
+      history: { 'p/*': 5 },
+    })
     expect([b.id, b.store.epoch, b.store.run]).toEqual([a.id, a.store.epoch, a.store.run])
     expect([await answerOf(a, 'readyz?leads'), await answerOf(b, 'readyz?leads')]).toEqual([
       '200',
@@ -86,6 +90,8 @@ describe('servers of one store', () => {
       list: () => dataOf(b, 'p/*'),
       keys: () => b.state.keys('p/*'),
       index: async (n) => (await b.state.list('p/*', { where: { n } }))[0]?.data,
+      search: async (text) =>
+        (await b.state.list('p/*', { search: { text, fields: ['n'] } }))[0]?.data,
       count: () => b.state.count('p/*', { groupBy: 'n' }),
       history: (n) => b.state.history(`p/${n}`),
       watch: () => new Promise((resolve, reject) => b.state.watch('p/*', resolve, reject)),

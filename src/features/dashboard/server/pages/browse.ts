@@ -77,6 +77,7 @@ interface Line extends Partial<ReturnType<typeof previewOf>> {
   readonly changedMs?: number
   /** The counters that are below 0 or uncertain, if there are any. */
   readonly counts?: readonly Count[]
+  readonly spellings?: readonly string[]
   readonly error?: string
   readonly unread?: boolean
 }
@@ -104,9 +105,12 @@ async function lineOf(
     const entry = await state.get(path)
     if (!entry) return {}
     const counts = countsIn(entry, inspector).filter(needsAttention).slice(0, MAX_MARKED_COUNTS)
+    const preview = previewOf(entry, matcher)
+    const spellings = matcher.spellingsIn([path, preview.text, preview.excerpt].join(' '))
     return {
       changedMs: msOf(timestampOf(entry)),
-      ...previewOf(entry, matcher),
+      ...preview,
+      ...(spellings.length > 0 && { spellings }),
       ...(counts.length > 0 && { counts }),
     }
   } catch (error) {

@@ -3,11 +3,11 @@ import { matches } from '../../../../core/path.ts'
 import { fieldsOf } from '../../../../core/query/fields.ts'
 import { Hints } from '../../../../core/query/hints.ts'
 import { Query } from '../../../../core/query/query.ts'
-import { SCORE, type SearchWord } from '../../../../core/query/search-word.ts'
+import { SCORE, SearchWord } from '../../../../core/query/search-word.ts'
 import { folded } from '../../../../core/query/texts.ts'
-import { spaced } from '../../../../core/query/tokenizer.ts'
+import { spaced, wordsOf } from '../../../../core/query/tokenizer.ts'
 import { invalidRange, whereOf } from '../../../../core/query/words.ts'
-import { hitsIn, type SearchTerms, searchWordOf, termsOf } from '../../search-terms.ts'
+import { type SearchTerms, termsOf } from '../../search-terms.ts'
 import { groupOf } from '../sorted-paths.ts'
 import type { Search } from './search.ts'
 
@@ -90,14 +90,34 @@ export class Matcher {
     return this.#words.reduce((sum, word) => sum + (word.scoreIn(words) || SCORE.inside), 0)
   }
 
+  /** Lists the words of a shown text that match only by their accents or a typo, so that they can be highlighted. */
+  spellingsIn(shown: string): string[] {
+    return this.#terms.words.flatMap(
+      (word) => spellingOf(word, searched(shown).toLowerCase()) ?? [],
+    )
+  }
+
   /** Returns an excerpt of `data` around the first search word that does not occur in `path`. */
   excerpt(path: string, data: string): string | undefined {
     const word = this.#terms.words.find((one) => !path.toLowerCase().includes(one))
     if (word === undefined) return undefined
     const text = searched(data)
-    const [[at] = [-1]] = hitsIn(text, word)
+    const lower = text.toLowerCase()
+    const at = lower.indexOf(spellingOf(word, lower) ?? word)
     return at === -1 ? undefined : text.slice(Math.max(0, at - EXCERPT_BEFORE), at + EXCERPT_AFTER)
   }
+}
+
+/** Makes a word match as in a full-text search. A `~` after its letters allows a typo. */
+function searchWordOf(word: string): SearchWord {
+  const typos = /^[\p{L}\p{M}]+~$/u.test(word)
+  return new SearchWord(folded(typos ? word.slice(0, -1) : word), typos)
+}
+
+/** Finds the first word of a lower-case text that matches a search word; undefined if that occurs literally. */
+function spellingOf(word: string, text: string): string | undefined {
+  const sought = searchWordOf(word)
+  return text.includes(word) ? undefined : wordsOf(text).find((each) => sought.isIn(folded(each)))
 }
 
 function textOf(path: string, data: string): string {
