@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { addArticles } from '../../../bench/lib/articles.ts'
 import { runThrough } from '../../../src/core/backlog.ts'
 import { WordIndex } from '../../../src/client/offline/replica/word-index.ts'
 import { TextSearch } from '../../../src/core/query/text-search.ts'
@@ -40,6 +41,18 @@ test('an index follows the changes during its build and after it', () => {
   index.replace('a/1', version(1, 'coffee'), version(1))
   index.replace('a/3', version(3), undefined)
   expect(found()).toEqual(['a/1', 'a/4', 'a/0'])
+})
+
+test('a search right after a reload ranks all kept entries', async () => {
+  const node = await runningNode()
+  await addArticles(node, 3000)
+  const options = { search: { ...search, text: '12 tea' }, limit: 3 }
+  const { visit, start } = tablet({ keep: ['articles/*'] })
+  await (await visit(node)).list('articles/*', { limit: 3 })
+  const client = await start()
+  const watch = client.watch('articles/*', options)
+  expect(names(await client.list('articles/*', options))).toBe('12 120 124')
+  await expect.poll(() => names(watch.value)).toBe('12 120 124')
 })
 
 test("a search's result never passes for the whole glob, and is not saved as a complete list", async () => {
