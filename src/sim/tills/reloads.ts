@@ -1,4 +1,3 @@
-import type { Entry } from '../../client/entry.ts'
 import { Cluster } from '../cluster.ts'
 import type { Scenario } from '../scenario.ts'
 import { stopAll } from '../settle.ts'
@@ -33,17 +32,16 @@ async function play(world: World): Promise<void> {
     await work
   }
   const pageOf = ({ client }: Tab) => client.list<Article>(KEPT, { orderBy: 'rank', limit: PAGE })
-  const textOf = (entries: readonly Entry[]) => entries.map(({ index }) => index).join()
 
   cluster.start()
   await world.runUntil(() => shop.node.serving, TIMEOUT_MS)
   const state = shop.node.state!
-  let order = Array.from({ length: ARTICLES }, (_, id) => id)
+  /** The rank of each article at the node. Ranks only fall. */
+  const ranks = Array.from({ length: ARTICLES }, (_, id) => id)
   const dataOf = (rank: number) => JSON.stringify({ rank, sold: 0, text: ''.padEnd(800) })
-  await finish(Promise.all(order.map((id) => state.set(`articles/${id}`, dataOf(id)))))
-  /** Each first page that the node has had, and the oldest one that a new tab may show. */
-  const pages = [order.slice(0, PAGE).join()]
-  let savedPage = 0
+  await finish(Promise.all(ranks.map((id) => state.set(`articles/${id}`, dataOf(id)))))
+  /** The highest rank that a new tab may show of each article. */
+  let saved = [...ranks]
   const sales = { begun: 0, stored: 0 }
   const checkSales = ({ sold }: Article, least: number) => {
     if (sold < least || sold > sales.begun)
@@ -53,10 +51,15 @@ async function play(world: World): Promise<void> {
   async function serve(tab: Tab): Promise<void> {
     const { client } = tab
     const { stored } = sales
-    for (let turn = 0, oldest = savedPage; turn < 3; turn++) {
+    const known = [...saved]
+    for (let turn = 0; turn < 3; turn++) {
       const page = await pageOf(tab)
-      oldest = pages.indexOf(textOf(page), oldest)
-      if (oldest < 0 || !page.complete) world.fail('kept', `a tab shows the page ${textOf(page)}`)
+      const shown = new Map(page.map(({ index, data }) => [Number(index), data.rank]))
+      const last = page.at(-1)!.data.rank
+      const wrong = known.findIndex((rank, id) => (shown.get(id) ?? last) > rank)
+      if (wrong >= 0) world.fail('kept', `a page lacks article ${wrong}, or has an older version`)
+      if (shown.size < PAGE || !page.complete) world.fail('kept', 'a page is incomplete')
+      for (const [id, rank] of shown) known[id] = rank
       if (turn > 0) continue
       checkSales((await client.get<Article>('articles/0'))!.data, stored)
       sales.begun++
@@ -65,9 +68,9 @@ async function play(world: World): Promise<void> {
     }
     const { length } = await client.list(KEPT)
     if (length !== ARTICLES) world.fail('kept', `a tab lists ${length} articles`)
-    const newest = pages.length - 1
+    const newest = [...ranks]
     await client.sync.caughtUp()
-    savedPage = Math.max(savedPage, newest - 1)
+    saved = saved.map((rank, id) => Math.min(rank, newest[id]!))
   }
 
   const first = till.open(0, DEVICE)
@@ -75,9 +78,8 @@ async function play(world: World): Promise<void> {
   for (let round = 1; round <= ROUNDS; round++) {
     if (random.chance(0.4)) {
       const moved = 1 + random.below(ARTICLES - 1)
-      order = [moved, ...order.filter((id) => id !== moved)]
-      pages.push(order.slice(0, PAGE).join())
       await finish(state.set(`articles/${moved}`, dataOf(-round)))
+      ranks[moved] = -round
     }
     const tab = till.open(random.below(2), DEVICE)
     if (random.chance(0.4)) tab.network.cut(1000)

@@ -2,7 +2,7 @@ import { expect, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import * as current from '../../../src/client.ts'
 import { type Engine, MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
-import type { CopyRow } from '../../../src/client/offline/storage/schema.ts'
+import type { CopyRow, OutboxRow } from '../../../src/client/offline/storage/schema.ts'
 import { runningNode } from '../../server/running.ts'
 import { NOWHERE } from './tablet.ts'
 
@@ -73,5 +73,9 @@ export function browserOn(
     await isStalled
     return { tab, resume }
   }
-  return { engine, offline, open, rows, indexed, stockUp, loading }
+  const acknowledgeAll = () =>
+    engine.change(['outbox'], async ({ outbox }) => {
+      for (const row of await outbox.all()) outbox.put({ ...(row as OutboxRow), landed: true })
+    })
+  return { acknowledgeAll, engine, offline, open, rows, indexed, stockUp, loading }
 }

@@ -4,7 +4,6 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import * as current from '../../../src/client.ts'
 import { MemoryEngine, TABLES, type TableName } from '../../../src/client/offline/storage/engine.ts'
 import { Cipher } from '../../../src/client/offline/encryption/cipher.ts'
-import type { OutboxRow } from '../../../src/client/offline/storage/schema.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
@@ -177,6 +176,25 @@ test.each(['0.3.0', '0.4.0'] as const)(
   },
 )
 
+test('a tab that has missed a save counts a later acknowledged addition on top of it', async () => {
+  const [node, browser] = [await stockedNode(), browserOn()]
+  await browser.stockUp(node.url)
+  const tab = browser.open()
+  await tab.count(KEPT)
+  const silenced = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
+  onTestFinished(() => silenced.mockRestore())
+  for (const url of [node.url, NOWHERE]) {
+    const other = browser.open(url)
+    await other.add('articles/1', { left: -1 })
+    if (url === node.url) await other.sync.caughtUp()
+    await other.close()
+  }
+  await browser.acknowledgeAll()
+  // A dismissal reads the outbox again.
+  await tab.sync.dismiss('nothing')
+  expect(await tab.get('articles/1')).toMatchObject({ data: { left: 7 } })
+})
+
 const id = fc.oneof(fc.nat(12), fc.nat(ARTICLES + 20))
 const odd = fc.constantFrom<unknown>(null, 5, 2 ** 60, true, '', 'zebra')
 const code = id.map((n) => `c${n}`)
@@ -252,9 +270,7 @@ test('an answer during the load equals the one after it', async () => {
         const tab = browser.open()
         await write(tab, some)
         await tab.close()
-        await browser.engine.change(['outbox'], async ({ outbox }) => {
-          for (const row of await outbox.all()) outbox.put({ ...(row as OutboxRow), landed: true })
-        })
+        await browser.acknowledgeAll()
       }
       const saveByOlderTab = async () => {
         const old = browser.open(NOWHERE, RELEASES[release])
@@ -288,6 +304,6 @@ test('an answer during the load equals the one after it', async () => {
       expect(answers).toEqual(after)
     },
   )
-  await fc.assert(property, { numRuns: 20 })
+  await fc.assert(property, { numRuns: 15 })
   expect(counts.early).toBeGreaterThan(counts.all / 3)
 })

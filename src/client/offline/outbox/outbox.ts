@@ -44,6 +44,8 @@ export interface OutboxHost extends Omit<SenderHost, 'onSettled'> {
    * @param isBacklog true if many more are pending
    */
   onAcknowledged?(writes: readonly PendingWrite[], isBacklog?: boolean): void
+  /** Takes acknowledged writes that were read from the storage; undefined if `onAcknowledged` can have them at once. */
+  rebase?(writes: readonly PendingWrite[]): Promise<void> | undefined
   /** Called with writes that met another entry on the node than the device had. */
   onConflict?(writes: readonly PendingWrite[]): void
   /** Called when another tab has changed the storage, before the outbox is reread. */
@@ -189,6 +191,8 @@ export class Outbox {
         })
       return this.refresh()
     }
+    const rebasing = this.#host.rebase?.(acknowledged)
+    if (rebasing) return rebasing.then(() => this.refresh())
     this.#deviceIds = deviceIds
     this.#host.onAcknowledged?.(acknowledged)
     this.#publish({ writes, refused, overruled })

@@ -3,7 +3,7 @@ import { EVERYTHING, isGlob, sharedKeys } from '../../../core/path.ts'
 import { type Count, type Found, type Source, withSource } from '../../../core/query/options.ts'
 import { patternOf } from '../../../core/query/target.ts'
 import type { Hello } from '../../connection.ts'
-import type { Entry } from '../../entry.ts'
+import { type Entry, timestampOf } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { partsOfAnswer } from '../../find.ts'
 import type { OfflineHost } from '../host.ts'
@@ -153,9 +153,12 @@ export class Replica {
         this.#overlay.get(path),
       )
     for (const { selector } of this.#views.values()) await this.#prepare(selector)
+    let acknowledged: PendingWrite[] = []
+    while (acknowledged.length < start.answers.acknowledged.size)
+      await this.#readBases((acknowledged = [...start.answers.acknowledged.values()]))
     start.end()
     this.#start = undefined
-    this.onAcknowledged([...start.answers.acknowledged.values()])
+    this.onAcknowledged(acknowledged)
     this.#overlay.change({ all: start.answers.writes })
     for (const permissions of start.permissions) table.restrict(permissions)
     if (start.permissions.length > 0) this.#store.schedule()
@@ -334,6 +337,25 @@ export class Replica {
     else this.#store.schedule(writes)
     // The node has not shown these writes to its subscribers, so a filter or a delete may have undone them.
     this.#verify(guessed, listed)
+  }
+
+  /**
+   * Applies another tab's acknowledged patches and additions to the saved versions of their entries. That tab may have
+   * saved and removed earlier writes, of which this one has not heard yet. Undefined if there are none to apply.
+   */
+  rebase(writes: readonly PendingWrite[]): Promise<void> | undefined {
+    return this.#start
+      ? undefined
+      : this.#readBases(writes)?.then(() => this.onAcknowledged(writes))
+  }
+
+  #readBases(writes: readonly PendingWrite[]): Promise<void> | undefined {
+    const paths = writes.flatMap(partsOf).flatMap(({ kind, path, stamp }) => {
+      const base = kind === 'patch' || kind === 'add' ? this.#table.get(path) : undefined
+      return base?.data && timestampOf(base) < stamp ? path : []
+    })
+    if (paths.length === 0) return undefined
+    return this.#store.reread(paths).catch((error: unknown) => this.#host.failed(error))
   }
 
   /** Fetches the entries at the paths of these writes, whose effect the device does not know. */

@@ -155,6 +155,24 @@ export class TableStore {
     convert(answers, this.#table)
   }
 
+  /** Adopts the newer versions that other tabs have saved of these entries. */
+  async reread(paths: readonly string[]): Promise<void> {
+    const versions = await this.#storage.read(['copies'], async (tables) => {
+      const [head, layout] = await Promise.all([
+        tables.head.get(HEAD_KEY),
+        tables.layout.get(LAYOUT_KEY),
+      ])
+      const blocks = new Blocks(tables, head?.followsLayout && layout?.kept)
+      await blocks.read(paths)
+      return paths.flatMap((path) => blocks.get(path) ?? [])
+    })
+    // Leave out what this tab has forgotten or set back.
+    const isNews = (saved: Version) =>
+      this.#table.get(saved.path) && rankOf(saved) > (this.#paths.get(saved.path) ?? -1n)
+    const adopted = this.#adopt(versions.filter(isNews).map(lineOf), [])
+    this.#host.adopted?.(adopted)
+  }
+
   /** Saves now, or after the pause. The save also removes `acknowledged` from the outbox, since the table has them. */
   schedule(acknowledged: readonly PendingWrite[] = []): void {
     this.#acknowledged.push(...acknowledged)

@@ -57,6 +57,7 @@ export class UserSession {
     this.outbox = new Outbox(stored.writes, {
       ...named,
       onAcknowledged: (writes, isBacklog) => this.replica.onAcknowledged(writes, isBacklog),
+      rebase: (writes) => this.replica.rebase(writes),
       onConflict: (writes) => void this.replica.reread(writes).catch(failed),
       changedElsewhere: () => this.files.load().catch(failed),
       changed: (change) => {
