@@ -321,7 +321,7 @@ test('where the browser refuses IndexedDB, reads and writes go on in memory, onl
 
 test('a storage failure remains lastError after the client connects, and the sync state is not ready', async () => {
   const { server } = await scene()
-  const failing = vi.spyOn(OutboxStore.prototype, 'outgoing')
+  const failing = vi.spyOn(OutboxStore.prototype, 'contents')
   onTestFinished(() => failing.mockRestore())
   failing.mockRejectedValue(new DOMException('the disk is gone', 'UnknownError'))
   const client = connected(server.url, { offline: true })
