@@ -17,6 +17,8 @@ const driver = {
     await client!.set(path, { text, photo })
     return photo
   },
+  sell: (length: number) => Promise.all(Array.from({ length }, () => client!.push('sales/*', 1))),
+  close: () => client!.close(),
   find: async (text: string) => (await client!.list('visits/*', { where: { text } })).length,
   async conformance(): Promise<number> {
     const runs: Promise<void>[] = []

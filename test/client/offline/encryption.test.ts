@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { Client, type ClientOptions, connect, sqliteStorage } from '../../../src/client.ts'
-import { Cipher } from '../../../src/client/offline/encryption/cipher.ts'
+import { Cipher, type WrappedKey } from '../../../src/client/offline/encryption/cipher.ts'
 import {
   type Engine,
   MemoryEngine,
@@ -17,6 +17,7 @@ import { arrives } from '../../features/files/scene.ts'
 import { markersIn } from '../../markers.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
+import { article, ARTICLES, KEPT, stockedNode } from './catalogue.ts'
 import { KEY, sealed } from './sealed.ts'
 import { sqlDatabase } from './sql-database.ts'
 import { dataOf, NOWHERE, tablet } from './tablet.ts'
@@ -405,6 +406,42 @@ describe('a plain storage', () => {
       expect(phone.hasPlainText).toBe(false)
     },
   )
+})
+
+test('stored indexes are sealed, and damage in one or in a block gives no wrong answer', async () => {
+  const [node, phone, options] = [await stockedNode(), new Phone(), { ...ON, keep: [KEPT] }]
+  const find = async (client: Client) => dataOf(await client.list(KEPT, { where: { code: 'c7' } }))
+  const engine = await sealed({ storage: phone.storage() })('skerry app')
+  const database = phone.databases.get(SEALED)!
+  const wrapped = database.table('record').get('wrapped key') as unknown as WrappedKey
+  const cipher = (await Cipher.unwrap(system, KEY.key(), wrapped))!
+  for (const field of ['tuples', 'lines']) {
+    const rows = async () => {
+      const all = await engine.read(['copies'], ({ copies }) => copies.all())
+      return (all as Record<string, string>[]).filter((row) =>
+        /articles\/7"/.test(row[field] ?? ''),
+      )
+    }
+    const online = phone.open(options, node.url)
+    await online.sync.caughtUp()
+    await find(online)
+    await expect.poll(rows, { interval: 500 }).not.toEqual([])
+    await online.close()
+    expect(phone.text).not.toContain('articles/')
+    const key = cipher.name([SEALED, 'copies', (await rows())[0]!['pattern']!])
+    database.table('copies').get(key)!['sealed'] = 'damaged!'
+
+    const client = phone.open(options)
+    if (field === 'tuples') expect(await find(client)).toEqual({ 7: article(7) })
+    else {
+      await expect(find(client)).rejects.toMatchObject(failure('OFFLINE'))
+      await expect.poll(() => client.sync.state.complete).toBe(false)
+    }
+    await client.close()
+  }
+  const client = phone.open(options, node.url)
+  await client.sync.caughtUp()
+  expect(await client.list(KEPT)).toHaveLength(ARTICLES)
 })
 
 test('encrypted work under another address is reported', async () => {

@@ -42,7 +42,7 @@ export class Cipher {
   readonly #sealingKey: Uint8Array
   readonly #namingKey: Uint8Array
 
-  private constructor(random: Random, dataKey: Uint8Array, wrappedKey: WrappedKey) {
+  constructor(random: Random, dataKey: Uint8Array, wrappedKey: WrappedKey) {
     this.wrappedKey = wrappedKey
     this.#random = random
     this.#sealingKey = derive(dataKey, 'sealing')
