@@ -128,6 +128,7 @@ function bundlePage(build) {
     external: [
       './src/client/offline/session/device.ts',
       './src/client/offline/session/encrypted-device.ts',
+      './src/client/offline/session/migrating-device.ts',
     ],
     legalComments: 'inline',
     logLevel: 'warning',
