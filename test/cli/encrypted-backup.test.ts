@@ -1,15 +1,18 @@
-import { execFileSync } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
+import { promisify } from 'node:util'
 import { gunzipSync } from 'node:zlib'
 import { generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { expect, test } from 'vitest'
 import { encryptionTo } from '../../src/server/backup/age.ts'
 import { restingBackup, writeEncryptedBackup } from '../../src/server/backup/backup.ts'
 import { connected } from '../client/connected.ts'
+import { blocks, isNamed } from '../guides/blocks.ts'
 import { markersIn } from '../markers.ts'
 import { whyMissing } from '../packages.ts'
+import { root } from '../repo/sources.ts'
 import { runningNode } from '../server/running.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'
@@ -53,15 +56,22 @@ test('a backup hides entries, paths and photos only with --encrypt-to, and each 
   }
 })
 
-test('the program age makes the key and opens the file', async (context) => {
+test("the manual's commands work, and the program age opens the file", async (context) => {
   if (noAge) context.skip(noAge)
-  const key = `${scratchDir()}/backup.key`
-  execFileSync('age-keygen', ['-o', key], { stdio: 'ignore' })
-  const recipient = execFileSync('age-keygen', ['-y', key], { encoding: 'utf8' }).trim()
-  const { dir } = await (await office()).backUp([recipient])
-  const records = gunzipSync(execFileSync('age', ['-d', '-i', key, `${dir}/${FILE}`]))
+  const [{ node }, cwd] = [await office(), scratchDir()]
+  const { code } = blocks.find((block) =>
+    isNamed(block, ['docs/operate/backup.md', '--encrypt-to', '']),
+  )!
+  const script = `skerry() { "${process.execPath}" "${root}/dist/src/cli/main.js" "$@"; }\n${code}`
+  await promisify(execFile)('bash', ['-ec', script], {
+    cwd,
+    env: { ...process.env, SKERRY_URL: node.url },
+  })
+  expect(markersIn(`${cwd}/restored`, MARKERS)).toEqual(MARKERS)
+  const records = gunzipSync(
+    execFileSync('age', ['-d', '-i', 'backup.key', `encrypted/${FILE}`], { cwd }),
+  )
   expect(MARKERS.filter((marker) => records.includes(marker))).toEqual(MARKERS)
-  expect((await run(['restore', dir, '--data', scratchDir(), '--identity', key])).code).toBe(0)
 })
 
 test('a wrong identity or a cut file restores nothing, and the error says which it is', async () => {
