@@ -36,6 +36,10 @@ export function needsNewerNode({
  * @throws TypeError if JSON can't express an option
  */
 export function targetOf(pattern: string, options: ListOptions & CountOptions = {}): string {
+  const { search } = options
+  // JSON can't express `typos: undefined`.
+  if (isObject(search) && search.typos === undefined)
+    options = { ...options, search: { ...search, typos: false } }
   const given = Object.entries(withPlace(options)).filter(([, value]) => value !== undefined)
   if (needsNewerNode(options) || options.readable !== undefined) given.push([NEWER_NODE, true])
   return given.length === 0 ? pattern : `${pattern}\n${exactJson(Object.fromEntries(given))}`
