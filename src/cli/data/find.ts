@@ -2,7 +2,13 @@ import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
 import { needsNewerNode } from '../../core/query/target.ts'
-import { HINTS_HEADER, SEARCH_HEADER, SOURCE_HEADER, whereOf } from '../../core/query/words.ts'
+import {
+  HINTS_HEADER,
+  SEARCH_HEADER,
+  searchOf,
+  SOURCE_HEADER,
+  whereOf,
+} from '../../core/query/words.ts'
 import { beginningAt, endAt } from '../moment.ts'
 import { Remote, type RemoteFlags, targetOf, withQuery } from '../remote.ts'
 import { writeErr } from '../output.ts'
@@ -66,6 +72,8 @@ export async function find(
     (where ?? search ?? more['orderBy'] ?? more['collate'] ?? more['count']) !== undefined
   if (isQuery && !isGlob(glob))
     throw skerryError('PATH_INVALID', glob, `use a glob, such as '${glob}/*'`)
+  // Refuses a search without fields, which a node would ignore.
+  searchOf(search, searchFields)
   const target = withQuery(targetOf(glob), {
     where,
     search,

@@ -76,8 +76,7 @@ export function splitFields(text: string): string[] {
  */
 export function searchOf(text?: string, fields?: string, typos = false): SearchOptions | undefined {
   if (text === undefined) return undefined
-  if (fields === undefined)
-    invalidRange('search', text, 'name its fields by searchFields or --search-fields')
+  if (fields === undefined) invalidRange('search', text, 'name its fields by --search-fields')
   return { text, fields: splitFields(fields).map((field) => field.trim()), typos }
 }
 

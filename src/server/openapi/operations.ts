@@ -31,7 +31,7 @@ const state: Record<string, Operation> = {
       'Skerry-Source': 'For a glob: `index`, or `scan` if its entries were gone through.',
       'Skerry-Hints': 'For a glob: a JSON array of sentences on what the query cannot have meant.',
       'Skerry-Search':
-        'With `search`: `applied`. A node without this header has ignored the search.',
+        'With `search` and `searchFields`: `applied`. A node without this header has ignored the search.',
       Link: 'With `limit`, where the next page is: `<URL>; rel="next"`. The last has none.',
     },
   },

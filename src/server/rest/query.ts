@@ -24,7 +24,7 @@ export function rangeOf(glob: string, query: URLSearchParams): Range {
   const after = single(query, AFTER)
   return {
     where: whereOf(query.getAll('where')),
-    search: searchOf(single(query, 'search'), single(query, 'searchFields'), isSet(query, 'typos')),
+    search: searchIn(query),
     orderBy: single(query, 'orderBy'),
     collate: single(query, 'collate'),
     readable: isReadable(query),
@@ -35,6 +35,18 @@ export function rangeOf(glob: string, query: URLSearchParams): Range {
     ...(order !== undefined && { order: order as 'asc' | 'desc' }),
     ...(after !== undefined && { after: placeOf(glob, after) }),
   }
+}
+
+/** Only `searchFields` turns a search on, since existing callers may send `search` and rely on its being ignored. */
+function searchIn(query: URLSearchParams): Range['search'] {
+  if (!query.has('searchFields')) return undefined
+  return searchOf(single(query, 'search'), single(query, 'searchFields'), isSet(query, 'typos'))
+}
+
+/** Adds a hint if the URL has a search that was ignored. */
+export function withSearchHint(query: URLSearchParams, hints: readonly string[] = []) {
+  if (!query.has('search') || query.has('searchFields')) return hints
+  return ["'search' was ignored; name its fields by searchFields", ...hints]
 }
 
 /**

@@ -24,7 +24,7 @@ import { sendPieces, sendText } from './compression.ts'
 import { conditionOf, etagOf } from './conditions.ts'
 import { charactersOf, listJson, listPieces } from './lists.ts'
 import { nextLink } from './paging.ts'
-import { countOf, hintsHeader, isReadable, rangeOf } from './query.ts'
+import { countOf, hintsHeader, isReadable, rangeOf, withSearchHint } from './query.ts'
 
 /** The HTTP methods allowed on the URL of a path or glob. */
 export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
@@ -103,13 +103,14 @@ async function list(
     if (counted !== undefined) {
       const count = await state.count(glob, { ...range, ...counted })
       const json = exactJson(count)
-      void reply.header(HINTS_HEADER, hintsHeader(count.hints))
+      void reply.header(HINTS_HEADER, hintsHeader(withSearchHint(query, count.hints)))
       await capacity.hold(reply, json.length)
       release()
       return await sendText(reply.header(SOURCE_HEADER, count.source), json)
     }
     const { entries, last, source, hints } = await state.pageInPieces(glob, range)
-    void reply.header(SOURCE_HEADER, source).header(HINTS_HEADER, hintsHeader(hints))
+    void reply.header(SOURCE_HEADER, source)
+    void reply.header(HINTS_HEADER, hintsHeader(withSearchHint(query, hints)))
     if (last !== undefined) void reply.header('link', nextLink(glob, query, last))
     // A streamed list holds two pieces at a time: one being sent, and the next. Each may be as large as a body.
     const isHeld = Array.isArray(entries)

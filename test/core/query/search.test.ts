@@ -3,6 +3,7 @@ import { hasDigit, wordsOf } from '../../../src/core/query/tokenizer.ts'
 import type { ServerOptions } from '../../../src/index.ts'
 import { run } from '../../cli/in-process.ts'
 import { connected } from '../../client/connected.ts'
+import { NOWHERE } from '../../client/offline/tablet.ts'
 import { releasedBuild } from '../../released/builds.ts'
 import { listening } from '../../released/stored.ts'
 import { runningNode } from '../../server/running.ts'
@@ -78,15 +79,38 @@ test('REST confirms a search, and links to a next page only with orderBy', async
   expect([best.headers.get('skerry-search'), best.headers.get('link')]).toEqual(['applied', null])
   const link = (await fetch(`${target}&orderBy=name`)).headers.get('link')!
   expect(names(await (await fetch(new URL(/<(.*)>/.exec(link)![1]!, target))).json())).toBe('pot')
-  expect((await fetch(`${url}/a/*?search=tea`)).status).toBe(400)
+})
+
+test('REST ignores a search without fields and says so, and the command refuses it', async () => {
+  const { url } = await catalogue()
+  const target = `${url}/a/*?search=tea&search=pot&typos=1`
+  const [list, count] = [await fetch(target), await fetch(`${target}&count`)]
+  expect(await list.json()).toHaveLength(4)
+  for (const { headers } of [list, count]) {
+    expect(headers.get('skerry-search')).toBeNull()
+    expect(headers.get('skerry-hints')).toContain('searchFields')
+  }
+  const { stdout, stderr } = await run(['list', 'a/*', '--url', url, '--search', 'tea'])
+  expect([stdout, stderr]).toEqual(['', expect.stringContaining('--search-fields')])
+})
+
+test('a client takes undefined for typos', async () => {
+  const client = connected((await catalogue()).url)
+  const found = await client.list('a/*', { search: { ...search, typos: undefined } })
+  expect(names(found)).toBe('tea pot steak')
 })
 
 test('a delete refuses a search', async () => {
   const { url, state } = await catalogue()
   expect((await fetch(`${url}/a/*?search=tea`, { method: 'DELETE' })).status).toBe(400)
-  for (const writer of [state, connected(url)])
+  for (const writer of [state, connected(url), connected(url, { offline: true })])
     await expect(writer.delete('a/*', { search } as never)).rejects.toThrow('search')
   expect(await state.keys()).toHaveLength(4)
+})
+
+test('keep refuses a search', () => {
+  const keep = [{ glob: 'a/*', search }]
+  expect(() => connected(NOWHERE, { offline: true, keep })).toThrow('keep')
 })
 
 test('the commands list and count by a search', async () => {
