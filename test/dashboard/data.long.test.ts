@@ -241,3 +241,14 @@ test('in Chromium: where fields are merged apart, a conflict shows and restores 
   expect(await page.getByLabel('Latest additions').innerText()).toMatch(/left\s+\+4\s+shop, /)
   expect(visitor.complaints).toEqual([])
 })
+
+test('in Chromium: a search shows the best match first, and highlights words despite accents and typos', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url } = await builtNode({})
+  await write(url, 'a/1', '{"name":"Eiscreme with pepper"}')
+  await write(url, 'a/2', '{"name":"Crème with Pepper"}')
+  const { page } = await visitor.visit(url, 'data?filter=creme+peppre~')
+  await expect
+    .poll(() => page.locator('.found mark').allTextContents())
+    .toEqual(['Crème', 'Pepper', 'creme', 'pepper'])
+})
