@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import * as current from '../../../src/client.ts'
@@ -7,6 +6,7 @@ import { Cipher } from '../../../src/client/offline/encryption/cipher.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
+import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { runningNode } from '../../server/running.ts'
 import { article, ARTICLES, browserOn, KEPT, stockedNode } from './catalogue.ts'
 import { Quota } from './quota.ts'
@@ -31,7 +31,7 @@ const isEarly = (call: Promise<unknown>) =>
       () => true,
       () => true,
     ),
-    nextTurn(false),
+    turnEnd().then(() => false),
   ])
 
 /** Waits until a loading tab has handled its node's greeting, which ends its early answers. */
@@ -88,7 +88,7 @@ test('early answers are migrated, and searches and lookups by a migrated field w
     tab.list(KEPT, { search: { text: 'c5', fields: ['code'] }, limit: 1 }),
   ]
   const watch = tab.watch(KEPT, { where: { title: 'name 7' } })
-  await nextTurn()
+  await turnEnd()
   expect(watch.value).toBeUndefined()
   resume()
   expect((await Promise.all(found)).map((list) => idsOf(list))).toEqual([['1', '401'], ['5']])
@@ -166,7 +166,7 @@ test.each(['0.3.0', '0.4.0'] as const)(
     await old.patch('articles/3', { code: 'moved' })
     await old.sync.caughtUp()
     const found = Promise.all([tab.list(KEPT), tab.list(KEPT, byCode('moved'))])
-    await nextTurn()
+    await turnEnd()
     resume()
     expect((await found).map(({ length }) => length)).toEqual([ARTICLES, 1])
     await browser.stockUp(node.url, 'code')
