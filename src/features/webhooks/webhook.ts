@@ -47,8 +47,8 @@ export class Webhook {
   #position: Position | undefined
   /** Progress that the store has yet to take. Nothing is sent meanwhile, so a full disk causes no repeats. */
   #unsaved: Position | undefined
-  /** The oldest change that is known not to be acknowledged. */
-  #oldest: TextChange | undefined
+  /** The change whose delivery has failed last. Never one that is merely under way, since a skip passes it. */
+  #stuck: TextChange | undefined
   #failure: { sinceMs: number; retries: number; cause: string } | undefined
   /** The first path that has failed and is still undelivered. Each new version of it lets other changes through. */
   #firstFailed: { path: string; sinceMs: number } | undefined
@@ -58,7 +58,7 @@ export class Webhook {
   }
 
   get status(): WebhookStatus {
-    return this.#statusWith(this.#oldest)
+    return this.#statusWith(this.#stuck)
   }
 
   /** Like {@link status}, but asks the store what is left to send. Any server of a shared store can tell. */
@@ -94,10 +94,10 @@ export class Webhook {
 
   /** Passes the change whose delivery has failed last, and resolves to its path. */
   async skip(): Promise<string> {
-    const stuck = this.#failure && this.#oldest
+    const stuck = this.#stuck
     await this.#edit((position) => {
       // A retry may have succeeded meanwhile.
-      if (!stuck || !this.#failure) throw skerryError('WEBHOOK_NOT_STUCK', this.#parts.name)
+      if (!stuck || !this.#stuck) throw skerryError('WEBHOOK_NOT_STUCK', this.#parts.name)
       return { ...position, cursor: stuck.cursor }
     })
     return stuck!.entry.path
@@ -164,10 +164,12 @@ export class Webhook {
     try {
       for (const change of page.changes.filter((each) => this.#isWanted(each))) {
         if (signal.aborted) return
-        this.#oldest = change
-        await send(messageFor(change, env.hash), signal)
+        await send(messageFor(change, env.hash), signal).catch((error: unknown) => {
+          if (!signal.aborted) this.#stuck = change
+          throw error
+        })
         if (change.entry.path === this.#firstFailed?.path) this.#firstFailed = undefined
-        this.#failure = this.#oldest = undefined
+        this.#failure = this.#stuck = undefined
         cursor = change.cursor
         if (env.monotonicMs() >= untilMs) return
       }
@@ -206,7 +208,7 @@ export class Webhook {
     if (signal.aborted) return
     const { cursor } = await this.#load()
     if (!oldest || cursor !== before.cursor) return this.#clearFailure()
-    this.#oldest = oldest
+    this.#stuck = oldest
     this.#recordFailure('the server that runs the links lacks this webhook, or can’t deliver')
   }
 
@@ -236,14 +238,14 @@ export class Webhook {
   /** Returns the number of retries so far. */
   #recordFailure(cause: string): number {
     const sinceMs = (this.#firstFailed ?? this.#failure)?.sinceMs ?? this.#parts.env.monotonicMs()
-    if (this.#oldest) this.#firstFailed ??= { path: this.#oldest.entry.path, sinceMs }
+    if (this.#stuck) this.#firstFailed ??= { path: this.#stuck.entry.path, sinceMs }
     if (cause !== this.#failure?.cause) this.#parts.warn({ cause }, 'a webhook fails')
     this.#failure = { sinceMs, retries: (this.#failure?.retries ?? -1) + 1, cause }
     return this.#failure.retries
   }
 
   #clearFailure(): void {
-    this.#failure = this.#firstFailed = this.#oldest = undefined
+    this.#failure = this.#firstFailed = this.#stuck = undefined
   }
 }
 

@@ -112,6 +112,28 @@ test('a skip passes only the refused change, and never one that is merely under 
   expect(await node.catchUp()).toEqual(['a/2=2'])
 })
 
+test('a skip after the refused entry was corrected does not pass the next change', async () => {
+  const node = await inOutage()
+  await node.set('a/1', 'bad')
+  await node.set('a/2', 2)
+  await node.set('a/1', 1)
+  node.respond = (_, signal) => sleep(node.env, 20_000, signal).then(refuse)
+  await node.env.advance(2000)
+  expect(await node.env.pass(node.hook.skip())).toBe('a/1')
+  expect(await node.catchUp()).toEqual(['a/2=2', 'a/1=1'])
+})
+
+test('a skip after a failure of the store passes nothing', async () => {
+  const node = await started()
+  vi.spyOn(node.store, 'saveNotes').mockRejectedValueOnce(new Error('the disk is full'))
+  await node.set('a/1', 1)
+  node.respond = (_, signal) => sleep(node.env, 20_000, signal).then(refuse)
+  await node.set('a/2', 2)
+  await node.env.advance(2000)
+  await expect(node.env.pass(node.hook.skip())).rejects.toThrow('not stuck')
+  expect(await node.catchUp()).toEqual(['a/1=1', 'a/2=2'])
+})
+
 test.each([
   ['now', ['b/2=2']],
   ['start', ['b/1=1', 'b/2=2']],
