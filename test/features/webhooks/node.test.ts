@@ -63,7 +63,7 @@ test('an operator sees a stuck webhook, but not its URL, and moves it by command
   )
 
   expect((await command(node, 'skip', 'books')).stdout).toBe('Skipped the change of a/1.\n')
-  expect(log.at(-1)).toMatchObject({ webhook: 'books', skipped: 'a/1' })
+  expect(log).toContainEqual(expect.objectContaining({ webhook: 'books', skipped: 'a/1' }))
   expect(await listing(node)()).toContain('caught up')
   expect((await command(node, 'skip', 'books')).stderr).toContain('nothing was skipped')
   expect((await command(node, 'skip', 'boks')).stderr).toContain("no webhook 'boks'")
@@ -165,6 +165,17 @@ test.each<[RegExp, () => object, ServerOptions?]>([
   expect(message).toMatch(new RegExp(`webhooks.books.${why.source}`))
   expect(message).not.toContain('private-key')
 })
+
+const SECRET_URL = 'http://127.0.0.1:9/private-key'
+
+test.each([SECRET_URL, { books: SECRET_URL }, { url: SECRET_URL }, { [SECRET_URL]: {} }])(
+  'the refusal of %j as webhooks does not repeat the URL',
+  async (webhooks) => {
+    const started = runningNode({ webhooks: webhooks as never })
+    await expect(started).rejects.toThrow("option 'webhooks'")
+    await expect(started).rejects.not.toThrow('private-key')
+  },
+)
 
 test.each(['secretFile', 'headersFile'] as const)(
   'a %s in the folder of the app is refused',

@@ -1,7 +1,8 @@
+import { skerryError } from '../../../core/errors.ts'
 import type { Where } from '../../../core/query/options.ts'
 import {
   file,
-  invalid,
+  isObject,
   type Kind,
   nested,
   object,
@@ -32,7 +33,8 @@ export interface WebhookOptions {
 
 type Webhooks = Readonly<Record<string, WebhookOptions>>
 
-const hookName = text('<name>', 'a name of 1 to 64 of A-Z a-z 0-9 _ . -', /^[\w.-]{1,64}$/)
+const NAME = /^[\w.-]{1,64}$/
+const hookName = text('<name>', 'a name', NAME)
 
 const hook = object<WebhookOptions>(
   {
@@ -49,10 +51,16 @@ const hook = object<WebhookOptions>(
 const hooksByName: Kind<Webhooks, Webhooks> = {
   schema: { type: 'object', propertyNames: hookName.schema, additionalProperties: hook.schema },
   read(option, given) {
-    const hooks = Object.entries(nested<Webhooks>().read(option, given))
-    if (hooks.length > MAX_WEBHOOKS) invalid(option, given, `use at most ${MAX_WEBHOOKS}`)
+    // A misplaced value may be the URL, which can hold a secret. So these errors repeat none.
+    const refusal = (why: string) => skerryError('OPTION_INVALID', option, 'used', why)
+    if (!isObject(given) || !Object.values(given).every(isObject))
+      throw refusal('use { NAME: { path, url, secretFile } }')
+    const hooks = Object.entries(given)
+    if (hooks.length > MAX_WEBHOOKS) throw refusal(`use at most ${MAX_WEBHOOKS}`)
+    if (!hooks.every(([name]) => NAME.test(name)))
+      throw refusal('use names of 1 to 64 of A-Z a-z 0-9 _ . -')
     return Object.fromEntries(
-      hooks.map(([name, one]) => [hookName.read(option, name), hook.read(`webhooks.${name}`, one)]),
+      hooks.map(([name, one]) => [name, hook.read(`webhooks.${name}`, one)]),
     )
   },
 }
