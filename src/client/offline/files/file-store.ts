@@ -157,9 +157,6 @@ export class FileStore {
         const bytes = await bytesOf(content.slice(at, at + CHUNK_BYTES))
         await this.#putChunk(draft, `${id} ${at}`, bytes)
       }
-      // Another tab may have evicted the draft.
-      if (!(await this.#storage.read(RECORD, ({ files }) => files.get(draft.key))))
-        throw new Error('the storage became full while the file was written')
       const atMs = isUnsent ? draft.atMs : 0
       const row = {
         ...draft,
@@ -168,7 +165,12 @@ export class FileStore {
         isUnreferenced: isUnsent,
         atMs,
       }
-      await this.#storage.changeIfRoom(RECORD, (tables) => putFileRow(tables, row))
+      await this.#storage.changeIfRoom(RECORD, async (tables) => {
+        // Another tab may have evicted the draft.
+        if (!(await tables.files.get(draft.key)))
+          throw new Error('the storage became full while the file was written')
+        await putFileRow(tables, row)
+      })
     } catch (error) {
       if (this.#adding.has(draft)) await this.evict([draft])
       throw error
@@ -223,12 +225,7 @@ export class FileStore {
     if (rows.length === 0) return
     for (const chunks of new Set(rows.map((row) => this.#chunksOf(row))))
       await this.#purgeChunks(chunks, rows)
-    const remove = async ({ files }: Tables): Promise<void> => {
-      const now = await Promise.all(rows.map(({ key }) => files.get(key)))
-      // The file may have been put anew meanwhile.
-      for (const [at, { key, id }] of rows.entries()) if (now[at]?.id === id) files.delete(key)
-    }
-    await this.#delete(remove)
+    await this.#delete((tables) => deleteFileRows(tables, rows))
   }
 
   #delete(remove: (tables: Tables) => Promise<void>): Promise<void> {
@@ -293,14 +290,14 @@ export class FileStore {
     await this.abandon()
     const [rows, claims] = await this.rowsAndClaims()
     await this.removeClaims(claims)
-    await this.#purge(rows)
+    await this.purge(rows)
   }
 
   /** Stops the files that are being added, and removes what is written of them. */
   async abandon(): Promise<void> {
     const drafts = [...this.#adding]
     this.#adding.clear()
-    if (drafts.length > 0) await this.#purge(drafts)
+    if (drafts.length > 0) await this.purge(drafts)
   }
 
   /** Removes the bytes of these files without a trace, and leaves their rows to the caller. */
@@ -309,11 +306,9 @@ export class FileStore {
   }
 
   /** Removes the bytes before the rows, so that a crash leaves no bytes unknown. */
-  async #purge(rows: readonly FileRow[]): Promise<void> {
+  async purge(rows: readonly FileRow[]): Promise<void> {
     await this.eraseBytes(rows)
-    await this.#storage.purge(RECORD, async ({ files }) =>
-      rows.forEach(({ key }) => files.delete(key)),
-    )
+    await this.#storage.purge(RECORD, (tables) => deleteFileRows(tables, rows))
   }
 }
 
@@ -328,6 +323,12 @@ export async function putFileRow({ files }: Tables, row: FileRow): Promise<void>
     isUnsent: row.isUnsent || known.isUnsent,
     paths: [...new Set([...row.paths, ...known.paths])],
   })
+}
+
+async function deleteFileRows({ files }: Tables, rows: readonly FileRow[]): Promise<void> {
+  const now = await Promise.all(rows.map(({ key }) => files.get(key)))
+  // The file may have been put anew meanwhile.
+  for (const [at, { key, id }] of rows.entries()) if (now[at]?.id === id) files.delete(key)
 }
 
 function chunkKeys({ id, file }: FileRow): string[] {

@@ -1,12 +1,12 @@
 import { clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
-import { type ByteStorages, FileStore } from '../files/file-store.ts'
+import { type ByteStorages, FileStore, isDraft } from '../files/file-store.ts'
 import { OutboxStore, pendingIn, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { receiptKeys } from '../outbox/receipts.ts'
 import { queuedClaims } from '../outbox/references.ts'
 import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
-import { REPORT_KEY, type Tables } from '../storage/schema.ts'
+import { type FileRow, REPORT_KEY, type Tables } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 
 export interface EraseOptions {
@@ -72,8 +72,20 @@ export class UserStorage implements Evictable {
       const spared = await spare(tables)
       return (await tables.files.all()).filter(({ key }) => !spared.has(key))
     })
-    await this.files.eraseBytes(files)
-    return this.storage.erase(spare)
+    // Another tab can finish a draft until the client record is gone, so drafts and newer files are erased last.
+    const finished = files.filter((row) => !isDraft(row))
+    await this.files.eraseBytes(finished)
+    const erased = new Set(finished.map(({ id }) => id))
+    let late: FileRow[] = []
+    let isComplete = true
+    await this.storage.erase(async (tables) => {
+      const spared = await spare(tables)
+      isComplete = spared.size === 0
+      late = (await tables.files.all()).filter(({ key, id }) => !spared.has(key) && !erased.has(id))
+      return new Set([...spared, ...late.map(({ key }) => key)])
+    })
+    if (late.length > 0) await this.files.purge(late)
+    return isComplete
   }
 }
 
