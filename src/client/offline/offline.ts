@@ -121,7 +121,7 @@ export class Offline {
   }
 
   needsSubscription(shared: SharedWatch): boolean {
-    return this.#device?.latest?.replica.needsSubscription(shared) ?? true
+    return this.#device?.latest?.replica.needsSubscription(shared) ?? !this.#device?.keyError
   }
 
   /** See {@link Device.catchUp}. The client calls it only while it is online, and so has a device. */
@@ -170,6 +170,7 @@ export class Offline {
     const waits = () => isBehind() && !this.#host.isUnreachable() && !this.#isClosed
     const done = Promise.all([this.#checked, this.#queued]).then(async () => {
       if (waits()) await delivered(this.#host.platform, status, waits)
+      if (this.#device?.keyError) throw this.#device.keyError
       if (isBehind()) throw clientError('CONDITION_UNCHECKED')
       const session = this.#device?.latest
       const sendNow = async () => {

@@ -2,7 +2,7 @@ import { isGlob } from '../../../core/path.ts'
 import type { Found } from '../../../core/query/options.ts'
 import type { Hello, NodeTokens } from '../../connection.ts'
 import type { Entry } from '../../entry.ts'
-import { clientError } from '../../error.ts'
+import { type ClientError, clientError } from '../../error.ts'
 import { readOf } from '../../find.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { deviceError } from '../device-error.ts'
@@ -34,6 +34,8 @@ import type { EraseOptions, UserStorage } from './user-storage.ts'
 
 const REOPEN_MS = 1000
 
+const KEY_ERROR = /^SKERRY_(ENCRYPTION_KEY_|STORAGE_ENCRYPTED)/
+
 const LAST_USER_SHOWN =
   "Skerry: the token function failed, so the last user's offline data is shown; return '' if nobody is signed in"
 
@@ -52,6 +54,8 @@ type Choice = (
  * it imports are loaded on demand.
  */
 export class Device implements Users {
+  /** Set while the key of an encrypted storage is wrong or missing. No call may then bypass the storage. */
+  keyError: ClientError | undefined
   readonly #host: OfflineHost
   readonly #storages: Storages
   readonly #encrypted: EncryptedDatabases | undefined
@@ -286,13 +290,16 @@ export class Device implements Users {
     this.#reopenTimer.cancel()
     try {
       const session = await opening
+      this.keyError = undefined
       if (opening !== this.#opening) return session
       this.#current = session
       session.outbox.observe(this.#highestTimestampRead)
       if (!this.#isClosed) this.#sync?.attach(session)
       return session
     } catch (error) {
-      this.failed(error)
+      const failure = storageError(error)
+      if (KEY_ERROR.test(failure.code)) this.keyError = failure
+      this.failed(failure)
       if (!this.#isClosed && opening === this.#opening)
         this.#reopenTimer.set(REOPEN_MS, () => void this.#reopen())
       return undefined
