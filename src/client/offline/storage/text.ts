@@ -11,6 +11,8 @@ export function toText(rows: unknown): string {
 }
 
 export function fromText(json: string): unknown {
+  // A reviver makes parsing much slower, and blocks of entries need none.
+  if (!json.includes('\\u0000')) return JSON.parse(json)
   return JSON.parse(json, (_, value: unknown) => {
     if (typeof value !== 'string' || !value.startsWith(ESCAPE)) return value
     return value.startsWith(BIGINT) ? BigInt(value.slice(BIGINT.length)) : value.slice(1)
