@@ -162,6 +162,31 @@ describe('the key', () => {
     expect(await phone.reports(ON)).toEqual(['a'])
   })
 
+  test('is needed for watches and conditional writes while online too', async () => {
+    const [node, phone] = [await runningNode(), new Phone()]
+    await node.state.set('visits/a', 1)
+    await phone.report('a', ON)
+    const send = vi.spyOn(WebSocket.prototype, 'send')
+    onTestFinished(() => send.mockRestore())
+    const key = vi.fn(WRONG.encryption.key)
+    const [plain, client] = [
+      phone.open({}, node.url),
+      phone.open({ encryption: { key } }, node.url),
+    ]
+    const [, watch] = [plain, client].map((each) => each.watch('visits/a'))
+    for (const [each, code] of [
+      [plain, 'STORAGE_ENCRYPTED'],
+      [client, 'ENCRYPTION_KEY_WRONG'],
+    ] as const) {
+      await expect.poll(() => each.sync.state.online).toBe(true)
+      await expect(each.set('visits/a', 2, { ifMatch: '*' })).rejects.toMatchObject(failure(code))
+    }
+    expect(send.mock.calls.join()).not.toContain('visits/')
+    await plain.close()
+    key.mockImplementation(KEY.key)
+    await expect.poll(() => watch!.value).toMatchObject({ data: 1 })
+  })
+
   test('is asked for again after its function has thrown', async () => {
     const [phone, cause] = [new Phone(), new Error('the phone is locked')]
     await phone.report('a', ON)
@@ -231,22 +256,34 @@ describe('damage', () => {
     expect(phone.text).toBe(before)
   })
 
-  test('in a write or a file fails with its own error, and removes nothing', async () => {
+  test('in a file fails with its own error, and removes nothing', async () => {
     const phone = new Phone()
     for (const name of ['a', 'b']) await phone.report(name, ON)
-    for (const [name, table, field, code] of [
-      [SEALED, 'outbox', 'sealed', 'STORAGE_DAMAGED'],
-      [`${SEALED} bytes of files`, 'record', 'text', 'FILE_DAMAGED'],
-    ] as const) {
-      const [a, b] = [...phone.databases.get(name)!.table(table).values()].filter(
-        (row) => field in row,
-      )
-      const swap = () => ([a![field], b![field]] = [b![field], a![field]])
-      swap()
-      await expect(phone.reports(ON)).rejects.toMatchObject(failure(code))
-      swap()
-    }
+    const rows = phone.databases.get(`${SEALED} bytes of files`)!.table('record')
+    const [a, b] = [...rows.values()].filter((row) => 'text' in row)
+    const swap = () => ([a!['text'], b!['text']] = [b!['text'], a!['text']])
+    swap()
+    await expect(phone.reports(ON)).rejects.toMatchObject(failure('FILE_DAMAGED'))
+    swap()
     expect(await phone.reports(ON)).toEqual(['a', 'b'])
+  })
+
+  test('in a write is reported until an erase, and the other writes are delivered', async () => {
+    const [node, phone] = [await runningNode(), new Phone()]
+    const offline = phone.open(ON)
+    for (const name of ['a', 'b', 'c']) await offline.set(`sales/${name}`, 1)
+    await offline.close()
+    const outbox = phone.databases.get(SEALED)!.table('outbox')
+    const [a, b] = outbox.values()
+    b!['sealed'] = a!['sealed']
+    for (const end of ['close', 'erase'] as const) {
+      const client = phone.open(ON, node.url)
+      await client.sync.caughtUp()
+      expect(dataOf(await client.list('sales/*'))).toEqual({ a: 1, c: 1 })
+      expect(client.sync.state.lastError).toMatchObject(failure('STORAGE_DAMAGED'))
+      await client[end]()
+    }
+    expect(outbox.size).toBe(0)
   })
 
   test('in any row of entries ends complete lists until these are fetched again', async () => {
@@ -276,6 +313,35 @@ describe('damage', () => {
       expect(await offline()).toEqual({ length: 2, complete: true })
     }
     expect(left).toContain(1)
+  })
+})
+
+describe.each([{}, ON])('an erase while another tab puts a photo (%#)', (options) => {
+  test.each(['finishes', 'is too late'])('leaves no half of it if the put %s', async (outcome) => {
+    const phone = new Phone()
+    const hasBytes = () => phone.text.includes('"text"')
+    let resume = (): void => undefined
+    const paused = new Promise<void>((resolve) => (resume = resolve))
+    const other = phone.open({ ...options, storage: phone.storage(() => hasBytes() && paused) })
+    const put = other.files.put(new Blob([PHOTO]))
+    const ended = put.catch((error: unknown) => error)
+    await expect.poll(hasBytes).toBe(true)
+    // The erase turns to the fetched files once it has removed the bytes of the device's own.
+    const storage = phone.storage(
+      (name) => outcome === 'finishes' && name.endsWith('fetched files') && (resume(), ended),
+    )
+    const erase = phone.open({ ...options, storage }).erase()
+    if (outcome === 'finishes') {
+      await expect(erase).rejects.toMatchObject(failure('WRITES_UNSENT'))
+      await other.set('reports/a', await put)
+      expect(await (await other.files.get('reports/a', await put)).text()).toBe(PHOTO)
+    } else {
+      await erase
+      const wereBytesLeft = hasBytes()
+      resume()
+      expect(wereBytesLeft).toBe(false)
+      expect(await ended).toMatchObject(failure('CLIENT_ERASED'))
+    }
   })
 })
 

@@ -27,6 +27,8 @@ interface Sealing {
   readonly name: string
   /** Called when damaged entries were dropped. */
   readonly repaired: (error: ClientError) => void
+  /** Called each time that a damaged write is left out of a list. Its row stays until an erase. */
+  readonly skipped: (error: ClientError) => void
 }
 
 /** Wraps a storage engine, seals its rows and hides their keys. The cipher is synchronous, as IndexedDB requires. */
@@ -110,6 +112,14 @@ export class SealedEngine implements Engine {
         ? this.#damagedEntries
         : encryptionError('STORAGE_DAMAGED', `its table '${name}'`)
     }
+    const listed = (stored: Fields): Fields | [] => {
+      const key = stored[field] as Key
+      if (name !== 'outbox' && name !== 'refused') return opened(stored, key)
+      // One damaged write must not keep the others from being delivered.
+      const row = this.#open(name, key, stored)
+      if (!row) this.#sealing.skipped(encryptionError('STORAGE_DAMAGED', 'a write, which is lost'))
+      return row ?? []
+    }
     return {
       get: async (key) => {
         const storedKey = this.#storedKey(name, key)
@@ -119,7 +129,7 @@ export class SealedEngine implements Engine {
       all: async () =>
         ((await inner().all()) as Fields[])
           .filter((stored) => stored[field] !== KEY_ROW)
-          .map((stored) => opened(stored, stored[field] as Key))
+          .flatMap(listed)
           .map((row): [Key, Row] => [row[field] as Key, row])
           .sort(byKey)
           .map(([, row]) => row),

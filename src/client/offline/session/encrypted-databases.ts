@@ -56,12 +56,16 @@ export class EncryptedDatabases {
   #sealed(name: string, unlocked?: (isNew: boolean) => Promise<void>): Connect {
     const { platform, status } = this.#host
     const repaired = (lastError: ClientError) => status.change({ lastError })
+    // This report repeats, so it must not hide other errors.
+    const skipped = (lastError: ClientError) => {
+      if (!status.state.lastError) status.change({ lastError })
+    }
     return (begin) =>
       this.#databases.connect(name)(async (inner) => {
         try {
           const { cipher, isNew } = await this.#keyring.unlock(name, inner)
           await unlocked?.(isNew)
-          return await begin(new SealedEngine(inner, { platform, cipher, name, repaired }))
+          return await begin(new SealedEngine(inner, { platform, cipher, name, repaired, skipped }))
         } catch (error) {
           inner.close()
           throw error

@@ -135,22 +135,20 @@ export class Storage {
   /**
    * Removes all of the user's rows, even on a full device. Other tabs can't bring them back.
    * @param spare runs first in the same transaction. It returns the keys of rows to keep, or throws to keep all.
-   * @returns false if rows were kept
    */
-  async erase(spare?: Transaction<ReadonlySet<string | number>>): Promise<boolean> {
+  async erase(spare?: Transaction<ReadonlySet<string | number>>): Promise<void> {
     this.backup = []
-    let isComplete = true
     await this.purge(['record', 'outbox', 'refused', 'copies'], async (tables) => {
       const { records, outbox, refused, clear } = tables
       const spared = await spare?.(tables)
-      isComplete = !spared?.size
       for (const rows of [records, outbox, refused] as (typeof records)[])
         for (const { key } of await rows.all())
           if (key !== STORAGE_MAP_KEY && key !== ENCRYPTED_KEY && !spared?.has(key))
             rows.delete(key)
+      // An encrypted storage does not list damaged writes.
+      if (!spared?.size) for (const table of ['outbox', 'refused'] as const) clear(table)
       clear('copies')
     })
-    return isComplete
   }
 
   /** Bounds the time for which data that was just removed can be read from the storage's files. */
