@@ -121,7 +121,7 @@ export class Offline {
   }
 
   needsSubscription(shared: SharedWatch): boolean {
-    return this.#device?.latest?.replica.needsSubscription(shared) ?? !this.#device?.keyError
+    return this.#device?.needsSubscription(shared) ?? true
   }
 
   /** See {@link Device.catchUp}. The client calls it only while it is online, and so has a device. */
@@ -170,18 +170,8 @@ export class Offline {
     const waits = () => isBehind() && !this.#host.isUnreachable() && !this.#isClosed
     const done = Promise.all([this.#checked, this.#queued]).then(async () => {
       if (waits()) await delivered(this.#host.platform, status, waits)
-      if (this.#device?.keyError) throw this.#device.keyError
       if (isBehind()) throw clientError('CONDITION_UNCHECKED')
-      const session = this.#device?.latest
-      const sendNow = async () => {
-        // Another user may have signed in while the references were stored.
-        if (!status.state.online || session !== this.#device?.latest)
-          throw clientError('CONDITION_UNCHECKED')
-        return send(copies)
-      }
-      const results = await (session?.files.writeThrough(copies, sendNow) ?? sendNow())
-      await session?.replica.reread(results).catch((error: unknown) => this.#failed(error))
-      return results
+      return this.#device!.writeThrough(copies, send)
     })
     this.#checked = done.catch(() => undefined)
     return done

@@ -181,7 +181,7 @@ describe('the key', () => {
       await expect.poll(() => each.sync.state.online).toBe(true)
       await expect(each.set('visits/a', 2, { ifMatch: '*' })).rejects.toMatchObject(failure(code))
     }
-    expect(send.mock.calls.join()).not.toContain('visits/')
+    expect(JSON.stringify(send.mock.calls)).not.toContain('visits/')
     await plain.close()
     key.mockImplementation(KEY.key)
     await expect.poll(() => watch!.value).toMatchObject({ data: 1 })

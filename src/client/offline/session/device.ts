@@ -4,7 +4,8 @@ import type { Hello, NodeTokens } from '../../connection.ts'
 import type { Entry } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { readOf } from '../../find.ts'
-import type { PendingWrite } from '../../writes.ts'
+import type { SharedWatch } from '../../shared-watch.ts'
+import type { Draft, PendingWrite, Written } from '../../writes.ts'
 import { deviceError } from '../device-error.ts'
 import { storageError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
@@ -55,7 +56,7 @@ type Choice = (
  */
 export class Device implements Users {
   /** Set while the key of an encrypted storage is wrong or missing. No call may then bypass the storage. */
-  keyError: ClientError | undefined
+  #keyError: ClientError | undefined
   readonly #host: OfflineHost
   readonly #storages: Storages
   readonly #encrypted: EncryptedDatabases | undefined
@@ -154,6 +155,28 @@ export class Device implements Users {
     if (this.#sync === undefined) throw clientError('CONNECTION_LOST')
     const { replica } = await this.#sync.ready()
     return replica.take(target, json, askedAtMs)
+  }
+
+  needsSubscription(shared: SharedWatch): boolean {
+    return this.#latest?.replica.needsSubscription(shared) ?? !this.#keyError
+  }
+
+  /** Sends writes past the outbox, and stores their results. */
+  async writeThrough(
+    drafts: Draft[],
+    send: (drafts: Draft[]) => Promise<Written[]>,
+  ): Promise<Written[]> {
+    if (this.#keyError) throw this.#keyError
+    const session = this.#latest
+    const sendNow = async () => {
+      // Another user may have signed in while the references were stored.
+      if (!this.#host.status.state.online || session !== this.#latest)
+        throw clientError('CONDITION_UNCHECKED')
+      return send(drafts)
+    }
+    const results = await (session?.files.writeThrough(drafts, sendNow) ?? sendNow())
+    await session?.replica.reread(results).catch((error: unknown) => this.failed(error))
+    return results
   }
 
   /**
@@ -290,7 +313,7 @@ export class Device implements Users {
     this.#reopenTimer.cancel()
     try {
       const session = await opening
-      this.keyError = undefined
+      this.#keyError = undefined
       if (opening !== this.#opening) return session
       this.#current = session
       session.outbox.observe(this.#highestTimestampRead)
@@ -298,7 +321,7 @@ export class Device implements Users {
       return session
     } catch (error) {
       const failure = storageError(error)
-      if (KEY_ERROR.test(failure.code)) this.keyError = failure
+      if (KEY_ERROR.test(failure.code)) this.#keyError = failure
       this.failed(failure)
       if (!this.#isClosed && opening === this.#opening)
         this.#reopenTimer.set(REOPEN_MS, () => void this.#reopen())
