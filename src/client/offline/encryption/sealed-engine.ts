@@ -112,13 +112,13 @@ export class SealedEngine implements Engine {
         ? this.#damagedEntries
         : encryptionError('STORAGE_DAMAGED', `its table '${name}'`)
     }
-    const listed = (stored: Fields): Fields | [] => {
+    const listed = (stored: Fields): Fields[] => {
       const key = stored[field] as Key
-      if (name !== 'outbox' && name !== 'refused') return opened(stored, key)
+      if (name !== 'outbox' && name !== 'refused') return [opened(stored, key)]
       // One damaged write must not keep the others from being delivered.
       const row = this.#open(name, key, stored)
       if (!row) this.#sealing.skipped(encryptionError('STORAGE_DAMAGED', 'a write, which is lost'))
-      return row ?? []
+      return row ? [row] : []
     }
     return {
       get: async (key) => {
