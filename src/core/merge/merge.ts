@@ -34,7 +34,10 @@ export {
   additionsIn,
   assignmentsIn,
   doubtfulCounts,
+  endsWithDerivedWrite,
+  isUnpatched,
   lastWriteIn,
+  retiredFieldIn,
   fieldChangesIn,
   newEditIn,
   returnedWrite,
@@ -68,7 +71,6 @@ export { SharedTuples } from './format-4/shared-tuple.ts'
 
 // Keep an old and a new field in sync.
 export { conversionOf, migratedEntry } from './migrating.ts'
-export { isDerived, RETIRED_ORIGIN } from './migration/derived.ts'
 export {
   fieldKey,
   overlaps,

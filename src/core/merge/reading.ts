@@ -1,10 +1,18 @@
 import type { Entry } from '../entry.ts'
+import { CHECKSUM_PREFIX } from '../migration.ts'
 import { ledgerIn, startsOf, talliesIn } from './encoding/pages.ts'
 import { versionIn } from './entries.ts'
+import {
+  isDerived,
+  lastWriteBeforeMigration,
+  RETIRED_ORIGIN,
+  retirementMarker,
+} from './migration/derived.ts'
+import { fieldKey } from './migration/steps.ts'
 import { amountText } from './rule/amount.ts'
 import { amountsOf, authorOf } from './rule/ledger.ts'
 import { dotted, FieldTree, namesOf } from './rule/tree.ts'
-import { isWrite, lastWrite, newestOf, type Timestamped } from './rule/writes.ts'
+import { isWrite, lastAssignment, lastWrite, newestOf, type Timestamped } from './rule/writes.ts'
 
 // Answers questions about the merge metadata of an entry, for history and status.
 
@@ -15,9 +23,37 @@ import { isWrite, lastWrite, newestOf, type Timestamped } from './rule/writes.ts
 export function lastWriteIn(entry: Entry, name?: string): Timestamped {
   const version = versionIn(entry)
   if (entry.data === null) return version.whole
-  if (name === undefined) return lastWrite(version)
+  if (name === undefined) {
+    const last = lastWrite(version)
+    if (!isDerived(last)) return last
+    const { stamp, author } = lastWriteBeforeMigration(version)!
+    return { stamp, author: { ...author, by: author.by ?? last.author.by } }
+  }
   const within = [...version.fields].filter(([key]) => namesOf(key)[0] === name)
   return newestOf(within.map(([, { assignment }]) => assignment)) ?? version.whole
+}
+
+/** True if a migration has made the last write of an entry. */
+export function endsWithDerivedWrite(entry: Entry): boolean {
+  return entry.data !== null && isDerived(lastWrite(versionIn(entry)))
+}
+
+/** True if nothing but a migration has changed an entry since its whole write. */
+export function isUnpatched(entry: Entry): boolean {
+  if (entry.members === undefined) return true
+  const version = versionIn(entry)
+  return lastWriteBeforeMigration(version) === version.whole
+}
+
+/** Finds a field of a query, such as `place.street`, that a migration on any node has retired from an entry. */
+export function retiredFieldIn(entry: Entry, fields: readonly string[]): string | undefined {
+  if (entry.members === undefined || fields.length === 0) return undefined
+  const version = versionIn(entry)
+  const isRetired = (key: string) =>
+    lastAssignment(version, key).author.origin.startsWith(RETIRED_ORIGIN)
+  return fields.find((field) =>
+    [fieldKey(field), retirementMarker(fieldKey(field))].some(isRetired),
+  )
 }
 
 /** Lists the whole write of an entry, and the writes that have set a field since. */
@@ -56,7 +92,9 @@ export function doubtfulCounts(entry: Entry): string[] {
 export function newEditIn(entry: Entry, before: Entry): Timestamped | undefined {
   const [{ whole, fields }, old] = [versionIn(entry), versionIn(before)]
   const assignments = [...fields].map(([key, { assignment }]) =>
-    assignment && isWrite(old.fields.get(key)?.assignment, assignment) ? undefined : assignment,
+    assignment && (isDerived(assignment) || isWrite(old.fields.get(key)?.assignment, assignment))
+      ? undefined
+      : assignment,
   )
   return newestOf<Timestamped>([...assignments, isWrite(old.whole, whole) ? undefined : whole])
 }
@@ -76,6 +114,7 @@ export function fieldChangesIn(entry: Entry, shown?: string) {
   for (const [key, { assignment, added }] of versionIn(entry).fields) {
     const [name, isThere] = [dotted(key), values.has(key)]
     if (shown !== undefined && !isThere) continue
+    if (key.startsWith(CHECKSUM_PREFIX) && assignment?.author.origin === RETIRED_ORIGIN) continue
     if (assignment) changes.push({ name, change: isThere ? 'set' : 'removed', ...assignment })
     if (added) changes.push({ name, change: 'added', ...added })
   }

@@ -131,15 +131,18 @@ export class Indexes implements SecondaryIndexes {
     const { rows } = index
     const found = matchingRows(glob, query, rows, rows.candidates(query, fieldNames).rows)
     if (!isCovered) return this.#read(glob, found, (entry) => visitor(entry, fieldsOf(entry)))
-    // A row lacks the values inside arrays, so such an entry is read.
+    // A row lacks the values inside arrays, and can't tell if a missing field is retired. Such an entry is read.
     const ofPermissions = query.options.anyOf?.flatMap((scope) => scope.members) ?? []
     const inner = [...fieldNames, ...needed.filter(isNested), ...ofPermissions]
     function* unread(): Generator<Position | undefined> {
       for (const row of found) {
         const fields = row && rows.fieldsOf(row)
-        const hasArray = fields && inner.some((field) => fields(field) === COMPOSITE)
-        if (fields && !hasArray) visitor(row, fields)
-        yield hasArray ? row : undefined
+        const needsEntry =
+          fields &&
+          (inner.some((field) => fields(field) === COMPOSITE) ||
+            ofPermissions.some((field) => fields(field) === undefined))
+        if (fields && !needsEntry) visitor(row, fields)
+        yield needsEntry ? row : undefined
       }
     }
     return this.#read(glob, unread(), (entry) => visitor(entry, fieldsOf(entry)))

@@ -95,10 +95,6 @@ export class NodeMigrator implements Migrator {
     return (entry) => {
       const { isDue, isUnconverted } = this.inspect(entry) ?? {}
       if (isDue || isUnconverted) refuse(`'${entry.path}' is not converted; correct that first`)
-      const version = merge.versionIn(entry)
-      const origins = old.map(({ from }) => merge.lastAssignment(version, from!).author.origin)
-      if (origins.includes(merge.RETIRED_ORIGIN))
-        refuse('another node has retired it; name the new field')
     }
   }
 

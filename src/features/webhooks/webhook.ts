@@ -1,6 +1,7 @@
 import { backoffSpanMs } from '../../core/backoff.ts'
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
+import { retiredFieldIn } from '../../core/merge/merge.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import type { Query } from '../../core/query/query.ts'
 import { reasonOf } from '../../core/reason.ts'
@@ -154,7 +155,7 @@ export class Webhook {
 
   /** Each retry reads the feed again, so an entry that was corrected or deleted no longer blocks the others. */
   async #sendBatch(signal: AbortSignal): Promise<void> {
-    const { env, send } = this.#parts
+    const { env, send, query } = this.#parts
     await this.#saveProgress()
     const position = await this.#load()
     const page = await this.#pageAfter(position, signal)
@@ -164,6 +165,8 @@ export class Webhook {
     try {
       for (const change of page.changes.filter((each) => this.#isWanted(each))) {
         if (signal.aborted) return
+        const retired = change.entry.data && retiredFieldIn(change.entry, query.members)
+        if (retired) throw new Error(`its 'where' names the retired field '${retired}'`)
         await send(messageFor(change, env.hash), signal).catch((error: unknown) => {
           if (!signal.aborted) this.#stuck = change
           throw error
@@ -232,7 +235,10 @@ export class Webhook {
   }
 
   #isWanted({ entry }: TextChange): boolean {
-    return entry.data === null || this.#parts.query.meets(fieldsOf(entry))
+    const { query } = this.#parts
+    if (entry.data === null || query.meets(fieldsOf(entry))) return true
+    // Conditions can't decide on such an entry, so it stays pending until they are corrected.
+    return retiredFieldIn(entry, query.members) !== undefined
   }
 
   /** Returns the number of retries so far. */

@@ -49,6 +49,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   #tokens: Tokens | undefined
   #more: TokenSource | undefined
   #checkFile: ((file: TokenFile) => void) | undefined
+  #checkHolder: ((holder: Principal) => Promise<void> | undefined) | undefined
 
   constructor(options: ResolvedOptions, env: Env) {
     const { tokenFile, jwt, logger = silent } = options
@@ -72,6 +73,11 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   /** Sets a check for changes of the token file. If it throws, the earlier tokens stay in use. */
   checkReloads(check: (file: TokenFile) => void): void {
     this.#checkFile = check
+  }
+
+  /** Sets a check for callers whose permissions may come from elsewhere than the token file. It may delay or refuse them. */
+  checkHolders(check: (holder: Principal) => Promise<void> | undefined): void {
+    this.#checkHolder = check
   }
 
   extend(source: TokenSource): void {
@@ -148,18 +154,23 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const principal = own ?? this.#more?.listed(token)
     const { expiresMs = Infinity } = principal ?? {}
     if (principal !== undefined && expiresMs > Number(this.env.now() / NS_PER_MS))
-      return own ?? this.#withAnonymousPermissions(principal)
+      return own ?? this.#admit(principal)
     const found = isJwt(token) && (this.#more?.signed(token) ?? this.#jwt?.principalOf(token))
     if (found) {
       return found instanceof Promise
         ? found.then(
-            (holder) => this.#withAnonymousPermissions(holder),
+            (holder) => this.#admit(holder),
             (error: unknown) => this.#asAnonymous(error),
           )
-        : this.#withAnonymousPermissions(found)
+        : this.#admit(found)
     }
     const why = principal === undefined ? 'is not known' : 'has expired'
     return this.#asAnonymous(skerryError('UNAUTHENTICATED', `the one it brings ${why}`))
+  }
+
+  #admit(holder: Principal): Principal | Promise<Principal> {
+    const extended = () => this.#withAnonymousPermissions(holder)
+    return this.#checkHolder?.(holder)?.then(extended) ?? extended()
   }
 
   /** Returns the token holder's principal, extended by the permissions that anonymous callers have. */

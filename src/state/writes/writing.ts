@@ -26,7 +26,13 @@ import { queryOf } from '../reads/range.ts'
 import type { Search } from '../reads/search.ts'
 import type { Rules } from '../rules/rules.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
-import { amountsIn, applyAddition, type Edit, isSame } from '../../core/merge/merge.ts'
+import {
+  amountsIn,
+  applyAddition,
+  type Edit,
+  isSame,
+  retiredFieldIn,
+} from '../../core/merge/merge.ts'
 import { WriteGuard } from './guard.ts'
 import { assertReadsShown } from './hidden.ts'
 import { PatchEdit } from './patch-edit.ts'
@@ -368,6 +374,11 @@ export class Planner {
       const fields = shown && fieldsOf(shown)
       if (!fields || !query.accepts(shown, fields) || misfitIn(query, fields)) return undefined
       assertMigrated?.(stored!)
+      const retired = retiredFieldIn(stored!, query.members)
+      if (retired !== undefined) {
+        const why = `'where' names '${retired}', which a migration has retired; name the new field`
+        throw skerryError('CONDITION_INVALID', why)
+      }
       return null
     }
     const writes: Write[] = []

@@ -1,5 +1,5 @@
 import { type Entry, timestampOf } from '../../core/entry.ts'
-import { isDerived, lastWriteIn, lossOf, ownLossOf } from '../../core/merge/merge.ts'
+import { endsWithDerivedWrite, lossOf, ownLossOf } from '../../core/merge/merge.ts'
 import { type StoredVersion, JOINED } from '../stored-version.ts'
 import type { StoredConflict } from '../store.ts'
 
@@ -22,8 +22,9 @@ export function conflictsOf(
   if (timestampOf(offered) === timestampOf(entry) && offered.origin === entry.origin) return []
   return [entry, offered].flatMap((loser) => {
     const loss = lossOf(loser, winner)
+    const isOwnWrite = loser === entry && from === ''
     // The winner's writer may well have seen the write from which a migration has derived the loser.
-    return loss === undefined || (!loss.members && isDerived(lastWriteIn(loser)))
+    return loss === undefined || (!loss.members && !isOwnWrite && endsWithDerivedWrite(loser))
       ? []
       : [{ winner, loser, seq, ...loss }]
   })

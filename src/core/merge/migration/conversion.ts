@@ -8,7 +8,7 @@ import {
   type Timestamped,
   type Writes,
 } from '../rule/writes.ts'
-import { DERIVED_ORIGIN, isDerived, RETIRED_ORIGIN } from './derived.ts'
+import { DERIVED_ORIGIN, isDerived, RETIRED_ORIGIN, retirementMarker } from './derived.ts'
 import { canonicalJson, type Step } from './steps.ts'
 
 // The rule of migrations. "Migrations" in `../README.md` states it.
@@ -60,6 +60,11 @@ export class Conversion {
     for (const { from, checksums, isRetired } of this.isUnconverted ? [] : steps)
       for (const key of isRetired ? [from!, checksums] : [])
         if (this.values.has(key)) this.#derive(key, undefined, RETIRED_ORIGIN)
+    for (const { from, isRetired } of steps) {
+      if (!isRetired || this.values.has(from!)) continue
+      if (this.#lastWrite(from!).author.origin !== RETIRED_ORIGIN)
+        this.#derive(retirementMarker(from!), undefined, RETIRED_ORIGIN)
+    }
     return this
   }
 

@@ -1,6 +1,7 @@
 import { fieldKey, overlaps, stepsWithin, type StepsByPattern } from '../../../core/merge/merge.ts'
 import { EVERYTHING } from '../../../core/path.ts'
 import type { Where } from '../../../core/query/options.ts'
+import { type Principal, VERBS } from '../../../server/access/access.ts'
 import { invalid } from '../../../server/options/kinds.ts'
 import type { ResolvedOptions } from '../../../server/options/resolve.ts'
 import type { TokenFile } from '../../../server/tokens/schema.ts'
@@ -25,6 +26,12 @@ export function usesInOptions({ unique, webhooks }: ResolvedOptions): FieldUse[]
   return [...ofUnique, ...ofWebhooks]
 }
 
+export function usesInTextIndexes({ textIndex }: ResolvedOptions): FieldUse[] {
+  return Object.entries(textIndex).flatMap(([pattern, fields]) =>
+    fields.map((field) => ({ user: "'textIndex'", pattern, field })),
+  )
+}
+
 export function usesInTokenFile(file: TokenFile): FieldUse[] {
   const { roles = {}, tokens = [], anonymous = [] } = file
   const own = tokens.flatMap(({ rights = [] }) => rights)
@@ -32,6 +39,13 @@ export function usesInTokenFile(file: TokenFile): FieldUse[] {
     (paths ?? [EVERYTHING]).flatMap((path) =>
       usesInWhere('a permission', path.replace(/\{\w+\}/g, '*'), where),
     ),
+  )
+}
+
+export function usesOfHolder(holder: Principal): FieldUse[] {
+  const permissions = new Set(VERBS.flatMap((verb) => holder.conditions?.(verb, EVERYTHING) ?? []))
+  return [...permissions].flatMap(({ paths, scope }) =>
+    paths.flatMap((path) => usesInWhere('a permission', path, scope.options.where)),
   )
 }
 
@@ -43,13 +57,17 @@ function usesInWhere(user: string, pattern: string, where: Where = {}): FieldUse
   )
 }
 
-/** @throws SKERRY_OPTION_INVALID */
-export function assertNoRetiredField(uses: readonly FieldUse[], steps: StepsByPattern): void {
+/** @param refuse throws the error; by default SKERRY_OPTION_INVALID */
+export function assertNoRetiredField(
+  uses: readonly FieldUse[],
+  steps: StepsByPattern,
+  refuse = (why: string, pattern: string): never => invalid('migrations', pattern, why),
+): void {
   for (const { user, pattern, field } of uses) {
     const retired = stepsWithin(steps, pattern).filter(({ isRetired }) => isRetired)
     if (!retired.some(({ from }) => overlaps(from, fieldKey(field)))) continue
     const why = `${user} names the retired field '${field}'; change it to the new field`
-    invalid('migrations', pattern, why)
+    refuse(why, pattern)
   }
 }
 

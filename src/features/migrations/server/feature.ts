@@ -8,7 +8,14 @@ import type { Authentication } from '../../../server/tokens/authentication.ts'
 import { Backfill } from '../backfill.ts'
 import { migrationFindings } from '../findings.ts'
 import { NodeMigrator } from '../migrator.ts'
-import { assertNoRetiredField, usesInOptions, usesInTokenFile, usesNewField } from './conditions.ts'
+import {
+  assertNoRetiredField,
+  usesInOptions,
+  usesInTextIndexes,
+  usesInTokenFile,
+  usesNewField,
+  usesOfHolder,
+} from './conditions.ts'
 import { NO_REDIS } from './table.ts'
 
 /** @throws SKERRY_OPTION_INVALID */
@@ -19,7 +26,7 @@ export async function migrationsFeature(context: NodeContext): Promise<BuiltInFe
   if (store.migrate === undefined) refuse(NO_REDIS)
   const tokens = accessControl.tokens as Authentication | undefined
   const uses = [...usesInOptions(options), ...usesInTokenFile(tokens?.file?.file ?? {})]
-  assertNoRetiredField(uses, steps)
+  assertNoRetiredField([...uses, ...usesInTextIndexes(options)], steps)
 
   const migrator = new NodeMigrator({
     steps,
@@ -29,6 +36,11 @@ export async function migrationsFeature(context: NodeContext): Promise<BuiltInFe
   })
   store.migrator = migrator
   const backfill = new Backfill(store, env, migrator)
+  const backfillError = () =>
+    skerryError(
+      'WRITE_FAILED',
+      `the backfill of 'migrations' failed: ${backfill.failure ?? 'it was interrupted'}`,
+    )
   const waitsForBackfill = usesNewField(uses, steps)
   if (waitsForBackfill) {
     options.logger?.info(
@@ -38,7 +50,7 @@ export async function migrationsFeature(context: NodeContext): Promise<BuiltInFe
     await backfill.catchUp()
     if (!migrator.isBackfilled) {
       await backfill.stop()
-      throw skerryError('WRITE_FAILED', `the backfill of 'migrations' failed: ${backfill.failure}`)
+      throw backfillError()
     }
   }
   tokens?.checkReloads((file) => {
@@ -46,6 +58,17 @@ export async function migrationsFeature(context: NodeContext): Promise<BuiltInFe
     assertNoRetiredField(reloaded, steps)
     if (!waitsForBackfill && !migrator.isBackfilled && usesNewField(reloaded, steps))
       refuse('a permission names a new field; save the token file again after the backfill')
+  })
+  tokens?.checkHolders((holder) => {
+    const held = usesOfHolder(holder)
+    // With this error, a device keeps its queued writes for a new token.
+    assertNoRetiredField(held, steps, (why) => {
+      throw skerryError('UNAUTHENTICATED', why)
+    })
+    if (migrator.isBackfilled || !usesNewField(held, steps)) return undefined
+    return backfill.catchUp().then(() => {
+      if (!migrator.isBackfilled) throw backfillError()
+    })
   })
 
   let links: Links
