@@ -188,16 +188,21 @@ export function unpackStored(bytes: Uint8Array): StoredVersion {
 }
 
 export function replacedTuple({ known, own }: Replaced): Packable {
-  return own === undefined ? [known] : [known, own.seq, own.stamp]
+  if (own === undefined) return [known]
+  return [known, own.seq, own.stamp, ...(own.sourceSeq === undefined ? [] : [own.sourceSeq])]
 }
 
 export function readReplaced(value: unknown): Replaced {
-  const [highest, seq, timestamp] = readTuple(value, 'replaced')
+  const [highest, seq, timestamp, source] = readTuple(value, 'replaced')
   const known = readTimestamp(highest, 'timestamp')
   if (seq === undefined) return { known }
   return {
     known,
-    own: { seq: readCount(seq, 'sequence'), stamp: readTimestamp(timestamp, 'timestamp') },
+    own: {
+      seq: readCount(seq, 'sequence'),
+      stamp: readTimestamp(timestamp, 'timestamp'),
+      ...(source !== undefined && { sourceSeq: readCount(source, 'sequence') }),
+    },
   }
 }
 

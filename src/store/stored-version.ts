@@ -11,7 +11,12 @@ export interface Replaced {
    * Describes this path's local writes that were overwritten before any peer acknowledged them. `seq` is the lowest
    * sequence number among these writes. `stamp` is the highest timestamp.
    */
-  readonly own?: { readonly seq: number; readonly stamp: bigint }
+  readonly own?: {
+    readonly seq: number
+    readonly stamp: bigint
+    /** The sequence number of the last of these writes, if the record is only its backfill. */
+    readonly sourceSeq?: number
+  }
 }
 
 /** Stored instead of a source peer's id when this node created a version by merging two others. */

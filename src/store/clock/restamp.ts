@@ -30,7 +30,8 @@ export async function restamp(host: RestampHost): Promise<number> {
   if (!clock.isAhead(clock.mark) && !written.anyWrong) return 0
   const survey = new DriftSurvey(clock)
   const wrong = new Set<string>()
-  const note = ({ entry, seq }: Pick<StoredVersion, 'entry' | 'seq'>): void => {
+  const note = (stored: StoredVersion): void => {
+    const [{ entry }, seq] = [stored, writeSeqOf(stored)]
     survey.note(entry)
     if (written.correctedTimestamp(seq, timestampOf(entry)) !== undefined) wrong.add(entry.path)
   }
@@ -44,6 +45,11 @@ export async function restamp(host: RestampHost): Promise<number> {
   } finally {
     stop()
   }
+}
+
+/** Returns the sequence number at which a version got its timestamp. A backfill keeps the time of its source. */
+function writeSeqOf({ seq, replaced }: StoredVersion): number {
+  return replaced?.own?.sourceSeq ?? seq
 }
 
 /** Collects the paths with timestamps too far in the future, and tracks the highest acceptable timestamp. */
@@ -84,11 +90,11 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
     const stored = group.held(path)
     if (stored === undefined || !mayLower(stored, knowledge)) continue
     const timestamp = timestampOf(stored.entry)
-    const right = written.correctedTimestamp(stored.seq, timestamp)
+    const right = written.correctedTimestamp(writeSeqOf(stored), timestamp)
     if (right === undefined && !clock.isAhead(timestamp)) continue
     due.push({
       held: stored,
-      stamp: right ?? likelyTimestamp(timestamp, written.likelyOffset(stored.seq), clock),
+      stamp: right ?? likelyTimestamp(timestamp, written.likelyOffset(writeSeqOf(stored)), clock),
     })
   }
   due.sort((a, b) => (timestampOf(a.held.entry) < timestampOf(b.held.entry) ? -1 : 1))

@@ -184,8 +184,14 @@ export class Group extends Staging {
     const stored = this.held(path)
     if (stored === undefined || stored.visibleEntry !== undefined) return false
     const entry = this.#migrated(stored.entry)
-    if (entry !== stored.entry) this.record(this.#numbered(entry, JOINED, stored), stored)
-    return entry !== stored.entry
+    if (entry === stored.entry) return false
+    // A write that no peer has stays a local one: its clock may be corrected, and nobody can have deleted it.
+    const isOnlyHere = stored.from === '' && !this.#context.acknowledged(path, stored.seq)
+    const record = this.#numbered(entry, isOnlyHere ? '' : JOINED, stored)
+    const { replaced } = record
+    const own = replaced?.own && { ...replaced.own, sourceSeq: stored.seq }
+    this.record(own ? { ...record, replaced: { ...replaced, own } } : record, stored)
+    return true
   }
 
   #migrated(entry: Entry): Entry {

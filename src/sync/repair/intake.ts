@@ -182,9 +182,8 @@ export class Intake {
       author: origin === peer.nodeId ? 'sender' : host.isKnownPeer(origin) ? 'peer' : 'other',
       isPatched: entry.members !== undefined,
       ...facts,
-      // A backfill gives an old entry a new sequence number, so its sender takes it for one that nobody has seen.
-      ...(!facts.wasHere &&
-        mayBeBackfilled(entry) && { isUnacknowledged: false, wasHere: undefined }),
+      // A backfill gives an old entry a new sequence number, so even a resumed stream may bring one that was here.
+      ...(!facts.wasHere && mayBeBackfilled(entry) && { wasHere: undefined }),
     })
   }
 }

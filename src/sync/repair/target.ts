@@ -1,4 +1,4 @@
-import { wholeOrigin } from '../../core/merge/merge.ts'
+import { isUnpatched, wholeOrigin } from '../../core/merge/merge.ts'
 import { intersect } from '../../core/path.ts'
 import type { SequencedEntry } from '../../store/store.ts'
 import { hasAcknowledged } from '../protocol/epochs.ts'
@@ -6,6 +6,7 @@ import type { RepairEntries } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import type { IsSettled } from './items.ts'
 import type { Mirror } from '../retention/mirror/mirror.ts'
+import { isBackfillOfShared } from '../stream/backfilled.ts'
 
 export const MAX_PAGE_ENTRIES = 1000
 
@@ -54,9 +55,11 @@ export async function repairEntries(
   found: readonly SequencedEntry[],
 ): Promise<RepairEntries> {
   const { store } = link
-  const fresh = found.flatMap(({ entry, seq, from }, index) => {
+  const fresh = found.flatMap((stored, index) => {
+    const { entry, seq, from } = stored
+    if (isBackfillOfShared(stored)) return []
     // The origin of a local write may also be an offline client, or this node's former id.
-    const isOwn = wholeOrigin(entry) === store.nodeId || (from === '' && !entry.members)
+    const isOwn = wholeOrigin(entry) === store.nodeId || (from === '' && isUnpatched(entry))
     return isOwn && !store.wasAcknowledged(entry.path, seq) ? [index] : []
   })
   for (const one of link.extensions) if (one.resending) await one.resending(found)

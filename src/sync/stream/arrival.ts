@@ -5,6 +5,7 @@ import { type Resume, supports } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import { collectedTo } from '../retention/tombstones/stale-peer.ts'
 import { judgeResumption, type Resumption } from './resumption.ts'
+import { isBackfillOfShared } from './backfilled.ts'
 
 /** The size limit of entries in old releases. An old peer may drop a larger entry, yet advance its checkpoint. */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
@@ -54,6 +55,7 @@ export class Arrival {
       ({ entry }) => (entry.data?.length ?? 0) > MAX_CERTAIN_CHARACTERS,
     )
     if (checkpoint === undefined || !supports(peer, 'had') || isUncertain) return undefined
+    if (found.some((each) => each.seq > checkpoint && isBackfillOfShared(each))) return undefined
     const merged = store.checkpoint(peer.nodeId, key)
     const keptItsData = merged !== undefined && isPeerEpoch(peer, merged.epoch)
     const indexes: number[] = []

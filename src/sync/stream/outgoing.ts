@@ -8,6 +8,7 @@ import { type PostponedVersion, PostponedEntries } from './postponed.ts'
 import { SendWindow } from '../protocol/window.ts'
 import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from './lanes.ts'
 import type { Waker } from './waker.ts'
+import { isBackfillOfShared } from './backfilled.ts'
 
 /** High-priority changes jump the queue only if more than this many changes are waiting to be sent. */
 const SHORT_BACKLOG = 16
@@ -430,7 +431,9 @@ export class Outgoing {
   }
 
   /** True for an acknowledged local write from before this stream. Other nodes may have deleted it since. */
-  #wasReplicated({ entry, seq }: SequencedEntry): boolean {
+  #wasReplicated(stored: SequencedEntry): boolean {
+    const { entry, seq } = stored
+    if (isBackfillOfShared(stored)) return true
     if (seq > this.seqAtStart || wholeOrigin(entry) !== this.#store.nodeId) return false
     return this.#store.wasAcknowledged(entry.path, seq)
   }
