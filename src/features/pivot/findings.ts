@@ -24,7 +24,7 @@ export function diagnosePivot(node: string, status: PivotStatus): Diagnosis {
       ...{ kind: 'not-shared', urgency: 'now', node },
       says: `does not share ${listed(unshared)} with its Go leader: these entries stay where they are.`,
       advice:
-        'Give the leader the same shared patterns. The pivot protocol carries a path, or a glob that ends in /*, but no **.',
+        'Give the leader the same shared patterns. The pivot protocol carries a path, or a glob that ends in /*, but no **, and no pattern with migrations.',
     })
   }
   if (withheld > 0) {

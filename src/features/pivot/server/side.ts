@@ -1,8 +1,10 @@
 import { httpUrl } from '../../../core/address.ts'
 import { skerryError } from '../../../core/errors.ts'
+import { intersect } from '../../../core/path.ts'
 import { addressList } from '../../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext, PeerProtocol } from '../../../server/feature.ts'
 import { hostAndPort, isWildcard } from '../../../server/http/address.ts'
+import { invalid } from '../../../server/options/kinds.ts'
 import type { Channel, Transport } from '../../../sync/protocol/transport.ts'
 import { diagnosePivot } from '../findings.ts'
 import { Remote } from '../following/remote.ts'
@@ -32,6 +34,7 @@ interface Side {
   readonly keys: readonly PivotKey[]
   /** The URLs of the leaders of all shared patterns, including patterns that this protocol can't express. */
   readonly leaders: readonly string[]
+  readonly migrated: readonly string[]
 }
 
 export async function openPivot(context: NodeContext): Promise<BuiltInFeature> {
@@ -86,8 +89,12 @@ async function openSide(context: NodeContext, listensAt: () => string | undefine
   const peers = new PivotPeers(store)
   const leaderHttp = resolved.httpClient ?? peerClient({ headersFor, tls, mayProxy: true })
   const all = resolved.keys
+  // A migration needs the timestamps of single fields. A Go leader is recognised too late to refuse the start.
+  const migrated = Object.keys(context.options.migrations)
+  const isCarried = (path: string) =>
+    isExpressible(path, all) && !migrated.some((pattern) => intersect(pattern, path))
   const keys = all
-    .filter(({ path }) => isExpressible(path, all))
+    .filter(({ path }) => isCarried(path))
     .map((key) => pivotKey(key.path, key.store ?? store, key.leader, key.direction))
   const nodeHttp =
     resolved.httpClient ?? peerClient({ networks, headersFor: secrets && headersFor, tls })
@@ -99,7 +106,7 @@ async function openSide(context: NodeContext, listensAt: () => string | undefine
     leaderHttp,
     nodeHttp: resolved.nodeHttps ? byHttps(nodeHttp) : nodeHttp,
     keys,
-    inexpressible: all.filter(({ path }) => !isExpressible(path, all)),
+    inexpressible: all.filter(({ path }) => !isCarried(path)),
     nodesKey: nodesKey === undefined ? undefined : { path: nodesKey, store },
     extraNodes: resolved.extraNodeUrls,
     sharedWith: (peer) => board?.keysWith(peer) ?? [],
@@ -109,14 +116,13 @@ async function openSide(context: NodeContext, listensAt: () => string | undefine
     syncAtStart: resolved.autoSyncOnStart,
     keepRemovedMs: resolved.tombstoneTtlMs,
     changed: () => board?.changed(),
-    // A Go leader is recognised only after the start. Migrated entries then raise the warning about merged fields.
-    merge: [...(context.options.merge ?? []), ...Object.keys(context.options.migrations)],
+    merge: context.options.merge,
     warn: (error) => context.options.logger?.warn({ err: error }, 'pivot'),
   })
   await pivot.open()
   board = await StatusBoard.open(env, () => pivot.status, standingOf(all, resolved.nativeLink))
   const leaders = all.flatMap(({ leader }) => leader ?? [])
-  return { pivot, board, peers, leaderHttp, keys, leaders }
+  return { pivot, board, peers, leaderHttp, keys, leaders, migrated }
 }
 
 function byHttps(client: HttpClient): HttpClient {
@@ -164,13 +170,20 @@ function protocolOf(side: Side, context: NodeContext): PeerProtocol {
  * Each connection attempt checks the leader's support again, so a Skerry node can replace a Go server.
  */
 function withPivotFallback(
-  { pivot, leaderHttp, keys, leaders }: Side,
+  { pivot, leaderHttp, keys, leaders, migrated }: Side,
   links: Transport,
 ): Transport {
   const versionAt = (url: string) => new Remote(leaderHttp, url, () => undefined).version()
   /** Follows a leader by this protocol, and then throws, so that it is dialed again later. */
   async function fallBack(url: string): Promise<never> {
-    if (!pivot.leaders.includes(url)) throw skerryError('PIVOT_KEYS_MISSING', url)
+    if (!pivot.leaders.includes(url)) {
+      if (migrated.length === 0) throw skerryError('PIVOT_KEYS_MISSING', url)
+      invalid(
+        'migrations',
+        migrated.join(),
+        `${url} has only the pivot protocol, which can't carry migrated entries`,
+      )
+    }
     await pivot.follow(url, true)
     throw new Error(ONLY_PIVOT)
   }
