@@ -66,14 +66,27 @@ test.each(seeds(2))(
       const { node } = random.pick(sites.filter(({ version }) => version >= device.version))
       return withApp(device, node!.url, async (app) => {
         await app.sync.caughtUp()
-        expect(app.sync.state.refused).toEqual([])
+        // A node refuses a change to an entry that it knows as deleted.
+        for (const { error, write } of app.sync.state.refused) {
+          expect(error.code).toBe('SKERRY_NOT_FOUND')
+          const earlier = model.accepted.filter(({ path }) => path === write.path)
+          expect(earlier.map(({ kind }) => kind)).toContain('delete')
+          const refused = earlier.find(({ stamp }) => stamp === write.stamp)
+          if (refused) model.accepted.splice(model.accepted.indexOf(refused), 1)
+        }
       })
     }
 
     async function edit(app: Client, version: number, path: string) {
       const write = model.write(version, (await app.get(path))?.data as Stop | undefined)
-      // An app can't read the timestamp of its delete.
-      if (write.kind === 'delete') return
+      if (write.kind === 'delete' || (write.kind === 'patch' && random.chance(0.15))) {
+        // An app can't read the timestamp of its delete, so a set just before it gives its place in the order.
+        await app.set(path, {})
+        const { created, updated } = (await app.get(path))!
+        await app.delete(path)
+        model.accepted.push({ path, stamp: updated || created, kind: 'delete' })
+        return
+      }
       await app[write.kind](path, write.body as never)
       const { created, updated } = (await app.get(path))!
       model.accepted.push({ path, stamp: updated || created, ...write })

@@ -1,13 +1,18 @@
+import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { createServer as createHttpServer, get } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
-import { createServer, type ServerOptions } from '../../../src/index.ts'
+import { exportJWK, generateKeyPair, SignJWT } from 'jose'
+import { expect, onTestFinished, test } from 'vitest'
+import { createServer, type Server, type ServerOptions } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { connected } from '../../client/connected.ts'
 import { dataOf, NOWHERE, tablet } from '../../client/offline/tablet.ts'
+import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
-import { backfilled, migrations, RETIRED, STATUS, STEPS, stopAt } from './scene.ts'
+import { backfilled, migrations, RETIRED, send, STATUS, STEPS, stopAt } from './scene.ts'
 
 const retired = { 'stops/*': RETIRED }
 const filters = { '**': { read: () => undefined } }
@@ -25,6 +30,7 @@ test.each<[string, () => ServerOptions]>([
   ['read filter', () => ({ filters })],
   ['read filter', () => ({ filters: { 'stops/*': { readList: () => [] } } })],
   ["'unique' names the retired", () => ({ unique: { 'stops/*': ['done'] } })],
+  ["'textIndex' names the retired", () => ({ textIndex: { 'stops/*': ['done'] } })],
   [
     'a permission names the retired',
     () => ({ tokenFile: tokenFileWith({ $or: [{ a: 1 }, { done: { ne: true } }] }) }),
@@ -185,29 +191,138 @@ test('a client refuses invalid steps, and steps without offline mode', async () 
   await expect(app.get('stops/1')).rejects.toThrow("step 1 of 'stops/*' needs 'from'")
 })
 
-test('the backfill of a shop that has missed a purged delete does not bring the entry back', async () => {
-  const office = await runningNode({ leaderWins: ['stops/*'] })
-  const disk = { id: 'shop', memory: false, data: scratchDir() }
-  let shop = await runningNode({ ...disk, leader: office.url })
-  await shop.state.set('stops/1', { done: true })
-  await expect.poll(() => stopAt(office)).toBeDefined()
-  await expect.poll(() => shop.store.wasAcknowledged('stops/1', 1)).toBe(true)
-  await shop.close()
-  await office.state.delete('stops/1')
-  expect(
-    await office.store.collect({
-      waitFor: [],
-      expired: office.store.time() + 1000n,
-      keys: ['**'],
-      linked: true,
-    }),
-  ).toBe(1)
-  shop = await runningNode({ ...disk, leader: NOWHERE, migrations })
-  await backfilled(shop)
-  await shop.close()
-  shop = await runningNode({ ...disk, leader: office.url, migrations })
-  await expect.poll(() => office.store.withheldCount).toBe(1)
-  await office.store.resolveWithheld(['stops/1'], 'drop')
-  await expect.poll(() => stopAt(shop)).toBeUndefined()
+test.each([
+  ['this release', ['stops/*']],
+  ['this release', []],
+  ['0.4.0', []],
+])(
+  'a stale shop’s backfill brings only its new entries to %s, with leaderWins %j',
+  async (release, leaderWins) => {
+    const create =
+      release === '0.4.0' ? (await releasedBuild('f2f22282')).createServer : createServer
+    const office = await create({ memory: true, port: 0, leaderWins })
+    onTestFinished(() => office.close())
+    await office.listen()
+    const disk = { id: 'shop', memory: false, data: scratchDir() }
+    let shop = await runningNode({ ...disk, leader: office.url })
+    await shop.state.set('stops/1', { done: true })
+    await expect.poll(() => stopAt(office)).toBeDefined()
+    await expect.poll(() => shop.store.wasAcknowledged('stops/1', 1)).toBe(true)
+    await shop.close()
+    shop = await runningNode({ ...disk, leader: NOWHERE })
+    await shop.state.set('stops/2', { done: false })
+    await shop.close()
+    await office.state.delete('stops/1')
+    expect(
+      await office.store.collect({
+        waitFor: [],
+        expired: office.store.time() + 1000n,
+        keys: ['**'],
+        linked: true,
+      }),
+    ).toBe(1)
+    shop = await runningNode({ ...disk, leader: NOWHERE, migrations })
+    await backfilled(shop)
+    await shop.close()
+    shop = await runningNode({ ...disk, leader: office.url, migrations })
+    await expect.poll(() => stopAt(office, 2)).toMatchObject({ status: 'open' })
+    await expect.poll(() => office.store.withheldCount).toBe(1)
+    await office.store.resolveWithheld(['stops/1'], 'drop')
+    await expect.poll(() => stopAt(shop)).toBeUndefined()
+    expect(await stopAt(office)).toBeUndefined()
+  },
+)
+
+/** Gives a node without the option a backfilled stop and a new one, both after the retirement of `done`. */
+async function receiveRetired(shop: Server) {
+  const office = await runningNode({ migrations: retired })
+  await office.state.set('stops/1', { done: true })
+  await office.state.set('stops/2', { status: 'delivered' })
+  await send(office, shop, ['stops/1', 'stops/2'])
+}
+
+test.each<Record<string, string[]>>([{}, { 'stops/*': ['done'] }])(
+  'a permission on a field that another node has retired matches nothing, with the index %j',
+  async (index) => {
+    const tokenFile = tokenFileWith({ done: { ne: true } })
+    const options = { memory: false, data: scratchDir(), tokenFile, index }
+    const before = await runningNode(options)
+    await receiveRetired(before)
+    await before.state.set('stops/3', {})
+    await before.close()
+    const app = connected((await runningNode(options)).url)
+    expect(await app.count('stops/*')).toMatchObject({ count: 1 })
+    expect(await app.list('stops/*')).toMatchObject([{ path: 'stops/3' }])
+    expect(await app.get('stops/2')).toBeNull()
+  },
+)
+
+test.each([true, { ne: true }])(
+  'a webhook with %j on a field that another node has retired stops',
+  async (done) => {
+    const secretFile = join(scratchDir(), 'secret')
+    writeFileSync(secretFile, `whsec_${Buffer.alloc(32, 7).toString('base64')}`, { mode: 0o600 })
+    const { url } = await runningNode()
+    const shop = await runningNode({
+      webhooks: { erp: { path: 'stops/*', url, secretFile, where: { done } } },
+    })
+    await receiveRetired(shop)
+    await expect
+      .poll(() =>
+        run(['webhook', 'list', '--url', shop.url]).then(({ stdout, stderr }) => stdout + stderr),
+      )
+      .toContain("retired field 'done'")
+  },
+)
+
+test('a JWT is refused for a retired field, and sees a new one only after the backfill', async () => {
+  const { publicKey, privateKey } = await generateKeyPair('ES256')
+  const jwt = { jwks: join(scratchDir(), 'jwks.json'), issuer: 'login', audience: 'skerry' }
+  writeFileSync(
+    jwt.jwks,
+    JSON.stringify({ keys: [{ ...(await exportJWK(publicKey)), alg: 'ES256' }] }),
+  )
+  const node = await runningNode({ jwt, migrations: retired })
+  const read = async (where: object) => {
+    const skerry = [{ verbs: ['read'], paths: ['stops/*'], where }]
+    const token = await new SignJWT({ skerry, sub: 'ada', iss: 'login', aud: 'skerry' })
+      .setProtectedHeader({ alg: 'ES256' })
+      .setExpirationTime('1h')
+      .sign(privateKey)
+    const response = await fetch(`${node.url}/stops/*`, {
+      headers: { authorization: `Bearer ${token}` },
+    })
+    return `${response.status} ${await response.text()}`
+  }
+  expect(await read({ done: { ne: true } })).toMatch(/^401 .*retired field 'done'/)
+
+  // Leave the node as a start does: with an entry that the backfill has yet to reach.
+  const { migrator } = node.store
+  node.store.migrator = undefined
+  await node.state.set('stops/1', { done: true })
+  node.store.migrator = Object.assign(migrator!, { isBackfilled: false })
+  expect(await read({ status: { ne: 'delivered' } })).toBe('200 []')
+})
+
+test('a leader with only the pivot protocol gets no migrated pattern', async () => {
+  const keys = ['stops/*', 'notes/*']
+  const office = await runningNode({ keys, nativeLink: false })
+  const shop = await runningNode({ keys, leader: office.url, migrations })
+  for (const path of ['stops/1', 'notes/1']) await shop.state.set(path, { done: true })
+  await expect.poll(() => office.state.get('notes/1')).toBeTruthy()
   expect(await stopAt(office)).toBeUndefined()
+  await expect
+    .poll(() => JSON.stringify(shop.status().fleet[0]!.findings))
+    .toContain('does not share stops/*')
+
+  // Like a Go server, this proxy accepts no links.
+  const proxy = createHttpServer(({ url, headers }, response) => {
+    if (headers.upgrade) return void response.writeHead(404).end()
+    get(office.url + url!, (answer) => answer.pipe(response)).on('error', () => response.destroy())
+  }).listen(0, '127.0.0.1')
+  onTestFinished(() => void proxy.close())
+  await once(proxy, 'listening')
+  const leader = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
+  const kiosk = await runningNode({ keys: ['stops/*'], leader, migrations })
+  await expect.poll(() => JSON.stringify(kiosk.status())).toContain("can't carry migrated")
 })

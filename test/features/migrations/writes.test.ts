@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { timestampOf } from '../../../src/core/entry.ts'
-import { parseMigrations } from '../../../src/core/merge/merge.ts'
+import { lastWriteIn, parseMigrations } from '../../../src/core/merge/merge.ts'
 import { code, scene, type SceneOptions } from '../../state/scene.ts'
 import { migrate, PRIORITY, refuse, RETIRED, send, STATUS, STEPS, stopAt, STREET } from './scene.ts'
 
@@ -223,7 +223,40 @@ test('a delete by conditions is refused wherever a migration leaves their field 
   await remove('status', 'open')
   await migrate(node, RETIRED).catchUp()
   await expect(remove('done', false)).rejects.toThrow('that is retired')
-  await migrate(node).catchUp()
-  await expect(remove('done', false)).rejects.toThrow('another node has retired it')
+  node.store.migrator = undefined
+  await expect(remove('done', false)).rejects.toThrow('a migration has retired')
   expect(await node.paths()).toEqual(['stops/1'])
+})
+
+test.each([0, 3_600_000])(
+  'a backfill under a fast clock keeps the time and writer of a write that was %i ms ahead',
+  async (aheadMs) => {
+    const node = await scene()
+    const written = node.env.now()
+    node.env.stepClock(aheadMs)
+    await node.values.set('stops/1', { done: true })
+    await node.pass(600_000)
+    node.env.stepClock(3_600_000 - aheadMs)
+    await migrate(node).catchUp()
+    node.store.correctClock(-3_600_000_000_000n)
+    await node.store.restamp()
+    const entry = (await node.store.read('stops/1'))!
+    expect(Math.abs(Number(timestampOf(entry) - written))).toBeLessThan(1e6)
+    expect(lastWriteIn(entry).author.origin).toBe('own')
+  },
+)
+
+test('a set that loses to a concurrent one is a conflict, also after retirement', async () => {
+  const node = await scene()
+  migrate(node, RETIRED)
+  await node.values.set('stops/1', { done: true })
+  const { contests } = await node.take('stops/1', node.env.now() + 5000n, '{"status":"open"}')
+  expect(contests).toHaveLength(1)
+})
+
+test('a retired nested field adds no object to a new entry', async () => {
+  const node = await depot()
+  migrate(node, [{ from: 'place.street', to: 'street', retired: true }])
+  await node.values.set('stops/1', { street: 'Quay' })
+  expect(await node.stop()).toEqual({ street: 'Quay' })
 })
