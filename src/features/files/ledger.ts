@@ -1,7 +1,7 @@
 import { pack, readText, unpack } from '../../core/codec.ts'
 import { type Env, randomId } from '../../core/env.ts'
 import type { Query, QueryOptions } from '../../core/query/query.ts'
-import { scopeOf } from '../../core/query/permission.ts'
+import { scopeOf } from '../../state/rules/scope.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { serial } from '../../core/serial.ts'
 import { RECORD } from '../../store/records.ts'
