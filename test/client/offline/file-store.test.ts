@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { FileStore } from '../../../src/client/offline/files/file-store.ts'
 import { copyUnreferenced, takeOver } from '../../../src/client/offline/session/takeover.ts'
 import type { FileRow } from '../../../src/client/offline/storage/schema.ts'
@@ -21,7 +21,7 @@ function device() {
   return { userOf, chunks }
 }
 
-test("erase removes the bytes of fetched files too, and none of another user's", async () => {
+test("recycling removes delivered and fetched files, and none of another user's", async () => {
   const { userOf, chunks } = device()
   const [ada, bob] = [userOf('ada').files, userOf('bob').files]
   const [own, fetched] = [photo(10), photo(20)]
@@ -30,8 +30,25 @@ test("erase removes the bytes of fetched files too, and none of another user's",
   await ada.put(own.file, own.blob)
   await ada.cache(fetched.file, fetched.blob)
   expect(chunks()).toHaveLength(3)
-  await ada.erase()
+  await ada.update([own.file.$file], () => ({ isUnsent: false }))
+  await ada.eraseSpare()
   expect([chunks(), await ada.rows()]).toEqual([before, []])
+})
+
+test('recycling keeps the photos that another tab has added, or is adding', async () => {
+  const { userOf } = device()
+  const [recycling, { files }] = [userOf('ada').files, userOf('ada')]
+  const [added, adding] = [photo(10), photo(20)]
+  await files.put(added.file, added.blob)
+  const chunk = adding.blob.slice()
+  vi.spyOn(adding.blob, 'slice').mockReturnValue(chunk)
+  const read = vi
+    .spyOn(chunk, 'arrayBuffer')
+    .mockImplementation(() => recycling.eraseSpare().then(() => adding.blob.arrayBuffer()))
+  await files.put(adding.file, adding.blob)
+  expect(read).toHaveBeenCalled()
+  const kept = await Promise.all((await recycling.rows()).map((row) => recycling.read(row)))
+  expect(kept.map(({ size }) => size).sort()).toEqual([10, 20])
 })
 
 test('an unsent file stays unsent, with its paths, if a download of the same bytes ends later', async () => {
@@ -83,7 +100,7 @@ test('a takeover moves unsent files, and copies one whose write is still to come
     [20, 30],
     [10, 20],
   ])
-  await bob.files.erase()
+  await bob.files.purge(await bob.files.rows())
   expect((await ada.files.read((await ada.files.row(fresh.file.$file))!)).size).toBe(20)
 })
 

@@ -285,12 +285,11 @@ export class FileStore {
     return isCached ? this.#bytes.cache : this.#bytes.own
   }
 
-  /** Removes all files without a trace, even on a full device. */
-  async erase(): Promise<void> {
+  /** Removes the files that a node has, without a trace. Another tab may have added others, or be adding one. */
+  async eraseSpare(): Promise<void> {
     await this.abandon()
-    const [rows, claims] = await this.rowsAndClaims()
-    await this.removeClaims(claims)
-    await this.purge(rows)
+    const nowMs = this.#platform.nowMs()
+    await this.purge((await this.rows()).filter((row) => isSpare(row, nowMs)))
   }
 
   /** Stops the files that are being added, and removes what is written of them. */

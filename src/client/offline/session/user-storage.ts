@@ -46,13 +46,13 @@ export class UserStorage implements Evictable {
     return this.entries.evict()
   }
 
-  /** Removes all but undelivered writes and the client id, so that the next unknown user can have the storage. */
+  /** Removes all but undelivered work and the client id, so that the next unknown user can have the storage. */
   async recycle(): Promise<void> {
     const forget = async (): Promise<void> => {
       await this.writes.dismiss((kept) => 'partly' in kept)
       await this.entries.clear()
     }
-    await Promise.all([forget(), this.files.erase()])
+    await Promise.all([forget(), this.files.eraseSpare()])
   }
 
   /**
