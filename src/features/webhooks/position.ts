@@ -4,9 +4,7 @@ import { hasLostEntries } from '../../store/disk-health.ts'
 import { markFollowed } from '../../store/feed/retention.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
-
-/** Why a receiver may differ from the node: deletes were `purged` before they were sent, or the node has `lost` data. */
-export type Gap = 'purged' | 'lost'
+import type { Gap } from './status.ts'
 
 export interface Position {
   /** The path or glob that the cursor belongs to. */
@@ -32,15 +30,21 @@ export class StoredPosition {
     this.#path = path
   }
 
-  /** Stores the first position, if there is none. Call it before the node takes any write. */
-  async open(from: 'now' | 'start'): Promise<void> {
+  /**
+   * Stores the first position, if there is none. Call it before the node takes any write.
+   * @param configured the names of all webhooks of the node
+   */
+  async open(from: 'now' | 'start', configured: readonly string[]): Promise<void> {
     await markFollowed(this.#store)
     // Take it before the read: another server may store its first position meanwhile, and then accept writes.
     const first = this.#at(from === 'now' ? this.#store.seq : 0, this.#store.seq)
     const stored = await this.#read()
     // On a damaged disk, a missing position does not prove that the webhook is new.
     if (stored ? !this.#isKnown(stored) : hasLostEntries(this.#store)) await this.recover()
-    else if (!stored) await this.save(first)
+    else if (!stored) {
+      const hasGap = from === 'now' && (await this.#hasPredecessorBehind(configured))
+      await this.save({ ...first, gap: hasGap ? 'renamed' : undefined })
+    }
   }
 
   async load(): Promise<Position> {
@@ -75,6 +79,17 @@ export class StoredPosition {
     return { ...this.#at(0, Math.min(newest, Math.max(seq, began))), gap }
   }
 
+  /** Its position is not adopted: it may have been removed long ago, or have served another receiver. */
+  async #hasPredecessorBehind(configured: readonly string[]): Promise<boolean> {
+    return (await this.#store.notes(RECORD.webhook))
+      .filter(({ name }) => !configured.includes(name.slice(RECORD.webhook.length)))
+      .map(({ value }) => unpackPosition(value))
+      .some(
+        ({ path, cursor }) =>
+          path === this.#path && parseCursor(path, cursor).seq < this.#store.seq,
+      )
+  }
+
   #at(seq: number, began: number, path = this.#path): Position {
     return { path, cursor: cursorText(path, cursorAt(this.#store, seq, began)) }
   }
@@ -91,17 +106,20 @@ export class StoredPosition {
   async #read(): Promise<Position | undefined> {
     await this.#store.catchUp?.()
     const record = (await this.#store.notes(this.#name)).find(({ name }) => name === this.#name)
-    if (record === undefined) return undefined
-    const [path, cursor, gap] = readTuple(unpack(record.value), 'position of a webhook')
-    return {
-      path: readText(path, 'path'),
-      cursor: readText(cursor, 'cursor'),
-      gap: gap === null ? undefined : gap === 'purged' ? gap : 'lost',
-    }
+    return record && unpackPosition(record.value)
   }
 
   #write({ path, cursor, gap }: Position): Promise<void> {
     const value = pack([path, cursor, gap ?? null])
     return this.#store.saveNotes([{ name: this.#name, value }], 'any server')
+  }
+}
+
+function unpackPosition(bytes: Uint8Array): Position {
+  const [path, cursor, gap] = readTuple(unpack(bytes), 'position of a webhook')
+  return {
+    path: readText(path, 'path'),
+    cursor: readText(cursor, 'cursor'),
+    gap: gap === null ? undefined : gap === 'purged' || gap === 'renamed' ? gap : 'lost',
   }
 }

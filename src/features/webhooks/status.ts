@@ -1,6 +1,5 @@
 import type { Finding, OnlyHere } from '../../core/fleet/findings.ts'
 import { spanOf } from '../../core/fleet/format.ts'
-import type { Gap } from './position.ts'
 
 /** A shorter outage of a receiver, such as its deploy, is no finding. */
 const FINDING_AFTER_MS = 300_000
@@ -18,10 +17,14 @@ export interface WebhookStatus {
   readonly needsReset: boolean
 }
 
-export const GAP_CAUSES: Record<Gap, string> = {
+/** The reasons why a receiver may differ from the node. */
+export const GAP_CAUSES = {
   purged: 'deletes were purged before they could be sent',
   lost: 'the node was restored, or has lost data',
+  renamed: 'a removed webhook of the same path had not caught up',
 }
+
+export type Gap = keyof typeof GAP_CAUSES
 
 export function findingsOf(node: string, status: WebhookStatus): Finding[] {
   const { name, host, oldest, failure, gap, needsReset } = status

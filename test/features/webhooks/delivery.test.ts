@@ -165,6 +165,21 @@ test('purged deletes are a finding until it is dismissed, and all other changes 
   expect([await node.catchUp(), node.findings]).toEqual([[], ''])
 })
 
+test.each([
+  ['was behind', true, [], /removed webhook/],
+  ['had caught up', false, [], /^$/],
+  ['is still configured', true, ['books'], /^$/],
+])(
+  'a new name reports a gap only if needed: the old one %s',
+  async (_, isBehind, otherNames, finding) => {
+    const node = await inOutage()
+    if (isBehind) await node.set('a/1', 1)
+    await Object.assign(node, { name: 'accounts', otherNames }).crash()
+    expect(await node.catchUp()).toEqual([])
+    expect(node.findings).toMatch(finding)
+  },
+)
+
 test('a reset does not hide the purge of a delete that is still to be sent', async () => {
   const node = await inOutage()
   await node.delete('a/0')

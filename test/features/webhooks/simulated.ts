@@ -17,6 +17,8 @@ export class SimulatedNode {
   options: { path: string; from: 'now' | 'start'; where?: Where } = { path: 'a/*', from: 'now' }
   /** Throws to refuse a change. */
   respond: (change: Payload['data'], signal: AbortSignal) => unknown = () => undefined
+  name = 'books'
+  otherNames: string[] = []
   disk = new MemoryEngine()
   store!: LocalStore
   state!: State
@@ -41,10 +43,10 @@ export class SimulatedNode {
     this.store = await env.pass(LocalStore.open(this.disk, env, {}))
     this.state = new State({ store: this.store, env })
     if (prepare) await env.pass(prepare())
-    const stored = new StoredPosition(this.store, 'books', path)
-    await env.pass(stored.open(from))
+    const stored = new StoredPosition(this.store, this.name, path)
+    await env.pass(stored.open(from, [this.name, ...this.otherNames]))
     this.hook = new Webhook({
-      ...{ name: 'books', host: 'books.example', path, stored, env, feed: this.state.feed },
+      ...{ name: this.name, host: 'books.example', path, stored, env, feed: this.state.feed },
       query: new Query({ where }, invalid),
       warn: () => undefined,
       send: async ({ body }, signal) => {

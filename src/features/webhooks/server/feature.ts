@@ -17,7 +17,7 @@ import type { WebhookOptions } from './table.ts'
 export async function webhooksFeature(context: NodeContext): Promise<BuiltInFeature> {
   const { store, options, metrics } = context
   const configured = Object.entries(options.webhooks).map((hook) => partsOf(...hook, context))
-  for (const { stored, from } of configured) await stored.open(from)
+  for (const { stored, from } of configured) await stored.open(from, Object.keys(options.webhooks))
   const hooks = new Map<string, Webhook>()
   const each = <T>(call: (hook: Webhook) => T) => Array.from(hooks.values(), call)
   addMetric(metrics, () => each((hook) => hook.status))
