@@ -16,7 +16,7 @@ const refusal = (code: string, status = 400) => ({
 const set = (path: string, data: unknown = 1) => [{ op: 'set', path, data }] as const
 
 /** An outbox in simulated time, whose node answers each delivery by `answer`. */
-async function outboxOf(answer: () => unknown, storage = storeOn()) {
+async function outboxOf(answer: () => unknown, storage = storeOn(), globals = {}) {
   const env = new VirtualEnv()
   const asked: { atMs: number; members: string }[] = []
   const ask = async (members: string) => {
@@ -27,7 +27,7 @@ async function outboxOf(answer: () => unknown, storage = storeOn()) {
   const simulated = {
     ...{
       ...system,
-      globals: {},
+      globals,
       nowMs: () => Number(env.now() / 1_000_000n),
       monotonicMs: () => 0,
     },
@@ -120,6 +120,45 @@ describe('a backlog', () => {
     answer(last)
     await pass()
     expect(await inSecondTab()).toEqual([delivered, Array.isArray(last) ? 0 : 100])
+  })
+
+  /** Has one tab deliver 100 of 200 writes and then fail, after a second tab has read them all as pending. */
+  async function cutShort(globals = {}) {
+    const engine = new MemoryEngine()
+    let answer!: (results: unknown) => void
+    const next = () => new Promise((resolve) => (answer = resolve))
+    const first = await outboxOf(next, storeOn(engine), globals)
+    const second = await outboxOf(() => Array<unknown>(101).fill(WRITTEN), storeOn(engine), globals)
+    await second.pass()
+    first.outbox.lost()
+    await Promise.all(Array.from({ length: 200 }, (_, n) => first.outbox.write(set('a', n))))
+    await first.connect().then(() => first.pass())
+    answer(Array(100).fill(WRITTEN))
+    await first.pass().then(() => second.outbox.refresh())
+    expect(second.status.state.pending).toBe(200)
+    const fail = () => (answer({}), first.pass())
+    return { ...second, fail }
+  }
+
+  test('leaves nothing pending in a second tab that delivers its rest', async () => {
+    const { outbox, status, pass, fail } = await cutShort()
+    await fail()
+    await outbox.write(set('b')).then(() => pass())
+    expect(status.state.pending).toBe(0)
+  })
+
+  test('tells an offline tab how far it has come', async () => {
+    const tabs = new EventTarget()
+    class BroadcastChannel {
+      addEventListener = tabs.addEventListener.bind(tabs)
+      postMessage = () => tabs.dispatchEvent(new Event('message'))
+      close() {}
+    }
+    const { outbox, status, pass, fail } = await cutShort({ BroadcastChannel })
+    outbox.lost()
+    await pass(1000).then(fail)
+    await pass(1000)
+    expect(status.state.pending).toBe(100)
   })
 })
 

@@ -169,10 +169,11 @@ export class OutboxStore {
     }
   }
 
-  /** Ends a backlog that was cut short. */
-  async markAcknowledged(): Promise<void> {
-    if (this.#unmarked.size > 0)
-      await this.settle({ settled: [], written: new Set(), refused: [], overruled: [] })
+  /** Ends a backlog that was cut short. False if there was none. */
+  async markAcknowledged(): Promise<boolean> {
+    if (this.#unmarked.size === 0) return false
+    await this.settle({ settled: [], written: new Set(), refused: [], overruled: [] })
+    return true
   }
 
   /**

@@ -36,7 +36,7 @@ const MAX_REQUEUE_MS = 3_600_000
 /** The delay before the outbox is reread after another tab has changed it, so that one read covers many changes. */
 const REFRESH_DELAY_MS = 100
 
-export interface OutboxHost extends Omit<SenderHost, 'onSettled'> {
+export interface OutboxHost extends Omit<SenderHost, 'onSettled' | 'onRead' | 'tellTabs'> {
   /** Called whenever the pending or refused writes change. */
   changed(change: ShownChange): void
   /**
@@ -87,8 +87,12 @@ export class Outbox {
     this.#outcomes = new Outcomes(host.platform)
     this.#refreshTimer = new Timer(host.platform)
     this.#requeueTimer = new Timer(host.platform)
-    const onSettled = (settlement: Settlement) => this.#onSettled(settlement)
-    this.#sender = new Sender(store, this.#outcomes, { ...host, onSettled })
+    this.#sender = new Sender(store, this.#outcomes, {
+      ...host,
+      onSettled: (settlement) => this.#onSettled(settlement),
+      onRead: (writes) => this.#onRead(writes),
+      tellTabs: () => this.tellTabs(),
+    })
   }
 
   /** Reads the stored writes, and begins to follow the other tabs. */
@@ -286,6 +290,12 @@ export class Outbox {
     } catch (error) {
       throw this.#report(error)
     }
+  }
+
+  /** A tab that ends amid a backlog can't announce which writes it has delivered. */
+  async #onRead(stored: readonly PendingWrite[]): Promise<void> {
+    const pending = new Set(stored.map(({ stamp }) => stamp))
+    if (this.writes.some(({ stamp }) => !pending.has(stamp))) await this.refresh()
   }
 
   async #onSettled({ settled, written, refused, overruled }: Settlement): Promise<void> {

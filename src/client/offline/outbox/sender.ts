@@ -21,6 +21,9 @@ export interface SenderHost extends Pick<
 > {
   /** Called once the storage has the result of a delivery. */
   onSettled(settlement: Settlement): Promise<void>
+  /** Called with the stored pending writes, before they are sent. */
+  onRead(writes: readonly PendingWrite[]): Promise<void>
+  tellTabs(): void
 }
 
 /** Sends the pending writes in order while there is a connection, and backs off after a failure. */
@@ -101,7 +104,7 @@ export class Sender {
           try {
             await this.#drain()
           } finally {
-            await this.#store.markAcknowledged()
+            if (await this.#store.markAcknowledged()) this.#host.tellTabs()
           }
         })
       }
@@ -119,6 +122,7 @@ export class Sender {
     for (;;) {
       // One read serves many deliveries: writes made meanwhile, by any page, have later timestamps.
       const outgoing = await this.#store.outgoing()
+      await this.#host.onRead(outgoing.writes)
       if (outgoing.writes.length === 0 || this.#hello === undefined) return
       // An older node would refuse a whole message with a batch or an addition, and so block all other writes.
       const unsupported = this.#hello.batches ? [] : outgoing.writes.filter(needsBatches)
