@@ -54,6 +54,7 @@ async function play(world: World): Promise<void> {
     const known = [...saved]
     for (let turn = 0; turn < 3; turn++) {
       const page = await pageOf(tab)
+      // A comparison fetches changes in the order of their hashes, so the node may never have had this very page.
       const shown = new Map(page.map(({ index, data }) => [Number(index), data.rank]))
       const last = page.at(-1)!.data.rank
       const wrong = known.findIndex((rank, id) => (shown.get(id) ?? last) > rank)
