@@ -16,7 +16,7 @@ export interface FileProgress {
   /** The files that no node has confirmed yet. */
   readonly unsent: number
   readonly unsentBytes: number
-  /** The files of synced entries that are not on this device yet. After a reload, it grows as those are loaded. */
+  /** The files of synced entries that are not on this device yet. At least 1 until they are counted. */
   readonly missing: number
   /**
    * The paths to which this device has copied a reference that got no file, as when access to the original ended

@@ -46,6 +46,7 @@ test.each([
   await browser.stockUp(node.url, 'code', 'name')
   const { tab, resume } = await browser.loading(node.url)
   expect(tab.sync.state).toMatchObject({ ready: true, complete: true, online: false })
+  expect(tab.sync.state.files.missing).toBe(0)
   expect(dataOf(await tab.list(KEPT, byCode('c7')))).toEqual({ 7: article(7) })
   expect(idsOf(await tab.list(KEPT, byCode('unknown')))).toEqual([])
   expect(idsOf(await tab.list(KEPT, { orderBy: 'name', limit: 3 }))).toEqual(['0', '400', '343'])
@@ -113,6 +114,26 @@ test('an encrypted device answers after reading a few rows', async () => {
     return rows
   }
   await expect.poll(rowsUntilAnswer, { interval: 500 }).toBeLessThan(100)
+})
+
+test.each([
+  ['the first sync', 2],
+  ['a later sync', 2],
+  ['a later sync', 0],
+])('files that %s refers to count as missing during the load, and then %d', async (when, left) => {
+  const [node, browser] = [await stockedNode(), browserOn()]
+  if (when === 'a later sync') await browser.stockUp(node.url)
+  for (const n of ['1', '2'])
+    await node.state.set(`articles/${n}`, { photo: { $file: n.repeat(64), size: 1 } })
+  await browser.stockUp(node.url)
+  if (left === 0) {
+    for (const n of ['1', '2']) await node.state.delete(`articles/${n}`)
+    await browser.stockUp(node.url)
+  }
+  const { tab, resume } = await browser.loading()
+  expect(tab.sync.state).toMatchObject({ complete: true, files: { missing: 1 } })
+  resume()
+  await expect.poll(() => tab.sync.state.files.missing).toBe(left)
 })
 
 test('a greeting with a conditional permission ends the early answers', async () => {

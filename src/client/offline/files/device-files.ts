@@ -39,6 +39,7 @@ interface FilesHost extends OfflineHost {
   readonly changed: () => void
   /** Makes the other tabs look again which files are unsent. */
   readonly tellTabs: () => void
+  readonly isLoadingReferences: () => boolean
   readonly quota: Quota
 }
 
@@ -85,6 +86,8 @@ export class DeviceFiles implements LocalFiles {
   readonly #closing = new AbortController()
   #unsent: FileRow[] = []
   #missing = new Map<string, [path: string, file: FileReference]>()
+  /** True if `#missing` was found before all entries were loaded. */
+  #mayMissMore = false
   /** Defined while the node knows the client as the user of this storage. */
   #transport: FileTransport | undefined
   #writable: readonly string[] = []
@@ -113,7 +116,7 @@ export class DeviceFiles implements LocalFiles {
       const data = table.get(path)?.data
       const refers = filesIn(data).length > 0 && this.#lists.accept(table.get(path)!)
       if (refers) this.#kept.set(path, referencesIn(JSON.parse(data!)))
-      if (refers || this.#kept.delete(path)) this.#wake()
+      if ((refers || this.#kept.delete(path)) && !host.isLoadingReferences()) this.#wake()
     }
     if (host.keep.length > 0) table.listeners.push({ version, coverage: () => undefined })
   }
@@ -130,6 +133,10 @@ export class DeviceFiles implements LocalFiles {
     this.#isLoaded = true
     await this.#survey()
     if (this.#isUsed) this.#wake()
+  }
+
+  entriesLoaded(): void {
+    if (this.#mayMissMore || this.#kept.size > 0) this.#wake()
   }
 
   async put(file: FileReference, content: Content): Promise<void> {
@@ -480,6 +487,7 @@ export class DeviceFiles implements LocalFiles {
     this.#isUsed ||= rows.length + this.#claims.length + this.#kept.size > 0
     this.#storedBytes = rows.reduce((sum, { file }) => sum + file.size, 0)
     this.#unsent = rows.filter(isToSend).sort((a, b) => a.atMs - b.atMs)
+    this.#mayMissMore = this.#host.isLoadingReferences()
     this.#missing = new Map(
       [...this.#kept].flatMap(([path, files]) => files.map((file) => [file.$file, [path, file]])),
     )
@@ -516,7 +524,8 @@ export class DeviceFiles implements LocalFiles {
         (sum, { file }) => sum + file.size - (this.#received.get(file.$file) ?? 0),
         0,
       ),
-      missing: this.#missing.size,
+      // Zero tells an app that it can go offline.
+      missing: Math.max(this.#missing.size, this.#mayMissMore ? 1 : 0),
       error:
         this.#failures.get(waiting.find((hash) => this.#failures.has(hash)) ?? '') ??
         (lacksRoom

@@ -1,3 +1,4 @@
+import { filesIn } from '../../../core/file.ts'
 import type { Platform } from '../../platform.ts'
 import {
   DIRECTORY_KEY,
@@ -50,6 +51,7 @@ export async function renewDirectory(platform: Platform, tables: Tables): Promis
     ),
     lists: keysWith('coverage'),
     indexes: indexes.map((index) => unbuilt(platform, index)),
+    mayHaveFiles: rows.some((row) => 'lines' in row && row.lines.includes('$file')),
   }
   tables.directory.put(directory)
   return directory
@@ -71,7 +73,9 @@ export async function updateDirectory(
     indexes.push(updated ?? unbuilt(platform, index))
   }
   const blocks = withBlocks(before.blocks, changes.blocks)
-  const after = { ...before, blocks, lists: [...lists], indexes }
+  const mayHaveFiles =
+    before.mayHaveFiles || changes.replaced.some(([, , saved]) => filesIn(saved?.data).length > 0)
+  const after = { ...before, blocks, lists: [...lists], indexes, mayHaveFiles }
   if (JSON.stringify(after) !== JSON.stringify(before)) tables.directory.put(after)
   return after
 }

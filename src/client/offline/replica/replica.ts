@@ -102,6 +102,11 @@ export class Replica {
     return this.#start !== undefined
   }
 
+  /** True while entries that refer to files may have yet to be loaded. */
+  get isLoadingReferences(): boolean {
+    return this.#start?.snapshot.directory.mayHaveFiles === true
+  }
+
   /** Loads the table, unless reads can be served without it. {@link Replica.loadRest} must follow. */
   async open(name: string): Promise<void> {
     const host = this.#host

@@ -52,6 +52,7 @@ export class UserSession {
     this.files = new DeviceFiles(stored.files, this.replica.table, {
       ...named,
       tellTabs: () => this.outbox.tellTabs(),
+      isLoadingReferences: () => this.replica.isLoadingReferences,
     })
     stored.writes.isKnown = this.files.isKnown
     this.outbox = new Outbox(stored.writes, {
@@ -83,7 +84,10 @@ export class UserSession {
       await files.load().catch(failed)
       await this.outbox.load()
       if (replica.isLoading) {
-        this.loaded = replica.loadRest(stored.name).then(() => this.#tellFiles({ all: [] }))
+        this.loaded = replica.loadRest(stored.name).then(() => {
+          this.#tellFiles({ all: [] })
+          files.entriesLoaded()
+        })
         quota.activeUser = { ...active, loaded: this.loaded }
       }
     } catch (error) {

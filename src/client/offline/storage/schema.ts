@@ -148,6 +148,8 @@ export interface DirectoryRow {
   /** The keys of the records of complete lists. */
   readonly lists: readonly string[]
   readonly indexes: readonly StoredIndex[]
+  /** False if no saved entry refers to a file. */
+  readonly mayHaveFiles: boolean
 }
 
 export interface StoredIndex {
