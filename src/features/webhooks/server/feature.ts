@@ -33,6 +33,8 @@ export async function webhooksFeature(context: NodeContext): Promise<BuiltInFeat
         hooks.set(parts.name, new Webhook({ ...parts, feed: state.text.feed }))
     },
     async start({ state }) {
+      // A program's own store may expect the links as the only listener of `lead`.
+      if (configured.length === 0) return
       for (const { name, path } of configured) await assertFollowable(state.text.feed, name, path)
       const lead = (leads: boolean) =>
         void each((hook) => hook.setRole(leads ? 'sender' : 'standby'))
