@@ -56,6 +56,10 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['forget', 'north'],
   ['refused'],
   ['refused', '--dismiss', 'a'],
+  ['webhook', 'list'],
+  ['webhook', 'skip', 'a'],
+  ['webhook', 'reset', 'a', '--from', 'now'],
+  ['webhook', 'dismiss', 'a'],
   ['retire', 'north'],
   ['recover', '--from', 'north'],
   ['revert', 'a/*', '--since', '1h', '--yes'],
@@ -104,7 +108,7 @@ test('the table has every command that asks a node', async () => {
         ? [name]
         : []
   const named = COMMANDS.map(([first, second]) =>
-    ['cluster', 'events', 'file'].includes(first!) ? `${first} ${second}` : first,
+    ['cluster', 'events', 'file', 'webhook'].includes(first!) ? `${first} ${second}` : first,
   )
   expect([...new Set(named)].sort()).toEqual(leaves(program, '').sort())
 })

@@ -461,6 +461,8 @@ test('the table covers each kind of finding, except those tested on real nodes',
     'people',
     'lost-files',
     'unattached-files',
+    'migration',
+    'webhook',
     'standby',
   ])
 })

@@ -9,6 +9,7 @@ import { Client } from '../../../server/client.ts'
 import { directory } from '../../../server/directory.ts'
 import { PATIENT_EVENTS, runningNode } from '../../../server/running.ts'
 import { LONG_LEASE_MS } from '../../../cluster/leases.ts'
+import { receiver } from '../../webhooks/receiver.ts'
 
 const PATIENCE = { timeout: 60_000 }
 
@@ -79,7 +80,8 @@ test('each labelled gauge is the same in two scrapes, and a series ends with its
   const disk = { memory: false, data: await directory() }
   const shared = { keys: ['settings'], nodesKey: 'devices/*' }
   const env = { ...machineEnv }
-  const node = await runningNode({ id: 'a', ...disk, ...shared, cluster: {}, events: {} }, env)
+  const parts = { cluster: {}, events: {}, webhooks: { books: (await receiver()).hook } }
+  const node = await runningNode({ id: 'a', ...disk, ...shared, ...parts }, env)
   const alone = node.status()
   await runningNode({ id: 'b', leader: node.url, keys: shared.keys })
   const { ScriptedPeer } = await import('../../pivot/scripted-peer.ts')
