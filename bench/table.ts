@@ -24,7 +24,7 @@ import { globDelete } from './table/glob-delete.ts'
 import { idle } from './table/idle.ts'
 import { machine, rowJson, sectionsOf, writeSection } from './table/print.ts'
 import { reads } from './table/reads.ts'
-import { gets, posts } from './table/requests.ts'
+import { requests } from './table/requests.ts'
 import type { DataSet, Row } from './table/row.ts'
 import { rowPermissions } from './table/row-permissions.ts'
 import { seenElsewhere } from './table/seen-elsewhere.ts'
@@ -44,8 +44,7 @@ const QUESTIONS = {
   eventLog,
   socketWrites,
   storeWrites,
-  posts,
-  gets,
+  requests,
   seenElsewhere,
   catchUp,
   memoryAtStart,

@@ -3,7 +3,6 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { percentile } from './figures.ts'
 import { Load, type NextRequest, requestBytes } from './load.ts'
-import { recordId, RECORDS, startPocketBase } from './pocketbase.ts'
 import { builtPackage, isSide, type Serve, type Served, type Side, startSide } from './side.ts'
 
 const CONNECTIONS = 64
@@ -60,14 +59,12 @@ const sides: Record<string, Serve> = {
   bare,
 }
 
+export const startBareServer = () => startSide(import.meta.url, 'bare')
+
 const padding = randomBytes(1 << 16).toString('base64')
 
 function randomPath(): string {
   return `/users/${Math.floor(Math.random() * PATHS)}`
-}
-
-function randomRecord(): string {
-  return `${RECORDS}/${recordId(Math.floor(Math.random() * PATHS))}`
 }
 
 function randomName(): string {
@@ -88,8 +85,6 @@ function cycle(make: () => Buffer): NextRequest {
 
 export const get = cycle(() => requestBytes('GET', randomPath()))
 export const post = cycle(() => requestBytes('POST', randomPath(), randomBody()))
-export const pocketBaseGet = cycle(() => requestBytes('GET', randomRecord()))
-export const pocketBasePatch = cycle(() => requestBytes('PATCH', randomRecord(), randomBody()))
 
 export interface Figures {
   readonly perSecond: number
@@ -102,10 +97,10 @@ export interface Figures {
 
 /** One side under load. */
 class Contender {
-  readonly #side: Pick<Side, 'cpuUs' | 'stop'>
+  readonly #side: Side
   readonly #load: Load
 
-  constructor(side: Pick<Side, 'cpuUs' | 'stop'>, load: Load) {
+  constructor(side: Side, load: Load) {
     this.#side = side
     this.#load = load
   }
@@ -124,13 +119,6 @@ class Contender {
       warm += (await load.put(next, ROUND_MS)).count
     }
     return new Contender(side, load)
-  }
-
-  /** A compiled program needs no warm-up. */
-  static async ofPocketBase(): Promise<Contender> {
-    const side = await startPocketBase()
-    await side.fill(Array.from({ length: PATHS }, randomName))
-    return new Contender(side, await Load.open(side.port, CONNECTIONS))
   }
 
   async round(next: NextRequest): Promise<Figures> {
@@ -153,31 +141,23 @@ class Contender {
 export interface Round {
   readonly ours: Figures
   readonly theirs: Figures
-  readonly pocketBase: Figures | undefined
 }
 
-/**
- * Measures one process of each side, in turn: a node of that kind, and bare `node:http`.
- * @param forPocketBase the same requests for PocketBase, to measure that too
- */
+/** Measures one process of each side, in turn: a node of that kind, and bare `node:http`. */
 export async function roundsOf(
   name: 'memory' | 'durable',
   next: NextRequest,
   count: number,
-  forPocketBase?: NextRequest,
 ): Promise<Round[]> {
-  const peer = forPocketBase && (await Contender.ofPocketBase())
   const ours = await Contender.of(name, next)
   const theirs = await Contender.of('bare', next)
   const rounds: Round[] = []
   for (let round = -WARMUP_ROUNDS; round < count; round++) {
     const figures = { ours: await ours.round(next), theirs: await theirs.round(next) }
-    const pocketBase = await peer?.round(forPocketBase!)
-    if (round >= 0) rounds.push({ ...figures, pocketBase })
+    if (round >= 0) rounds.push(figures)
   }
   await ours.close()
   await theirs.close()
-  await peer?.close()
   return rounds
 }
 

@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
-import { cpuSeconds } from './process.ts'
 import { freePort, Program } from './program.ts'
 
 export const POCKETBASE = 'pocketbase'
@@ -31,17 +30,18 @@ export async function startPocketBase() {
     if (!answer.ok) throw new Error(`PocketBase, ${method} ${path}: ${await answer.text()}`)
     return answer.json()
   }
-  /** Creates the collection of {@link RECORDS}, with a record for each name. */
-  async function fill(names: readonly string[]): Promise<void> {
+  /** Creates the collection of {@link RECORDS}. */
+  async function createCollection(): Promise<void> {
     const signIn = '/api/collections/_superusers/auth-with-password'
     token = ((await ask('POST', signIn, { identity, password })) as { token: string }).token
     // By default it stores a line for each request, which the other sides don't.
     await ask('PATCH', '/api/settings', { logs: { maxDays: 0 } })
-    const fields = [{ name: 'name', type: 'text' }]
-    await ask('POST', '/api/collections', { name: 'rows', fields, viewRule: '', updateRule: '' })
-    for (const [n, name] of names.entries()) await ask('POST', RECORDS, { id: recordId(n), name })
+    const fields = [
+      { name: 'text', type: 'text' },
+      { name: 'cents', type: 'number' },
+    ]
+    await ask('POST', '/api/collections', { name: 'rows', fields, viewRule: '', createRule: '' })
   }
   const { pid } = program
-  const cpuUs = async () => cpuSeconds(pid) * 1e6
-  return { port, pid, fill, cpuUs, stop: () => program.stop() }
+  return { port, pid, createCollection, stop: () => program.stop() }
 }

@@ -1,17 +1,14 @@
-import { randomUUID } from 'node:crypto'
 import { ask, COUCHDB, startCouchDb } from '../lib/couchdb.ts'
 import { median } from '../lib/figures.ts'
-import { elapsed, Load, type NextRequest, requestBytes } from '../lib/load.ts'
+import { CONNECTIONS, ENTRIES, httpRates, type Requests, sale } from '../lib/http-rates.ts'
+import { elapsed, requestBytes } from '../lib/load.ts'
 import { startNode } from '../lib/node.ts'
 import { residentBytes } from '../lib/process.ts'
 import { pathOf } from '../lib/program.ts'
 import type { Row } from './row.ts'
 
-const ENTRIES = 50_000
 const BATCH = 1000
 const ROUNDS = 3
-const CONNECTIONS = 64
-const LOAD_MS = 3000
 const SINGLE_WRITES = 60
 const POLL_MS = 50
 const MAX_SYNC_MS = 300_000
@@ -50,7 +47,6 @@ interface Product {
   changes(server: Server, after?: string): Promise<FeedPage>
 }
 
-const sale = () => ({ text: Array.from({ length: 5 }, () => randomUUID()).join(), cents: 280 })
 const urlOf = ({ port }: Server) => `http://127.0.0.1:${port}`
 
 async function node(...options: string[]): Promise<Server> {
@@ -126,10 +122,11 @@ async function measure(product: Product): Promise<Figures> {
     const replication = await replicate(product, office, shop)
     await shop.stop()
     const body = JSON.stringify(sale())
-    let n = 0
-    const writes = await rate(office, () => requestBytes(product.method, `/sales/w${n++}`, body))
-    const reads = await rate(office, () => requestBytes('GET', `/sales/s${(n++ * 7919) % ENTRIES}`))
-    return { ...replication, writes, reads, memory }
+    const requests: Requests = {
+      write: (n) => requestBytes(product.method, `/sales/s${n}`, body),
+      read: (n) => requestBytes('GET', `/sales/s${n}`),
+    }
+    return { ...replication, ...(await httpRates(office.port, requests, ENTRIES)), memory }
   } finally {
     await office.stop()
   }
@@ -157,9 +154,4 @@ async function replicate(product: Product, office: Server, shop: Server) {
     delays.push(performance.now() - written)
   }
   return { sync, seen: median(delays) }
-}
-
-async function rate({ port }: Server, next: NextRequest): Promise<number> {
-  const load = await Load.open(port, CONNECTIONS)
-  return (await load.put(next, LOAD_MS).finally(() => load.close())).perSecond
 }

@@ -1,34 +1,70 @@
 import { median } from '../lib/figures.ts'
-import { get, post, pocketBaseGet, pocketBasePatch, roundsOf } from '../lib/http-sides.ts'
-import type { NextRequest } from '../lib/load.ts'
-import { POCKETBASE } from '../lib/pocketbase.ts'
+import { CONNECTIONS, httpRates, type Requests, sale } from '../lib/http-rates.ts'
+import { startBareServer } from '../lib/http-sides.ts'
+import { requestBytes } from '../lib/load.ts'
+import { startNode } from '../lib/node.ts'
+import { POCKETBASE, recordId, RECORDS, startPocketBase } from '../lib/pocketbase.ts'
 import { isInstalled } from '../lib/program.ts'
 import type { Row } from './row.ts'
 
-const ROUNDS = 7
+const ROUNDS = 3
+const SALE = sale()
+const BODY = JSON.stringify(SALE)
 
-/** Measures durable writes by HTTP. */
-export async function* posts(): AsyncGenerator<Row> {
-  const rates = await ratesOf(post, pocketBasePatch, 'PocketBase, not synced')
-  yield {
-    question: 'rate of durable POST, 64 connections',
-    ...rates,
-    goal: { bound: '≥', value: 0.6 },
+const byPath: Requests = {
+  write: (n) => requestBytes('POST', `/sales/s${n}`, BODY),
+  read: (n) => requestBytes('GET', `/sales/s${n}`),
+}
+
+const byRecord: Requests = {
+  write: (n) => requestBytes('POST', RECORDS, JSON.stringify({ id: recordId(n), ...SALE })),
+  read: (n) => requestBytes('GET', `${RECORDS}/${recordId(n)}`),
+}
+
+/** Measures writes and reads by HTTP, under the same load as beside CouchDB. */
+export async function* requests(): AsyncGenerator<Row> {
+  const sides = [
+    { name: 'Skerry', measure: ofNode },
+    { name: 'bare node:http, in memory', measure: ofBareServer },
+    ...(isInstalled(POCKETBASE) ? [{ name: 'PocketBase', measure: ofPocketBase }] : []),
+  ].map((side) => ({ ...side, rounds: [] as { writes: number; reads: number }[] }))
+  for (let round = 0; round < ROUNDS; round++)
+    for (const { rounds, measure } of sides) rounds.push(await measure())
+  const figuresOf = (kind: 'writes' | 'reads') => {
+    const [ours, ...peers] = sides.map(({ name, rounds }) => ({
+      name,
+      value: median(rounds.map((rates) => rates[kind])),
+    }))
+    return { ours: ours!.value, peers, unit: 'requests/s', ratiosOnly: true }
   }
+  const goal = { bound: '≥', value: 0.6 } as const
+  yield {
+    question: `rate of durable POST, ${CONNECTIONS} connections`,
+    ...figuresOf('writes'),
+    goal,
+  }
+  yield { question: `rate of GET, ${CONNECTIONS} connections`, ...figuresOf('reads') }
 }
 
-/** Measures reads of single entries by HTTP. */
-export async function* gets(): AsyncGenerator<Row> {
-  const rates = await ratesOf(get, pocketBaseGet, 'PocketBase')
-  yield { question: 'rate of cached GET, 64 connections', ...rates }
+async function ofNode() {
+  const node = await startNode()
+  return measureAndStop({ ...node, port: Number(new URL(node.url).port) }, byPath)
 }
 
-async function ratesOf(next: NextRequest, forPocketBase: NextRequest, label: string) {
-  const hasPeer = isInstalled(POCKETBASE)
-  const rounds = await roundsOf('durable', next, ROUNDS, hasPeer ? forPocketBase : undefined)
-  const rateOf = (side: 'ours' | 'theirs' | 'pocketBase') =>
-    median(rounds.map((round) => round[side]!.perSecond))
-  const peers = [{ name: 'bare node:http, in memory', value: rateOf('theirs') }]
-  if (hasPeer) peers.push({ name: label, value: rateOf('pocketBase') })
-  return { ours: rateOf('ours'), unit: 'requests/s', peers, ratiosOnly: true }
+async function ofBareServer() {
+  return measureAndStop(await startBareServer(), byPath)
+}
+
+async function ofPocketBase() {
+  const server = await startPocketBase()
+  await server.createCollection()
+  return measureAndStop(server, byRecord)
+}
+
+async function measureAndStop(server: { port: number; stop(): Promise<void> }, load: Requests) {
+  try {
+    return await httpRates(server.port, load)
+  } finally {
+    await server.stop()
+  }
 }
