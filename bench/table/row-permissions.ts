@@ -64,7 +64,7 @@ export async function* rowPermissions(data: DataSet): AsyncGenerator<Row> {
   await Promise.all([office!, ...carers].map((client) => client.close()))
   await node.stop()
   yield {
-    question: `a patch while ${USERS} people watch their own entries: processor`,
+    question: `a patch while ${USERS} users watch their own entries: processor`,
     ...{ entries, ours: median(watched), unit: 'ms' },
     peers: [{ name: 'nobody watches', value: median(unwatched) }],
     goal: { bound: '≤', value: 3 },
