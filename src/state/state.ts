@@ -112,12 +112,11 @@ export class State extends Queries {
     const history = new HistoryReader(options, rules, parts.versions)
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, planner, committer })
-    const evictAfterMs = (this.#evictAfterMs = options.evictAfterMs ?? new Map<string, number>())
     const reverter = new Reverter({
       ...parts,
       history,
       planner,
-      evictAfterMs,
+      evictAfterMs: this.#evictAfterMs,
       writer: this.#writer,
     })
     this.parts = { ...parts, search, history, reverter }

@@ -10,6 +10,8 @@ export const MAX_REPORTED_FINDINGS = 20
 
 const MAX_TEXT_CHARACTERS = 1024
 
+export const MAX_ROUTE_NODES = 16
+
 /** The time span over which a node counts the disconnects of each peer. */
 export const LOSS_WINDOW_MS = 900_000
 
@@ -83,6 +85,8 @@ export interface NodeReport extends Diagnosis {
   /** The version of the web app that the node serves; see the option `app`. */
   readonly app?: string | undefined
   readonly migrations?: readonly MigrationReport[] | undefined
+  /** The ids on the way to a node that can't handle retired fields. The reporter's id stands for hidden ones. */
+  readonly routeToOutdated?: readonly string[] | undefined
   readonly startedMs?: number | undefined
   /** The result of {@link allLinkedSinceMs} for the peers that were left out of this report. */
   readonly othersLinkedMs?: number | undefined
@@ -107,6 +111,7 @@ export function readReport(text: string): NodeReport | undefined {
     version,
     app,
     migrations,
+    routeToOutdated,
     startedMs,
     othersLinkedMs,
     url,
@@ -122,6 +127,7 @@ export function readReport(text: string): NodeReport | undefined {
     version: typeof version === 'string' ? version.slice(0, MAX_VERSION_CHARACTERS) : '',
     app: typeof app === 'string' && /^\w{1,64}$/.test(app) ? app : undefined,
     migrations: listIn(migrations, (each) => migrationIn(fieldsOf(each)), MAX_MIGRATED_PATTERNS),
+    routeToOutdated: listIn(routeToOutdated, (each) => each, MAX_ROUTE_NODES)?.filter(isNodeId),
     startedMs: numberIn(startedMs),
     url: typeof url === 'string' && ORIGIN.test(url) ? url : undefined,
     disk: disk === undefined ? undefined : diskIn(fieldsOf(disk)),

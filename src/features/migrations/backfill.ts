@@ -35,6 +35,7 @@ interface Saved {
   readonly progress: Progress
   readonly unconverted: readonly string[]
   readonly oldWritesMs: Readonly<Record<string, number>>
+  readonly retired?: readonly string[]
 }
 
 /**
@@ -74,6 +75,12 @@ export class Backfill {
     this.#isStopped = true
     await this.#task.stop()
     if (this.#progress.scope !== '' && this.failure === undefined) await this.#save(0)
+  }
+
+  /** True if a step is retired that was not at the node's last run. */
+  async hasNewRetirement(): Promise<boolean> {
+    const before = (await this.#readSaved())?.retired ?? []
+    return this.#retired.some((name) => !before.includes(name))
   }
 
   report(): MigrationReport[] {
@@ -163,11 +170,19 @@ export class Backfill {
     )
   }
 
-  async #load(): Promise<void> {
+  get #retired(): string[] {
+    return this.#namedSteps.flatMap(([name, { isRetired }]) => (isRetired ? name : []))
+  }
+
+  async #readSaved(): Promise<Saved | undefined> {
     const record = await readMetadata(this.#store, RECORD.backfill)
-    if (record === undefined) return
-    this.#saved.text = readText(unpack(record), 'backfill')
-    const saved = JSON.parse(this.#saved.text) as Saved
+    return record && (JSON.parse(readText(unpack(record), 'backfill')) as Saved)
+  }
+
+  async #load(): Promise<void> {
+    const saved = await this.#readSaved()
+    if (saved === undefined) return
+    this.#saved.text = JSON.stringify(saved)
     this.#progress = saved.progress
     for (const path of saved.unconverted) this.unconverted.add(path)
     const { oldWritesMs } = this.#migrator
@@ -183,8 +198,8 @@ export class Backfill {
     const oldWritesMs = Object.fromEntries(
       this.#namedSteps.map(([name, step]) => [name, this.#migrator.oldWritesMs.get(step) ?? 0]),
     )
-    const unconverted = [...this.unconverted]
-    const saved: Saved = { progress: this.#progress, unconverted, oldWritesMs }
+    const [unconverted, retired] = [[...this.unconverted], this.#retired]
+    const saved: Saved = { progress: this.#progress, unconverted, oldWritesMs, retired }
     const text = JSON.stringify(saved)
     if (text !== this.#saved.text)
       await this.#store.saveNotes([{ name: RECORD.backfill, value: pack(text) }], 'any server')

@@ -1,22 +1,20 @@
 import type { Finding } from '../../core/fleet/findings.ts'
 import { counted, listed } from '../../core/fleet/format.ts'
-import type { NodeReport } from '../../core/fleet/report.ts'
 import { intersect } from '../../core/path.ts'
+import type { Fleet } from '../../sync/fleet/fleet.ts'
 import type { Backfill } from './backfill.ts'
 
 const MAX_NAMED_PATHS = 3
 
-export interface LinkedPeer {
-  readonly report: NodeReport
-  /** The patterns whose changes this node receives from the peer. */
-  readonly received: readonly string[]
+export function describeOutdated(route: readonly string[]): string {
+  return `${route.at(-1)}, or a node behind it, was last seen with a release before 0.5.0, where a permission on a retired field can match all entries`
 }
 
-/** Reports a failing backfill, unconverted entries, and peers with other steps. */
+/** Reports a failing backfill, unconverted entries, and peers with other steps or an outdated release. */
 export function migrationFindings(
   node: string,
   backfill: Backfill,
-  peers: readonly LinkedPeer[],
+  { gossip: { linkedPeers }, routeToOutdated }: Fleet,
 ): Finding[] {
   const findings: Finding[] = []
   const add = (says: string, advice: string, paths?: string[]) =>
@@ -32,8 +30,11 @@ export function migrationFindings(
       paths,
     )
   }
-  for (const { pattern, checksum } of backfill.report()) {
-    const differing = peers.filter(({ report, received }) => {
+  const reports = backfill.report()
+  if (routeToOutdated && reports.some(({ oldFields }) => oldFields.some(({ retired }) => retired)))
+    add(`has retired a field, but ${describeOutdated(routeToOutdated)}.`, 'Upgrade that node.')
+  for (const { pattern, checksum } of reports) {
+    const differing = linkedPeers.filter(({ report, received }) => {
       const theirs = report.migrations?.find((each) => each.pattern === pattern)
       // A peer that only pulls the pattern, or does not share it, needs no steps.
       return theirs?.checksum !== checksum && received.some((each) => intersect(each, pattern))

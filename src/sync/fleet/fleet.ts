@@ -13,6 +13,7 @@ import { Traffic } from '../peers/traffic.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 import type { Forget } from '../protocol/messages.ts'
+import { routeToOutdated } from './outdated.ts'
 import { ReplicationPositions } from './positions.ts'
 
 /** Interval for saving the traffic counters and the time. After a crash, that time tells when the links ended. */
@@ -52,7 +53,8 @@ export class Fleet {
     this.quality = new LinkQuality(env)
     this.traffic = new Traffic(store, env)
     this.#departures = new Departures(store)
-    this.gossip = new Gossip(context, about, () => this.#peers, region)
+    const facts = about && (() => ({ ...about(), routeToOutdated: this.routeToOutdated }))
+    this.gossip = new Gossip(context, facts, () => this.#peers, region)
     context.metadata.onLoad(() => this.#load())
   }
 
@@ -84,6 +86,23 @@ export class Fleet {
     const [own, ...others] = this.gossip.reports
     if (own === undefined) return []
     return [{ ...own, peers: own.peers.map((peer) => this.#unlinkedIfSilent(peer)) }, ...others]
+  }
+
+  get routeToOutdated(): string[] | undefined {
+    const { store, known, admitted } = this.#context
+    return routeToOutdated(store.nodeId, known, this.#departures, (peer) =>
+      admitted.has(peer.nodeId),
+    )
+  }
+
+  receiveReports(link: Link, texts: readonly string[]): void {
+    this.gossip.receive(link, texts)
+    const { nodeId } = link.peer!
+    const route = this.gossip.reportOf(nodeId)?.routeToOutdated
+    if (route?.join() === this.#departures.get(nodeId)?.routeToOutdated?.join()) return
+    // A disk failure is reported elsewhere, and the record stays in memory.
+    this.#departures.update(nodeId, { routeToOutdated: route }).catch(() => undefined)
+    this.gossip.changed()
   }
 
   /** The links of the fleet, each under a name that its next connection does not have, with the node at its far end. */

@@ -115,6 +115,10 @@ export class Gossip {
     })
   }
 
+  reportOf(nodeId: string): NodeReport | undefined {
+    return this.#reports.get(nodeId)?.report
+  }
+
   /** Returns a node's latest report as the JSON text that was received. */
   textOf(nodeId: string): string | undefined {
     return this.#reports.get(nodeId)?.text
@@ -297,7 +301,10 @@ function aboutItself(report: NodeReport, { restricted, peer, session }: Link): N
   const migrations = report.migrations?.filter(({ pattern }) =>
     session?.keys.some((shared) => intersect(shared, pattern)),
   )
-  return { ...report, peers: [], othersLinkedMs, findings, migrations, onlyHere: undefined }
+  // The route keeps its length, whose limit ends a cycle through hidden nodes.
+  const route = report.routeToOutdated?.map((id) => (id === peer!.nodeId ? id : report.id))
+  const hidden = { peers: [], onlyHere: undefined, routeToOutdated: route }
+  return { ...report, ...hidden, othersLinkedMs, findings, migrations }
 }
 
 function encode(report: NodeReport): EncodedReport {

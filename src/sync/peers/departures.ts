@@ -1,7 +1,7 @@
 import { pack } from '../../core/codec.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
-import { nullable, record, stamp, text } from '../protocol/fields.ts'
+import { nullable, record, stamp, text, texts } from '../protocol/fields.ts'
 import { DurableMap, readDecodedMetadata } from '../protocol/records.ts'
 
 /** The last known state of a peer, recorded when its connection ended. */
@@ -14,6 +14,8 @@ export interface Departure {
   readonly report?: string | undefined
   /** The id of a different node that later answered at the departed node's address. */
   readonly replacedBy?: string | undefined
+  /** That field of the peer's last report. It is saved on arrival, since a start relies on it even after a crash. */
+  readonly routeToOutdated?: readonly string[] | undefined
 }
 
 const DEPARTURE = record<Departure>({
@@ -21,6 +23,7 @@ const DEPARTURE = record<Departure>({
   clockOffset: nullable(stamp),
   report: nullable(text),
   replacedBy: nullable(text),
+  routeToOutdated: nullable(texts),
 })
 
 /** The durable record of how each node's last link ended, by node id. The status shows it while the node is away. */

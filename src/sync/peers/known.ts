@@ -27,6 +27,8 @@ export interface KnownPeer {
   readonly durable: boolean
   /** False if the peer's release accepts only paths of ASCII letters, digits, `_`, `.` and `-`. */
   readonly anyPath: boolean
+  /** True if the peer's permissions fail closed on a field that a migration has retired. */
+  readonly supportsRetiredFields?: boolean | undefined
   /** True if the peer has this node as its leader; undefined if the peer's Skerry release is too old to tell. */
   readonly follows?: boolean | undefined
   /** The time of the peer's last connection, or of its removal by an operator. In nanoseconds. */
@@ -47,6 +49,7 @@ const PEER = record<Omit<KnownPeer, 'nodeId'>>({
   anyPath: flag,
   follows: nullable(flag),
   sendOnlyKeys: { ...texts, read: (keys = [], name) => texts.read(keys, name) },
+  supportsRetiredFields: nullable(flag),
 })
 
 /**
@@ -165,6 +168,7 @@ export class KnownPeers {
       sendOnlyKeys: sent.filter((key) => !taken.includes(key)),
       bounded: hello.bounded === true,
       anyPath: supports(hello, 'paths'),
+      supportsRetiredFields: supports(hello, 'retired-fields'),
       follows: hello.features?.includes(FOLLOWS),
       since: known === undefined || now > known.since ? now : known.since + 1n,
     })

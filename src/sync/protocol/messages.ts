@@ -26,6 +26,7 @@ export const OLDEST_PROTOCOL = 1
  * - `conditions`: a list of users may have permissions with `where` and `fields`
  * - `evict`: a leader confirms that it stores entries, before a follower evicts them
  * - `user-ids`: the users of a list may have the fields `id` and `unlocks`
+ * - `retired-fields`: a permission matches no entry from which a migration has retired a field of its conditions
  */
 export const FEATURES = [
   'withheld',
@@ -43,6 +44,7 @@ export const FEATURES = [
   'conditions',
   'evict',
   'user-ids',
+  'retired-fields',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be notified of its leader's address changes. */

@@ -9,7 +9,7 @@ import { NOWHERE } from '../../client/offline/tablet.ts'
 import { releasedBuild, releasedClient } from '../../released/builds.ts'
 import { Model, PATHS, seeds, stepsOf, type Stop } from './model.ts'
 
-// The model on real nodes, links and offline clients. One shop and the old app run release 0.4.0.
+// The model on real nodes, links and offline clients. The old app runs release 0.4.0, and so does one shop at first.
 
 test.each(seeds(2))(
   'a fleet keeps all edits through a migration, a restore and retirement, seed %i',
@@ -139,6 +139,16 @@ test.each(seeds(2))(
     await deploy(0.3)
     await work()
 
+    await deploy(1)
+    for (const device of devices) await visit(device)
+    await settled()
+
+    // Retirement is refused until all nodes are upgraded, and know that.
+    sites[2]!.version = 1
+    await deploy(1)
+    for (const { node } of sites)
+      await expect.poll(() => node!.status().fleet[0]!.routeToOutdated).toBeUndefined()
+    await work()
     isRetired = true
     await deploy(1)
     for (const device of devices) await visit(device)

@@ -5,8 +5,9 @@ import type { Links } from '../../../server/links/links.ts'
 import { pulledKeys } from '../../../server/options/keys.ts'
 import { invalid } from '../../../server/options/kinds.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
+import { readRouteToOutdated } from '../../../sync/fleet/outdated.ts'
 import { Backfill } from '../backfill.ts'
-import { migrationFindings } from '../findings.ts'
+import { describeOutdated, migrationFindings } from '../findings.ts'
 import { NodeMigrator } from '../migrator.ts'
 import {
   assertNoRetiredField,
@@ -34,8 +35,14 @@ export async function migrationsFeature(context: NodeContext): Promise<BuiltInFe
     maxDataCharacters: options.bodyLimitBytes,
     now: () => store.time(),
   })
-  store.migrator = migrator
   const backfill = new Backfill(store, env, migrator)
+  // An outdated node that joins after a retirement is only a finding: it must not keep this one from restarting.
+  const route = (await backfill.hasNewRetirement()) && (await readRouteToOutdated(store))
+  if (route)
+    refuse(
+      `${describeOutdated(route)}; leave out 'retired' until that node is upgraded and has connected, or remove it by 'skerry forget'`,
+    )
+  store.migrator = migrator
   const backfillError = () =>
     skerryError(
       'WRITE_FAILED',
@@ -80,7 +87,7 @@ export async function migrationsFeature(context: NodeContext): Promise<BuiltInFe
     },
     migrationReports: () => backfill.report(),
     diagnose: () => ({
-      findings: migrationFindings(store.nodeId, backfill, links.sync.fleet.gossip.linkedPeers),
+      findings: migrationFindings(store.nodeId, backfill, links.sync.fleet),
     }),
     stop: () => backfill.stop(),
   }
