@@ -415,6 +415,8 @@ export class Client {
       this.#assertOpen()
     }
     for (this.#assertOpen(); ;) {
+      // Without the key, fail as any call on the storage does.
+      if (this.#offline?.keyError) await this.#offline.unsent()
       const { online, lastError } = this.sync.state
       if (!online && lastError?.status === 401) throw lastError
       if (!online) await changed()
@@ -505,7 +507,7 @@ export class Client {
     this.#requests.opened()
     // Report `online` only once the outbox is read: online with no pending writes must mean delivered.
     this.sync.change({ online: this.#offline === undefined, lastError: undefined })
-    // Without its code, offline mode reconnects once that is loaded.
+    // Without its code or its key, offline mode reconnects once it has them.
     if ((await this.#offline?.opened(hello)) === false) return
     // The connection may have been lost or replaced meanwhile.
     if (this.#hello !== hello) return

@@ -177,7 +177,7 @@ export class SyncStatus {
 
   /**
    * Resolves once the client is online, no write is pending, and the device has saved all entries of the option
-   * `keep`. Their files may follow later; see `state.files.missing`. Waits for as long as there is no connection.
+   * `keep`. Files may follow later, both ways; see `state.files`. Waits for as long as there is no connection.
    * @throws ClientError if the node refuses the token or a synced glob, the storage fails, or the client closes
    */
   caughtUp(): Promise<void> {

@@ -53,6 +53,10 @@ export class Offline {
     void this.#start()
   }
 
+  get keyError(): ClientError | undefined {
+    return this.#device?.keyError
+  }
+
   /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
   identify(tokens: NodeTokens | undefined): void {
     this.#tokens = tokens ?? this.#tokens
@@ -62,13 +66,13 @@ export class Offline {
 
   /**
    * Handles a new connection. Resolves once the storage of the user whom the node has authenticated is open.
-   * Resolves to false if the code can't be loaded.
+   * Resolves to false if the code can't be loaded, or the storage lacks its key.
    */
   async opened(greeting: Hello): Promise<boolean> {
     this.#greeting = greeting
     const device = this.#device ?? (await this.#start().catch(() => undefined))
     if (this.#greeting === greeting) await device?.connect(greeting)
-    return device !== undefined
+    return device !== undefined && !this.keyError
   }
 
   lost(): void {
@@ -78,15 +82,9 @@ export class Offline {
 
   /** Reads a path, glob or query. The node is asked first, unless it is out of reach or the entries are kept. */
   read(target: string): Promise<Found<Entry>> {
-    const local = (replica: Replica, isLastResort: boolean) => {
-      const found = replica.find(target)
-      const mustShow = ({ pending }: Entry) =>
-        isLastResort || (pending && !this.#host.isConnected())
-      return found.complete || found.some(mustShow) ? found : undefined
-    }
     return this.#answer(
       target,
-      local,
+      (replica, isLastResort) => replica.answer(target, isLastResort),
       () => this.#device!.fetch(target),
       (replica) => replica.findEarly(target),
     )
@@ -167,10 +165,11 @@ export class Offline {
     const copies = drafts.map((draft, at) => ({ ...draft, data: parsed[at]!.data }))
     const { status } = this.#host
     const isBehind = () => !status.state.online || status.state.pending > 0
-    const waits = () => isBehind() && !this.#host.isUnreachable() && !this.#isClosed
+    const waits = () =>
+      isBehind() && !this.#host.isUnreachable() && !this.#isClosed && !this.keyError
     const done = Promise.all([this.#checked, this.#queued]).then(async () => {
       if (waits()) await delivered(this.#host.platform, status, waits)
-      if (isBehind()) throw clientError('CONDITION_UNCHECKED')
+      if (isBehind()) throw this.keyError ?? clientError('CONDITION_UNCHECKED')
       return this.#device!.writeThrough(copies, send)
     })
     this.#checked = done.catch(() => undefined)

@@ -1,7 +1,12 @@
 import { expect, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import * as current from '../../../src/client.ts'
-import { type Engine, MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import {
+  type Engine,
+  MemoryEngine,
+  type TableName,
+  TABLES,
+} from '../../../src/client/offline/storage/engine.ts'
 import type { CopyRow, OutboxRow } from '../../../src/client/offline/storage/schema.ts'
 import { runningNode } from '../../server/running.ts'
 import { NOWHERE } from './tablet.ts'
@@ -77,5 +82,17 @@ export function browserOn(
     engine.change(['outbox'], async ({ outbox }) => {
       for (const row of await outbox.all()) outbox.put({ ...(row as OutboxRow), landed: true })
     })
-  return { acknowledgeAll, engine, offline, open, rows, indexed, stockUp, loading }
+
+  /** Copies the storage as a kill would leave it now. */
+  async function copyTo(other: Engine): Promise<void> {
+    const names = Object.keys(TABLES) as TableName[]
+    const stored = await engine.read(names, (tables) =>
+      Promise.all(names.map((name) => tables[name].all())),
+    )
+    await other.change(names, async (tables) => {
+      for (const [at, name] of names.entries())
+        for (const row of stored[at]!) tables[name].put(row as object)
+    })
+  }
+  return { acknowledgeAll, copyTo, engine, offline, open, rows, indexed, stockUp, loading }
 }

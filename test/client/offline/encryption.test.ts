@@ -13,9 +13,10 @@ import { toText } from '../../../src/client/offline/storage/text.ts'
 import { system } from '../../../src/client/system.ts'
 import { deviceStorageSuite } from '../../../src/testing/device-storage.ts'
 import { scratchDir } from '../../cli/command.ts'
-import { arrives } from '../../features/files/scene.ts'
+import { arrives, tokenOf } from '../../features/files/scene.ts'
 import { markersIn } from '../../markers.ts'
 import { releasedClient } from '../../released/builds.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { article, ARTICLES, KEPT, stockedNode } from './catalogue.ts'
 import { KEY, sealed } from './sealed.ts'
@@ -162,7 +163,7 @@ describe('the key', () => {
     expect(await phone.reports(ON)).toEqual(['a'])
   })
 
-  test('is needed for watches and conditional writes while online too', async () => {
+  test('is needed to be online, and for watches and conditional writes', async () => {
     const [node, phone] = [await runningNode(), new Phone()]
     await node.state.set('visits/a', 1)
     await phone.report('a', ON)
@@ -178,8 +179,12 @@ describe('the key', () => {
       [plain, 'STORAGE_ENCRYPTED'],
       [client, 'ENCRYPTION_KEY_WRONG'],
     ] as const) {
-      await expect.poll(() => each.sync.state.online).toBe(true)
+      await expect
+        .poll(() => each.sync.state)
+        .toMatchObject({ rights: {}, lastError: failure(code) })
+      await expect(each.sync.caughtUp()).rejects.toMatchObject(failure(code))
       await expect(each.set('visits/a', 2, { ifMatch: '*' })).rejects.toMatchObject(failure(code))
+      expect(each.sync.state.online).toBe(false)
     }
     expect(JSON.stringify(send.mock.calls)).not.toContain('visits/')
     await plain.close()
@@ -278,12 +283,28 @@ describe('damage', () => {
     b!['sealed'] = a!['sealed']
     for (const end of ['close', 'erase'] as const) {
       const client = phone.open(ON, node.url)
-      await client.sync.caughtUp()
+      await expect(client.sync.caughtUp()).rejects.toMatchObject(failure('STORAGE_DAMAGED'))
+      expect(await node.state.list('sales/*')).toHaveLength(2)
       expect(dataOf(await client.list('sales/*'))).toEqual({ a: 1, c: 1 })
       expect(client.sync.state.lastError).toMatchObject(failure('STORAGE_DAMAGED'))
       await client[end]()
     }
     expect(outbox.size).toBe(0)
+    await phone.open(ON, node.url).sync.caughtUp()
+  })
+
+  test("in another user's write fails caughtUp() only for a client that would deliver it", async () => {
+    const grants = [{ verbs: ['read', 'write'] }]
+    const node = await runningNode({ tokenFile: await tokenFileOf({ ada: grants, bob: grants }) })
+    const phone = new Phone()
+    const catchUp = async (user: string, device = false) => {
+      const client = phone.open({ ...ON, token: tokenOf(user), device }, node.url)
+      await client.sync.caughtUp().finally(() => client.close())
+    }
+    await catchUp('ada')
+    phone.databases.get(SEALED)!.table('outbox').set('1', { key: '1', sealed: 'damaged!' })
+    await catchUp('bob')
+    await expect(catchUp('bob', true)).rejects.toMatchObject(failure('STORAGE_DAMAGED'))
   })
 
   test('in any row of entries ends complete lists until these are fetched again', async () => {

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import * as current from '../../../src/client.ts'
-import { MemoryEngine, TABLES, type TableName } from '../../../src/client/offline/storage/engine.ts'
+import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import { toText } from '../../../src/client/offline/storage/text.ts'
 import { Cipher } from '../../../src/client/offline/encryption/cipher.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
@@ -143,6 +144,54 @@ test('a greeting with a conditional permission ends the early answers', async ()
   await untilGreeted((await browser.loading(node.url)).tab)
 })
 
+test('a change of user during the load empties the watches and the refused writes at once', async () => {
+  let { token } = ADA
+  const browser = browserOn(undefined, { token: () => token })
+  const { url } = await stockedNode(await reading({}))
+  await browser.stockUp(url)
+  const before = browser.open(url)
+  await before.set('notes/1', 'private').catch(String)
+  await before.close()
+  const { tab } = await browser.loading()
+  const watch = tab.watch('articles/1')
+  const shown = () => [watch.value?.data, tab.sync.state.refused.length]
+  await expect.poll(shown).toEqual([article(1), 1])
+  token = tokenOf('bob')
+  await expect.poll(shown).toEqual([undefined, 0])
+})
+
+test('a load that ends after a change of user shows nothing of the last one', async () => {
+  const token = vi.fn(() => ADA.token)
+  const browser = browserOn(undefined, { token })
+  const node = await runningNode(await reading({}))
+  await node.state.set('articles/1', 'private')
+  await browser.stockUp(node.url)
+  const { tab, resume } = await browser.loading()
+  const seen: unknown[] = []
+  tab.watch('articles/1', (entry) => entry && seen.push(entry.data))
+  token.mockClear().mockReturnValue(tokenOf('bob'))
+  await expect.poll(() => token).toHaveBeenCalled()
+  resume()
+  await tab.set('articles/1', 'mine')
+  await expect.poll(() => seen).toEqual(['mine'])
+})
+
+test.each([
+  ['0.3.0', 'its erase'],
+  ['0.4.0', 'its erase'],
+  ['0.4.0', 'the next start'],
+] as const)('what a tab of %s removes leaves the stored indexes at %s', async (release, end) => {
+  const [node, browser] = [await stockedNode(), browserOn()]
+  const isStored = async () => (await browser.rows()).some((row) => /\bc5\b/.test(toText(row)))
+  await browser.stockUp(node.url, 'code')
+  await node.state.delete('articles/5')
+  const old = browser.open(node.url, RELEASES[release])
+  await old.sync.caughtUp()
+  expect(await isStored()).toBe(true)
+  await (end === 'its erase' ? old.erase() : browser.open().count(KEPT))
+  expect(await isStored()).toBe(false)
+})
+
 test('the stored indexes keep no value of an entry that is deleted, changed or forbidden', async () => {
   const [node, browser] = [await stockedNode(await reading({})), browserOn(undefined, ADA)]
   const stored = async () =>
@@ -216,6 +265,29 @@ test('a tab that has missed a save counts a later acknowledged addition on top o
   expect(await tab.get('articles/1')).toMatchObject({ data: { left: 7 } })
 })
 
+test('what a killed tab has delivered of a backlog is pending until the next connection, and counts once', async () => {
+  const [node, browser] = [await runningNode(), browserOn()]
+  const afterKill = browserOn(undefined, { offline: browser.offline })
+  await node.state.set('articles/1', { left: 300 })
+  await browser.stockUp(node.url)
+  const seller = browser.open()
+  await Promise.all(Array.from({ length: 300 }, () => seller.add('articles/1', { left: -1 })))
+  const sender = browser.open(node.url)
+  await new Promise((resolve) =>
+    sender.sync.subscribe(({ pending }) => pending === 200 && resolve(0)),
+  )
+  await browser.copyTo(afterKill.engine)
+  await Promise.all([seller.close(), sender.close()])
+  const offline = afterKill.open()
+  const soldOut = { data: { left: 0 } }
+  expect(await offline.get('articles/1')).toMatchObject(soldOut)
+  expect(offline.sync.state.pending).toBe(300)
+  await afterKill.open(node.url).sync.caughtUp()
+  await expect.poll(() => offline.sync.state.pending).toBe(0)
+  expect(await node.state.get('articles/1')).toMatchObject(soldOut)
+  expect(await offline.get('articles/1')).toMatchObject(soldOut)
+})
+
 const id = fc.oneof(fc.nat(12), fc.nat(ARTICLES + 20))
 const odd = fc.constantFrom<unknown>(null, 5, 2 ** 60, true, '', 'zebra')
 const code = id.map((n) => `c${n}`)
@@ -262,11 +334,9 @@ test('an answer during the load equals the one after it', async () => {
   ]
   const first = browserOn(undefined, ADA)
   await first.stockUp(node.url, 'code', 'name', 'parts.sku', '$created')
-  const entries = await first.open().list(KEPT)
-  const names = Object.keys(TABLES) as TableName[]
-  const stocked = await first.engine.read(names, (tables) =>
-    Promise.all(names.map((each) => tables[each].all())),
-  )
+  const reader = first.open()
+  const entries = await reader.list(KEPT)
+  await reader.close()
   const counts = { early: 0, all: 0 }
   const scene = fc.record({
     ...{ saved: writes, acknowledged: writes, pending: writes },
@@ -278,10 +348,7 @@ test('an answer during the load equals the one after it', async () => {
     scene,
     async ({ saved, acknowledged, pending, event, release, reads }) => {
       const browser = browserOn(undefined, { ...ADA, offline: first.offline })
-      await browser.engine.change(names, async (tables) => {
-        for (const [at, each] of names.entries())
-          for (const row of stocked[at]!) tables[each].put(row as object)
-      })
+      await first.copyTo(browser.engine)
       const write = async (tab: current.Client, some: typeof saved) => {
         for (const { op, path, data } of some)
           await (op === 'delete' ? tab.delete(path) : tab[op](path, data as never))

@@ -291,6 +291,13 @@ export class Replica {
     return withSource(versions.map(entryOf), source, hints, complete)
   }
 
+  /** Like {@link Replica.find}, but undefined if the device has too little to show. */
+  answer(target: string, isLastResort: boolean): Found<Entry> | undefined {
+    const found = this.find(target)
+    const mustShow = ({ pending }: Entry) => isLastResort || (pending && !this.#host.isConnected())
+    return found.complete || found.some(mustShow) ? found : undefined
+  }
+
   count(target: string): Count | undefined {
     return this.#answers.count(new Selector(target, this.#table))
   }

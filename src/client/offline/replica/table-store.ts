@@ -153,6 +153,8 @@ export class TableStore {
     const answers = rows.filter((row) => 'value' in row)
     this.#converted = answers.map(({ pattern }) => pattern)
     convert(answers, this.#table)
+    // The indexes may have values of entries that a tab of an earlier release has removed.
+    if (!head?.revision && rows.some((row) => 'tuples' in row)) await this.#saved.evictIndexes()
   }
 
   /** Adopts the newer versions that other tabs have saved of these entries. */

@@ -35,7 +35,7 @@ import type { EraseOptions, UserStorage } from './user-storage.ts'
 
 const REOPEN_MS = 1000
 
-const KEY_ERROR = /^SKERRY_(ENCRYPTION_KEY_|STORAGE_ENCRYPTED)/
+const KEY_ERROR = /^SKERRY_(ENCRYPTION_KEY_|STORAGE_ENCRYPTED|STORAGE_DAMAGED)/
 
 const LAST_USER_SHOWN =
   "Skerry: the token function failed, so the last user's offline data is shown; return '' if nobody is signed in"
@@ -55,8 +55,8 @@ type Choice = (
  * it imports are loaded on demand.
  */
 export class Device implements Users {
-  /** Set while the key of an encrypted storage is wrong or missing. No call may then bypass the storage. */
-  #keyError: ClientError | undefined
+  /** Set while the key of an encrypted storage is wrong, missing or damaged. No call may then bypass the storage. */
+  keyError: ClientError | undefined
   readonly #host: OfflineHost
   readonly #storages: Storages
   readonly #encrypted: EncryptedDatabases | undefined
@@ -100,9 +100,10 @@ export class Device implements Users {
   /** Runs `use` on the current session. Runs it again if the device has switched to another meanwhile. */
   async withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {
     const opening = this.#opening
-    const result = await use(
-      await opening.catch((error: unknown) => Promise.reject(storageError(error))),
-    )
+    const session = await opening.catch((error: unknown) => Promise.reject(storageError(error)))
+    // A watch would show the previous user's values.
+    if (opening !== this.#opening) return this.withSession(use)
+    const result = await use(session)
     return opening === this.#opening ? result : this.withSession(use)
   }
 
@@ -158,7 +159,7 @@ export class Device implements Users {
   }
 
   needsSubscription(shared: SharedWatch): boolean {
-    return this.#latest?.replica.needsSubscription(shared) ?? !this.#keyError
+    return this.#latest?.replica.needsSubscription(shared) ?? !this.keyError
   }
 
   /** Sends writes past the outbox, and stores their results. */
@@ -166,7 +167,7 @@ export class Device implements Users {
     drafts: Draft[],
     send: (drafts: Draft[]) => Promise<Written[]>,
   ): Promise<Written[]> {
-    if (this.#keyError) throw this.#keyError
+    if (this.keyError) throw this.keyError
     const session = this.#latest
     const sendNow = async () => {
       // Another user may have signed in while the references were stored.
@@ -192,12 +193,14 @@ export class Device implements Users {
     const [sync, opening] = [this.#sync, this.#opening]
     const lasts = () => sync === this.#sync && opening === this.#opening
     try {
-      const { replica, outbox } = await opening
+      const { stored, replica, outbox } = await opening
       await Promise.all([queued, sync?.requeued])
       while (lasts() && outbox.writes.length > 0) await changed()
       await replica.refresh()
       while (lasts() && !replica.isCaughtUp()) await changed()
       if (lasts()) await replica.save()
+      const delivered = [stored.name, ...this.#takenOverNames()]
+      for (const name of delivered) this.#encrypted?.assertNoLostWrite(name)
     } catch (error) {
       if (lasts()) throw storageError(error)
     }
@@ -295,10 +298,7 @@ export class Device implements Users {
       this.#openChosen(open ?? (await this.#openForToken()), choose),
     )
     const session = await this.#activate(this.#opening)
-    if (session === undefined && mayBeOtherUser) {
-      for (const shared of this.#host.watches.values()) shared.clear()
-      this.#host.status.change({ refused: [], overruled: [] })
-    }
+    if (session === undefined && mayBeOtherUser) this.#withdraw()
     if (session === undefined || session === (await before)) return
     this.#reportStranded()
     // The values shown so far belong to another user.
@@ -308,12 +308,18 @@ export class Device implements Users {
     }
   }
 
+  /** Takes the previous user's data off the screen. */
+  #withdraw(): void {
+    for (const shared of this.#host.watches.values()) shared.clear()
+    this.#host.status.change({ refused: [], overruled: [] })
+  }
+
   /** Makes a session the current one once it is open, unless another switch has begun. Tries again after a failure. */
   async #activate(opening: Promise<UserSession>): Promise<UserSession | undefined> {
     this.#reopenTimer.cancel()
     try {
       const session = await opening
-      this.#keyError = undefined
+      this.keyError = undefined
       if (opening !== this.#opening) return session
       this.#current = session
       session.outbox.observe(this.#highestTimestampRead)
@@ -321,7 +327,7 @@ export class Device implements Users {
       return session
     } catch (error) {
       const failure = storageError(error)
-      if (KEY_ERROR.test(failure.code)) this.#keyError = failure
+      if (KEY_ERROR.test(failure.code)) this.keyError = failure
       this.failed(failure)
       if (!this.#isClosed && opening === this.#opening)
         this.#reopenTimer.set(REOPEN_MS, () => void this.#reopen())
@@ -348,8 +354,12 @@ export class Device implements Users {
         choose(map, this.#user, { name: stored.name, busy }),
       )
       if (next === stored) return open
-      await open.close()
-      if (!Object.values(this.#storages.map).includes(stored.name)) {
+      const isDrained = !Object.values(this.#storages.map).includes(stored.name)
+      const closing = open.close()
+      // Both closing and opening may wait for a load.
+      if (!isDrained) this.#withdraw()
+      await closing
+      if (isDrained) {
         // Move the writes that were refused while the old storage was drained to their user's own storage.
         await next.storage.open()
         await this.#takeOver(stored, next, true)
@@ -398,7 +408,7 @@ export class Device implements Users {
     const { map } = this.#storages
     // The open storage may be one that is only being emptied, or already that of the next user.
     if (principal !== undefined && map[`h${principal}`] !== stored.name) return
-    const names = new Set(this.#host.device ? Object.values(map) : storagesOfNobody(map))
+    const names = new Set(this.#takenOverNames())
     names.delete(stored.name)
     if (names.size === 0) return
     let taken = 0
@@ -410,6 +420,11 @@ export class Device implements Users {
     } finally {
       await files.load()
     }
+  }
+
+  #takenOverNames(): string[] {
+    const { map } = this.#storages
+    return this.#host.device ? Object.values(map) : storagesOfNobody(map)
   }
 
   #takeOver(from: UserStorage, into: UserStorage, takesAll = false): Promise<number> {

@@ -16,6 +16,8 @@ export class EncryptedDatabases {
   readonly #databases: BareDatabases
   readonly #keyring: Keyring
   readonly #cancelled = new AbortController()
+  /** The error for each database in which a damaged write was found. */
+  readonly #lostWrites = new Map<string, ClientError>()
   #converting: Promise<void> | undefined
   /** True if the plain database tells clients without the option that the device is encrypted. */
   #isMarked = false
@@ -53,11 +55,18 @@ export class EncryptedDatabases {
     this.#cancelled.abort()
   }
 
+  /** @throws SKERRY_STORAGE_DAMAGED */
+  assertNoLostWrite(name: string): void {
+    const error = this.#lostWrites.get(name)
+    if (error) throw error
+  }
+
   #sealed(name: string, unlocked?: (isNew: boolean) => Promise<void>): Connect {
     const { platform, status } = this.#host
     const repaired = (lastError: ClientError) => status.change({ lastError })
-    // This report repeats, so it must not hide other errors.
     const skipped = (lastError: ClientError) => {
+      this.#lostWrites.set(name, lastError)
+      // This report repeats, so it must not hide other errors.
       if (!status.state.lastError) status.change({ lastError })
     }
     return (begin) =>
