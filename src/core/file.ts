@@ -61,19 +61,23 @@ export function filesIn(json: string | null | undefined): string[] {
 
 /** Lists the references in parsed data. Whoever wrote the entry chose their `size`, `type` and `name`. */
 export function referencesIn(data: unknown): FileReference[] {
-  if (typeof data !== 'object' || data === null) return []
+  const found: FileReference[] = []
+  addReferences(data, found)
+  return found
+}
+
+function addReferences(data: unknown, found: FileReference[]): void {
+  if (typeof data !== 'object' || data === null) return
   const { $file, size, type, name } = data as Record<string, unknown>
-  const inner = Object.values(data).flatMap(referencesIn)
-  if (typeof $file !== 'string' || !FILE_HASH.test($file)) return inner
-  return [
-    {
+  if (typeof $file === 'string' && FILE_HASH.test($file)) {
+    found.push({
       $file,
       size: typeof size === 'number' ? size : 0,
       type: typeof type === 'string' ? type : UNKNOWN_TYPE,
       ...(typeof name === 'string' && { name }),
-    },
-    ...inner,
-  ]
+    })
+  }
+  for (const value of Object.values(data)) addReferences(value, found)
 }
 
 /**

@@ -21,9 +21,10 @@ export const DEPTH = 10
 const BUCKET_DEPTH = 3
 const SUM_MODULUS = 2 ** 48
 
-const PATH_FACTOR = 0x9e37_79b1
-const HIGH_FACTOR = 0x85eb_ca77
-const LOW_FACTOR = 0xc2b2_ae3d
+// Signed, or V8 would convert them from floats for each character.
+const PATH_FACTOR = 0x9e37_79b1 | 0
+const HIGH_FACTOR = 0x85eb_ca77 | 0
+const LOW_FACTOR = 0xc2b2_ae3d | 0
 
 /** The number of entries in a branch, and the length of their paths and data. */
 export interface BranchSize {
@@ -153,7 +154,8 @@ function branchOf(hash: number, depth: number): number {
 
 /** Hashes a version to 48 bits. Its two hashes share one pass over the text, which halves the time. */
 function printOf({ path, created, updated, data }: Visible): number {
-  const text = `${path}\n${created}\n${updated}\n${data}`
+  // Unlike a template, `join` makes a flat string, which is faster to read.
+  const text = [path, created, updated, `${data}`].join('\n')
   let high = text.length
   let low = text.length
   for (let at = 0; at < text.length; at++) {

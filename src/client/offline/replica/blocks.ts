@@ -1,4 +1,5 @@
 import { hashOfPath, type Packed, packed } from '../../../core/hash-tree.ts'
+import { valueEnd } from '../../../core/json.ts'
 import { matches } from '../../../core/path.ts'
 import type { CopyRow, Tables } from '../storage/schema.ts'
 import { areCovered } from './table.ts'
@@ -168,8 +169,16 @@ export function linesIn(row: CopyRow | undefined): Line[] {
   return row && 'lines' in row ? (JSON.parse(row.lines) as Line[]) : []
 }
 
+/** Finds one line of a block without parsing the others. Data can't be mistaken for it, since its quotes are escaped. */
 export function lineAt(row: CopyRow | undefined, path: string): Line | undefined {
-  return linesIn(row).find((line) => line[0] === path)
+  const text = row && 'lines' in row ? row.lines : ''
+  const start = `[${JSON.stringify(path)},"`
+  for (let at = text.indexOf(start); at !== -1; at = text.indexOf(start, at + 1)) {
+    const line = JSON.parse(text.slice(at, valueEnd(text, at))) as Line
+    // An own write begins alike if the path is `set`, but it is shorter.
+    if (line.length > 4) return line
+  }
+  return undefined
 }
 
 export function lineOf(version: Version): Line {
