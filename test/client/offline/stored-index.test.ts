@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { type Line, lineAt } from '../../../src/client/offline/replica/blocks.ts'
 import {
   type Bounds,
   indexKey,
@@ -87,4 +88,26 @@ test('a save that its engine runs twice, as SQLite does on a full disk, loses no
     )
   await save(5, 1, () => -1)
   await expect.poll(stored).toEqual(expected())
+})
+
+test('a line of a block is not confused with data or own writes that look like it', () => {
+  const data = JSON.stringify([['set', '1', '0', '1', 'n', 0]])
+  const lines: Line[] = [
+    [
+      'sets',
+      '1',
+      '0',
+      data,
+      'n',
+      0,
+      0,
+      [
+        ['set', '1', data, 'n'],
+        ['add', '2', '{}', 'n'],
+      ],
+    ],
+    ['set', '2', '0', '"]"', 'n', 0],
+  ]
+  const row = { pattern: '', lines: JSON.stringify(lines) }
+  expect(['sets', 'set', 'add'].map((path) => lineAt(row, path))).toEqual([...lines, undefined])
 })
