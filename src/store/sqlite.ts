@@ -2,6 +2,7 @@ import { readdir } from 'node:fs/promises'
 import { messageOf, SkerryError, skerryErrorFrom } from '../core/errors.ts'
 import { convert } from './conversion/conversion.ts'
 import {
+  assertNoPartialRestore,
   type ConversionListener,
   finishMove,
   isOldData,
@@ -45,6 +46,7 @@ export async function openEngine(
     unlock = await lockDirectory(dir)
     await finishMove(dir)
     if ((await readdir(dir)).some(isOldData)) await convert(dir, openForCopy, converting)
+    assertNoPartialRestore(dir)
     await keepOutOldReleases(dir)
     const session = await Session.open(dir).catch(async (error: unknown) => {
       // The disk may have filled up while the node was stopped.

@@ -2,6 +2,7 @@ import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
+import { assertVacant } from '../../src/store/backup/directory.ts'
 import { BUILDING } from '../../src/store/sqlite/building.ts'
 import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
@@ -98,6 +99,21 @@ describe('a data directory', () => {
     await expect(open()).rejects.toThrow(code('CODEC_INVALID'))
     await (await openEngine(dir)).close()
   })
+})
+
+test('a directory with an unfinished restore is refused, and can still be restored into', async () => {
+  await (await open(join(dir, BUILDING))).close()
+  await expect(open()).rejects.toThrow('its restore has not finished')
+  await assertVacant(dir)
+})
+
+test('a directory with data opens despite the remains of a restore', async () => {
+  const first = await open()
+  await first.close()
+  await (await open(join(dir, BUILDING))).close()
+  const again = await open()
+  onTestFinished(() => again.close())
+  expect(again.nodeId).toBe(first.nodeId)
 })
 
 test('a conversion starts anew, without the records that a killed one had copied', async () => {

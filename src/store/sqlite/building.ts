@@ -71,6 +71,14 @@ export async function finishMove(dir: string): Promise<void> {
   await rmdir(building).catch(() => undefined)
 }
 
+/** Refuses a directory whose restore is running or was interrupted, since a node would start empty there. */
+export function assertNoPartialRestore(dir: string): void {
+  if (!existsSync(join(dir, BUILDING)) || existsSync(join(dir, DATABASE))) return
+  throw new Error(
+    `its restore has not finished; if that was interrupted, run 'skerry restore' again, or delete the folder '${BUILDING}' to start empty`,
+  )
+}
+
 async function hasNotice(dir: string): Promise<boolean> {
   return existsSync(join(dir, CURRENT)) && (await readFile(join(dir, CURRENT), 'latin1')) === NOTICE
 }
