@@ -1,5 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { Records } from '../../src/events/log/records.ts'
+import { Progress } from '../../src/events/reading/progress.ts'
 import { diagnoseEvents } from '../../src/events/server/findings.ts'
 import { Site } from './site.ts'
 
@@ -80,11 +82,19 @@ test('a consumer learns at its start what expired while it was stopped', async (
   expect(findings(site)).toEqual([])
 })
 
-test('expired events are counted after a start in the future was corrected', async () => {
+test.each([
+  ['was corrected', false],
+  ['was corrected just before a crash', true],
+])('expired events are counted after a start in the future %s', async (_, hasCrashed) => {
   const site = await Site.of({ retention: 'PT1H' }, 'a1')
   const from = site.nextKey()
   site.at('a1').consume('billing', vi.fn(), { ...SLOW, from: keyAt(Date.UTC(2099, 0)) })
   await site.env.advance(1)
+  if (hasCrashed) {
+    const progress = new Progress(new Records(site.disks.get('a1')!.hints, 'consumers/'), 'billing')
+    await progress.open(from)
+    await progress.extendTo(from)
+  }
   const consumer = (await site.start('a1')).consume('billing', never, { ...SLOW, from })
   await site.put('a1', 3)
   await site.env.advance(4 * HOUR_MS)

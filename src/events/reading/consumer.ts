@@ -179,10 +179,9 @@ export class Consumer {
   async #open(): Promise<void> {
     const [{ from = '' }, { countedBelow }] = [this.#options, this.#unread]
     await this.#progress.open(countedBelow < from ? countedBelow : from)
-    const former = this.#progress.position
     if (this.#options.from !== undefined) await this.#progress.extendTo(from)
     const { position, newest } = this.#progress
-    await this.#unread.extendTo(position, former)
+    await this.#unread.extendTo(position)
     if (this.#options.from === undefined && position === '' && newest === undefined) {
       this.#replayBelow = keyAt(wallMs(this.#host.env) - OVERLAP_MS)
     }

@@ -80,10 +80,10 @@ export class UnreadEvents {
     return this.#saved.countedBelow
   }
 
-  /** Counts from `start` on, after the consumer's start has moved back from `former`, unless counting has begun. */
-  async extendTo(start: string, former: string): Promise<void> {
-    if (start >= former || this.#saved.countedBelow !== former) return
-    this.#saved.countedBelow = start
+  /** Counts from the consumer's position on, which may have moved back, unless that could count an event twice. */
+  async extendTo(position: string): Promise<void> {
+    if (position >= this.#saved.countedBelow || this.#saved.counts.length > 0) return
+    this.#saved.countedBelow = position
     await this.save()
   }
 
