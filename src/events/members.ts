@@ -55,7 +55,7 @@ export function followMembers(
 }
 
 /** Maps each address to the id of the one member that is up there. Two members at one address have one disk. */
-function occupantsOf(others: readonly EventMember[], own: EventMember): Map<string, string> {
+export function occupantsOf(others: readonly EventMember[], own: EventMember): Map<string, string> {
   const up = others.filter(({ status, stopped }) => status !== 'dead' && !stopped)
   up.sort((a, b) => (a.incarnation ?? 0) - (b.incarnation ?? 0))
   return new Map([...up, own].map((member) => [urlOf(member), member.id]))

@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { createCluster } from '../../src/cluster.ts'
 import { followMembers, HttpTransport } from '../../src/events.ts'
+import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
 import { plain } from './trio.ts'
 
 const WRONG_NODE = { code: 'SKERRY_EVENTS_WRONG_NODE' }
@@ -97,6 +98,19 @@ test('of the members at one address, this node or else the latest to join gets r
   followMembers(coordinator, 'a')(members)
   await coordinator.put('k', 1, 'ONE')
   expect(sent).toEqual(['a', 'c'])
+})
+
+test('the status names a member whose address was taken, before any health check', async () => {
+  const options = { events: PATIENT_EVENTS, cluster: { slots: 8, monitor: false } }
+  const node = await runningNode({ id: 'new', ...options })
+  const cluster = await node.joined()
+  const { address, port, path } = cluster.members()[0]!
+  const verdict = async () => (await fetch(`${node.url}/_skerry/status?inquire`)).text()
+  await cluster.join({ id: 'worker', address, port, path: '/healthz' })
+  await cluster.join({ id: 'old', address, port, path })
+  expect(await verdict()).toContain('The events on old are unreachable')
+  await cluster.leave('old')
+  expect(await verdict()).not.toContain('are unreachable')
 })
 
 test.each([{}, { fetch }])('a health check fails if another member answers (%#)', async (probe) => {

@@ -68,7 +68,13 @@ export async function eventsFeature(
       retirement.routes(app)
     },
     status: () => events.coordinator.status(),
-    diagnose: () => diagnoseEvents(store.nodeId, events.coordinator.status(), wallMs(env)),
+    diagnose: () =>
+      diagnoseEvents(
+        store.nodeId,
+        events.coordinator.status(),
+        wallMs(env),
+        events.membership.displaced,
+      ),
     inquire: () => events.coordinator.askPeers(INQUIRY_MS),
     audit: () => retirement.auditEvents(),
     auditMember: (id) => retirement.auditMember(id),

@@ -12,9 +12,18 @@ const HOLD_ON = 'Stop or replace no other member until this is over. It needs al
  * Reports events with too few replicas, members that join or leave, consumers in trouble, and reads that wait for the
  * members.
  */
-export function diagnoseEvents(node: string, status: CoordinatorStatus, nowMs: number): Diagnosis {
+export function diagnoseEvents(
+  node: string,
+  status: CoordinatorStatus,
+  nowMs: number,
+  displaced: readonly string[] = [],
+): Diagnosis {
   const { underReplicated: count, awaitsMembers } = status
-  const findings = [...refilling(node, status), ...leaving(node, status)]
+  const findings = [
+    ...refilling(node, status),
+    ...leaving(node, status),
+    ...displaced.map(displacement),
+  ]
   for (const consumer of status.consumers ?? []) findings.push(...consuming(node, consumer, nowMs))
   for (const one of status.peerConsumers ?? []) findings.push(...consuming(one.node, one, nowMs))
   if (awaitsMembers === true) {
@@ -50,6 +59,15 @@ function refilling(node: string, status: CoordinatorStatus): Finding[] {
   return problems
     .filter((says) => says !== false)
     .map((says) => ({ kind: 'refilling', urgency: 'later', says, advice: HOLD_ON }))
+}
+
+function displacement(id: string): Finding {
+  return {
+    kind: 'cluster',
+    urgency: 'now',
+    says: `The events on ${id} are unreachable, since another member has taken its address.`,
+    advice: `Start it at another address. Only if it is permanently gone, run skerry cluster leave ${id}, so that its replicas are replaced.`,
+  }
 }
 
 function leaving(node: string, status: CoordinatorStatus): Finding[] {

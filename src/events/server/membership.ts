@@ -6,7 +6,7 @@ import type { MembershipStatus } from '../../cluster/server/membership.ts'
 import type { SavedRoster } from '../../cluster/view/roster.ts'
 import type { Coordinator } from '../coordinator.ts'
 import type { EventLog } from '../log/log.ts'
-import { type EventMember, followMembers, urlOf } from '../members.ts'
+import { type EventMember, followMembers, occupantsOf, urlOf } from '../members.ts'
 import type { CoordinatorOptions } from '../options.ts'
 import { KnownMembers } from './known-members.ts'
 
@@ -38,7 +38,7 @@ export class EventMembership {
   readonly #updatePeers: ReturnType<typeof followMembers>
   readonly #sweeps: PeriodicTask
   readonly #replicas: number
-  #members: readonly EventMember[] | undefined
+  #members: SavedRoster['members'] | undefined
   #isConfirmed: boolean
   #hasJoined = false
   /** True until the first sweep. It runs at every start, since the disk may be an old copy. */
@@ -73,6 +73,19 @@ export class EventMembership {
   urlOf(id: string): string | undefined {
     const member = this.#members?.find((one) => one.id === id) ?? this.#known.locate(id)
     return member && urlOf(member)
+  }
+
+  /** The ids of the nodes that count as alive until their next health check, though another has taken their address. */
+  get displaced(): string[] {
+    const members = this.#members ?? []
+    const own = members.find(({ id }) => id === this.#parts.id)
+    if (!own) return []
+    // A member with another path may be a second one in the same process.
+    const alive = members.filter(
+      ({ status, stopped, path }) => status === 'alive' && !stopped && path === own.path,
+    )
+    const occupants = occupantsOf(alive, own)
+    return alive.flatMap((member) => (occupants.get(urlOf(member)) === member.id ? [] : member.id))
   }
 
   joined(): void {
