@@ -78,5 +78,5 @@ function reasonOf({ state, onlyHere }: Audit): string {
 function remedyOf({ state, onlyHere }: Audit): string | undefined {
   if (state === 'outdated') return 'Upgrade it first.'
   if (onlyHere.length === 0 || onlyHere.some(({ stays }) => !stays)) return undefined
-  return 'Waiting does not help. Fix the problems that skerry status reports for it. Move its unshared entries with a backup, or delete them if you don’t need them.'
+  return 'Waiting does not help. Fix any problems that skerry status reports for it. Move what only it has with a backup, or delete what you don’t need.'
 }
