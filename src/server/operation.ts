@@ -12,6 +12,8 @@ export interface Operation {
   /** Error statuses besides the common ones. */
   readonly errors?: readonly number[]
   readonly query?: readonly string[]
+  /** True if the route can change all entries of a glob, so that it must refuse a search. */
+  readonly isBulk?: true
   readonly headers?: readonly string[]
   readonly responseHeaders?: Readonly<Record<string, string>>
   /** Content types of the request body. */

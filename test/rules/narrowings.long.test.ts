@@ -18,6 +18,8 @@ const NAMES = [
   'where[n]',
   'if-match',
 ]
+/** Only writes to a whole glob refuse these. */
+const SEARCH = ['search', 'searchFields', 'typos']
 const OPTIONS = NAMES.map((name) => ({ [name]: VALUES[name] ?? 1 }))
 const HEADERS = {
   'If-Match': '"0"',
@@ -107,6 +109,8 @@ test('no way in ignores what narrows a write', async () => {
       for (const options of OPTIONS) {
         // A delivered write names its place in the outbox so.
         if (name === 'in a delivery' && 'after' in options) continue
+        const isGlobDelete = write.op === 'delete' && write.path === 'x/*'
+        if (!isGlobDelete && SEARCH.some((each) => each in options)) continue
         const answer = await way(write, options).catch(
           ({ code }: { code?: string }) => code ?? 'SKERRY_INTERNAL',
         )
@@ -129,12 +133,13 @@ test('each writing route refuses the narrowings that its description does not li
   const { url, routes } = await runningNode({ history: { '**': 1 } })
   for (const key of routes.keys.filter((each) => !each.startsWith('GET '))) {
     const [method, route] = key.split(' ') as [string, string]
-    const { query = [], headers = [] } = routes.operations[key]!
+    const { query = [], headers = [], isBulk } = routes.operations[key]!
+    const accepted = isBulk ? query : [...query, ...SEARCH]
     const ask = async (search: string, more = {}) => {
       const asked = { method, body: '{}', headers: { 'content-type': 'application/json', ...more } }
       return (await fetch(`${url}${route.replace('*', 'x/1')}?${search}`, asked)).text()
     }
-    for (const name of NAMES.filter((each) => !query.includes(each)))
+    for (const name of NAMES.filter((each) => !accepted.includes(each)))
       expect(await ask(`${name}=1`), `${key} ${name}`).toContain('SKERRY_CONDITION_INVALID')
     for (const [name, value] of Object.entries(HEADERS).filter(([each]) => !headers.includes(each)))
       expect(await ask('', { [name]: value }), `${key} ${name}`).toContain(

@@ -19,6 +19,7 @@ export const operations: Record<string, Operation> = {
     errors: [408, 409, 413, 415],
     query: ['key', 'skipDeleted'],
     body: [NDJSON],
+    isBulk: true,
   },
   'POST /_skerry/compare': {
     summary:

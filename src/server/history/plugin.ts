@@ -30,6 +30,7 @@ export const operations: Record<string, Operation> = {
     errors: [413, 415, 501],
     query: ['dryRun'],
     body: JSON_BODY,
+    isBulk: true,
   },
   'GET /_skerry/changes': {
     summary:

@@ -22,6 +22,7 @@ export const operations: Record<string, Operation> = {
     answers: { 200: ref('Any') },
     errors: [404, 408, 409, 413, 415],
     body: JSON_BODY,
+    isBulk: true,
   },
   'POST /_skerry/leader': {
     summary:

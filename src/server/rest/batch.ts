@@ -7,11 +7,18 @@ import { lastSegment } from '../../core/path.ts'
 import { parseExact } from '../../core/query/parse.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { MAX_BATCH_WRITES, ofItem } from '../../state/writes/batch.ts'
+import { assertNoSearch } from '../../state/writes/narrowing.ts'
 import type { State } from '../../state/state.ts'
-import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
+import {
+  isGlobDelete,
+  type PatchForm,
+  type WriteRequest,
+  type WriteResult,
+} from '../../state/writes/writing.ts'
 import { assertMay, assertMayTry, type Principal } from '../access/access.ts'
 import { writerIn } from '../access/policy.ts'
 import { redactedBatchError } from '../access/redaction.ts'
+import { targetQuery } from '../http/address.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
 import { bareVersion } from './conditions.ts'
 import { commitAskedBy, commitShortfall } from './commit.ts'
@@ -34,6 +41,7 @@ export function batchRoute(app: FastifyInstance, state: State): void {
     const requests = allowedBatch(body, request.principal, assertMayTry).map((write) =>
       withPreferences(write, request.headers),
     )
+    if (requests.some(isGlobDelete)) assertNoSearch(targetQuery(request.raw.url!).keys())
     const options = commitAskedBy(request)
     const done = await state.performAll(requests, options).catch((error: unknown) => {
       throw redactedBatchError(request.principal, requests, error)

@@ -1,6 +1,11 @@
 import type { FastifyInstance } from 'fastify'
 import { isGlob } from '../../core/path.ts'
-import { assertAllKnown, assertHonoured, unhonoured } from '../../state/writes/narrowing.ts'
+import {
+  assertAllKnown,
+  assertHonoured,
+  assertNoSearch,
+  unhonoured,
+} from '../../state/writes/narrowing.ts'
 import { targetPath, targetQuery } from '../http/address.ts'
 import type { Operation } from '../operation.ts'
 import { commitOf } from './commit.ts'
@@ -27,6 +32,7 @@ export function refuseUnlistedNarrowings(
     // A misspelt commit level has an error of its own.
     if (operation.query?.includes('commit')) commitOf(query)
     assertHonoured(query.keys(), operation.query ?? [])
+    if (operation.isBulk) assertNoSearch(query.keys())
     if (method === 'DELETE' && isGlob(targetPath(url!)))
       assertAllKnown(query, operation.query ?? [])
     for (const name of conditions) {

@@ -15,10 +15,10 @@ import {
   resultsJson,
 } from '../../state/writes/client-write.ts'
 import { requestOf } from '../../state/writes/delivery.ts'
-import { assertAllKnown, assertHonoured } from '../../state/writes/narrowing.ts'
+import { assertAllKnown, assertHonoured, assertNoSearch } from '../../state/writes/narrowing.ts'
 import type { State } from '../../state/state.ts'
 import { reached } from '../../state/writes/writer.ts'
-import type { WriteResult } from '../../state/writes/writing.ts'
+import { isGlobDelete, type WriteResult } from '../../state/writes/writing.ts'
 import type { Store } from '../../store/store.ts'
 import { assertMayTry, type Principal, type Verb } from '../access/access.ts'
 import { type Capacity, readQueue } from '../access/capacity.ts'
@@ -260,9 +260,13 @@ function written(result: WriteResult): string {
 }
 
 /** Applies a client's offline writes, keeping the client's timestamps. Returns one result per write or batch. */
-async function deliver({ data, client }: LiveRequest, performer: Performer): Promise<string> {
+async function deliver(
+  { data, client, names = [] }: LiveRequest,
+  performer: Performer,
+): Promise<string> {
   const { state, principal } = performer
   const items = readDelivery(data, writerIn(performer))
+  if (items.flat().some(({ path }) => isGlob(path))) assertNoSearch(names)
   const refusals = items.map((item) => refusalOf(principal, [item].flat()))
   const allowed = items.filter((_item, at) => refusals[at] === undefined)
   const delivered = await state.deliver(client, allowed, performer.connection)
@@ -279,6 +283,7 @@ async function deliver({ data, client }: LiveRequest, performer: Performer): Pro
 async function batch(request: LiveRequest, performer: Performer): Promise<string> {
   const { state, principal } = performer
   const requests = allowedBatch(request.data, principal, assertMayTry)
+  if (requests.some(isGlobDelete)) assertNoSearch(request.names ?? [])
   const done = await state
     .performAll(requests, commitOf(request, performer))
     .catch((error: unknown) => {

@@ -1,9 +1,10 @@
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { scanRequest } from '../../core/json-scan.ts'
 import { jsonKind, parseInt64, splitElements, splitFields } from '../../core/json.ts'
+import { isGlob } from '../../core/path.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
 import { MAX_BATCH_WRITES } from './batch.ts'
-import { assertHonoured } from './narrowing.ts'
+import { assertHonoured, assertNoSearch } from './narrowing.ts'
 import { CLIENT_ORIGIN } from './version.ts'
 
 /** Matches the id of an offline client: 128 secret bits, in hex. */
@@ -83,6 +84,7 @@ export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
     if (place === undefined || place.span[1] !== writes.at(-1)?.stamp) {
       invalid('a batch has an outbox, and the timestamp of its last write')
     }
+    if (writes.some(({ path }) => isGlob(path))) assertNoSearch(fields.keys())
     items.push(writes)
   }
   return items
@@ -95,6 +97,7 @@ function readWrite(fields: ReadonlyMap<string, string>): ClientWrite {
   if (kind !== 'set' && kind !== 'patch' && kind !== 'add' && kind !== 'delete')
     return invalid('its kind is unknown')
   if (typeof path !== 'string') return invalid('a write has a path')
+  if (isGlob(path)) assertNoSearch(fields.keys())
   const setBack = fields.has('setBack') ? timestampIn(fields, 'setBack') : undefined
   return {
     kind,

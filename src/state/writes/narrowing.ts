@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 /** The names that narrow or condition a request somewhere in Skerry. A write honours each of them, or refuses it. */
 export const NARROWINGS: readonly string[] = [
   ...['where', 'orderBy', 'order', 'collate', 'limit', 'after', 'from', 'to', 'readable'],
-  ...['count', 'groupBy', 'sum', 'before', 'since', 'filter', 'search', 'searchFields', 'typos'],
+  ...['count', 'groupBy', 'sum', 'before', 'since', 'filter'],
   ...['ifMatch', 'ifNoneMatch', 'ifUnmodifiedSince', 'commit', 'dryRun'],
 ]
 
@@ -19,11 +19,25 @@ const CONDITIONS = ['where', 'ifMatch', 'ifNoneMatch']
 export function assertHonoured(given: Iterable<string>, honoured: readonly string[]): void {
   for (const name of given) {
     if (honoured.includes(name)) continue
-    const plain = name.replace(/[-_$]|[[.].*/gs, '').toLowerCase()
+    const plain = plainName(name)
     if (LOWER_CASE.has(plain) || CONDITIONS.some((each) => isTypoOf(plain, each))) {
       throw unhonoured(name, honoured)
     }
   }
+}
+
+/**
+ * Refuses a search on a write to many entries, which it would not narrow. Other writes ignore these names, since apps
+ * may pass on the query of their page.
+ * @throws SKERRY_CONDITION_INVALID
+ */
+export function assertNoSearch(given: Iterable<string>): void {
+  for (const name of given)
+    if (['search', 'searchfields', 'typos'].includes(plainName(name))) throw unhonoured(name, [])
+}
+
+function plainName(name: string): string {
+  return name.replace(/[-_$]|[[.].*/gs, '').toLowerCase()
 }
 
 /** Matches a parameter that only defeats caches. Names that a field may have too count only with a number. */

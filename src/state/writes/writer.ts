@@ -17,6 +17,7 @@ import {
 } from './commitment.ts'
 import { deliver, requestOf } from './delivery.ts'
 import { WriteGuard } from './guard.ts'
+import { assertNoSearch, othersIn } from './narrowing.ts'
 import { WriteQueue } from './write-queue.ts'
 import { allWithKey, plannedOnce, repeatIn, withKey } from './once.ts'
 import type { Rules } from '../rules/rules.ts'
@@ -69,6 +70,7 @@ export class Writer {
     const line = this.lineOf(from)
     if (!isGlobDelete(request)) return line.run((pass) => this.#write(plan, options, pass))
     return line.runAlone(async () => {
+      assertNoSearch(othersIn(options, []))
       const isPlain = !commitAsked(options) && options.idempotencyKey === undefined
       const deleting = isPlain ? planner.deleteAll(request) : undefined
       if (deleting) return { result: { deleted: await deleting }, commitment: undefined }
@@ -108,6 +110,7 @@ export class Writer {
   ): Promise<Performed<WriteResult[]>> {
     const { from, idempotencyKey } = options
     const plan = async () => {
+      if (requests.some(isGlobDelete)) assertNoSearch(othersIn(options, []))
       const all = await this.#planAll(allWithKey(requests, idempotencyKey), from?.caller)
       return plannedOnce(all, requests, options, this.#parts.env.hash)
     }

@@ -11,6 +11,7 @@ const DECISION: Omit<Operation, 'summary'> = {
   answers: { 200: { type: 'object', properties: { count: { type: 'integer' } } } },
   errors: [408, 413, 415],
   query: ['path'],
+  isBulk: true,
 }
 
 export const operations: Record<string, Operation> = {
