@@ -18,9 +18,6 @@ const NAME = new RegExp(String.raw`(?:(${QUOTED})|([^.:<>=!]+))(?:\.(?!$)|$)`, '
 const splits = new Map<string, readonly string[]>()
 const MAX_SPLITS = 512
 
-/** Caches {@link canonical}. */
-const spellings = new WeakMap<readonly string[], string>()
-
 /** The parts of an entry that a query can name besides its data. */
 export interface Envelope {
   readonly path: string
@@ -38,19 +35,6 @@ export function namesOf(field: string): readonly string[] {
   if (splits.size === MAX_SPLITS) splits.clear()
   splits.set(field, names)
   return names
-}
-
-/** Returns the same text for all spellings of a field, such as `a.b` and `"a".b`. */
-export function canonical(field: string): string {
-  if (!field.includes('"')) return field
-  const names = namesOf(field)
-  let text = spellings.get(names)
-  if (text !== undefined) return text
-  text = names.map((name) => (/^[^".:<>=!]+$/.test(name) ? name : JSON.stringify(name))).join('.')
-  // In quotes, these name fields of the data.
-  if (text === PATH || isOwnTime(text)) text = `"${text}"`
-  spellings.set(names, text)
-  return text
 }
 
 export function isField(field: unknown): boolean {

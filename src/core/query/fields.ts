@@ -2,7 +2,8 @@ import { CommaList } from '../comma-list.ts'
 import type { Entry } from '../entry.ts'
 import { nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
 import { COMPOSITE, type Fields, type Key, keyJson, type WholeValue } from './key.ts'
-import { canonical, type Envelope, namesOf, ownKey } from './field-name.ts'
+import { canonical } from './canonical.ts'
+import { type Envelope, namesOf, ownKey } from './field-name.ts'
 import { keyOfField, ParsedValue, stringAt } from './whole.ts'
 
 /** The length from which searching data for a name is faster than stepping over its fields. */

@@ -1,6 +1,7 @@
 import { excerpt } from '../errors/excerpt.ts'
 import { COMPOSITE, compareKeys, type Fields, type Key, PATH, rankOf } from './key.ts'
-import { canonical, isNested, isOwnTime } from './field-name.ts'
+import { canonical } from './canonical.ts'
+import { isNested, isOwnTime } from './field-name.ts'
 import { MOMENT, OPERATORS } from './operators.ts'
 import type { CountOptions } from './options.ts'
 import { type Clause, isEquality, type Query } from './query.ts'

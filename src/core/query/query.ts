@@ -1,6 +1,7 @@
 import { matches } from '../path.ts'
 import { compareKeys, type Fields, type Key, keyJson, keyOf, MAX_KEY_CHARACTERS } from './key.ts'
-import { canonical, isField } from './field-name.ts'
+import { canonical } from './canonical.ts'
+import { isField } from './field-name.ts'
 import { MOMENT, OPERATORS, type Test, testOf } from './operators.ts'
 import type { ListOptions, Operators } from './options.ts'
 import { SearchTerms } from './search.ts'

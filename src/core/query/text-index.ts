@@ -1,6 +1,6 @@
 import type { Job } from '../backlog.ts'
 import { detached } from '../text.ts'
-import { canonical } from './field-name.ts'
+import { canonical } from './canonical.ts'
 import { MAX_TYPO_CHARACTERS } from './search-word.ts'
 import { fieldOfMatch, matchOf, rankFor, scoreOf, type TextSearch } from './text-search.ts'
 import { wordsOf } from './tokenizer.ts'

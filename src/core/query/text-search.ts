@@ -1,5 +1,6 @@
 import { isObject } from '../value.ts'
-import { canonical, isField } from './field-name.ts'
+import { canonical } from './canonical.ts'
+import { isField } from './field-name.ts'
 import type { Fields } from './key.ts'
 import type { SearchOptions } from './options.ts'
 import { includes } from './search.ts'
