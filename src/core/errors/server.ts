@@ -41,9 +41,14 @@ export const serverErrors = {
   },
   FORBIDDEN: {
     status: 403,
-    message: (name: string, verb: string, pattern: string, conditional?: { field: string }) =>
+    message: (
+      name: string,
+      verb: string,
+      pattern: string,
+      conditional?: boolean | { field: string },
+    ) =>
       `'${excerpt(name)}' lacks the permission to '${verb}' on '${excerpt(pattern)}'; ` +
-      (conditional?.field
+      (typeof conditional === 'object' && conditional.field
         ? `the 'fields' of the permission don't include '${excerpt(conditional.field)}'; leave it out of the patch`
         : conditional
           ? "the entry must meet the 'where' of a permission before and after the write, and a permission with 'fields' allows only patches of those"
