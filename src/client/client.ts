@@ -1,7 +1,7 @@
 import type { FeedChange, FollowOptions } from '../core/follow.ts'
 import { copyOf, isolated } from '../core/isolated.ts'
 import { fieldsIn } from '../core/json.ts'
-import { isGlob } from '../core/path.ts'
+import { isGlob, matches } from '../core/path.ts'
 import type { Applied } from '../core/rollout.ts'
 import { type Amounts, serializable } from '../core/value.ts'
 import { Watch } from '../core/watch.ts'
@@ -51,6 +51,8 @@ export class Client {
   readonly #watchesById = new Map<number, SharedWatch>()
   /** The listeners of offline mode's own subscriptions, by request id. */
   readonly #followers = new Map<number, (fields: ReadonlyMap<string, string>) => void>()
+  /** The watches whose listeners are handling a withdrawn value. They may take it for missing, and overwrite it. */
+  readonly #withdrawn = new Set<{ readonly pattern: string; readonly shared: SharedWatch }>()
   readonly #offline: Offline | undefined
   #lastId = 0
   #hello: Hello | undefined
@@ -230,6 +232,11 @@ export class Client {
     if (writes.length === 0) return []
     const drafts = withConditions(writes, options)
     const hasCondition = drafts.some(isConditional)
+    for (const { pattern, shared } of this.#withdrawn) {
+      // An abandoned iterator never finishes its value, so closing the watch must end the block too.
+      if (shared.watches > 0 && !hasCondition && drafts.some(({ path }) => matches(pattern, path)))
+        throw clientError('VALUE_WITHDRAWN')
+    }
     const send = (checked: readonly Draft[]): Promise<Written[]> => {
       const needsBatches = drafts.length > 1 || drafts[0]!.op === 'add' || hasCondition
       if (needsBatches && this.#hello && !this.#hello.batches)
@@ -275,7 +282,15 @@ export class Client {
     ]
     const shared = this.#watches.get(target) ?? this.#openWatch(target)
     shared.watches++
-    const watch = new Watch<unknown, ClientError>(isolated(shared), () => this.#unwatch(shared))
+    const watch = new Watch<unknown, ClientError>(
+      isolated(shared),
+      () => this.#unwatch(shared),
+      () => {
+        const block = { pattern, shared }
+        this.#withdrawn.add(block)
+        return () => this.#withdrawn.delete(block)
+      },
+    )
     if (listener ?? failed) watch.subscribe(listener, failed)
     return watch
   }

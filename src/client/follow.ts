@@ -14,6 +14,7 @@ import { isGatewayAnswer } from '../core/gateway.ts'
 import { elementsIn, fieldsIn } from '../core/json.ts'
 import { readEntry, serializable } from '../core/value.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
+import { transferError } from './transfer-error.ts'
 import type { Endpoint } from './files/transport.ts'
 import type { Platform } from './platform.ts'
 import type { SyncStatus } from './status.ts'
@@ -144,5 +145,5 @@ function errorOf({ status, text }: { status: number; text: string }): ClientErro
   } catch {
     return clientError('ANSWER_INVALID', `it has the status ${status}, and is no JSON`)
   }
-  return isWithoutFeed(refusal) ? clientError('FEED_UNSUPPORTED') : new ClientError(refusal)
+  return isWithoutFeed(refusal) ? transferError('FEED_UNSUPPORTED') : new ClientError(refusal)
 }

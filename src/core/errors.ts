@@ -14,6 +14,7 @@ import { redisErrors } from './errors/redis.ts'
 import { serverErrors } from './errors/server.ts'
 import { stateErrors } from './errors/state.ts'
 import { storeErrors } from './errors/store.ts'
+import { transferErrors } from './errors/transfers.ts'
 
 /**
  * The table of errors: code → HTTP status and message. A message names the fault and its remedy.
@@ -22,6 +23,7 @@ import { storeErrors } from './errors/store.ts'
  */
 const table = {
   ...clientErrors,
+  ...transferErrors,
   ...commandErrors,
   ...clusterErrors,
   ...deviceErrors,

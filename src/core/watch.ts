@@ -24,11 +24,16 @@ export interface Watched<E extends Error = Error> {
 export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
   readonly #watched: Watched<E>
   readonly #onClose: () => void
+  readonly #blockWrites: (() => () => void) | undefined
   readonly #stops = new Set<() => void>()
   #closed = false
 
-  /** @param ended called once, when the watch is closed */
-  constructor(watched: Watched<E>, ended: () => void) {
+  /**
+   * @param ended called once, when the watch is closed
+   * @param blockWrites called before a listener or loop handles a withdrawn value; its result is called afterwards
+   */
+  constructor(watched: Watched<E>, ended: () => void, blockWrites?: () => () => void) {
+    this.#blockWrites = blockWrites
     this.#watched = watched
     this.#onClose = ended
   }
@@ -71,7 +76,14 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
       if (value === undefined && seen !== undefined) {
         const empty = emptyLike(seen)
         seen = undefined
-        listener?.(empty as V)
+        const unblock = this.#blockWrites?.()
+        let result: unknown
+        try {
+          result = listener?.(empty as V)
+        } finally {
+          if (result instanceof Promise) void result.finally(unblock)
+          else unblock?.()
+        }
       }
       if (failure !== undefined) {
         // After a failure the listener gets the value again, even if it is the same.
@@ -121,7 +133,12 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
       while (!this.#closed) {
         const { value, failure, ended } = this.#watched
         if (value === undefined && seen !== undefined) {
-          yield emptyLike(seen) as V
+          const unblock = this.#blockWrites?.()
+          try {
+            yield emptyLike(seen) as V
+          } finally {
+            unblock?.()
+          }
           seen = undefined
         } else if (failure !== undefined) throw failure
         else if (value !== undefined && value !== seen) yield (seen = value) as V

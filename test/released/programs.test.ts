@@ -1,4 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import { skerryError } from '../../src/index.ts'
+import { connected } from '../client/connected.ts'
+import { lineTo } from '../client/offline/tablet.ts'
+import { tokenFileOf } from '../rules/caller.ts'
 import { runningNode } from '../server/running.ts'
 
 // Calls that worked with a release, and that a later feature could break.
@@ -53,3 +57,52 @@ describe.each(['search', 'searchFields', 'typos'])('the parameter %s', (name) =>
     expect(await state.keys()).toEqual(['notes/1'])
   })
 })
+
+test('skerryError takes true for a conditional permission', () => {
+  expect(skerryError('FORBIDDEN', 'ada', 'write', 'notes/1', true).message).toContain("'where'")
+})
+
+test.each([false, true])(
+  'a watch that creates its missing entry overwrites none when the user changes, offline: %s',
+  async (offline) => {
+    const node = await runningNode({
+      tokenFile: await tokenFileOf({
+        ada: [{ verbs: ['read', 'write'] }],
+        bob: [{ verbs: ['read', 'write'] }],
+      }),
+    })
+    const paths = ['settings/async', 'settings/listener', 'settings/loop'] as const
+    for (const path of paths) await node.state.set(path, 'chosen')
+    const line = await lineTo(node)
+    let user = 'ada'
+    const client = connected(line.url, { offline, token: () => `${user}-0123456789abcdef` })
+    const seen = new Set<string>()
+    const results: unknown[] = []
+    const ensure = async (path: string, entry: unknown) => {
+      seen.add(path)
+      if (!entry) results.push(await client.set(path, 'default').catch((error: unknown) => error))
+    }
+    client.watch(paths[0], (entry): unknown =>
+      Promise.resolve(entry ?? client.set('log/1', 1)).then(() => ensure(paths[0], entry)),
+    )
+    client.watch(paths[1], (entry) => void ensure(paths[1], entry))
+    const loop = (async () => {
+      for await (const entry of client.watch(paths[2])) await ensure(paths[2], entry)
+    })()
+    await expect.poll(() => seen.size).toBe(3)
+
+    user = 'bob'
+    line.cut()
+    line.heal()
+    await expect.poll(() => results).toHaveLength(3)
+    expect(results).toMatchObject(paths.map(() => ({ code: 'SKERRY_VALUE_WITHDRAWN' })))
+    await client.sync.caughtUp()
+    const stored = async () => (await node.state.list('settings/*')).map(({ data }) => data)
+    expect(await stored()).toEqual(['chosen', 'chosen', 'chosen'])
+
+    for (const path of paths) await client.set(path, 'edited')
+    await expect.poll(stored).toEqual(['edited', 'edited', 'edited'])
+    await client.close()
+    await loop
+  },
+)

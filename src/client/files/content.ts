@@ -1,4 +1,4 @@
-import { clientError } from '../error.ts'
+import { transferError } from '../transfer-error.ts'
 
 /** The bytes of a file, or a part of them. A `Blob` fits. */
 export interface Content {
@@ -66,6 +66,6 @@ export async function bytesOf(
   try {
     return new Uint8Array(await content.arrayBuffer())
   } catch (error) {
-    throw clientError('FILE_UNREADABLE', (error as Error).name)
+    throw transferError('FILE_UNREADABLE', (error as Error).name)
   }
 }

@@ -13,6 +13,7 @@ import {
 import { isPermissionsChange } from '../../core/follow.ts'
 import { isGatewayAnswer } from '../../core/gateway.ts'
 import { ClientError, clientError, type Refusal } from '../error.ts'
+import { transferError } from '../transfer-error.ts'
 import { type HttpResponse, type Platform, sleep } from '../platform.ts'
 import { bytesOf, type Content, contentOf } from './content.ts'
 import { reasonOf } from '../../core/reason.ts'
@@ -176,7 +177,7 @@ export class FileTransport {
       else await patience.stalled(stalled(`the node sends nothing beyond byte ${at}`))
     }
     const content = contentOf(parts, type)
-    if ((await referenceTo(content)).$file !== $file) throw clientError('FILE_DAMAGED', $file)
+    if ((await referenceTo(content)).$file !== $file) throw transferError('FILE_DAMAGED', $file)
     return content
   }
 
@@ -230,7 +231,7 @@ export class FileTransport {
 }
 
 function stalled(why: string): ClientError {
-  return clientError('TRANSFER_STALLED', why)
+  return transferError('TRANSFER_STALLED', why)
 }
 
 /**
@@ -298,5 +299,5 @@ function jsonOf<T>({ ok, status }: HttpResponse, text: string): T {
   const refusal = { ...(parsed as Refusal), status }
   // An older node mistakes the route for the path of an entry.
   const isOld = /^SKERRY_PATH_/.test(refusal.code) && refusal.message.includes('_skerry')
-  throw isOld ? clientError('FILES_UNSUPPORTED') : new ClientError(refusal)
+  throw isOld ? transferError('FILES_UNSUPPORTED') : new ClientError(refusal)
 }

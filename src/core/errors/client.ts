@@ -58,6 +58,11 @@ export const clientErrors = {
     status: 400,
     message: (why: string) => `the value can't be written as JSON: ${why}`,
   },
+  VALUE_WITHDRAWN: {
+    status: 409,
+    message: () =>
+      'a watch of this path is empty only as the user changed; check watch.complete before you write',
+  },
   WRITE_TOO_LARGE: {
     status: 413,
     message: (limit: number) =>
@@ -66,27 +71,6 @@ export const clientErrors = {
   APPLIED_UNSUPPORTED: {
     status: 501,
     message: () => 'the node is too old to take reports; update it',
-  },
-  FILES_UNSUPPORTED: {
-    status: 501,
-    message: () => 'the node is too old for files; update it',
-  },
-  FEED_UNSUPPORTED: {
-    status: 501,
-    message: () => 'the node is too old to be followed; update it',
-  },
-  FILE_DAMAGED: {
-    status: 422,
-    message: (file: string) => `the bytes don't have the hash ${file}; put the file again`,
-  },
-  FILE_UNREADABLE: {
-    status: 400,
-    message: (why: string) =>
-      `the file can't be read, as when it changed after it was chosen (${why}); choose it again`,
-  },
-  TRANSFER_STALLED: {
-    status: 503,
-    message: (why: string) => `the file makes no progress: ${why}; try again to resume`,
   },
   BATCH_UNSUPPORTED: {
     status: 400,

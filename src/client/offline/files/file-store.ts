@@ -1,5 +1,6 @@
 import type { FileReference } from '../../../core/file.ts'
 import { clientError } from '../../error.ts'
+import { transferError } from '../../transfer-error.ts'
 import { fromBase64, toBase64 } from '../../files/base64.ts'
 import { bytesOf, type Content, contentOf, hasBlobs } from '../../files/content.ts'
 import type { Platform } from '../../platform.ts'
@@ -186,13 +187,13 @@ export class FileStore {
       const chunk = await this.#chunksOf(row).read(RECORD, ({ chunks }) =>
         chunks.get(`${row.id} ${at}`),
       )
-      if (chunk === undefined) throw clientError('FILE_DAMAGED', row.file.$file)
+      if (chunk === undefined) throw transferError('FILE_DAMAGED', row.file.$file)
       // Copy a stored Blob: it would keep its room while the app holds it, or vanish with its row.
       const bytes =
         'blob' in chunk ? new Uint8Array(await chunk.blob.arrayBuffer()) : fromBase64(chunk.text)
       const cipher = await this.#chunksOf(row).chunkCipher()
       const plain = cipher ? cipher.open(`${row.id} ${at}`, bytes) : bytes
-      if (plain === undefined) throw clientError('FILE_DAMAGED', row.file.$file)
+      if (plain === undefined) throw transferError('FILE_DAMAGED', row.file.$file)
       parts.push(contentOf([plain]))
     }
     return contentOf(parts).slice(start - first, end - first)

@@ -1,0 +1,24 @@
+/** The client's errors of files and the feed. They are separate, since it loads those parts on demand. */
+export const transferErrors = {
+  FILES_UNSUPPORTED: {
+    status: 501,
+    message: () => 'the node is too old for files; update it',
+  },
+  FEED_UNSUPPORTED: {
+    status: 501,
+    message: () => 'the node is too old to be followed; update it',
+  },
+  FILE_DAMAGED: {
+    status: 422,
+    message: (file: string) => `the bytes don't have the hash ${file}; put the file again`,
+  },
+  FILE_UNREADABLE: {
+    status: 400,
+    message: (why: string) =>
+      `the file can't be read, as when it changed after it was chosen (${why}); choose it again`,
+  },
+  TRANSFER_STALLED: {
+    status: 503,
+    message: (why: string) => `the file makes no progress: ${why}; try again to resume`,
+  },
+} as const
