@@ -222,6 +222,11 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#peers.isCurrent = isCurrent
   }
 
+  /** The result of the check that {@link confirmPeersBy} has set. */
+  get arePeersConfirmed(): boolean {
+    return this.#peers.isCurrent()
+  }
+
   /** Marks a peer as up or down. Writes for a peer that is down are kept for hinted handoff. */
   setAvailable(id: string, available: boolean): void {
     if (!this.#peers.setAvailable(id, available)) return

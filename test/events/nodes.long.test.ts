@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
+import { run } from '../cli/in-process.ts'
 import { freePort } from '../free-port.ts'
 import { until } from '../redis-server.ts'
 import { LONG_LEASE_MS } from '../cluster/leases.ts'
@@ -62,11 +63,15 @@ test('a node that restarts while the registry is gone reads everything, or says 
   const { nodes, start, wipe } = await nodesOf(['a', 'b', 'c'], 2)
   const [a, b, c] = nodes as [Server, Server, Server]
   const keys = await putAt(nodes, 30)
+  const exportAt = ({ url }: Server) =>
+    run(['events', 'export', join(scratchDir(), 'all'), '--url', url])
+  expect((await exportAt(a)).stderr).not.toContain('warning')
   await a.close()
   await c.close()
   const again = await start('c')
   expect(again.status().cluster).toMatchObject({ state: 'joining' })
   expect(await scan(again)).toEqual({ status: 200, keys })
+  expect((await exportAt(again)).stderr).toContain('events of new members may be missing')
   for (const key of keys) expect(await again.events.get(key)).toMatchObject({ key })
   await b.close()
   expect((await scan(again)).status).toBe(503)

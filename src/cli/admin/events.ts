@@ -10,7 +10,7 @@ import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.t
 import { follow, linesOf, liveLines } from '../cluster/lines.ts'
 import { table } from '../table.ts'
 import { stdinText } from '../text.ts'
-import { END_HEADER } from '../../core/headers.ts'
+import { END_HEADER, MEMBERS_HEADER } from '../../core/headers.ts'
 
 interface EventFlags extends RemoteFlags {
   readonly json?: true
@@ -214,5 +214,9 @@ async function* answerLines(
     const advice = 'upgrade it, or compare with another export'
     writeErr(`the node is older than 0.2.0 and can't say that this is all: ${advice}\n`)
   }
+  if (answer.headers[MEMBERS_HEADER] !== undefined)
+    writeErr(
+      "warning: the node can't reach the registry, so the events of new members may be missing: repeat this once it can\n",
+    )
   yield* linesOf(answer, remote.url)
 }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
+import { MEMBERS_HEADER } from '../../core/headers.ts'
 import { scanData } from '../../core/json-scan.ts'
 import { isCommitLevel } from '../placement/commit.ts'
 import type { Coordinator } from '../coordinator.ts'
@@ -90,6 +91,7 @@ function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
     const { from, to, subject } = request.query
     const maxUnreachable = unreachableOf(request.query['maxUnreachable'])
     const lines = scanLines(coordinator, { from, to, subject, maxUnreachable })
+    if (!coordinator.arePeersConfirmed) void reply.header(MEMBERS_HEADER, 'unconfirmed')
     return asScan(reply, () => ndjson(request, reply, lines))
   })
 }

@@ -11,7 +11,7 @@ const LOGGED = { origins: 100, withinMs: 3_600_000 }
 
 /** Response headers that cross-origin pages may read, besides the CORS-safelisted ones. */
 const EXPOSED_HEADERS =
-  'content-range, etag, idempotent-replayed, link, retry-after, skerry-deleted, skerry-hints, skerry-search, skerry-source, upload-offset, www-authenticate'
+  'content-range, etag, idempotent-replayed, link, retry-after, skerry-deleted, skerry-hints, skerry-members, skerry-search, skerry-source, upload-offset, www-authenticate'
 
 /**
  * Decides which web origins may use this node. Without this check, any web page could make the user's browser write to
