@@ -68,8 +68,9 @@ export function referencesIn(data: unknown): FileReference[] {
 
 function addReferences(data: unknown, found: FileReference[]): void {
   if (typeof data !== 'object' || data === null) return
-  const { $file, size, type, name } = data as Record<string, unknown>
+  const { $file } = data as Record<string, unknown>
   if (typeof $file === 'string' && FILE_HASH.test($file)) {
+    const { size, type, name } = data as Record<string, unknown>
     found.push({
       $file,
       size: typeof size === 'number' ? size : 0,

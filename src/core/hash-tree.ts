@@ -21,10 +21,9 @@ export const DEPTH = 10
 const BUCKET_DEPTH = 3
 const SUM_MODULUS = 2 ** 48
 
-// Signed, or V8 would convert them from floats for each character.
-const PATH_FACTOR = 0x9e37_79b1 | 0
-const HIGH_FACTOR = 0x85eb_ca77 | 0
-const LOW_FACTOR = 0xc2b2_ae3d | 0
+const PATH_FACTOR = 0x9e37_79b1
+const HIGH_FACTOR = 0x85eb_ca77
+const LOW_FACTOR = 0xc2b2_ae3d
 
 /** The number of entries in a branch, and the length of their paths and data. */
 export interface BranchSize {
@@ -156,12 +155,16 @@ function branchOf(hash: number, depth: number): number {
 function printOf({ path, created, updated, data }: Visible): number {
   // Unlike a template, `join` makes a flat string, which is faster to read.
   const text = [path, created, updated, `${data}`].join('\n')
-  let high = text.length
-  let low = text.length
-  for (let at = 0; at < text.length; at++) {
+  // In a bundle, V8 would load and convert the constants for each character.
+  const highFactor = HIGH_FACTOR | 0
+  const lowFactor = LOW_FACTOR | 0
+  const { length } = text
+  let high = length
+  let low = length
+  for (let at = 0; at < length; at++) {
     const code = text.charCodeAt(at)
-    high = mixed(high, code, HIGH_FACTOR)
-    low = mixed(low, code, LOW_FACTOR)
+    high = mixed(high, code, highFactor)
+    low = mixed(low, code, lowFactor)
   }
   return finished(high, HIGH_FACTOR) * 0x1_0000 + (finished(low, LOW_FACTOR) >>> 16)
 }

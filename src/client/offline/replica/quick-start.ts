@@ -6,6 +6,7 @@ import type { Entry } from '../../entry.ts'
 import type { SharedWatch } from '../../shared-watch.ts'
 import type { OfflineHost } from '../host.ts'
 import type { ShownChange } from '../parts.ts'
+import { timeSlice } from '../slices.ts'
 import { EarlyAnswers } from './early-answers.ts'
 import type { Selector } from './selector.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -51,8 +52,11 @@ export class QuickStart {
   }
 
   /** Resolves once the running reads have ended. The load gives way to them. */
-  idle(): Promise<unknown> {
-    return Promise.all(this.#running)
+  async idle(): Promise<void> {
+    if (this.#running.size === 0) return
+    await Promise.all(this.#running)
+    // Let their answers reach the app first.
+    await timeSlice(this.#host.platform).next()
   }
 
   find(selector: Selector): Promise<Found<Entry> | undefined> {
