@@ -299,7 +299,8 @@ describe('damage', () => {
     const phone = new Phone()
     const catchUp = async (user: string, device = false) => {
       const client = phone.open({ ...ON, token: tokenOf(user), device }, node.url)
-      await client.sync.caughtUp().finally(() => client.close())
+      await client.sync.caughtUp()
+      await client.close()
     }
     await catchUp('ada')
     phone.databases.get(SEALED)!.table('outbox').set('1', { key: '1', sealed: 'damaged!' })
