@@ -13,13 +13,13 @@ export interface Migrator {
   storedOf(entry: Entry): Entry
   /**
    * Translates the data of a write, and passes it through the write filters.
-   * @param edit the fields that a patch names
-   * @throws SKERRY_PATCH_INVALID for an addition to a field of a step
+   * @param write the stored entry, and the fields that a patch names
+   * @throws SKERRY_PATCH_INVALID for an addition to a field of a step; SKERRY_FIELD_RETIRED
    */
   admit(
     path: string,
     data: string,
-    edit: Edit | undefined,
+    write: { before: Entry | undefined; edit: Edit | undefined },
     filter: (data: string) => string,
   ): string
   /**

@@ -38,6 +38,7 @@ describe('a caller who may not read a path', () => {
     skerryError('NOT_FOUND', 'a'),
     skerryError('DATA_TOO_LARGE', 1),
     skerryError('DATA_TOO_COMPLEX', 'secret', 1),
+    skerryError('FIELD_RETIRED', 'secret', 'new'),
     skerryError('SCHEMA_VIOLATED', 'a', 'secret'),
     skerryError('FILTER_REFUSED', 'write', 'a', 'secret'),
   ])('learns nothing from $code of a patch, alone or in a batch', (error) => {

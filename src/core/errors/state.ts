@@ -64,6 +64,11 @@ export const stateErrors = {
     message: (path: string, why: string) =>
       `what is to be written to '${excerpt(path)}' does not fit its schema: ${excerpt(why)}`,
   },
+  FIELD_RETIRED: {
+    status: 400,
+    message: (from: string, to: string) =>
+      `the retired field '${excerpt(from)}' disagrees with '${excerpt(to)}', so nothing was changed; update the app, or write only one of them`,
+  },
   ROUTE_CLOSED: {
     status: 403,
     message: (pattern: string, verb: string) =>

@@ -26,7 +26,7 @@ export function migrationFindings(
     const paths = [...unconverted].sort().slice(0, MAX_NAMED_PATHS)
     add(
       `can’t convert ${counted(unconverted.size, 'entry', 'entries')}, such as ${listed(paths)}.`,
-      'Add the missing rows to ‘values’, or correct the entries. Counters, objects, and entries that are too large or future-dated are not converted.',
+      'Add the missing rows to ‘values’, or correct the entries. Counters, objects, file references, retired fields that contradict the new ones, and entries that are too large or future-dated are not converted.',
       paths,
     )
   }

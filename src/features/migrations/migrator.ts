@@ -64,7 +64,7 @@ export class NodeMigrator implements Migrator {
     return this.#previewed.get(entry) ?? entry
   }
 
-  admit(...[path, given, edit, filter]: Parameters<Migrator['admit']>): string {
+  admit(...[path, given, { before, edit }, filter]: Parameters<Migrator['admit']>): string {
     const steps = this.stepsAt(path)
     if (steps === undefined) return filter(given)
     const leaves = edit && merge.leavesOf(edit)
@@ -74,7 +74,12 @@ export class NodeMigrator implements Migrator {
       throw skerryError('PATCH_INVALID', why)
     }
     const patched = leaves?.map(([key]) => key)
-    const { data, oldFields } = merge.translate(given, steps, patched)
+    const { data, oldFields, ambiguous } = merge.translate(given, steps, patched)
+    for (const step of ambiguous) {
+      const [from, to] = [merge.dotted(step.from!), merge.dotted(step.to)]
+      if (step.isRetired || (before && merge.retiredFieldIn(before, [from])))
+        throw skerryError('FIELD_RETIRED', from, to)
+    }
     if (data !== given) scanData(data)
     for (const step of oldFields) this.#noteOldWrite(step, this.options.now())
     return merge.withPairsKept(data, filter(data), steps)

@@ -42,7 +42,7 @@ export function redactedStatus<T>(status: T, principal: Principal): T {
 const REVEALING: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   ...(['SKERRY_PATCH_INVALID', 'SKERRY_PATCH_TEST_FAILED', 'SKERRY_NOT_FOUND'] as const),
   ...(['SKERRY_DATA_TOO_LARGE', 'SKERRY_DATA_TOO_COMPLEX'] as const),
-  ...(['SKERRY_SCHEMA_VIOLATED', 'SKERRY_FILTER_REFUSED'] as const),
+  ...(['SKERRY_SCHEMA_VIOLATED', 'SKERRY_FILTER_REFUSED', 'SKERRY_FIELD_RETIRED'] as const),
 ])
 
 /** Redacts a write's error if the principal may not read the path, so that it reveals neither value nor existence. */

@@ -448,7 +448,9 @@ export class Planner {
   ): string {
     const { store, rules } = this.#options
     const admitted = store.migrator
-      ? store.migrator.admit(path, data, edit, (text) => rules.write(path, text, by, before))
+      ? store.migrator.admit(path, data, { before, edit }, (text) =>
+          rules.write(path, text, by, before),
+        )
       : rules.write(path, data, by, before)
     this.#assertSize(admitted)
     this.#options.uniqueness?.claim(path, admitted)

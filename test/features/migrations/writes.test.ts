@@ -254,6 +254,39 @@ test('a set that loses to a concurrent one is a conflict, also after retirement'
   expect(contests).toHaveLength(1)
 })
 
+describe('an old app edits a retired field, and saves the whole entry that it has read', () => {
+  const chain = [...RETIRED, { from: 'status', to: 'state', retired: true }]
+
+  test.each([
+    ['has retired it', RETIRED, RETIRED],
+    ['has retired its successor too', chain, chain],
+    ['has not retired it yet', RETIRED, [STATUS]],
+  ])('a node that %s refuses the write', async (_, atOffice, atShop) => {
+    const [office, shop] = [await depot(), await scene()]
+    await migrate(office, atOffice).catchUp()
+    migrate(shop, atShop)
+    await send(office, shop)
+    const read = await stopAt({ state: shop.values })
+    for (const op of ['set', 'patch'] as const)
+      await expect(shop.values[op]('stops/1', { ...read, done: true })).rejects.toThrow('disagrees')
+    await shop.values.set('stops/1', { ...read, done: false })
+  })
+
+  test('an edit from a node without the step is kept and reported', async () => {
+    const [office, shop] = [await depot(), await scene()]
+    const backfill = migrate(office, RETIRED)
+    await backfill.catchUp()
+    await send(office, shop)
+    await shop.values.set('stops/1', { ...(await office.stop()), done: true })
+    await send(shop, office)
+    await backfill.catchUp()
+    expect(await office.stop()).toMatchObject({ done: true, status: 'open' })
+    expect([...backfill.unconverted]).toEqual(['stops/1'])
+    await office.values.patch('stops/1', { status: 'delivered' })
+    expect(await office.stop()).toEqual({ address: 'Quay', status: 'delivered' })
+  })
+})
+
 test('a retired nested field adds no object to a new entry', async () => {
   const node = await depot()
   migrate(node, [{ from: 'place.street', to: 'street', retired: true }])

@@ -32,6 +32,8 @@ export class Conversion {
   readonly assigned = new Map<string, Timestamped>()
   /** The timestamp of the write to the old field, for each step that has translated one. */
   readonly oldWrites = new Map<Step, bigint>()
+  /** The steps whose fields disagree, while neither timestamps nor checksums tell which one was edited. */
+  readonly ambiguous = new Set<Step>()
   /** True if a step had to leave its fields as they are. */
   isUnconverted = false
   readonly #stored: Writes
@@ -98,6 +100,12 @@ export class Conversion {
       isInSync = changed === undefined && isRowOf(step, pair)
     }
     const leader = later ?? leaderOfTie(pair, changed)
+    if (!later && !changed && !isInSync && leader === 'to' && from.value) {
+      this.ambiguous.add(step)
+      // Retirement removes the checksums, so this may be an old app's edit of the entry that it has read.
+      this.isUnconverted ||= step.isRetired
+      if (step.isRetired) return
+    }
     const follower = OTHER[leader]
     const isRemoved = step.isRetired && !from.value && !checksums.value
     if (isRemoved && leader === 'to') return

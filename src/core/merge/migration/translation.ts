@@ -18,12 +18,13 @@ const PATCH = { assignment: { stamp: 3n, author: { origin: '' }, knew: 0n } }
 export function translate(data: string, steps: readonly Step[], patched?: readonly string[]) {
   const fields = new Map(patched?.map((key) => [key, PATCH]))
   const reached = !isObject(data) ? [] : patched ? reachedBy(patched, steps) : steps
-  if (reached.length === 0) return { data, oldFields: [] }
+  if (reached.length === 0) return { data, oldFields: [], ambiguous: [] }
   const result = new Conversion({ whole: EARLIER, fields, object: data }, reached)
   return {
     data: result.assigned.size === 0 ? data : result.values.text,
     /** The steps whose old field the write has changed. */
     oldFields: [...result.oldWrites.keys()],
+    ambiguous: [...result.ambiguous],
   }
 }
 
