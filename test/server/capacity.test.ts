@@ -1,10 +1,11 @@
 import { EventEmitter, once } from 'node:events'
 import { request } from 'node:http'
-import type { Duplex } from 'node:stream'
+import { type Duplex, PassThrough } from 'node:stream'
 import type { FastifyReply } from 'fastify'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Entry } from '../../src/core/entry.ts'
+import { createServer } from '../../src/index.ts'
 import { nextSlice, turnEnd } from '../../src/runtime/event-loop.ts'
 import { EVERYONE } from '../../src/server/access/access.ts'
 import { Capacity, readQueue } from '../../src/server/access/capacity.ts'
@@ -260,3 +261,24 @@ test('a large entry that was garbage-collected while it waited for room is read 
   vi.unstubAllGlobals()
   expect(await reading).toBe(second)
 })
+
+test.each([0, MIB])(
+  'interrupted downloads free their places, and the memory of a body of %i bytes',
+  async (size) => {
+    const node = await createServer({ port: 0, memory: true })
+    onTestFinished(() => node.close())
+    const { capacity } = node.app
+    node.app.post('/download', (_request, asked) => {
+      const endless = new PassThrough()
+      endless.write('first')
+      return capacity.scan(asked, async () => asked.send(endless))
+    })
+    await node.listen()
+    for (let run = 0; run < 3; run++) {
+      const answer = await fetch(`${node.url}/download`, { method: 'POST', body: '1'.padEnd(size) })
+      expect(answer.status).toBe(200)
+      await answer.body!.cancel()
+      await expect.poll(() => capacity.requests.held, SOON).toBe(0)
+    }
+  },
+)

@@ -84,6 +84,7 @@ export class Capacity {
     app.addHook('onRoute', (route) => {
       const { handler } = route
       route.handler = function (request, reply) {
+        reply.then = thenOver
         if (!work.has(request)) return handler.call(this, request, reply)
         if (reply.raw.destroyed) throw skerryError('REQUEST_INVALID', 'its client has gone')
         // Start large requests in turn, so that the work on their bodies does not add up.
@@ -172,6 +173,15 @@ async function takeFor(
     if (response.off('timeout', check).listenerCount('timeout') === 0) timeOutIn(0)
     release()
   }
+}
+
+/**
+ * Settles a handler's promise for its reply also if the client has disconnected. Fastify's own `then` may never settle
+ * in that case, and the request would keep its capacity for good.
+ */
+function thenOver(this: FastifyReply, over: () => void): void {
+  if (this.sent) over()
+  else whenOver(this.raw, () => over())
 }
 
 /** Calls back when a response is finished or aborted. */
