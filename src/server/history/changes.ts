@@ -64,6 +64,9 @@ async function pagePieces(
   asked: Asked,
   after: number,
 ): Promise<string[]> {
+  // Until then, the entries of a large delete by glob are in no page.
+  if ((await store.settleDeletes?.()) === false)
+    throw skerryError('WRITE_FAILED', 'a delete by glob is not finished; try again')
   const slice = new TimeSlice(machineEnv)
   const page = await store.changesAfter(after, MAX_LOOKED_PATHS)
   const found: string[] = []

@@ -184,3 +184,26 @@ test('a page of long versions is streamed, and is whole', async () => {
   const page = (await answer.json()) as Page
   expect(page.changes.map(({ data }, at) => data === values[at])).toEqual([true, true, true])
 })
+
+test('changes include a large delete by glob whose tombstones are still being written', async () => {
+  const node = await runningNode()
+  const entries = Array.from({ length: 6000 }, (_, n) => entry(`a/${n}`, 10n))
+  await node.store.merge(entries, { peer: 'shop' })
+  const { seq } = node.store
+  await node.state.delete('a/*')
+  const paths = new Set<string>()
+  for (let after: number | undefined = seq; after !== undefined; ) {
+    const page: Page = (await node.app.inject(`/_skerry/changes?key=a/999&after=${after}`)).json()
+    for (const { path } of page.changes) paths.add(path)
+    after = page.next
+  }
+  expect([...paths]).toEqual(['a/999'])
+})
+
+test('changes are refused while a delete by glob can not be finished', async () => {
+  const node = await runningNode()
+  vi.spyOn(node.store, 'settleDeletes').mockResolvedValueOnce(false)
+  expect(await failure(await fetch(`${node.url}/_skerry/changes`))).toMatchObject({
+    code: 'SKERRY_WRITE_FAILED',
+  })
+})
