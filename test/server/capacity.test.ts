@@ -268,6 +268,8 @@ test.each([0, MIB])(
     const node = await createServer({ port: 0, memory: true })
     onTestFinished(() => node.close())
     const { capacity } = node.app
+    // Fastify 5.12.10 never settles an aborted reply. This makes earlier versions do the same.
+    node.app.addHook('onRequest', async (_request, asked) => void (asked.then = () => undefined))
     node.app.post('/download', (_request, asked) => {
       const endless = new PassThrough()
       endless.write('first')
