@@ -11,7 +11,7 @@ import { skerryError } from '../../core/errors.ts'
 import { END_HEADER } from '../../core/headers.ts'
 import { cutOff } from '../answer.ts'
 import { fileFailure } from '../file.ts'
-import { count, writeErr } from '../output.ts'
+import { count, writeErr, writeOut } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 import { NEWLINE } from '../text.ts'
@@ -40,7 +40,7 @@ export function addExport(program: Command): void {
 
 async function exportTo(file: string, flags: ExportFlags): Promise<void> {
   const source = new Export(new Remote(flags), flags.key ?? [undefined])
-  if (file === '-') await pipeline(source.pieces(), process.stdout, { end: false })
+  if (file === '-') await printAll(source.pieces(true))
   else await writeWhole(file, piecesFor(file, source, flags.times === true))
   writeErr(`${count(source.entries, 'entry', 'entries')} exported\n`)
   if (source.hasFiles)
@@ -49,6 +49,12 @@ async function exportTo(file: string, flags: ExportFlags): Promise<void> {
     const missing = count(source.damaged, 'entry is', 'entries are')
     writeErr(`${missing} damaged on the node's disk and missing\n`)
   }
+}
+
+async function printAll(pieces: AsyncIterable<Uint8Array>): Promise<void> {
+  if (!process.stdout.isTTY) return pipeline(pieces, process.stdout, { end: false })
+  const decoder = new TextDecoder()
+  for await (const piece of pieces) writeOut(decoder.decode(piece, { stream: true }))
 }
 
 /** Chooses the format by the name of the file. */

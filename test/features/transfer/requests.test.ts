@@ -229,6 +229,19 @@ test('on a terminal, export and import show their progress', async () => {
   expect(await shown('', 'export', '-')).toContain(' 3/3 entries')
 })
 
+test('an export to stdout equals one to a file, and is escaped only on a terminal', async () => {
+  const { url, state } = await runningNode()
+  await state.set('stock/1', { name: 'é\u009b2J', left: 5 })
+  await state.add('stock/1', { left: -1 })
+  const file = join(scratchDir(), 'all.ndjson')
+  await run(['export', file, '--url', url])
+  const [text, args] = [readFileSync(file, 'utf8'), ['export', '-', '--url', url]]
+  expect((await run(args)).stdout).toBe(text)
+  const terminal = { NODE_OPTIONS: TERMINAL.NODE_OPTIONS.replace('stderr', 'stdout') }
+  const { stdout } = await new SkerryCommand(args, terminal).ending()
+  expect(stdout).toBe(text.replaceAll('\u009b', '\\u009b'))
+})
+
 describe('sql', () => {
   test('prints a table, CSV or JSON of every kind of value', async () => {
     const data = scratchDir()
