@@ -163,7 +163,11 @@ export async function readManifest(dir: string): Promise<AnyManifest> {
       (manifest.format === 3 && Array.isArray(manifest.recipients))
     if (isKnown && typeof manifest.sha256 === 'string') return manifest as AnyManifest
   } catch (error) {
-    throw skerryErrorFrom(error, 'BACKUP_INVALID', `${MANIFEST_FILE}: ${messageOf(error)}`)
+    const why =
+      (error as NodeJS.ErrnoException).code === 'ENOENT'
+        ? `'${dir}' has no ${MANIFEST_FILE}, so it is no finished backup; after backup --keep, name one of the dated folders`
+        : `${MANIFEST_FILE}: ${messageOf(error)}`
+    throw skerryErrorFrom(error, 'BACKUP_INVALID', why)
   }
   throw skerryError('BACKUP_INVALID', `${MANIFEST_FILE} is not one of this version`)
 }

@@ -18,6 +18,11 @@ describe('a backup', () => {
     await expect(readFile(`${folder}/backup.json`)).rejects.toThrow(/ENOENT/)
   })
 
+  test('is not restored from a folder without a manifest, and the error names the likely cause', async () => {
+    const folder = await directory()
+    await expect(restoreBackup(folder, `${folder}/data`)).rejects.toThrow(/no finished.*--keep/)
+  })
+
   test.each([{ format: 3 }, { sha256: 1 }])(
     'is not restored with %j in its manifest',
     async (change) => {
