@@ -192,7 +192,7 @@ test('changes include a large delete by glob whose tombstones are still being wr
   const { seq } = node.store
   await node.state.delete('a/*')
   const paths = new Set<string>()
-  for (let after: number | undefined = seq; after !== undefined; ) {
+  for (let after: number | undefined = seq; after !== undefined;) {
     const page: Page = (await node.app.inject(`/_skerry/changes?key=a/999&after=${after}`)).json()
     for (const { path } of page.changes) paths.add(path)
     after = page.next
