@@ -216,7 +216,7 @@ function refusedWrites({ refusedWrites: { count, named } }: ServerFacts): Findin
       ? 'If the entry is still wanted, restore it or let it reach this node; otherwise have the user discard the write.'
       : first.code === 'SKERRY_FIELD_RETIRED'
         ? 'Have the user update the app, repeat the edit, and discard the write.'
-        : 'Fix the permission, filter or schema that refuses them, and they arrive by themselves.'
+        : 'If a permission, filter or schema refuses them, fix it, and they arrive by themselves; others need the user.'
   return {
     ...{ kind: 'refused-writes', urgency: 'now', action: 'See which', paths: [first.path] },
     says: `${counted(count, 'write')} of ${listed(names)} ${count === 1 ? 'is' : 'are'} refused by this node: ${refusalWords(first)} at ${first.path}.`,
