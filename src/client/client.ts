@@ -51,8 +51,8 @@ export class Client {
   readonly #watchesById = new Map<number, SharedWatch>()
   /** The listeners of offline mode's own subscriptions, by request id. */
   readonly #followers = new Map<number, (fields: ReadonlyMap<string, string>) => void>()
-  /** The watches whose listeners are handling a withdrawn value. They may take it for missing, and overwrite it. */
-  readonly #withdrawn = new Set<{ readonly pattern: string; readonly shared: SharedWatch }>()
+  /** Tests for the writes to refuse while a listener handles a withdrawn value, which it may take for missing. */
+  readonly #withdrawn = new Set<(draft: Draft) => boolean>()
   readonly #offline: Offline | undefined
   #lastId = 0
   #hello: Hello | undefined
@@ -232,11 +232,8 @@ export class Client {
     if (writes.length === 0) return []
     const drafts = withConditions(writes, options)
     const hasCondition = drafts.some(isConditional)
-    for (const { pattern, shared } of this.#withdrawn) {
-      // An abandoned iterator never finishes its value, so closing the watch must end the block too.
-      if (shared.watches > 0 && !hasCondition && drafts.some(({ path }) => matches(pattern, path)))
-        throw clientError('VALUE_WITHDRAWN')
-    }
+    for (const isBlocked of this.#withdrawn)
+      if (!hasCondition && drafts.some(isBlocked)) throw clientError('VALUE_WITHDRAWN')
     const send = (checked: readonly Draft[]): Promise<Written[]> => {
       const needsBatches = drafts.length > 1 || drafts[0]!.op === 'add' || hasCondition
       if (needsBatches && this.#hello && !this.#hello.batches)
@@ -285,10 +282,12 @@ export class Client {
     const watch = new Watch<unknown, ClientError>(
       isolated(shared),
       () => this.#unwatch(shared),
-      () => {
-        const block = { pattern, shared }
-        this.#withdrawn.add(block)
-        return () => this.#withdrawn.delete(block)
+      (only) => {
+        // An abandoned iterator never finishes its value, so closing the watch must end the block too.
+        const isBlocked = ({ op, path }: Draft) =>
+          shared.watches > 0 && op === (only ?? op) && matches(pattern, path)
+        this.#withdrawn.add(isBlocked)
+        return () => this.#withdrawn.delete(isBlocked)
       },
     )
     if (listener ?? failed) watch.subscribe(listener, failed)

@@ -11,6 +11,12 @@ export interface Watched<E extends Error = Error> {
 }
 
 /**
+ * Refuses writes to the watched paths until its result is called. While a listener or loop awaits something, a write
+ * may come from any part of the app, so only a `set`, which would overwrite an entry, is refused then.
+ */
+type BlockWrites = (only?: 'set') => () => void
+
+/**
  * A live view of a path or glob.
  *
  * As an async iterator it yields the newest value each time, and skips values in between, so a slow
@@ -24,15 +30,15 @@ export interface Watched<E extends Error = Error> {
 export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
   readonly #watched: Watched<E>
   readonly #onClose: () => void
-  readonly #blockWrites: (() => () => void) | undefined
+  readonly #blockWrites: BlockWrites | undefined
   readonly #stops = new Set<() => void>()
   #closed = false
 
   /**
    * @param ended called once, when the watch is closed
-   * @param blockWrites called before a listener or loop handles a withdrawn value; its result is called afterwards
+   * @param blockWrites called before a listener or loop handles a withdrawn value
    */
-  constructor(watched: Watched<E>, ended: () => void, blockWrites?: () => () => void) {
+  constructor(watched: Watched<E>, ended: () => void, blockWrites?: BlockWrites) {
     this.#blockWrites = blockWrites
     this.#watched = watched
     this.#onClose = ended
@@ -77,12 +83,11 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
         const empty = emptyLike(seen)
         seen = undefined
         const unblock = this.#blockWrites?.()
-        let result: unknown
         try {
-          result = listener?.(empty as V)
+          const result: unknown = listener?.(empty as V)
+          if (result instanceof Promise) void result.finally(this.#blockWrites?.('set'))
         } finally {
-          if (result instanceof Promise) void result.finally(unblock)
-          else unblock?.()
+          unblock?.()
         }
       }
       if (failure !== undefined) {
@@ -133,7 +138,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
       while (!this.#closed) {
         const { value, failure, ended } = this.#watched
         if (value === undefined && seen !== undefined) {
-          const unblock = this.#blockWrites?.()
+          const unblock = this.#blockWrites?.('set')
           try {
             yield emptyLike(seen) as V
           } finally {

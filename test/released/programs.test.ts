@@ -106,3 +106,40 @@ test.each([false, true])(
     await loop
   },
 )
+
+test.each([false, true])(
+  'a listener or loop that waits after a change of user blocks no sale, offline: %s',
+  async (offline) => {
+    const all = [{ verbs: ['read' as const, 'write' as const] }]
+    const node = await runningNode({ tokenFile: await tokenFileOf({ ada: all, bob: all }) })
+    await node.state.set('stock/lamp', { left: 5 })
+    await node.state.set('sales/first', 'chair')
+    const line = await lineTo(node)
+    let user = 'ada'
+    const client = connected(line.url, { offline, token: () => `${user}-0123456789abcdef` })
+    await client.sync.caughtUp()
+    let seeding: Promise<unknown> | undefined
+    const sales = client.watch('sales/*', (list): unknown => {
+      if (list.length === 0)
+        seeding ??= client.push('sales/*', 'example').catch((error: unknown) => error)
+      return new Promise(() => undefined)
+    })
+    const stock = client.watch('stock/lamp')[Symbol.asyncIterator]()
+    await stock.next()
+    await expect.poll(() => sales.value).toHaveLength(1)
+
+    user = 'bob'
+    line.cut()
+    line.heal()
+    expect((await stock.next()).value).toBeNull()
+    await client.sync.caughtUp()
+    expect(await seeding).toMatchObject({ code: 'SKERRY_VALUE_WITHDRAWN' })
+    await client.batch([
+      { op: 'push', path: 'sales/*', data: 'lamp' },
+      { op: 'add', path: 'stock/lamp', data: { left: -1 } },
+    ])
+    await client.sync.caughtUp()
+    expect(await node.state.list('sales/*')).toHaveLength(2)
+    expect((await node.state.get('stock/lamp'))?.data).toEqual({ left: 4 })
+  },
+)

@@ -60,8 +60,7 @@ export const clientErrors = {
   },
   VALUE_WITHDRAWN: {
     status: 409,
-    message: () =>
-      'a watch of this path is empty only as the user changed; check watch.complete before you write',
+    message: () => 'a change of user emptied the watch of this path; check watch.complete first',
   },
   WRITE_TOO_LARGE: {
     status: 413,
