@@ -1,10 +1,13 @@
-import type { ChainableCommander, Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis'
+import type { ChainableCommander, Cluster, Redis, RedisOptions as DriverOptions } from 'ioredis'
 import type { ConnectionOptions } from 'node:tls'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
 import { decodeCredential, severalNodesIn, withoutPassword } from './address.ts'
 import { guarded } from './tls.ts'
 import { reasonOf } from '../../core/reason.ts'
+
+/** The options of ioredis, without its named TLS profiles. */
+export type ClientOptions = Omit<DriverOptions, 'tls'> & { tls?: ConnectionOptions | undefined }
 
 /** The address of a Redis or Valkey server, and the settings for connecting to it. */
 export interface RedisOptions {

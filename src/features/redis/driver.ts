@@ -1,6 +1,12 @@
 // Only this file and its imports load ioredis, so that programs without Redis never do.
-import { Cluster, Redis, type RedisOptions as ClientOptions } from 'ioredis'
-import { backoff, type Client, clientSettings, type RedisOptions } from './connection.ts'
+import { Cluster, Redis } from 'ioredis'
+import {
+  backoff,
+  type Client,
+  type ClientOptions,
+  clientSettings,
+  type RedisOptions,
+} from './connection.ts'
 import { NamingSentinelConnector } from './sentinel.ts'
 import { guarded, named } from './tls.ts'
 
