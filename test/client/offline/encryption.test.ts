@@ -469,6 +469,22 @@ describe('a plain storage', () => {
     expect(phone.hasPlainText).toBe(false)
   })
 
+  test('keeps an unsent file that is temporarily unreadable', async () => {
+    const phone = new Phone()
+    await phone.report('a')
+    const read = () => Promise.reject(new Error('I/O error'))
+    const storage = async (name: string) => ({
+      ...(await phone.storage()(name)),
+      ...(name === 'skerry app bytes of files' && { read }),
+    })
+    const client = phone.open({ ...ON, storage })
+    const outcome = await client.get('reports/a').catch(String)
+    await client.close()
+    expect(await phone.reports(ON)).toEqual(['a'])
+    expect(outcome).toContain('I/O error')
+    expect(phone.hasPlainText).toBe(false)
+  })
+
   test('stays usable if there is no room to convert it', async () => {
     const phone = new Phone()
     await phone.report('a')
