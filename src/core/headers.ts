@@ -10,5 +10,5 @@ export const END_HEADER = 'x-skerry-end'
 /** The number of entries that a delete has removed. */
 export const DELETED_HEADER = 'skerry-deleted'
 
-/** Set to `unconfirmed` on a scan of events while the registry is away, so that the node may not know all members. */
+/** Set to `unconfirmed` on a scan of events while the registry is unreachable: the node may not know all members. */
 export const MEMBERS_HEADER = 'skerry-members'

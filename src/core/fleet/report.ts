@@ -10,6 +10,7 @@ export const MAX_REPORTED_FINDINGS = 20
 
 const MAX_TEXT_CHARACTERS = 1024
 
+/** Limit on the length of a report's `routeToOutdated`. */
 export const MAX_ROUTE_NODES = 16
 
 /** The time span over which a node counts the disconnects of each peer. */

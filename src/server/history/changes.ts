@@ -64,7 +64,7 @@ async function pagePieces(
   asked: Asked,
   after: number,
 ): Promise<string[]> {
-  // Until then, the entries of a large delete by glob are in no page.
+  // A large delete by glob appears in the feed only once its tombstones are written.
   if ((await store.settleDeletes?.()) === false)
     throw skerryError('WRITE_FAILED', 'a delete by glob is not finished; try again')
   const slice = new TimeSlice(machineEnv)

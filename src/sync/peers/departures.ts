@@ -14,7 +14,7 @@ export interface Departure {
   readonly report?: string | undefined
   /** The id of a different node that later answered at the departed node's address. */
   readonly replacedBy?: string | undefined
-  /** That field of the peer's last report. It is saved on arrival, since a start relies on it even after a crash. */
+  /** The route in the peer's last report. It is saved on arrival, since the next start needs it even after a crash. */
   readonly routeToOutdated?: readonly string[] | undefined
 }
 

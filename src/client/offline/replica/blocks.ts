@@ -175,7 +175,7 @@ export function lineAt(row: CopyRow | undefined, path: string): Line | undefined
   const start = `[${JSON.stringify(path)},"`
   for (let at = text.indexOf(start); at !== -1; at = text.indexOf(start, at + 1)) {
     const line = JSON.parse(text.slice(at, valueEnd(text, at))) as Line
-    // An own write begins alike if the path is `set`, but it is shorter.
+    // For the path `set`, a nested local write has the same prefix, but fewer elements.
     if (line.length > 4) return line
   }
   return undefined

@@ -101,7 +101,7 @@ export class Device implements Users {
   async withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {
     const opening = this.#opening
     const session = await opening.catch((error: unknown) => Promise.reject(storageError(error)))
-    // A watch would show the previous user's values.
+    // Skip a session that was replaced while it opened, or a watch would show the previous user's values.
     if (opening !== this.#opening) return this.withSession(use)
     const result = await use(session)
     return opening === this.#opening ? result : this.withSession(use)
