@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, type Server, type ServerOptions } from '../../../src/index.ts'
+import { machineEnv } from '../../../src/server/machine/env.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { releasedBuild } from '../../released/builds.ts'
@@ -55,6 +56,40 @@ test('a 0.4.0 node that joins after a retirement is a finding until it is forgot
   await expect.poll(findings).toContain('has retired a field, but kiosk')
   expect(await run(['forget', 'kiosk', '--url', office.url])).toMatchObject({ code: 0 })
   await expect.poll(findings).not.toContain('kiosk')
+})
+
+test.each(['was forgotten', 'has no disk'])(
+  'a 0.4.0 node that %s counts again behind another peer',
+  async (how) => {
+    const officeDisk = diskOf('office')
+    const office = await runningNode(officeDisk)
+    const region = await runningNode({ ...diskOf('region'), leader: office.url })
+    const options = how === 'has no disk' ? { id: 'kiosk', memory: true } : diskOf('kiosk')
+    const kiosk = await outdatedNode({ ...options, leader: office.url })
+    await routeAt(office).toEqual(['kiosk'])
+    await kiosk.close()
+    if (how === 'was forgotten')
+      await expect
+        .poll(() => run(['forget', 'kiosk', '--url', office.url]))
+        .toMatchObject({ code: 0 })
+    await routeAt(office).toBeUndefined()
+
+    await outdatedNode({ ...options, leader: region.url })
+    await routeAt(office).toEqual(['region', 'kiosk'])
+    await office.close()
+    await expect(createServer({ ...officeDisk, migrations })).rejects.toThrow(/kiosk/)
+  },
+)
+
+test('a 0.4.0 node without a disk prevents a retirement for an hour after its link', async () => {
+  const officeDisk = diskOf('office')
+  const office = await runningNode(officeDisk)
+  await outdatedNode({ id: 'kiosk', memory: true, leader: office.url })
+  await routeAt(office).toEqual(['kiosk'])
+  await office.close()
+  await expect(createServer({ ...officeDisk, migrations })).rejects.toThrow(/kiosk/)
+  const env = { ...machineEnv, now: () => machineEnv.now() + 3_700_000_000_000n }
+  await backfilled(await runningNode({ ...officeDisk, migrations }, env))
 })
 
 test('a shop with limited permissions learns of a 0.4.0 node, but not its id', async () => {
