@@ -57,6 +57,8 @@ export class Client {
   #lastId = 0
   #hello: Hello | undefined
   #hasTriedConnecting = false
+  /** True from the start of a connection attempt until it fails, or its connection ends. */
+  #mayReceive = false
   #closed = false
 
   /**
@@ -113,7 +115,10 @@ export class Client {
       })
     }
     this.#connection = new Connection(resolved, {
-      identified: (tokens) => this.#offline?.identify(tokens),
+      identified: (tokens) => {
+        this.#mayReceive = true
+        this.#offline?.identify(tokens)
+      },
       signedOut: () => this.#forgetUser(),
       opened: (hello) => void this.#opened(hello),
       message: (id, body) => this.#message(id, body),
@@ -136,6 +141,7 @@ export class Client {
     this.#connection.use(tokens, answers)
     while (!this.#closed && !this.sync.state.online && !this.sync.state.lastError)
       await nextChange(this.sync)
+    for (const shared of this.#watches.values()) await shared.replacement
     return signedIn
   }
 
@@ -232,8 +238,7 @@ export class Client {
     if (writes.length === 0) return []
     const drafts = withConditions(writes, options)
     const hasCondition = drafts.some(isConditional)
-    for (const isBlocked of this.#withdrawn)
-      if (!hasCondition && drafts.some(isBlocked)) throw clientError('VALUE_WITHDRAWN')
+    if (!hasCondition) this.#assertNotWithdrawn(drafts)
     const send = (checked: readonly Draft[]): Promise<Written[]> => {
       const needsBatches = drafts.length > 1 || drafts[0]!.op === 'add' || hasCondition
       if (needsBatches && this.#hello && !this.#hello.batches)
@@ -283,6 +288,7 @@ export class Client {
       isolated(shared),
       () => this.#unwatch(shared),
       (only) => {
+        shared.isShownAsEmpty = shared.value === undefined
         // An abandoned iterator never finishes its value, so closing the watch must end the block too.
         const isBlocked = ({ op, path }: Draft) =>
           shared.watches > 0 && op === (only ?? op) && matches(pattern, path)
@@ -474,10 +480,19 @@ export class Client {
     if (this.#closed) throw clientError('CLIENT_CLOSED')
   }
 
+  /** Refuses writes that may rest on the empty value that a watch gave at a change of user. */
+  #assertNotWithdrawn(drafts: readonly Draft[]): void {
+    const tests = [...this.#withdrawn]
+    for (const { isShownAsEmpty, withdrawnPaths } of this.#watches.values())
+      if (isShownAsEmpty)
+        tests.push(({ op, path }) => op === 'set' && withdrawnPaths.includes(path))
+    if (tests.some((isBlocked) => drafts.some(isBlocked))) throw clientError('VALUE_WITHDRAWN')
+  }
+
   #openWatch(pattern: string): SharedWatch {
     this.#assertOpen()
     assertText(pattern)
-    const shared = new SharedWatch(++this.#lastId, pattern)
+    const shared = new SharedWatch(++this.#lastId, pattern, this.#platform, () => this.#mayReceive)
     this.#watches.set(pattern, shared)
     this.#watchesById.set(shared.id, shared)
     if (this.#offline === undefined) this.#subscribe(shared)
@@ -487,6 +502,7 @@ export class Client {
 
   #unwatch(shared: SharedWatch): void {
     if (--shared.watches > 0) return
+    shared.end()
     this.#watches.delete(shared.pattern)
     this.#watchesById.delete(shared.id)
     this.#connection.send(`{"id":${shared.id},"op":"unwatch"}`)
@@ -517,6 +533,8 @@ export class Client {
     this.#hasTriedConnecting = true
     const { principal, rights, leader } = hello
     if (principal !== (this.sync.state.principal ?? principal)) this.#forgetUser()
+    // An app may write as soon as its user is connected, before the values have arrived.
+    if (principal) for (const shared of this.#watches.values()) shared.isShownAsEmpty = false
     this.sync.change({ principal, rights: copyOf(rights), leader })
     this.#requests.opened()
     // Report `online` only once the outbox is read: online with no pending writes must mean delivered.
@@ -538,6 +556,7 @@ export class Client {
 
   #lost(reason: ClientError | undefined): void {
     this.#hello = undefined
+    this.#mayReceive = false
     this.#hasTriedConnecting = true
     this.#requests.lost(this.#offline !== undefined && reason !== undefined)
     this.#offline?.lost()

@@ -1,8 +1,12 @@
 import type { ClientError } from './error.ts'
 import { Copy, sharedValue, type Snapshot } from '../core/copy.ts'
 import type { Value } from '../core/value.ts'
+import type { Platform } from './platform.ts'
 import { notify } from './system.ts'
 import type { Watched } from '../core/watch.ts'
+
+/** How long listeners wait for the next user's value: from the device alone, and while a node may still send it. */
+const REPLACE_MS = { local: 1000, remote: 5000 }
 
 /** The shared state of a watched path or glob: what the node has sent, and what the app is shown. */
 export class SharedWatch implements Watched<ClientError> {
@@ -18,10 +22,22 @@ export class SharedWatch implements Watched<ClientError> {
   /** True while a value from the node is on its way into the device's table. */
   isTaking = false
   ended = false
+  /** Set while listeners wait for the next user's value. Resolves once they have it, or an empty one. */
+  replacement: Promise<void> | undefined
+  /** The paths of the previous user's value, until the next value is known. */
+  withdrawnPaths: readonly string[] = []
+  /** True if a listener or loop got an empty value in place of those paths, and nobody has signed in since. */
+  isShownAsEmpty = false
+  #endReplacement: (() => void) | undefined
+  readonly #platform: Platform
+  readonly #mayReceive: () => boolean
   #copy: Copy
   readonly #listeners = new Set<() => void>()
 
-  constructor(id: number, pattern: string) {
+  /** @param mayReceive returns true while the client is connected or connecting */
+  constructor(id: number, pattern: string, platform: Platform, mayReceive: () => boolean) {
+    this.#platform = platform
+    this.#mayReceive = mayReceive
     this.id = id
     this.pattern = pattern
     this.#copy = new Copy(pattern)
@@ -30,6 +46,10 @@ export class SharedWatch implements Watched<ClientError> {
   /** The latest value of the watched path or glob that was received from the node, with its version. */
   get held(): Snapshot | undefined {
     return this.#copy.held
+  }
+
+  get isReplacing(): boolean {
+    return this.replacement !== undefined
   }
 
   subscribe(listener: () => void): () => void {
@@ -41,6 +61,9 @@ export class SharedWatch implements Watched<ClientError> {
   show(value: Value, complete = true, live = true): void {
     const shown = value === this.held?.value ? value : sharedValue(this.value, value)
     if (shown === this.value && complete === this.complete) return this.setLive(live)
+    this.#endReplacement?.()
+    this.withdrawnPaths = []
+    this.isShownAsEmpty = false
     this.value = shown
     this.complete = complete
     this.live = live
@@ -63,6 +86,10 @@ export class SharedWatch implements Watched<ClientError> {
 
   /** Drops all data, after another user has signed in. */
   clear(): void {
+    if (this.value !== undefined) {
+      this.withdrawnPaths = [this.value ?? []].flat().map(({ path }) => path)
+      if (!this.ended) this.#awaitReplacement()
+    }
     this.#copy = new Copy(this.pattern)
     this.value = undefined
     this.live = false
@@ -77,14 +104,35 @@ export class SharedWatch implements Watched<ClientError> {
   }
 
   end(): void {
+    this.#endReplacement?.()
     this.ended = true
     this.live = false
     notify(this.#listeners)
   }
 
   fail(error: ClientError): void {
+    this.#endReplacement?.()
     this.failure = error
     this.live = false
     notify(this.#listeners)
+  }
+
+  /** Delays the empty value, since an app may take it for a missing entry, and overwrite that with a default. */
+  #awaitReplacement(): void {
+    const giveUp = () => {
+      this.#endReplacement!()
+      notify(this.#listeners)
+    }
+    const cancels = [
+      this.#platform.after(REPLACE_MS.local, () => this.#mayReceive() || giveUp()),
+      this.#platform.after(REPLACE_MS.remote, giveUp),
+    ]
+    this.replacement = new Promise((resolve) => {
+      this.#endReplacement = () => {
+        for (const cancel of cancels) cancel()
+        this.replacement = this.#endReplacement = undefined
+        resolve()
+      }
+    })
   }
 }

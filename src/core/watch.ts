@@ -3,6 +3,8 @@ export interface Watched<E extends Error = Error> {
   readonly live: boolean
   /** Default true. */
   readonly complete?: boolean
+  /** True while a withdrawn value is expected to be replaced soon. Listeners then get no empty value in between. */
+  readonly isReplacing?: boolean | undefined
   readonly failure: E | undefined
   /** True once no more updates will come. */
   readonly ended: boolean
@@ -71,15 +73,15 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
 
   /**
    * Calls `listener` with each new value, and at once with the current one if it is known. Returns a function that
-   * unsubscribes. If the value is withdrawn, as at a sign-out, the listener gets an empty list or null.
+   * unsubscribes. If a change of user leaves the value unknown, the listener gets an empty list or null.
    * @param failed called if the watch fails
    */
   subscribe(listener?: (value: V) => void, failed?: (error: E) => void): () => void {
     let seen: unknown
     let hasFailed = false
     const notify = (): void => {
-      const { value, failure } = this.#watched
-      if (value === undefined && seen !== undefined) {
+      const { value, failure, isReplacing } = this.#watched
+      if (value === undefined && seen !== undefined && !isReplacing) {
         const empty = emptyLike(seen)
         seen = undefined
         const unblock = this.#blockWrites?.()
@@ -136,8 +138,8 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     this.#stops.add(() => wake())
     try {
       while (!this.#closed) {
-        const { value, failure, ended } = this.#watched
-        if (value === undefined && seen !== undefined) {
+        const { value, failure, ended, isReplacing } = this.#watched
+        if (value === undefined && seen !== undefined && !isReplacing) {
           const unblock = this.#blockWrites?.('set')
           try {
             yield emptyLike(seen) as V

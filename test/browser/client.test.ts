@@ -11,7 +11,7 @@ import { Cutter } from './cutter.ts'
 shareChromium()
 
 /** The most that the client may weigh for who uses it online, compressed, in bytes. */
-const MAX_BUNDLE_BYTES = 22_000
+const MAX_BUNDLE_BYTES = 22_500
 
 class Scene {
   readonly server: Server
@@ -42,7 +42,7 @@ class Scene {
   }
 }
 
-test('the client weighs less than 22 kB, and offline mode is loaded only where it is used', async () => {
+test('the client weighs less than 22.5 kB, and offline mode is loaded only where it is used', async () => {
   const weight = await weightOf('src/client.ts')
   expect(weight).toBeLessThanOrEqual(MAX_BUNDLE_BYTES)
   expect(await weightOf('src/client/offline/session/device.ts')).toBeGreaterThan(4000)

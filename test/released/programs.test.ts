@@ -62,84 +62,110 @@ test('skerryError takes true for a conditional permission', () => {
   expect(skerryError('FORBIDDEN', 'ada', 'write', 'notes/1', true).message).toContain("'where'")
 })
 
-test.each([false, true])(
-  'a watch that creates its missing entry overwrites none when the user changes, offline: %s',
-  async (offline) => {
-    const node = await runningNode({
-      tokenFile: await tokenFileOf({
-        ada: [{ verbs: ['read', 'write'] }],
-        bob: [{ verbs: ['read', 'write'] }],
-      }),
-    })
-    const paths = ['settings/async', 'settings/listener', 'settings/loop'] as const
-    for (const path of paths) await node.state.set(path, 'chosen')
+describe.each([false, true])('at a change of user, offline: %s', (offline) => {
+  const WITHDRAWN = { code: 'SKERRY_VALUE_WITHDRAWN' }
+  const errorOf = (write: Promise<unknown>) => write.catch((error: unknown) => error)
+
+  async function tabletOfAda(entries: Record<string, unknown>) {
+    const all = [{ verbs: ['read' as const, 'write' as const] }]
+    const node = await runningNode({ tokenFile: await tokenFileOf({ ada: all, bob: all }) })
+    for (const [path, data] of Object.entries(entries)) await node.state.set(path, data)
     const line = await lineTo(node)
     let user = 'ada'
-    const client = connected(line.url, { offline, token: () => `${user}-0123456789abcdef` })
+    const client = connected(line.url, { offline, token: () => user && `${user}-0123456789abcdef` })
+    await client.sync.caughtUp()
+    const cutAndSwitchTo = (next: string) => {
+      user = next
+      line.cut()
+    }
+    const connectBob = async () => {
+      cutAndSwitchTo('bob')
+      line.heal()
+      await expect.poll(() => client.sync.state).toMatchObject({ online: true, principal: 'bob' })
+      await client.sync.caughtUp()
+    }
+    return { state: node.state, client, cutAndSwitchTo, connectBob }
+  }
+
+  test('listeners and loops get no empty value if the next user has the entry', async () => {
+    const { state, client, connectBob } = await tabletOfAda({ 'settings/a': 'chosen' })
+    const seen: unknown[] = []
+    client.watch('settings/a', (entry) => seen.push(entry?.data))
+    const loop = (async () => {
+      for await (const list of client.watch('settings/*')) seen.push(list[0]?.data)
+    })()
+    await expect.poll(() => seen).toEqual(['chosen', 'chosen'])
+    await connectBob()
+    await state.set('settings/a', 'edited')
+    await expect.poll(() => seen.slice(-2)).toEqual(['edited', 'edited'])
+    expect(seen).not.toContain(undefined)
+    await client.close()
+    await loop
+  })
+
+  test('a watch that creates its missing entry overwrites none', async () => {
+    const paths = ['async', 'listener', 'loop', 'timer', 'list/1'] as const
+    const { state, client, cutAndSwitchTo, connectBob } = await tabletOfAda(
+      Object.fromEntries(paths.map((path) => [path, 'chosen'])),
+    )
     const seen = new Set<string>()
     const results: unknown[] = []
     const ensure = async (path: string, entry: unknown) => {
       seen.add(path)
-      if (!entry) results.push(await client.set(path, 'default').catch((error: unknown) => error))
+      if (!entry) results.push(await errorOf(client.set(path, 'default')))
     }
-    client.watch(paths[0], (entry): unknown =>
-      Promise.resolve(entry ?? client.set('log/1', 1)).then(() => ensure(paths[0], entry)),
+    let resume!: () => void
+    const resumed = new Promise<void>((resolve) => (resume = resolve))
+    client.watch('async', (entry): unknown =>
+      Promise.resolve(entry ?? resumed).then(() => ensure('async', entry)),
     )
-    client.watch(paths[1], (entry) => void ensure(paths[1], entry))
+    client.watch('listener', (entry) => void ensure('listener', entry))
+    client.watch('timer', (entry) => setImmediate(() => void ensure('timer', entry)))
+    client.watch('list/*', ([entry]) => setImmediate(() => void ensure('list/1', entry)))
     const loop = (async () => {
-      for await (const entry of client.watch(paths[2])) await ensure(paths[2], entry)
+      for await (const entry of client.watch('loop')) await ensure('loop', entry)
     })()
-    await expect.poll(() => seen.size).toBe(3)
+    await expect.poll(() => seen.size).toBe(paths.length)
 
-    user = 'bob'
-    line.cut()
-    line.heal()
-    await expect.poll(() => results).toHaveLength(3)
-    expect(results).toMatchObject(paths.map(() => ({ code: 'SKERRY_VALUE_WITHDRAWN' })))
-    await client.sync.caughtUp()
-    const stored = async () => (await node.state.list('settings/*')).map(({ data }) => data)
-    expect(await stored()).toEqual(['chosen', 'chosen', 'chosen'])
+    cutAndSwitchTo('')
+    await expect.poll(() => results).toHaveLength(paths.length - 1)
+    if (offline) expect(await client.set('list/2', 'new')).toMatchObject({ outcome: 'pending' })
+    await connectBob()
+    resume()
+    await expect.poll(() => results).toMatchObject(paths.map(() => WITHDRAWN))
+    const stored = () => Promise.all(paths.map(async (path) => (await state.get(path))?.data))
+    expect(await stored()).toEqual(paths.map(() => 'chosen'))
 
     for (const path of paths) await client.set(path, 'edited')
-    await expect.poll(stored).toEqual(['edited', 'edited', 'edited'])
+    await expect.poll(stored).toEqual(paths.map(() => 'edited'))
     await client.close()
     await loop
-  },
-)
+  })
 
-test.each([false, true])(
-  'a listener or loop that waits after a change of user blocks no sale, offline: %s',
-  async (offline) => {
-    const all = [{ verbs: ['read' as const, 'write' as const] }]
-    const node = await runningNode({ tokenFile: await tokenFileOf({ ada: all, bob: all }) })
-    await node.state.set('stock/lamp', { left: 5 })
-    await node.state.set('sales/first', 'chair')
-    const line = await lineTo(node)
-    let user = 'ada'
-    const client = connected(line.url, { offline, token: () => `${user}-0123456789abcdef` })
-    await client.sync.caughtUp()
+  test('a listener or loop that waits blocks no sale', async () => {
+    const { state, client, cutAndSwitchTo, connectBob } = await tabletOfAda({
+      'stock/lamp': { left: 5 },
+      'sales/first': 'chair',
+    })
     let seeding: Promise<unknown> | undefined
     const sales = client.watch('sales/*', (list): unknown => {
-      if (list.length === 0)
-        seeding ??= client.push('sales/*', 'example').catch((error: unknown) => error)
+      if (list.length === 0) seeding ??= errorOf(client.push('sales/*', 'example'))
       return new Promise(() => undefined)
     })
     const stock = client.watch('stock/lamp')[Symbol.asyncIterator]()
     await stock.next()
     await expect.poll(() => sales.value).toHaveLength(1)
 
-    user = 'bob'
-    line.cut()
-    line.heal()
+    cutAndSwitchTo('')
     expect((await stock.next()).value).toBeNull()
-    await client.sync.caughtUp()
-    expect(await seeding).toMatchObject({ code: 'SKERRY_VALUE_WITHDRAWN' })
+    await expect.poll(() => seeding).toMatchObject(WITHDRAWN)
+    await connectBob()
     await client.batch([
       { op: 'push', path: 'sales/*', data: 'lamp' },
       { op: 'add', path: 'stock/lamp', data: { left: -1 } },
     ])
     await client.sync.caughtUp()
-    expect(await node.state.list('sales/*')).toHaveLength(2)
-    expect((await node.state.get('stock/lamp'))?.data).toEqual({ left: 4 })
-  },
-)
+    expect(await state.list('sales/*')).toHaveLength(2)
+    expect((await state.get('stock/lamp'))?.data).toEqual({ left: 4 })
+  })
+})
