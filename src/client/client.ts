@@ -37,6 +37,7 @@ import {
 } from './writes.ts'
 
 const RESUBSCRIBE_MS = 1000
+const REFUSED_BLOCK_MS = 5000
 
 /** A connection to a node, made by {@link connect}. It uses one socket and reconnects automatically. */
 export class Client {
@@ -141,6 +142,8 @@ export class Client {
     this.#connection.use(tokens, answers)
     while (!this.#closed && !this.sync.state.online && !this.sync.state.lastError)
       await nextChange(this.sync)
+    // No listener may be left with the previous user's data, even if the connection failed before the storage changed.
+    await this.#offline?.switched()
     for (const shared of this.#watches.values()) await shared.replacement
     return signedIn
   }
@@ -288,7 +291,9 @@ export class Client {
       isolated(shared),
       () => this.#unwatch(shared),
       (only) => {
-        shared.isShownAsEmpty = shared.value === undefined
+        // A watch that is refused to a signed-in user never gets a value, though that user may write some of its paths.
+        const isFinal = shared.failure && this.#hello?.principal
+        shared.blockedUntilMs = isFinal ? this.#platform.nowMs() + REFUSED_BLOCK_MS : Infinity
         // An abandoned iterator never finishes its value, so closing the watch must end the block too.
         const isBlocked = ({ op, path }: Draft) =>
           shared.watches > 0 && op === (only ?? op) && matches(pattern, path)
@@ -483,9 +488,9 @@ export class Client {
   /** Refuses writes that may rest on the empty value that a watch gave at a change of user. */
   #assertNotWithdrawn(drafts: readonly Draft[]): void {
     const tests = [...this.#withdrawn]
-    for (const { isShownAsEmpty, withdrawnPaths } of this.#watches.values())
-      if (isShownAsEmpty)
-        tests.push(({ op, path }) => op === 'set' && withdrawnPaths.includes(path))
+    for (const { blockedUntilMs, withdrawnPaths } of this.#watches.values())
+      if (this.#platform.nowMs() < blockedUntilMs)
+        tests.push(({ op, path }) => op === 'set' && withdrawnPaths.has(path))
     if (tests.some((isBlocked) => drafts.some(isBlocked))) throw clientError('VALUE_WITHDRAWN')
   }
 
@@ -534,7 +539,7 @@ export class Client {
     const { principal, rights, leader } = hello
     if (principal !== (this.sync.state.principal ?? principal)) this.#forgetUser()
     // An app may write as soon as its user is connected, before the values have arrived.
-    if (principal) for (const shared of this.#watches.values()) shared.isShownAsEmpty = false
+    if (principal) for (const shared of this.#watches.values()) shared.blockedUntilMs = 0
     this.sync.change({ principal, rights: copyOf(rights), leader })
     this.#requests.opened()
     // Report `online` only once the outbox is read: online with no pending writes must mean delivered.

@@ -24,10 +24,10 @@ export class SharedWatch implements Watched<ClientError> {
   ended = false
   /** Set while listeners wait for the next user's value. Resolves once they have it, or an empty one. */
   replacement: Promise<void> | undefined
-  /** The paths of the previous user's value, until the next value is known. */
-  withdrawnPaths: readonly string[] = []
-  /** True if a listener or loop got an empty value in place of those paths, and nobody has signed in since. */
-  isShownAsEmpty = false
+  /** The paths of the previous user's value, until they are shown again or known to be missing. */
+  readonly withdrawnPaths = new Set<string>()
+  /** A `set` of those paths is refused until this time, because a listener or loop got an empty value instead. */
+  blockedUntilMs = 0
   #endReplacement: (() => void) | undefined
   readonly #platform: Platform
   readonly #mayReceive: () => boolean
@@ -62,8 +62,9 @@ export class SharedWatch implements Watched<ClientError> {
     const shown = value === this.held?.value ? value : sharedValue(this.value, value)
     if (shown === this.value && complete === this.complete) return this.setLive(live)
     this.#endReplacement?.()
-    this.withdrawnPaths = []
-    this.isShownAsEmpty = false
+    if (complete) this.withdrawnPaths.clear()
+    if (this.withdrawnPaths.size === 0) this.blockedUntilMs = 0
+    else for (const path of pathsOf(shown)) this.withdrawnPaths.delete(path)
     this.value = shown
     this.complete = complete
     this.live = live
@@ -87,7 +88,9 @@ export class SharedWatch implements Watched<ClientError> {
   /** Drops all data, after another user has signed in. */
   clear(): void {
     if (this.value !== undefined) {
-      this.withdrawnPaths = [this.value ?? []].flat().map(({ path }) => path)
+      for (const path of pathsOf(this.value)) this.withdrawnPaths.add(path)
+      // The previous user's failure would keep the next value from the listeners.
+      this.failure = undefined
       if (!this.ended) this.#awaitReplacement()
     }
     this.#copy = new Copy(this.pattern)
@@ -135,4 +138,8 @@ export class SharedWatch implements Watched<ClientError> {
       }
     })
   }
+}
+
+function pathsOf(value: Value): string[] {
+  return [value ?? []].flat().map(({ path }) => path)
 }

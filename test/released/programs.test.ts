@@ -121,7 +121,9 @@ describe.each([false, true])('at a change of user, offline: %s', (offline) => {
     )
     client.watch('listener', (entry) => void ensure('listener', entry))
     client.watch('timer', (entry) => setImmediate(() => void ensure('timer', entry)))
-    client.watch('list/*', ([entry]) => setImmediate(() => void ensure('list/1', entry)))
+    const list = client.watch('list/*', ([entry]) =>
+      setImmediate(() => void ensure('list/1', entry)),
+    )
     const loop = (async () => {
       for await (const entry of client.watch('loop')) await ensure('loop', entry)
     })()
@@ -129,7 +131,11 @@ describe.each([false, true])('at a change of user, offline: %s', (offline) => {
 
     cutAndSwitchTo('')
     await expect.poll(() => results).toHaveLength(paths.length - 1)
-    if (offline) expect(await client.set('list/2', 'new')).toMatchObject({ outcome: 'pending' })
+    if (offline) {
+      expect(await client.set('list/2', 'new')).toMatchObject({ outcome: 'pending' })
+      await expect.poll(() => list.value).toHaveLength(1)
+      expect(await errorOf(client.set('list/1', 'default'))).toMatchObject(WITHDRAWN)
+    }
     await connectBob()
     resume()
     await expect.poll(() => results).toMatchObject(paths.map(() => WITHDRAWN))

@@ -75,6 +75,11 @@ export class Offline {
     return device !== undefined && !this.keyError
   }
 
+  /** Resolves once a change of storage has ended. The device reports a failure in the sync state. */
+  async switched(): Promise<void> {
+    await this.#device?.withSession(() => undefined).catch(() => undefined)
+  }
+
   lost(): void {
     this.#greeting = undefined
     this.#device?.disconnect()

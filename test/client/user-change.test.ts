@@ -1,0 +1,119 @@
+import { expect, test } from 'vitest'
+import type { ClientOptions } from '../../src/client.ts'
+import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
+import { tokenOf } from '../../src/sim/tills/users.ts'
+import { entry, pass, scriptedClient, snapshot } from './scripted.ts'
+
+const FORBIDDEN = { error: { code: 'SKERRY_FORBIDDEN', status: 403, message: 'Forbidden.' } }
+
+/** A page whose listener shows Ada's note. */
+async function pageOfAda(options: ClientOptions = {}) {
+  const { client, socket, page } = await scriptedClient({ token: tokenOf('ada'), ...options })
+  await socket().greet({ principal: 'ada' })
+  const screen = { notes: [] as unknown[], isSignedIn: false }
+  client.watch('notes/*', (list) => (screen.notes = list.map(({ data }) => data)))
+  await pass()
+  const answerWatch = (body: unknown) => socket().say(socket().all('watch')[0]!.id, body)
+  await answerWatch(snapshot([entry('notes/1', 'of ada')]))
+  expect(screen.notes).toEqual(['of ada'])
+  const signIn = async (name: string) => {
+    const answer = { status: 200, json: () => Promise.resolve({ token: tokenOf(name) }) }
+    page.fetch.mockResolvedValueOnce(answer)
+    void client.signIn({ name, password: '' }).then(() => (screen.isSignedIn = true))
+    await pass()
+  }
+  const errorOfSet = async () => {
+    let code: string | undefined
+    client.set('notes/1', 'new').catch((error: { code: string }) => (code = error.code))
+    await pass()
+    return code
+  }
+  return { client, socket, screen, answerWatch, signIn, errorOfSet }
+}
+
+test('signIn waits for the listeners, which keep the previous value for at most 5 s', async () => {
+  const { socket, screen, signIn } = await pageOfAda()
+  await signIn('bob')
+  await socket().greet({ principal: 'bob' })
+  await pass(4999)
+  expect(screen).toEqual({ notes: ['of ada'], isSignedIn: false })
+  await pass(1)
+  expect(screen).toEqual({ notes: [], isSignedIn: true })
+})
+
+test('closing the client ends that wait', async () => {
+  const { client, socket, screen, signIn } = await pageOfAda()
+  await signIn('bob')
+  await socket().greet({ principal: 'bob' })
+  await client.close()
+  await pass()
+  expect(screen).toEqual({ notes: [], isSignedIn: true })
+})
+
+test('without a node, listeners lose the previous value after 1 s', async () => {
+  const { socket, screen, signIn } = await pageOfAda({ offline: true })
+  await signIn('bob')
+  await pass(999)
+  await socket().end()
+  await pass(1)
+  expect(screen).toEqual({ notes: [], isSignedIn: true })
+})
+
+test('signIn waits for a slow storage even if the connection fails first', async () => {
+  let disk: Promise<unknown> | undefined
+  const storage = () => {
+    const engine = new MemoryEngine()
+    const change = engine.change.bind(engine)
+    engine.change = async (...given) => {
+      await disk
+      return change(...given)
+    }
+    return Promise.resolve(engine)
+  }
+  const { socket, screen, signIn } = await pageOfAda({ offline: true, storage })
+  disk = new Promise((resolve) => setTimeout(resolve, 100))
+  await signIn('bob')
+  await socket().end()
+  expect(screen).toEqual({ notes: ['of ada'], isSignedIn: false })
+  await pass(100)
+  await pass(5000)
+  expect(screen).toEqual({ notes: [], isSignedIn: true })
+})
+
+test("the previous user's failure does not keep that user's data on the screen", async () => {
+  const { client, screen, answerWatch, signIn } = await pageOfAda({ offline: true })
+  await answerWatch(FORBIDDEN)
+  await signIn('bob')
+  void client.set('notes/2', 'of bob')
+  await pass(5000)
+  expect(screen.notes).toEqual(['of bob'])
+})
+
+test.each([
+  ['bob', undefined],
+  ['', 'SKERRY_VALUE_WITHDRAWN'],
+])(
+  "after a connection as '%s', a set of a vanished entry fails with %s",
+  async (principal, code) => {
+    const { socket, signIn, errorOfSet } = await pageOfAda()
+    await signIn('bob')
+    await socket().greet({ principal: 'bob' })
+    await pass(5000)
+    expect(await errorOfSet()).toBe('SKERRY_VALUE_WITHDRAWN')
+    await socket().end()
+    await pass(1000)
+    await socket().greet({ principal })
+    expect(await errorOfSet()).toBe(code)
+  },
+)
+
+test('a watch that is refused to the next user blocks a set for only 5 s', async () => {
+  const { socket, screen, answerWatch, signIn, errorOfSet } = await pageOfAda()
+  await signIn('bob')
+  await socket().greet({ principal: 'bob' })
+  await answerWatch(FORBIDDEN)
+  expect(screen).toEqual({ notes: [], isSignedIn: true })
+  expect(await errorOfSet()).toBe('SKERRY_VALUE_WITHDRAWN')
+  await pass(5000)
+  expect(await errorOfSet()).toBeUndefined()
+})
