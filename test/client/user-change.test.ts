@@ -117,3 +117,20 @@ test('a watch that is refused to the next user blocks a set for only 5 s', async
   await pass(5000)
   expect(await errorOfSet()).toBeUndefined()
 })
+
+test("a read fails with a code if the next user's storage fails meanwhile", async () => {
+  let isBroken = false
+  class Breaking extends MemoryEngine {
+    override change: MemoryEngine['change'] = (...given) =>
+      isBroken ? Promise.reject(new Error('I/O error')) : super.change(...given)
+  }
+  const storage = () => Promise.resolve(new Breaking())
+  const { client, socket, signIn } = await pageOfAda({ offline: true, storage })
+  const read = client.list('sales/*').catch((error: unknown) => error)
+  await pass()
+  isBroken = true
+  await signIn('bob')
+  await socket().greet({ principal: 'bob' })
+  await socket().say(socket().all('list')[0]!.id, { result: [] })
+  expect(await read).toMatchObject({ code: 'SKERRY_STORAGE_FAILED' })
+})

@@ -274,7 +274,8 @@ export class Offline {
     try {
       if (!host.isUnreachable()) return await remote()
     } catch (error) {
-      if (!/^SKERRY_(OFFLINE|CONNECTION_LOST)$/.test((error as ClientError).code)) throw error
+      if (!/^SKERRY_(OFFLINE|CONNECTION_LOST)$/.test((error as ClientError).code))
+        throw storageError(error)
     }
     const part = await this.#withSession(({ replica }) =>
       replica.whenLoaded(() => local(replica, true)),
