@@ -31,6 +31,34 @@ async function pageOfAda(options: ClientOptions = {}) {
   return { client, socket, screen, answerWatch, signIn, errorOfSet }
 }
 
+function slowDisk() {
+  let paused: Promise<unknown> | undefined
+  class Slow extends MemoryEngine {
+    override change: MemoryEngine['change'] = async (...given) => {
+      await paused
+      return super.change(...given)
+    }
+  }
+  return {
+    storage: () => Promise.resolve(new Slow()),
+    pause: (ms: number) => void (paused = new Promise((resolve) => setTimeout(resolve, ms))),
+  }
+}
+
+test("a sign-in just after the previous user has connected does not get that user's storage", async () => {
+  const { storage, pause } = slowDisk()
+  const { socket, screen, signIn } = await pageOfAda({ offline: true, storage })
+  await socket().end()
+  await pass(1000)
+  pause(100)
+  await socket().greet({ principal: 'ada' })
+  await signIn('bob')
+  await socket().end()
+  await pass(100)
+  await pass(5000)
+  expect(screen).toEqual({ notes: [], isSignedIn: true })
+})
+
 test('signIn waits for the listeners, which keep the previous value for at most 5 s', async () => {
   const { socket, screen, signIn } = await pageOfAda()
   await signIn('bob')
@@ -60,18 +88,9 @@ test('without a node, listeners lose the previous value after 1 s', async () => 
 })
 
 test('signIn waits for a slow storage even if the connection fails first', async () => {
-  let disk: Promise<unknown> | undefined
-  const storage = () => {
-    const engine = new MemoryEngine()
-    const change = engine.change.bind(engine)
-    engine.change = async (...given) => {
-      await disk
-      return change(...given)
-    }
-    return Promise.resolve(engine)
-  }
+  const { storage, pause } = slowDisk()
   const { socket, screen, signIn } = await pageOfAda({ offline: true, storage })
-  disk = new Promise((resolve) => setTimeout(resolve, 100))
+  pause(100)
   await signIn('bob')
   await socket().end()
   expect(screen).toEqual({ notes: ['of ada'], isSignedIn: false })

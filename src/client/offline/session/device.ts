@@ -85,7 +85,7 @@ export class Device implements Users {
     this.#reopenTimer = new Timer(host.platform)
     this.#user = tokens ? userOf(host, tokens) : { base: host.name, key: 'last' }
     if (tokens === undefined && !host.device) host.platform.globals.console?.warn(LAST_USER_SHOWN)
-    this.#opening = this.#openForToken()
+    this.#opening = this.#openForToken(this.#user)
     void this.#activate(this.#opening).then(() => this.#reportStranded())
   }
 
@@ -292,10 +292,12 @@ export class Device implements Users {
    * @param mayBeOtherUser true to withdraw the shown data even if no storage opens
    */
   async #switch(choose: Choice, mayBeOtherUser = false): Promise<void> {
+    // Another user may sign in meanwhile, whose token must not be mapped to this user's storage.
+    const user = this.#user
     const before = this.#opening.catch(() => undefined)
     this.#current = undefined
     this.#opening = before.then(async (open) =>
-      this.#openChosen(open ?? (await this.#openForToken()), choose),
+      this.#openChosen(open ?? (await this.#openForToken(user)), user, choose),
     )
     const session = await this.#activate(this.#opening)
     if (session === undefined && mayBeOtherUser) this.#withdraw()
@@ -342,16 +344,16 @@ export class Device implements Users {
     if (this.#current !== undefined && !this.#isClosed) this.#host.reconnect()
   }
 
-  async #openForToken(): Promise<UserSession> {
-    return this.#open(await this.#storages.select((map) => selectByToken(map, this.#user)))
+  async #openForToken(user: StorageUser): Promise<UserSession> {
+    return this.#open(await this.#storages.select((map) => selectByToken(map, user)))
   }
 
-  async #openChosen(open: UserSession, choose: Choice): Promise<UserSession> {
+  async #openChosen(open: UserSession, user: StorageUser, choose: Choice): Promise<UserSession> {
     const { stored } = open
     try {
       const busy = (await stored.writes.outgoing()).writes.length + open.files.unsent > 0
       const next = await this.#storages.select((map) =>
-        choose(map, this.#user, { name: stored.name, busy }),
+        choose(map, user, { name: stored.name, busy }),
       )
       if (next === stored) return open
       const isDrained = !Object.values(this.#storages.map).includes(stored.name)
