@@ -37,7 +37,9 @@ import {
 } from './writes.ts'
 
 const RESUBSCRIBE_MS = 1000
-const REFUSED_BLOCK_MS = 5000
+
+/** The longest that a connected user is kept from overwriting the entries that a watch has withdrawn. */
+const BLOCK_MS = 5000
 
 /** A connection to a node, made by {@link connect}. It uses one socket and reconnects automatically. */
 export class Client {
@@ -293,7 +295,7 @@ export class Client {
       (only) => {
         // A watch that is refused to a signed-in user never gets a value, though that user may write some of its paths.
         const isFinal = shared.failure && this.#hello?.principal
-        shared.blockedUntilMs = isFinal ? this.#platform.nowMs() + REFUSED_BLOCK_MS : Infinity
+        shared.blockedUntilMs = isFinal ? this.#platform.monotonicMs() + BLOCK_MS : Infinity
         // An abandoned iterator never finishes its value, so closing the watch must end the block too.
         const isBlocked = ({ op, path }: Draft) =>
           shared.watches > 0 && op === (only ?? op) && matches(pattern, path)
@@ -489,9 +491,17 @@ export class Client {
   #assertNotWithdrawn(drafts: readonly Draft[]): void {
     const tests = [...this.#withdrawn]
     for (const { blockedUntilMs, withdrawnPaths } of this.#watches.values())
-      if (this.#platform.nowMs() < blockedUntilMs)
+      if (this.#platform.monotonicMs() < blockedUntilMs)
         tests.push(({ op, path }) => op === 'set' && withdrawnPaths.has(path))
     if (tests.some((isBlocked) => drafts.some(isBlocked))) throw clientError('VALUE_WITHDRAWN')
+  }
+
+  /** Lets a user who has just connected write, before the values have arrived. */
+  #unblockWrites(): void {
+    // A task that got the empty value may be waiting for a response, and write its default afterwards.
+    const untilMs = this.#requests.areWaiting ? this.#platform.monotonicMs() + BLOCK_MS : 0
+    for (const shared of this.#watches.values())
+      shared.blockedUntilMs = Math.min(shared.blockedUntilMs, untilMs)
   }
 
   #openWatch(pattern: string): SharedWatch {
@@ -538,8 +548,7 @@ export class Client {
     this.#hasTriedConnecting = true
     const { principal, rights, leader } = hello
     if (principal !== (this.sync.state.principal ?? principal)) this.#forgetUser()
-    // An app may write as soon as its user is connected, before the values have arrived.
-    if (principal) for (const shared of this.#watches.values()) shared.blockedUntilMs = 0
+    if (principal) this.#unblockWrites()
     this.sync.change({ principal, rights: copyOf(rights), leader })
     this.#requests.opened()
     // Report `online` only once the outbox is read: online with no pending writes must mean delivered.

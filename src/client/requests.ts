@@ -60,6 +60,10 @@ export class Requests {
     else waiting.reject(errorIn(error))
   }
 
+  get areWaiting(): boolean {
+    return this.#waiting.size > 0
+  }
+
   /** True if every unanswered request could be sent again. */
   get areRepeatable(): boolean {
     return [...this.#waiting.values()].every(({ repeatable }) => repeatable)

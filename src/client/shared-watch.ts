@@ -26,7 +26,7 @@ export class SharedWatch implements Watched<ClientError> {
   replacement: Promise<void> | undefined
   /** The paths of the previous user's value, until they are shown again or known to be missing. */
   readonly withdrawnPaths = new Set<string>()
-  /** A `set` of those paths is refused until this time, because a listener or loop got an empty value instead. */
+  /** A `set` of those paths is refused until this monotonic time, because a listener or loop got an empty value. */
   blockedUntilMs = 0
   #endReplacement: (() => void) | undefined
   readonly #platform: Platform
@@ -62,9 +62,7 @@ export class SharedWatch implements Watched<ClientError> {
     const shown = value === this.held?.value ? value : sharedValue(this.value, value)
     if (shown === this.value && complete === this.complete) return this.setLive(live)
     this.#endReplacement?.()
-    if (complete) this.withdrawnPaths.clear()
-    if (this.withdrawnPaths.size === 0) this.blockedUntilMs = 0
-    else for (const path of pathsOf(shown)) this.withdrawnPaths.delete(path)
+    this.#unblock(shown, complete)
     this.value = shown
     this.complete = complete
     this.live = live
@@ -118,6 +116,14 @@ export class SharedWatch implements Watched<ClientError> {
     this.failure = error
     this.live = false
     notify(this.#listeners)
+  }
+
+  /** Allows writes to the paths whose state is known again. A block with a deadline lasts until then. */
+  #unblock(value: Value, complete: boolean): void {
+    if (this.blockedUntilMs < Infinity && this.#platform.monotonicMs() < this.blockedUntilMs) return
+    if (complete) this.withdrawnPaths.clear()
+    if (this.withdrawnPaths.size === 0) this.blockedUntilMs = 0
+    else for (const path of pathsOf(value)) this.withdrawnPaths.delete(path)
   }
 
   /** Delays the empty value, since an app may take it for a missing entry, and overwrite that with a default. */

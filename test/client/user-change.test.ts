@@ -126,6 +126,23 @@ test.each([
   },
 )
 
+test('a task that awaits a read after the empty value overwrites nothing at the connection', async () => {
+  const { client, socket, answerWatch, signIn, errorOfSet } = await pageOfAda()
+  await signIn('bob')
+  await socket().greet({ principal: 'bob' })
+  await pass(5000)
+  await socket().end()
+  const template = client.get('templates/note')
+  await pass(1000)
+  await socket().greet({ principal: 'bob' })
+  await answerWatch(snapshot([entry('notes/1', 'shared')]))
+  await socket().say(socket().all('get')[0]!.id, { result: entry('templates/note', 'new') })
+  await template
+  expect(await errorOfSet()).toBe('SKERRY_VALUE_WITHDRAWN')
+  await pass(5000)
+  expect(await errorOfSet()).toBeUndefined()
+})
+
 test('a watch that is refused to the next user blocks a set for only 5 s', async () => {
   const { socket, screen, answerWatch, signIn, errorOfSet } = await pageOfAda()
   await signIn('bob')
