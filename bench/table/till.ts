@@ -11,6 +11,7 @@ import { type Backend, couchDbBackend, skerryBackend } from '../till/backends.ts
 import { catalogueOf } from '../till/catalogue.ts'
 import { playDay, type Times, WAITING } from '../till/day.ts'
 import { openLine } from '../till/line.ts'
+import { takeTurns, type Turns } from '../till/turns.ts'
 import type { Row } from './row.ts'
 
 export const CHROMIUM = pathOf('chromium-headless-shell') ?? pathOf('chromium')
@@ -47,32 +48,32 @@ const QUESTIONS: readonly [name: string, question: string, aim?: number][] = [
 /** Measures what a till feels in Chromium: the offline client, beside PouchDB and RxDB with CouchDB. */
 export async function* till(): AsyncGenerator<Row> {
   if (CHROMIUM === undefined) return
-  const ours: Times = {
-    ...(await measure('skerry', skerryBackend)),
-    // The first sync of so many would take each peer several minutes.
-    reloadOfMany: (await measure('skerry', skerryBackend, MANY_ARTICLES))['reload'],
-  }
-  const peers = new Map<string, Times>()
-  if (pathOf(COUCHDB)) {
+  const names = pathOf(COUCHDB) ? ['PouchDB', 'RxDB'] : []
+  if (names.length > 0) {
     const flags = ['--prefix', PEER_FOLDER, '--ignore-scripts', '--no-audit', '--loglevel=error']
     execFileSync('npm', ['install', '--prefer-offline', ...flags, ...PEER_PACKAGES])
-    for (const name of ['PouchDB', 'RxDB'])
-      peers.set(name, await measure(name.toLowerCase(), couchDbBackend))
   }
+  const [many, own, ...peers] = await takeTurns([
+    // The first sync of so many would take each peer several minutes.
+    measure('skerry', skerryBackend, MANY_ARTICLES),
+    measure('skerry', skerryBackend),
+    ...names.map((name) => measure(name.toLowerCase(), couchDbBackend)),
+  ])
+  const ours: Times = { ...own, reloadOfMany: many!['reload'] }
   for (const [key, question, aim] of QUESTIONS) {
     yield {
       ...{ section: 'till', question, ours: ours[key]!, unit: 'ms' },
-      peers: [...peers].map(([name, times]) => ({ name, value: times[key] ?? NaN })),
-      ...(aim !== undefined && peers.size > 0 && { goal: { bound: '≤', value: aim } }),
+      peers: names.map((name, at) => ({ name, value: peers[at]![key] ?? NaN })),
+      ...(aim !== undefined && peers.length > 0 && { goal: { bound: '≤', value: aim } }),
     }
   }
 }
 
-async function measure(
+async function* measure(
   side: string,
   startBackend: () => Promise<Backend>,
   count = ARTICLES,
-): Promise<Times> {
+): Turns<Times> {
   const { outputFiles } = await build({
     entryPoints: [fromRoot(`bench/till/pages/${side}.js`)],
     alias: { 'skerry/client': fromRoot('dist/src/client.js') },
@@ -89,9 +90,12 @@ async function measure(
   })
   try {
     for (let at = 0; at < count; at += BATCH) await backend.write(articles.slice(at, at + BATCH))
-    const page = await browser.newPage()
-    await page.goto(line.url)
-    return await playDay({ page, line, backend, articles, endsAfterReloads: count > ARTICLES })
+    const openTab = async () => {
+      const page = await browser.newPage()
+      await page.goto(line.url)
+      return page
+    }
+    return yield* playDay({ openTab, line, backend, articles, endsAfterReloads: count > ARTICLES })
   } finally {
     await browser.close()
     line.close()

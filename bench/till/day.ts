@@ -5,9 +5,11 @@ import { elapsed } from '../lib/load.ts'
 import type { Backend } from './backends.ts'
 import type { Article } from './catalogue.ts'
 import type { openLine } from './line.ts'
+import type { Turns } from './turns.ts'
 
 export const WAITING = 5000
 const ROUNDS = 3
+const RELOADS = 9
 const PAGE = 50
 const SUGGESTIONS = 20
 const KEYSTROKES = ['S', 'Se', 'Sen', 'Seno', 'Senod', 'T', 'To', 'Tor', 'Tori', 'Toril']
@@ -16,7 +18,7 @@ const KEYSTROKES = ['S', 'Se', 'Sen', 'Seno', 'Senod', 'T', 'To', 'Tor', 'Tori',
 const SETTLE_MS = 500
 
 export interface Scene {
-  readonly page: Page
+  readonly openTab: () => Promise<Page>
   readonly line: Awaited<ReturnType<typeof openLine>>
   readonly backend: Backend
   readonly articles: readonly Article[]
@@ -26,8 +28,9 @@ export interface Scene {
 export type Times = Readonly<Record<string, number | undefined>>
 
 /** Plays a till's day in a page that has one of `pages/` as the global `side`. Checks each answer. Times are in ms. */
-export async function playDay(scene: Scene): Promise<Times> {
-  const { page, line, backend, articles } = scene
+export async function* playDay(scene: Scene): Turns<Times> {
+  const { line, backend, articles } = scene
+  let page = await scene.openTab()
   const names = articles.map(({ name }) => name).sort()
   const spread = (count: number, offset: number) =>
     Array.from({ length: count }, (_, n) => articles[(n * articles.length) / count + offset]!)
@@ -63,12 +66,14 @@ export async function playDay(scene: Scene): Promise<Times> {
       lines: spread(4, sold % 1000).map(({ id, cents }) => ({ id, cents, amount: 1 })),
     }))
 
+  yield
   const firstSync = await online(`await ${OPEN}.load()`)
   await timed(page, 'await till.index?.()')
   const [reloads, firstSorts, loads, blocks] = [[] as number[], [] as number[], [] as number[], [0]]
   const takeBlocks = () =>
     page.evaluate<number[]>('blocks.splice(0).map(({ duration }) => duration)')
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = 0; round < RELOADS; round++) {
+    yield
     await page.reload()
     const loadMs = await page.evaluate<number>('performance.now()')
     reloads.push(loadMs + (await scan(spread(1, 77 + round))))
@@ -85,6 +90,14 @@ export async function playDay(scene: Scene): Promise<Times> {
     load: loads.length > 0 ? median(loads) : undefined,
   }
   if (scene.endsAfterReloads) return start
+  yield
+  // Chromium delays a tab's WebSockets by seconds once many have failed, as they have in all these reloads.
+  await page.close()
+  page = await scene.openTab()
+  await scan(spread(1, 0))
+  await firstPages(1)
+  await timed(page, 'await till.warmUp?.()')
+  yield
   const barcode = await scan(spread(50, 1))
   const firstPage = await firstPages(10)
   const keystroke = await checked(
@@ -93,7 +106,8 @@ export async function playDay(scene: Scene): Promise<Times> {
     KEYSTROKES.map((text) => names.filter((name) => name.startsWith(text)).slice(0, SUGGESTIONS)),
   )
   const reconnects: number[] = []
-  for (let round = 0; round < ROUNDS + 2; round++) {
+  for (let round = 0; round <= 2 * ROUNDS; round++) {
+    yield
     const changed = spread(10, 3 + round).map((article) => ({ ...article, cents: 1 }))
     await backend.write(changed)
     if (round > ROUNDS) await backend.restart()
@@ -103,17 +117,23 @@ export async function playDay(scene: Scene): Promise<Times> {
     reconnects.push(await online(code, changed))
   }
   blocks.push(...(await takeBlocks()))
-  await timed(page, 'await till.sellAll(input)', [sales(WAITING)])
-  const sale = (await timed(page, 'await till.sell(input)', sales(30))).ms
-  // No till makes thousands of sales in one task.
-  await takeBlocks()
-  const delivery = await online('await till.deliver()')
-  blocks.push(...(await takeBlocks()))
-  deepStrictEqual(await backend.countSales(), sold)
+  const [saleTimes, deliveries] = [[] as number[], [] as number[]]
+  for (let round = 0; round < ROUNDS; round++) {
+    yield
+    await timed(page, 'await till.sellAll(input)', [sales(WAITING)])
+    saleTimes.push((await timed(page, 'await till.sell(input)', sales(30))).ms)
+    // No till makes thousands of sales in one task.
+    await takeBlocks()
+    yield
+    deliveries.push(await online('await till.deliver()'))
+    blocks.push(...(await takeBlocks()))
+    deepStrictEqual(await backend.countSales(), sold)
+  }
   return {
-    ...{ firstSync, barcode, firstPage, keystroke, sale, delivery },
-    ...{ ...start, firstReconnect: reconnects[0], afterRestart: reconnects.at(-1) },
-    ...{ reconnect: median(reconnects.slice(1, -1)), block: Math.max(...blocks) },
+    ...{ firstSync, barcode, firstPage, keystroke },
+    ...{ sale: median(saleTimes), delivery: median(deliveries) },
+    ...{ ...start, firstReconnect: reconnects[0], afterRestart: median(reconnects.slice(-ROUNDS)) },
+    ...{ reconnect: median(reconnects.slice(1, -ROUNDS)), block: Math.max(...blocks) },
   }
 }
 
