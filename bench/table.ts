@@ -1,5 +1,5 @@
 /**
- * Measures a till and a node where speed counts. The short set of all questions, in about 25 minutes: ours beside
+ * Measures a till and a node where speed counts. The short set of all questions, in about 30 minutes: ours beside
  * another program or the bare limit, measured in turn in the same run. It is what `npm run bench` runs without a name.
  *
  * It prints the table, and writes the same to bench.json. `--write` puts it into docs/performance.md and README.md too,
