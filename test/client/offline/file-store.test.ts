@@ -112,3 +112,27 @@ test('a fetched file whose reference was copied is evicted last', async () => {
   await files.evictShare(0.5)
   expect(await files.rows()).toMatchObject([{ file }])
 })
+
+test.each([0, 1])(
+  'an eviction before chunk %i of a download leaves no bytes unknown, even if that tab then dies',
+  async (before) => {
+    const { userOf, chunks } = device()
+    const [dying, other] = [userOf('ada').files, userOf('ada').files]
+    const { file, blob } = photo(600_000)
+    await new Promise<void>((died) => {
+      const die = () => new Promise<never>(() => died())
+      const chunk = new Blob(['bytes'])
+      let reads = 0
+      vi.spyOn(blob, 'slice').mockReturnValue(chunk)
+      vi.spyOn(chunk, 'arrayBuffer').mockImplementation(async () => {
+        if (reads > before) return die()
+        if (reads++ === before) await other.evictShare(1)
+        return new ArrayBuffer(1)
+      })
+      vi.spyOn(dying, 'evict').mockImplementation(die)
+      void dying.cache(file, blob)
+    })
+    await other.evictShare(1)
+    expect([chunks(), await other.rows()]).toEqual([[], []])
+  },
+)

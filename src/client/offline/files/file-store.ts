@@ -15,6 +15,8 @@ const RECORD = ['record'] as const
 
 const CHUNK_BYTES = 256 * 1024
 
+const EVICTED = 'the storage became full while the file was written'
+
 /** The limit on files in a storage that is read into memory at once. With more it might no longer open. */
 const MAX_LOADED_BYTES = 128 * 1024 * 1024
 
@@ -52,7 +54,11 @@ export function awaitsWrite({ isUnreferenced, atMs }: FileRow, nowMs: number): b
 
 /** True if the file may be evicted, since a node has it or nobody needs it. */
 function isSpare(row: FileRow, nowMs: number): boolean {
-  return isDraft(row) && !row.isCached ? nowMs - row.atMs > ABANDONED_MS : !row.isUnsent
+  return mayBeGrowing(row, nowMs) ? row.isCached === true : !row.isUnsent
+}
+
+function mayBeGrowing(row: FileRow, nowMs: number): boolean {
+  return isDraft(row) && nowMs - row.atMs <= ABANDONED_MS
 }
 
 /**
@@ -127,7 +133,7 @@ export class FileStore {
 
   /** Stores a file added on this device. To make room, evicts files that a node already has. */
   async put(file: FileReference, content: Content): Promise<void> {
-    const rows = await this.rows()
+    const rows = await this.#rowsWithBytes()
     const nowMs = this.#platform.nowMs()
     const rank = (row: FileRow) => Number(awaitsWrite(row, nowMs) || isCopied(row))
     rows.sort((a, b) => rank(a) - rank(b) || a.atMs - b.atMs)
@@ -156,7 +162,7 @@ export class FileStore {
     try {
       for (let at = 0; at < file.size; at += CHUNK_BYTES) {
         const bytes = await bytesOf(content.slice(at, at + CHUNK_BYTES))
-        await this.#putChunk(draft, `${id} ${at}`, bytes)
+        await this.#putChunk(draft, at, bytes)
       }
       const atMs = isUnsent ? draft.atMs : 0
       const row = {
@@ -168,8 +174,7 @@ export class FileStore {
       }
       await this.#storage.changeIfRoom(RECORD, async (tables) => {
         // Another tab may have evicted the draft.
-        if (!(await tables.files.get(draft.key)))
-          throw new Error('the storage became full while the file was written')
+        if (!(await tables.files.get(draft.key))) throw new Error(EVICTED)
         await putFileRow(tables, row)
       })
     } catch (error) {
@@ -239,7 +244,7 @@ export class FileStore {
   /** Evicts a share of the bytes of the files that a node has. False if there are none. */
   async evictShare(share: number): Promise<boolean> {
     const nowMs = this.#platform.nowMs()
-    const spare = (await this.rows()).filter(
+    const spare = (await this.#rowsWithBytes()).filter(
       (row) => isSpare(row, nowMs) && !awaitsWrite(row, nowMs),
     )
     // Evict the device's own files first, oldest first: fetched files belong to synced entries.
@@ -251,21 +256,39 @@ export class FileStore {
     return chosen.length > 0
   }
 
+  /** Omits the downloads whose first chunk is still to come. That chunk would outlive the eviction of their row. */
+  async #rowsWithBytes(): Promise<FileRow[]> {
+    const nowMs = this.#platform.nowMs()
+    const hasBegun = ({ id }: FileRow) =>
+      this.#bytes.cache
+        .read(RECORD, ({ chunks }) => chunks.get(`${id} 0`))
+        // A full storage may not open before the eviction.
+        .then(Boolean, () => true)
+    const rows: FileRow[] = []
+    for (const row of await this.rows())
+      if (!row.isCached || !mayBeGrowing(row, nowMs) || (await hasBegun(row))) rows.push(row)
+    return rows
+  }
+
   #purgeChunks(bytes: Storage, rows: readonly FileRow[]): Promise<void> {
     const keys = rows.filter((row) => this.#chunksOf(row) === bytes).flatMap(chunkKeys)
     return bytes.purge(RECORD, async ({ chunks }) => keys.forEach((key) => chunks.delete(key)))
   }
 
   /** Stores a Blob where that is possible: Chromium frees its room at once, and that of a text only much later. */
-  async #putChunk(draft: FileRow, key: string, plain: Uint8Array<ArrayBuffer>): Promise<void> {
+  async #putChunk(draft: FileRow, at: number, plain: Uint8Array<ArrayBuffer>): Promise<void> {
+    const key = `${draft.id} ${at}`
     const bytes = this.#chunksOf(draft)
     const cipher = await bytes.chunkCipher()
     const content = contentOf([cipher ? cipher.seal(key, plain) : plain])
     const put = async (chunk: ChunkRow): Promise<void> => {
       if (!this.#adding.has(draft)) throw clientError('CLIENT_ERASED')
-      await bytes.changeIfRoom(RECORD, async ({ chunks }) =>
-        chunks.put(cipher ? { isSealed: true, ...chunk } : chunk),
-      )
+      await bytes.changeIfRoom(RECORD, async ({ chunks }) => {
+        // If another tab has evicted the download, no row would lead to this chunk.
+        if (draft.isCached && at > 0 && !(await chunks.get(`${draft.id} 0`)))
+          throw new Error(EVICTED)
+        chunks.put(cipher ? { isSealed: true, ...chunk } : chunk)
+      })
     }
     let isStored = false
     try {
@@ -279,7 +302,7 @@ export class FileStore {
     }
     if (!isStored) await put({ key, text: await toBase64(content) })
     // The put may have reopened a cleared database, to which another tab has given a new key.
-    if (cipher && cipher !== (await bytes.chunkCipher())) await this.#putChunk(draft, key, plain)
+    if (cipher && cipher !== (await bytes.chunkCipher())) await this.#putChunk(draft, at, plain)
   }
 
   #chunksOf({ isCached }: FileRow): Storage {
