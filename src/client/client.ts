@@ -85,7 +85,7 @@ export class Client {
     const route = () => this.#endpoint()
     const local = () => {
       this.#assertOpen()
-      return this.#offline?.files()
+      return this.#offline?.callerSession()
     }
     this.files = clientFiles(
       {

@@ -42,7 +42,8 @@ export function clientFiles(host: FilesHost, isOffline: boolean): ClientFiles {
   return {
     async put(source, options) {
       const copy = snapshotOf(source)
-      return (await loaded()).put(copy, options?.type ?? undefined)
+      const session = host.local()
+      return (await loaded()).put(copy, options?.type ?? undefined, session)
     },
     bytes: async (path, file) => (await loaded()).bytes(path, file),
     get: async (path, file) => (await loaded()).get(path, file),

@@ -14,13 +14,18 @@ export interface LocalFiles {
   get(file: FileReference): Promise<Content | undefined>
 }
 
+type GetSession = () => Promise<{ readonly files: LocalFiles }>
+
 export interface FilesHost {
   readonly platform: Platform
   readonly status: SyncStatus
   readonly route: Route
   isUnreachable(): boolean
-  /** Returns undefined without offline mode. */
-  local(): Promise<LocalFiles> | undefined
+  /**
+   * Gives access to the files of the user who is signed in now. Returns undefined without offline mode.
+   * @throws SKERRY_CLIENT_CLOSED
+   */
+  local(): GetSession | undefined
 }
 
 /** Implements `client.files`. Loaded on demand. */
@@ -37,10 +42,16 @@ export class Transfers {
     this.#down = new FileTransport(host.platform, host.route)
   }
 
-  async put(source: unknown, type: string | undefined): Promise<FileReference> {
+  async put(
+    source: unknown,
+    type: string | undefined,
+    session?: GetSession,
+  ): Promise<FileReference> {
     const content = await contentFrom(source, type, this.#host.platform.globals)
     const file = await referenceTo(content)
-    const local = await this.#host.local()
+    // This throws if the client was closed meanwhile.
+    this.#host.local()
+    const local = (await session?.())?.files
     await (local ? local.put(file, content) : this.#upload(file, content))
     return file
   }
@@ -70,7 +81,7 @@ export class Transfers {
         'file',
         'pass the path of an entry, and a reference in it',
       )
-    const local = await this.#host.local()
+    const local = (await this.#host.local()?.())?.files
     const kept = await local?.get(file)
     // A device says at once that it is offline, rather than wait for a connection.
     if (local && !kept) await this.#assertOnline()

@@ -13,10 +13,8 @@ import {
   type Draft,
   type WriteOptions,
   type Written,
-  written,
 } from '../writes.ts'
 import { storageError } from './error.ts'
-import type { DeviceFiles } from './files/device-files.ts'
 import type { OfflineHost } from './host.ts'
 import type { Replica } from './replica/replica.ts'
 import type { Device } from './session/device.ts'
@@ -30,12 +28,12 @@ import { Timer } from './timer.ts'
  */
 export class Offline {
   readonly #host: OfflineHost
-  readonly #firstToken: Promise<void>
+  readonly #firstToken: Promise<NodeTokens | undefined>
   readonly #retryTimer: Timer
   /** Resolves once the code is loaded and the first token is known. Undefined after a failure. */
   #starting: Promise<Device> | undefined
   #failedStarts = 0
-  #identified!: { resolve(): void; reject(error: ClientError): void }
+  #identified!: { resolve(tokens: NodeTokens | undefined): void; reject(error: ClientError): void }
   #device: Device | undefined
   /** The newest tokens and the open connection, for a device that starts after them. */
   #tokens: NodeTokens | undefined
@@ -60,7 +58,7 @@ export class Offline {
   /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
   identify(tokens: NodeTokens | undefined): void {
     this.#tokens = tokens ?? this.#tokens
-    this.#identified.resolve()
+    this.#identified.resolve(tokens)
     this.#device?.identify(tokens)
   }
 
@@ -144,15 +142,10 @@ export class Offline {
     let queued!: () => void
     const [before, own] = [this.#queued, new Promise<void>((resolve) => (queued = resolve))]
     this.#queued = own.then(() => before)
+    const session = this.callerSession()
     try {
       await this.#checked
-      const session = await this.#withSession((current) => current)
-      const { paths, outcome } = await session.write(copies, queued)
-      // Save what the write was based on too, or a reload right now would show it without that.
-      if (outcome === 'pending') await session.replica.trySave()
-      return written(paths, outcome)
-    } catch (error) {
-      throw storageError(error)
+      return await (await session()).write(copies, queued)
     } finally {
       queued()
     }
@@ -169,20 +162,24 @@ export class Offline {
     const parsed = JSON.parse(batchJson(drafts)) as Draft[]
     const copies = drafts.map((draft, at) => ({ ...draft, data: parsed[at]!.data }))
     const { status } = this.#host
+    const tokens = this.#tokens ?? this.#firstToken
     const isBehind = () => !status.state.online || status.state.pending > 0
     const waits = () =>
       isBehind() && !this.#host.isUnreachable() && !this.#isClosed && !this.keyError
-    const done = Promise.all([this.#checked, this.#queued]).then(async () => {
+    const done = Promise.all([tokens, this.#checked, this.#queued]).then(async ([caller]) => {
       if (waits()) await delivered(this.#host.platform, status, waits)
       if (isBehind()) throw this.keyError ?? clientError('CONDITION_UNCHECKED')
-      return this.#device!.writeThrough(copies, send)
+      return this.#device!.writeThrough(caller, copies, send)
     })
     this.#checked = done.catch(() => undefined)
     return done
   }
 
-  files(): Promise<DeviceFiles> {
-    return this.#withSession(({ files }) => files)
+  /** Notes who is signed in now, and returns a function that gets their session. See {@link Device.sessionOf}. */
+  callerSession(): () => Promise<UserSession> {
+    const tokens = this.#tokens ?? this.#firstToken
+    const opening = this.#device?.session()
+    return async () => (this.#device ?? (await this.#start())).sessionOf(await tokens, opening)
   }
 
   /** Counts the undelivered writes and files, also writes that are still being stored. */
@@ -194,7 +191,7 @@ export class Offline {
   }
 
   async decide(what: 'retry' | 'dismiss', pattern: string, only?: Undone): Promise<void> {
-    const session = await this.#withSession((current) => current)
+    const session = await this.callerSession()()
     await session
       .decide(what, pattern, only)
       .catch((error: unknown) => Promise.reject(storageError(error)))

@@ -57,7 +57,7 @@ export class Sales {
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
       // A write that the node has refused stays on the device.
-      const isOfStorage = /^SKERRY_(CLIENT_ERASED|STORAGE_ENCRYPTED)$/.test(error.code)
+      const isOfStorage = /^SKERRY_(CLIENT_ERASED|STORAGE_ENCRYPTED|USER_CHANGED)$/.test(error.code)
       sale.answer = error.status < 500 && !isOfStorage ? 'accepted' : 'failed'
     }
     this.#world.note(`sale ${number} is ${sale.answer}`)

@@ -20,6 +20,8 @@ import {
   authorOf,
   isPersonal,
   ownerOf,
+  passesTo,
+  principalOf,
   selectByPrincipal,
   selectByToken,
   storagesOfNobody,
@@ -71,6 +73,10 @@ export class Device implements Users {
   #latest: UserSession | undefined
   /** The same, but undefined while a switch is under way. */
   #current: UserSession | undefined
+  /** The wait for the end of all switches. Writes share it, so that they keep their order. */
+  #settling: Promise<UserSession> | undefined
+  /** The storage that was opened while the tokens were unavailable. */
+  #assumedName: string | undefined
   #sync: SyncSession | undefined
   #highestTimestampRead = 0n
   #isClosed = false
@@ -105,6 +111,25 @@ export class Device implements Users {
     if (opening !== this.#opening) return this.withSession(use)
     const result = await use(session)
     return opening === this.#opening ? result : this.withSession(use)
+  }
+
+  /**
+   * Resolves to the session for a change that was requested under `tokens`, once all switches have ended.
+   * @param opening the session at the time of that request
+   * @throws SKERRY_USER_CHANGED
+   */
+  async sessionOf(
+    tokens: NodeTokens | undefined,
+    opening: Promise<UserSession> | undefined,
+  ): Promise<UserSession> {
+    const session = await (this.#settling ??= this.#settle())
+    if (this.#isCurrentUser(tokens)) return session
+    // A new token may be the same user's or another's. The caller's own storage is right for both.
+    const own = await opening?.catch(() => undefined)
+    const { map } = this.#storages
+    if (own && authorOf(map, own.stored.name) && principalOf(map, this.#user.key) === undefined)
+      return own
+    throw deviceError('USER_CHANGED')
   }
 
   /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
@@ -164,6 +189,7 @@ export class Device implements Users {
 
   /** Sends writes past the outbox, and stores their results. */
   async writeThrough(
+    tokens: NodeTokens | undefined,
     drafts: Draft[],
     send: (drafts: Draft[]) => Promise<Written[]>,
   ): Promise<Written[]> {
@@ -173,6 +199,7 @@ export class Device implements Users {
       // Another user may have signed in while the references were stored.
       if (!this.#host.status.state.online || session !== this.#latest)
         throw clientError('CONDITION_UNCHECKED')
+      if (!this.#isCurrentUser(tokens)) throw deviceError('USER_CHANGED')
       return send(drafts)
     }
     const results = await (session?.files.writeThrough(drafts, sendNow) ?? sendNow())
@@ -240,6 +267,27 @@ export class Device implements Users {
   /** Reports a failure in the sync state. */
   failed(error: unknown): void {
     if (!this.#isClosed) this.#host.status.change({ lastError: storageError(error) })
+  }
+
+  async #settle(): Promise<UserSession> {
+    try {
+      for (;;) {
+        const opening = this.#opening
+        const session = await opening
+        if (opening === this.#opening) return session
+      }
+    } catch (error) {
+      throw storageError(error)
+    } finally {
+      this.#settling = undefined
+    }
+  }
+
+  /** True if the current user may finish a call that began under `tokens`. */
+  #isCurrentUser(tokens: NodeTokens | undefined): boolean {
+    const [{ map }, { key }, last] = [this.#storages, this.#user, this.#assumedName]
+    if (tokens) return passesTo(map, userOf(this.#host, tokens).key, key)
+    return !last || !authorOf(map, last) || passesTo({ ...map, last }, 'last', key)
   }
 
   /**
@@ -345,7 +393,9 @@ export class Device implements Users {
   }
 
   async #openForToken(user: StorageUser): Promise<UserSession> {
-    return this.#open(await this.#storages.select((map) => selectByToken(map, user)))
+    const stored = await this.#storages.select((map) => selectByToken(map, user))
+    if (user.key === 'last') this.#assumedName = stored.name
+    return this.#open(stored)
   }
 
   async #openChosen(open: UserSession, user: StorageUser, choose: Choice): Promise<UserSession> {

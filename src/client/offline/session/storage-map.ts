@@ -60,6 +60,23 @@ export function authorOf(storageMap: StorageMap, name: string): string | undefin
   return key && subjectIn(key)
 }
 
+/** Names the user of a token key: empty for nobody, and undefined if only a node can tell. */
+export function principalOf(storageMap: StorageMap, key: string): string | undefined {
+  const name = storageMap[key] ?? ''
+  const author = authorOf(storageMap, name)
+  if (key[0] === 'j') return author ?? subjectIn(key)
+  return author ?? (key === NO_TOKEN || name === storageMap['h'] ? '' : undefined)
+}
+
+/** True if a call that began under the token key `from` may go on under `to`. */
+export function passesTo(storageMap: StorageMap, from: string, to: string): boolean {
+  if (from === to) return true
+  const caller = principalOf(storageMap, from)
+  // An app may replace a token before any node has seen it. Nothing would ever deliver from that token's storage.
+  if (caller === undefined) return to[0] === 't' && to !== NO_TOKEN
+  return caller === '' || caller === principalOf(storageMap, to)
+}
+
 /** Decodes the key of a JWT, which has a character for each UTF-8 byte of the subject. */
 function subjectIn(key: string): string {
   const escaped = (byte: string) => `%${byte.charCodeAt(0).toString(16)}`

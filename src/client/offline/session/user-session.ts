@@ -3,7 +3,8 @@ import { serial } from '../../../core/serial.ts'
 import { timestampOf } from '../../entry.ts'
 import type { Hello } from '../../connection.ts'
 import type { Undone } from '../../status.ts'
-import type { Draft, PendingWrite } from '../../writes.ts'
+import { type Draft, type PendingWrite, type Written, written } from '../../writes.ts'
+import { storageError } from '../error.ts'
 import { DeviceFiles } from '../files/device-files.ts'
 import type { OfflineHost } from '../host.ts'
 import { Outbox } from '../outbox/outbox.ts'
@@ -100,8 +101,20 @@ export class UserSession {
     }
   }
 
-  /** See {@link Outbox.write}. Dates the write after the versions that it replaces, and keeps the order of the calls. */
-  write(drafts: readonly Draft[], queued: () => void): ReturnType<Outbox['write']> {
+  /** See {@link Outbox.write}. */
+  async write(drafts: readonly Draft[], queued: () => void): Promise<Written[]> {
+    try {
+      const { paths, outcome } = await this.#enqueue(drafts, queued)
+      // Save what the write was based on too, or a reload right now would show it without that.
+      if (outcome === 'pending') await this.replica.trySave()
+      return written(paths, outcome)
+    } catch (error) {
+      throw storageError(error)
+    }
+  }
+
+  /** Dates the write after the versions that it replaces, and keeps the order of the calls. */
+  #enqueue(drafts: readonly Draft[], queued: () => void): ReturnType<Outbox['write']> {
     const { outbox, replica } = this
     const paths = drafts.map(({ path }) => path)
     const writeOver = (table: EntryTable) => {

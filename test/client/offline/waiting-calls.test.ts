@@ -1,0 +1,102 @@
+import { expect, test } from 'vitest'
+import type { Client } from '../../../src/client.ts'
+import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import { tokenOf } from '../../../src/sim/tills/users.ts'
+import { pass, scriptedClient } from '../scripted.ts'
+
+const [ADA, BOB] = [tokenOf('ada'), tokenOf('bob')]
+
+/** A page whose storage is still opening, and stands still until `resume`. */
+async function slowPage(token: string) {
+  let paused: Promise<void> | undefined
+  let release!: () => void
+  const pause = () => void (paused = new Promise((resolve) => (release = resolve)))
+  class Slow extends MemoryEngine {
+    override change: MemoryEngine['change'] = async (...given) => {
+      await paused
+      return super.change(...given)
+    }
+  }
+  pause()
+  const storage = () => Promise.resolve(new Slow())
+  const { client, socket, page } = await scriptedClient({ offline: true, storage, token })
+  const signIn = async (next: string) => {
+    const answer = { status: 200, json: () => Promise.resolve({ token: next }) }
+    page.fetch.mockResolvedValueOnce(answer)
+    void client.signIn({ name: 'name', password: '' })
+    await pass()
+  }
+  const resume = async () => {
+    release()
+    await pass()
+  }
+  /** Connects, and returns the data of the writes that the client then sends. */
+  const deliveredAs = async (principal: string) => {
+    await socket().greet({ principal })
+    const writes = socket().all('deliver')[0]?.data as { data: unknown }[] | undefined
+    return writes?.map(({ data }) => data) ?? []
+  }
+  return { client, socket, signIn, pause, resume, deliveredAs }
+}
+
+test.each<[string, (client: Client) => Promise<unknown>]>([
+  ['write', (client) => client.set('sales/1', 1)],
+  ['file', (client) => client.files.put(new Uint8Array(1))],
+  ['dismissal', (client) => client.sync.dismiss('sales/*')],
+])('a waiting %s does not pass to the next user', async (_, call) => {
+  const { client, signIn, resume, deliveredAs } = await slowPage(ADA)
+  const result = call(client).catch((error: unknown) => error)
+  await signIn(BOB)
+  await resume()
+  expect(await deliveredAs('bob')).toEqual([])
+  expect(await result).toMatchObject({ code: 'SKERRY_USER_CHANGED' })
+  expect(client.sync.state.files.unsent).toBe(0)
+})
+
+test.each([
+  ['nobody', '', ADA],
+  ['the same user', ADA, `${ADA}2`],
+  ['a token that no node has seen', 'first', 'second'],
+])('a waiting write of %s is delivered with the next token', async (_, first, next) => {
+  const { client, signIn, resume, deliveredAs } = await slowPage(first)
+  void client.set('sales/1', 1)
+  await signIn(next)
+  await resume()
+  expect(await deliveredAs('ada')).toEqual([1])
+})
+
+test("a waiting write stays its user's while only a node can tell whose the next token is", async () => {
+  const { client, socket, signIn, pause, resume, deliveredAs } = await slowPage('of-ada')
+  await resume()
+  pause()
+  await socket().greet({ principal: 'ada' })
+  const result = client.set('sales/1', 1)
+  await signIn('of-bob')
+  await resume()
+  expect(await result).toMatchObject({ outcome: 'pending' })
+  expect(await deliveredAs('bob')).toEqual([])
+  await signIn('also-of-ada')
+  expect(await deliveredAs('ada')).toEqual([1])
+})
+
+test('waiting writes keep their order if the client connects between them', async () => {
+  const { client, socket, resume } = await slowPage(ADA)
+  void client.set('sales/1', 1)
+  await socket().greet({ principal: 'ada' })
+  void client.set('sales/1', 2)
+  await pass()
+  await resume()
+  await socket().end()
+  expect(await client.get('sales/1')).toMatchObject({ data: 2 })
+})
+
+test('a write with a condition that waits behind another does not pass to the next user', async () => {
+  const { client, socket, signIn, resume } = await slowPage(ADA)
+  const writes = [client.set('sales/1', 1), client.set('sales/2', 2, { ifNoneMatch: '*' })]
+  const results = Promise.allSettled(writes)
+  await signIn(BOB)
+  await socket().greet({ principal: 'bob' })
+  await resume()
+  expect(socket().all('batch')).toEqual([])
+  expect((await results)[1]).toMatchObject({ reason: { code: 'SKERRY_USER_CHANGED' } })
+})
