@@ -122,7 +122,11 @@ export class Client {
         this.#mayReceive = true
         this.#offline?.identify(tokens)
       },
-      signedOut: () => this.#forgetUser(),
+      signedOut: () => {
+        // They would go out under the next user's name and permissions.
+        this.#requests.failUnsentWrites()
+        this.#forgetUser()
+      },
       opened: (hello) => void this.#opened(hello),
       message: (id, body) => this.#message(id, body),
       lost: (reason) => this.#lost(reason),

@@ -86,6 +86,10 @@ export class Requests {
     }
   }
 
+  failUnsentWrites(): void {
+    for (const [id, { repeatable }] of this.#waiting) if (!repeatable) this.#failIfUnsent(id)
+  }
+
   close(reason: ClientError): void {
     for (const id of this.#waiting.keys()) this.#fail(id, reason)
   }

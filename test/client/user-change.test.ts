@@ -143,6 +143,22 @@ test('a task that awaits a read after the empty value overwrites nothing at the 
   expect(await errorOfSet()).toBeUndefined()
 })
 
+test('a write that waits for a connection fails at a sign-out, and a later one is sent', async () => {
+  let token = tokenOf('ada')
+  const { client, socket, signIn } = await pageOfAda({ token: () => token })
+  await socket().end()
+  const ofAda = client.set('sales/1', 1).catch((error: unknown) => error)
+  token = ''
+  await pass(1000)
+  const ofNobody = client.set('sales/2', 2)
+  await signIn('bob')
+  await socket().greet({ principal: 'bob' })
+  expect(socket().all('set')).toMatchObject([{ path: 'sales/2' }])
+  await socket().say(socket().all('set')[0]!.id, { result: null })
+  expect(await ofAda).toMatchObject({ code: 'SKERRY_OFFLINE' })
+  expect(await ofNobody).toMatchObject({ outcome: 'written' })
+})
+
 test('a watch that is refused to the next user blocks a set for only 5 s', async () => {
   const { socket, screen, answerWatch, signIn, errorOfSet } = await pageOfAda()
   await signIn('bob')
