@@ -166,10 +166,10 @@ export class Offline {
     const isBehind = () => !status.state.online || status.state.pending > 0
     const waits = () =>
       isBehind() && !this.#host.isUnreachable() && !this.#isClosed && !this.keyError
-    const done = Promise.all([tokens, this.#checked, this.#queued]).then(async ([caller]) => {
+    const done = Promise.all([this.#checked, this.#queued]).then(async () => {
       if (waits()) await delivered(this.#host.platform, status, waits)
       if (isBehind()) throw this.keyError ?? clientError('CONDITION_UNCHECKED')
-      return this.#device!.writeThrough(caller, copies, send)
+      return this.#device!.writeThrough(await tokens, copies, send)
     })
     this.#checked = done.catch(() => undefined)
     return done

@@ -1,13 +1,13 @@
-import { expect, test } from 'vitest'
-import type { Client } from '../../../src/client.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { type Client, type ClientOptions, connect } from '../../../src/client.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { tokenOf } from '../../../src/sim/tills/users.ts'
-import { pass, scriptedClient } from '../scripted.ts'
+import { pass, scriptedClient, type ScriptedSocket } from '../scripted.ts'
 
 const [ADA, BOB] = [tokenOf('ada'), tokenOf('bob')]
 
 /** A page whose storage is still opening, and stands still until `resume`. */
-async function slowPage(token: string) {
+async function slowPage(token: string, options: ClientOptions = {}) {
   let paused: Promise<void> | undefined
   let release!: () => void
   const pause = () => void (paused = new Promise((resolve) => (release = resolve)))
@@ -19,7 +19,12 @@ async function slowPage(token: string) {
   }
   pause()
   const storage = () => Promise.resolve(new Slow())
-  const { client, socket, page } = await scriptedClient({ offline: true, storage, token })
+  const { client, socket, page } = await scriptedClient({
+    offline: true,
+    storage,
+    token,
+    ...options,
+  })
   const signIn = async (next: string) => {
     const answer = { status: 200, json: () => Promise.resolve({ token: next }) }
     page.fetch.mockResolvedValueOnce(answer)
@@ -99,4 +104,52 @@ test('a write with a condition that waits behind another does not pass to the ne
   await resume()
   expect(socket().all('batch')).toEqual([])
   expect((await results)[1]).toMatchObject({ reason: { code: 'SKERRY_USER_CHANGED' } })
+})
+
+test('a write with a condition fails in time while the token function does not answer', async () => {
+  const { client } = await scriptedClient({
+    offline: true,
+    token: () => new Promise(() => undefined),
+  })
+  let failure: unknown
+  client.set('sales/1', 1, { ifNoneMatch: '*' }).catch((error: unknown) => (failure = error))
+  await pass(5000)
+  expect(failure).toMatchObject({ code: 'SKERRY_CONDITION_UNCHECKED' })
+})
+
+test('with `device`, a waiting write and file pass to the next user, as stored ones do', async () => {
+  const { client, signIn, resume, deliveredAs } = await slowPage(ADA, { device: true })
+  const calls = Promise.all([client.set('sales/1', 1), client.files.put(new Uint8Array(1))])
+  await signIn(BOB)
+  await resume()
+  await calls
+  expect(await deliveredAs('bob')).toEqual([1])
+})
+
+test('a write at the start is kept if the token is rotated while the storage opens', async () => {
+  const engines = new Map<string, MemoryEngine>()
+  let opening = Promise.resolve()
+  const storage = async (name: string) => {
+    await opening
+    if (!engines.has(name)) engines.set(name, new MemoryEngine())
+    return engines.get(name)!
+  }
+  let token = 'first'
+  const options = { offline: true, storage, token: () => token }
+  const { client: earlier, socket } = await scriptedClient(options)
+  await socket().greet({ principal: 'ada' })
+  await earlier.close()
+  opening = new Promise((resolve) => setTimeout(resolve, 1000))
+  const WebSocket = socket().constructor as typeof ScriptedSocket
+  const client = connect('127.0.0.1:1', { ...options, WebSocket })
+  onTestFinished(async () => void (await Promise.all([client.close(), pass(5000)])))
+  const result = client.set('sales/1', 1).catch((error: unknown) => error)
+  await vi.dynamicImportSettled()
+  await pass()
+  token = 'second'
+  await socket().end()
+  await pass(1000)
+  expect(await result).toMatchObject({ outcome: 'pending' })
+  await socket().greet({ principal: 'ada' })
+  expect(socket().all('deliver')).toMatchObject([{ data: [{ data: 1 }] }])
 })

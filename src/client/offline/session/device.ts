@@ -115,20 +115,19 @@ export class Device implements Users {
 
   /**
    * Resolves to the session for a change that was requested under `tokens`, once all switches have ended.
-   * @param opening the session at the time of that request
+   * @param opening the session at the time of that request, if the device had started
    * @throws SKERRY_USER_CHANGED
    */
-  async sessionOf(
-    tokens: NodeTokens | undefined,
-    opening: Promise<UserSession> | undefined,
-  ): Promise<UserSession> {
+  async sessionOf(tokens: NodeTokens | undefined, opening = this.#opening): Promise<UserSession> {
     const session = await (this.#settling ??= this.#settle())
-    if (this.#isCurrentUser(tokens)) return session
+    // With `device`, the next user would deliver the change anyway.
+    if (this.#host.device || this.#isCurrentUser(tokens)) return session
     // A new token may be the same user's or another's. The caller's own storage is right for both.
-    const own = await opening?.catch(() => undefined)
+    const own = await opening.catch(() => undefined)
     const { map } = this.#storages
-    if (own && authorOf(map, own.stored.name) && principalOf(map, this.#user.key) === undefined)
-      return own
+    const name = tokens ? map[userOf(this.#host, tokens).key] : this.#assumedName
+    const isUnknown = principalOf(map, this.#user.key) === undefined
+    if (isUnknown && own && own.stored.name === name && authorOf(map, name)) return own
     throw deviceError('USER_CHANGED')
   }
 
