@@ -38,7 +38,7 @@ import {
 
 const RESUBSCRIBE_MS = 1000
 
-/** The longest that a connected user is kept from overwriting the entries that a watch has withdrawn. */
+/** How long a `set` of withdrawn entries stays refused after a watch fails, or after queued requests are sent. */
 const BLOCK_MS = 5000
 
 /** A connection to a node, made by {@link connect}. It uses one socket and reconnects automatically. */
@@ -123,7 +123,7 @@ export class Client {
         this.#offline?.identify(tokens)
       },
       signedOut: () => {
-        // They would go out under the next user's name and permissions.
+        // Unsent writes would go out under the next user's name and permissions.
         this.#requests.failUnsentWrites()
         this.#forgetUser()
       },
