@@ -6,7 +6,9 @@ import {
   followerOf,
   passwordOf,
   account,
+  ROLES,
   statusWith,
+  TEAM_ROLES,
   tokenFileWith,
   trySignIn,
 } from '../features/users/fleet.ts'
@@ -31,10 +33,10 @@ async function setPassword(page: Page, password: string, repeated = password): P
 }
 
 /** An office whose manager has opened the Users page. */
-async function usersPage(context: TestContext) {
+async function usersPage(context: TestContext, roles = ROLES) {
   const visitor = await Visitor.open(context)
   const users = [await account('mia', undefined, 'operator'), await account('<b>sam', 'north/*')]
-  const { path: tokenFile } = await tokenFileWith({ people: users, tokens: TOKENS })
+  const { path: tokenFile } = await tokenFileWith({ roles, people: users, tokens: TOKENS })
   const office = await builtNode({ id: 'office', tokenFile, managePeople: true })
   const manager = await visitor.visit(office.url)
   await signIn(manager.page, 'mia')
@@ -144,4 +146,23 @@ test('without a link, the password page takes the old password or a typed code',
   await page.getByLabel('Invitation code').fill(` ${await api.invite('mia')} `)
   await page.keyboard.press('Enter')
   expect(await page.getByLabel('You sign in as').inputValue()).toBe('mia')
+})
+
+test('the Users page adds and removes teams, and saves the others as they are spelt', async (context) => {
+  const { manager, page, api } = await usersPage(context, TEAM_ROLES)
+  const kept = ['cashier', 'editor: a, b:c', 'viewer:blue']
+  await api.call('POST', 'people', { name: 'ada', roles: [...kept, 'editor:red'] })
+  await page.getByLabel('Manage ada').click()
+  await page.getByLabel('red', { exact: true }).uncheck()
+  await page.getByLabel('Add teams for viewer').fill('*')
+  await manager.button('Save').click()
+  await manager.shows('a team is one path segment')
+  await page.getByLabel('Add teams for viewer').fill(' green \n\nblue\nred')
+  await manager.button('Save').click()
+  await manager.shows('Saved ada')
+  expect((await api.list('search=ada')).people[0]!.roles).toEqual([
+    ...kept,
+    'viewer:green',
+    'viewer:red',
+  ])
 })

@@ -28,6 +28,11 @@ interface UserFlags extends UpgradeFlags {
   readonly passwordStdin?: true
 }
 
+interface ChangeFlags extends UserFlags {
+  readonly addRole?: string[]
+  readonly removeRole?: string[]
+}
+
 interface InviteFlags extends UserFlags {
   readonly office?: string
   readonly revokePassword?: true
@@ -68,6 +73,8 @@ export function addUserCommands(program: Command): void {
     .argument(...NAME)
     .option(...ROLE)
     .option(...AT, collect)
+    .option('--add-role <name>', 'add a role, such as editor:red; again for more', collect)
+    .option('--remove-role <name>', 'remove a role; again for more', collect)
     .option('--name <name>', 'a new name; the user id stays')
     .option(...UPGRADE)
     .action(change)
@@ -163,16 +170,35 @@ async function setPassword(name: string, flags: UserFlags): Promise<void> {
   writeErr(`Changed in ${flags.tokenFile}.\n`)
 }
 
-async function change(current: string, flags: UserFlags): Promise<void> {
-  const { tokenFile, name, role: roles, at } = flags
-  if ((roles ?? at ?? name) === undefined)
-    throw skerryError('OPTION_INVALID', 'name', current, 'give --role or --at, or a new --name')
-  const fields = { ...(name !== undefined && { name }), ...(roles && { roles }), ...(at && { at }) }
+async function change(current: string, flags: ChangeFlags): Promise<void> {
+  const { tokenFile, name, role, addRole, removeRole, at } = flags
+  if ((role ?? addRole ?? removeRole ?? at ?? name) === undefined)
+    throw skerryError(
+      'OPTION_INVALID',
+      'name',
+      current,
+      'give --role or --at, --add-role or --remove-role, or a new --name',
+    )
+  const fields = { ...(name !== undefined && { name }), ...(at && { at }) }
   const file = await edit(flags, current, (accounts, user) => {
-    accounts.change(user, fields)
+    accounts.change(user, { ...fields, roles: changedRoles(user, flags) })
     return accounts.file
   })
   writeErr(`Changed in ${tokenFile}.\n${placeWarning(file, at)}`)
+}
+
+function changedRoles({ name, roles }: UserRecord, flags: ChangeFlags): string[] {
+  const { tokenFile, role = roles, addRole = [], removeRole = [] } = flags
+  const changed = new Set([...role, ...addRole])
+  for (const removed of new Set(removeRole)) {
+    // Ignoring a typo would leave the user in the team.
+    if (changed.delete(removed)) continue
+    const why = `'${name}' has no role '${removed}', only ${role.join(', ')}`
+    throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
+  }
+  if (changed.size > 0) return [...changed]
+  const why = `'${name}' needs a role; add one without permissions by --add-role, or use 'skerry person remove'`
+  throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
 }
 
 async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {

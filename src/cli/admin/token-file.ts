@@ -6,6 +6,7 @@ import { listed } from '../../core/fleet/format.ts'
 import { placesOf, unmatched } from '../../features/users/places.ts'
 import type { Accounts } from '../../features/users/server/accounts/accounts.ts'
 import type { TokenFile } from '../../server/tokens/schema.ts'
+import { isTeamRole } from '../../server/tokens/teams.ts'
 import { fileFailure } from '../file.ts'
 import { writeErr } from '../output.ts'
 
@@ -91,8 +92,12 @@ export async function changeAccounts<T>(
     },
     (message) => writeErr(`Warning: ${message}.\n`),
   )
-  // A revision shows that a newer node reads the file.
-  if (isUpgraded(after) && after.revision === undefined) {
+  if (after.claims !== undefined || Object.values(after.roles ?? {}).some(isTeamRole)) {
+    writeErr(
+      `Note: ${tokenFile} has team roles or 'claims'. A node on 0.5.0 or older ignores all changes to it, removals too.\n`,
+    )
+  } else if (isUpgraded(after) && after.revision === undefined) {
+    // A revision would show that a newer node reads the file.
     writeErr(
       `Note: ${tokenFile} needs release 0.4.0. A node on 0.3.0 ignores all changes to it, removals too.\n`,
     )

@@ -1,14 +1,27 @@
 import { useState } from 'preact/hooks'
 import { collectionOf, EVERYTHING } from '../../core/path.ts'
 import type { User, UserList } from '../../features/users/admin-api.ts'
+import { visible } from '../json.ts'
+
+/** Precedes a team role's name in the name of its input for new teams. */
+const NEW_TEAMS = 'teams of '
 
 /** Reads the inputs of {@link UserFields}. */
 export function fieldsIn(form: FormData): Pick<User, 'name' | 'roles' | 'at'> {
-  const [roles, at] = [form.getAll('roles') as string[], form.getAll('at') as string[]]
+  const roles = [...new Set([...(form.getAll('roles') as string[]), ...addedTeamRoles(form)])]
+  const at = form.getAll('at') as string[]
   if (roles.length === 0) throw new Error('Choose at least one role.')
   // Without a place, the user would sign in at this node.
   if (form.get('site') === 'shops' && at.length === 0) throw new Error('Choose at least one place.')
   return { name: (form.get('name') as string).trim(), roles, at }
+}
+
+function addedTeamRoles(form: FormData): string[] {
+  return [...form].flatMap(([name, text]) => {
+    if (!name.startsWith(NEW_TEAMS)) return []
+    const teams = (text as string).split('\n').map((line) => line.trim())
+    return teams.filter(Boolean).map((team) => `${name.slice(NEW_TEAMS.length)}:${team}`)
+  })
 }
 
 export function UserFields({ user, list }: { user: User | undefined; list: UserList }) {
@@ -25,7 +38,10 @@ export function UserFields({ user, list }: { user: User | undefined; list: UserL
       <fieldset>
         <legend>Roles</legend>
         <Checkboxes name="roles" values={list.roles} checked={roles} />
-        {list.roles.length === 0 && (
+        {list.teamRoles.map((role) => (
+          <Teams key={role} role={role} roles={roles} />
+        ))}
+        {list.roles.length + list.teamRoles.length === 0 && (
           <p class="user-warning">
             The token file defines no roles. Ask whoever runs this node to add them.
           </p>
@@ -74,6 +90,28 @@ export function UserFields({ user, list }: { user: User | undefined; list: UserL
         </p>
       )}
     </>
+  )
+}
+
+/** Shows the present teams as checkboxes, so that saving never changes how one is spelt. */
+function Teams({ role, roles }: { role: string; roles: readonly string[] }) {
+  const held = roles.filter((name) => name.startsWith(`${role}:`))
+  const teamOf = (name: string) => visible(name.slice(role.length + 1))
+  return (
+    <fieldset class="user-teams">
+      <legend>
+        {role} <span class="quiet">in these teams</span>
+      </legend>
+      <Checkboxes name="roles" values={held} checked={held} labelOf={teamOf} />
+      <textarea
+        name={NEW_TEAMS + role}
+        aria-label={`Add teams for ${role}`}
+        placeholder="Add teams, one on each line"
+        rows={2}
+        autocapitalize="off"
+        spellcheck={false}
+      />
+    </fieldset>
   )
 }
 

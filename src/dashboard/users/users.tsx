@@ -99,7 +99,7 @@ function UserRow({ user, onOpen }: { user: User; onOpen: () => void }) {
         <strong>{visible(name)}</strong>
         {id !== name && <div class="quiet hint">id {visible(id)}</div>}
       </th>
-      <td>{roles.join(', ')}</td>
+      <td class="user-roles">{visible(roles.join(', '))}</td>
       <td>
         {at.length === 0 ? 'this node' : at.includes('**') ? 'every place' : <Keys keys={at} />}
         {unknownPlaces.length > 0 && (

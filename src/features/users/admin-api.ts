@@ -40,7 +40,10 @@ export interface UserList {
   /** The number of users that match the search. */
   readonly total: number
   readonly people: readonly User[]
+  /** The roles that take no team. */
   readonly roles: readonly string[]
+  /** The roles that are held for a team, such as `editor` in `editor:red`. */
+  readonly teamRoles: readonly string[]
   readonly places: readonly string[]
   readonly shops: readonly Shop[]
 }

@@ -44,10 +44,12 @@ function staleList({ node, asOfMs }: FollowerList, nowMs: number): Finding {
   }
 }
 
-function oldRelease({ node }: FollowerList): Finding {
+function oldRelease({ node, lacksTeamRoles }: FollowerList): Finding {
   return {
     ...{ kind: 'people', urgency: 'now', node },
-    says: "gets no permission with 'where' or 'fields', since it runs release 0.3.0.",
+    says: lacksTeamRoles
+      ? 'lacks the roles of some teams, since its release accepts only 1,000 roles.'
+      : "gets no permission with 'where' or 'fields', since it runs release 0.3.0.",
     advice:
       'Its users, and those of the nodes below it, have only their other permissions. Upgrade it.',
   }

@@ -40,8 +40,10 @@ export interface FollowerList {
   readonly asOfMs: number | undefined
   /** True if the follower's users or their permissions have changed since. */
   readonly outdated: boolean
-  /** Set if the follower gets its users without row-level permissions, which its release does not support. */
+  /** Set if the follower gets its users without some permissions, which its release does not support. */
   readonly lacksRights?: true
+  /** Set with `lacksRights` if the follower's users hold more roles than its release accepts. */
+  readonly lacksTeamRoles?: true
   /** Set if the follower does not get users whose id differs from their name, which its release does not support. */
   readonly lacksPeople?: true
   /** The reason why the follower is not sent a list, or does not accept it. */
@@ -105,6 +107,7 @@ export class Handout implements SyncExtension {
           asOfMs,
           outdated,
           ...(parts?.omitsPermissions(follower) && { lacksRights: true }),
+          ...(parts?.omitsRoles(follower) && { lacksRights: true, lacksTeamRoles: true }),
           ...(parts?.omitsUsers(follower) && { lacksPeople: true }),
           fault: fault ?? asker?.fault,
         }
@@ -212,5 +215,6 @@ function recipientOf({ place, peer }: Link): Recipient {
     place,
     lacksConditions: !supports(peer!, 'conditions'),
     lacksIds: !supports(peer!, 'user-ids'),
+    limitsRoles: !supports(peer!, 'team-roles'),
   }
 }

@@ -1,6 +1,9 @@
 import type { Env } from '../../core/env.ts'
 import { covers, EVERYTHING, intersect, matches } from '../../core/path.ts'
 
+/** The most roles in a list that releases up to 0.5.0 accept. */
+const OLD_MAX_ROLES = 1000
+
 /** A user or a token. It is sent to followers only if it has `at`. */
 interface Placed {
   readonly name?: string
@@ -18,10 +21,13 @@ export interface Recipient {
   readonly lacksConditions?: boolean | undefined
   /** True for a release that would refuse a whole list with a user's `id` or `unlocks`. */
   readonly lacksIds?: boolean | undefined
+  /** True for a release that would refuse a whole list with more than {@link OLD_MAX_ROLES} roles. */
+  readonly limitsRoles?: boolean | undefined
 }
 
 /** The users and tokens that a node can hand to its followers, in the form of a token file. */
 export interface SharedUserList {
+  /** The plain roles, and then the expanded team roles. */
   readonly roles?: Readonly<Record<string, readonly object[]>>
   readonly people?: readonly Placed[]
   readonly tokens?: readonly Placed[]
@@ -61,7 +67,7 @@ export class Parts {
   }
 
   /** Returns a recipient's part as JSON, unaffected by changes at other places. Without a place, it has no users. */
-  textOf({ place, lacksConditions, lacksIds }: Recipient): string {
+  textOf({ place, lacksConditions, lacksIds, limitsRoles }: Recipient): string {
     const usable = (permissions: readonly object[] | undefined) =>
       permissions?.filter((right) => !(lacksConditions && ('where' in right || 'fields' in right)))
     const known = new Map<string, boolean>()
@@ -80,15 +86,23 @@ export class Parts {
     const [placed, tokens] = [within(this.#list.people), within(this.#list.tokens)]
     const users = lacksIds ? placed.flatMap(withoutId) : placed
     const used = new Set([...users, ...tokens].flatMap(({ roles = [] }) => roles))
+    // A long list keeps its plain roles first, so that a region also omits only team roles.
+    const ordered =
+      used.size > OLD_MAX_ROLES
+        ? Object.keys(this.#list.roles!).filter((name) => used.has(name))
+        : [...used]
+    const sent = new Set(limitsRoles ? ordered.slice(0, OLD_MAX_ROLES) : ordered)
     const roles = Object.fromEntries(
-      [...used].map((name) => [name, usable(this.#list.roles![name])]),
+      [...sent].map((name) => [name, usable(this.#list.roles![name])]),
     )
-    return JSON.stringify({ place, roles, people: users, tokens })
+    const limited = (records: Placed[]) =>
+      sent.size === used.size ? records : records.flatMap((record) => withOnlyRoles(record, sent))
+    return JSON.stringify({ place, roles, people: limited(users), tokens: limited(tokens) })
   }
 
   digestOf(recipient: Recipient): string {
-    const { place, lacksConditions = false, lacksIds = false } = recipient
-    const key = JSON.stringify([place, lacksConditions, lacksIds])
+    const { place, lacksConditions = false, lacksIds = false, limitsRoles = false } = recipient
+    const key = JSON.stringify([place, lacksConditions, lacksIds, limitsRoles])
     if (!this.#digests.has(key)) this.#digests.set(key, this.#hash(this.textOf(recipient)))
     return this.#digests.get(key)!
   }
@@ -98,12 +112,24 @@ export class Parts {
     return this.digestOf(recipient) !== this.digestOf({ ...recipient, lacksConditions: false })
   }
 
+  /** True if the recipient's part lacks team roles that a newer release would get. */
+  omitsRoles(recipient: Recipient): boolean {
+    return this.digestOf(recipient) !== this.digestOf({ ...recipient, limitsRoles: false })
+  }
+
   /** True if the recipient's part lacks users that a newer release would get. */
   omitsUsers({ place, lacksIds }: Recipient): boolean {
     if (!lacksIds || place === undefined) return false
     this.#withOwnId ??= this.#list.people?.filter(hasOwnId) ?? []
     return this.#withOwnId.some(({ at }) => at?.some((pattern) => reaches(pattern, place)))
   }
+}
+
+/** An empty `roles` is invalid, so a record that loses all its roles stays only for permissions of its own. */
+function withOnlyRoles(record: Placed, sent: ReadonlySet<string>): Placed[] {
+  const roles = record.roles?.filter((name) => sent.has(name))
+  if (roles?.length !== 0) return [{ ...record, roles }]
+  return record.rights?.length ? [{ ...record, roles: undefined }] : []
 }
 
 function hasOwnId({ name, id = name }: Placed): boolean {

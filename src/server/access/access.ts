@@ -26,6 +26,8 @@ export interface Principal {
   readonly name: string
   /** The name with which a user signs in. `name` is then their id. */
   readonly userName?: string | undefined
+  /** The names of the caller's roles, such as `editor:red`. For display: only permissions are enforced. */
+  readonly roles?: readonly string[] | undefined
   /** True if identified by a token. */
   readonly authenticated: boolean
   /** True for a caller without a token on a node that accepts tokens. A missing permission then gives 401, not 403. */

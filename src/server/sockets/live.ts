@@ -191,11 +191,12 @@ class LiveSocket {
   #greet(): void {
     const { store, options } = this.#context
     const { nodeId: node, epoch } = store
-    const { name, authenticated } = this.#peer.principal
+    const { name, authenticated, roles } = this.#peer.principal
     const hello = {
       ...{ node, epoch, maxClockDriftMs: options.maxClockDriftMs },
       // Clients partition their local storage by principal.
       principal: authenticated ? name : '',
+      roles,
       joins: true,
       batches: true,
       finds: true,

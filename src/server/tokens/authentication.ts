@@ -59,7 +59,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     super(files, env, logger, { read, unread: 'tokens or keys', label: '' })
     this.#options = options
     this.#sessions = new Sessions(env, options.tokenGraceMs)
-    this.#jwt = jwt && new Jwt(jwt, env, logger)
+    this.#jwt = jwt && new Jwt(jwt, env, logger, () => this.#tokens?.claimMapping)
   }
 
   override get fault(): string | undefined {
@@ -179,7 +179,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   #withAnonymousPermissions(holder: Principal): Principal {
     const anonymous = this.#tokens?.anonymous
     if (anonymous === undefined) return holder
-    const { name, userName, authenticated, expiresMs, nodes, place } = holder
+    const { name, userName, roles, authenticated, expiresMs, nodes, place } = holder
     const may: Principal['may'] = (...asked) => holder.may(...asked) || anonymous.may(...asked)
     const paths: Principal['paths'] = (verb) =>
       [holder, anonymous].flatMap((one) => one.paths!(verb))
@@ -189,6 +189,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     return {
       name,
       userName,
+      roles,
       authenticated,
       anonymous: false,
       expiresMs,
@@ -231,6 +232,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
       warnIfWritable(tokenFile, this.logger)
       for (const warning of pitfallsOf(this.#tokens.file, this.#options.askedHistory))
         warnOperator(this.#options.logger, {}, warning)
+      if (jwt === undefined && this.#tokens.file.claims?.length)
+        warnOperator(this.#options.logger, {}, "'claims' has no effect at a node without --jwks")
       for (const name of this.#tokens.adminsWithoutData) {
         this.logger.warn(
           { token: name },

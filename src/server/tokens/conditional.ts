@@ -10,7 +10,7 @@ import type { Verb } from '../access/access.ts'
 const SUBJECT = '{sub}'
 
 /** Matches a placeholder, also a misspelt one. */
-const PLACEHOLDER = /\{\s*[\w.]+\s*\}/
+export const PLACEHOLDER = /\{\s*[\w.]+\s*\}/
 
 /** A permission that has `where` or `fields`, as it is written. */
 interface Template {

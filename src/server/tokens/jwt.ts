@@ -12,6 +12,7 @@ import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import type { Principal } from '../access/access.ts'
 import type { Logger } from '../log.ts'
 import { isKeyFile, type JwtOptions } from './table.ts'
+import { claimedGrant, type CurrentMapping } from './claims.ts'
 import { RemoteKeys } from './jwks.ts'
 import { VerifiedTokens } from './verified.ts'
 import {
@@ -39,9 +40,16 @@ export class Jwt {
   readonly #options: JwtOptions
   readonly #cache: VerifiedTokens
   readonly #remote: RemoteKeys | undefined
+  readonly #mapping: CurrentMapping
   #keys: JWTVerifyGetKey | undefined
 
-  constructor(options: JwtOptions, env: Env, logger: Logger) {
+  constructor(
+    options: JwtOptions,
+    env: Env,
+    logger: Logger,
+    mapping: CurrentMapping = () => undefined,
+  ) {
+    this.#mapping = mapping
     this.#options = options
     this.#cache = new VerifiedTokens(env, (token, nowMs) => this.#verify(token, nowMs))
     const { jwks } = options
@@ -98,7 +106,7 @@ export class Jwt {
     }).catch((error: unknown) => {
       throw refusalOf(error)
     })
-    return holderOf(payload, rightsClaim ?? DEFAULT_PERMISSIONS_CLAIM)
+    return holderOf(payload, rightsClaim ?? DEFAULT_PERMISSIONS_CLAIM, this.#mapping)
   }
 }
 
@@ -110,7 +118,7 @@ const PLACE = '_place'
 
 const validNodes = ajv.compile<readonly string[]>(nodesSchema)
 
-function holderOf(payload: JWTPayload, claim: string): Principal {
+function holderOf(payload: JWTPayload, claim: string, mapping: CurrentMapping): Principal {
   const permissions = payload[claim] ?? []
   if (!validPermissions(permissions)) {
     throw skerryError('UNAUTHENTICATED', `its claim '${claim}' is not a list of permissions`)
@@ -122,11 +130,14 @@ function holderOf(payload: JWTPayload, claim: string): Principal {
   try {
     const [subject, place] = [payload.sub!, payload[claim + PLACE]]
     if (place !== undefined) assertPlace(place)
-    return new Holder(subject, permissions, {
+    const { permissions: ofRoles, roles, isWithdrawn } = claimedGrant(payload, mapping)
+    return new Holder(subject, [...permissions, ...ofRoles], {
       expiresMs: payload.exp! * 1000,
       subject,
       nodes,
       place,
+      roles,
+      isWithdrawn,
     })
   } catch (error) {
     throw skerryErrorFrom(error, 'UNAUTHENTICATED', messageOf(error))

@@ -59,7 +59,7 @@ export function assertPlace(place: unknown): asserts place is string {
 
 interface HolderOptions extends Pick<
   Principal,
-  'userName' | 'expiresMs' | 'nodes' | 'place' | 'isWithdrawn'
+  'userName' | 'roles' | 'expiresMs' | 'nodes' | 'place' | 'isWithdrawn'
 > {
   readonly anonymous?: boolean
   /** The user id that replaces `{sub}` in the paths of permissions. If absent, paths with `{sub}` grant nothing. */
@@ -70,6 +70,7 @@ interface HolderOptions extends Pick<
 export class Holder implements Principal {
   readonly name: string
   readonly userName: string | undefined
+  readonly roles: readonly string[] | undefined
   readonly authenticated: boolean
   readonly anonymous: boolean
   readonly expiresMs: number | undefined
@@ -90,6 +91,7 @@ export class Holder implements Principal {
     {
       anonymous = false,
       userName,
+      roles,
       expiresMs,
       nodes,
       place,
@@ -103,6 +105,7 @@ export class Holder implements Principal {
     this.expiresMs = expiresMs
     this.name = name
     this.userName = userName
+    this.roles = roles
     this.authenticated = !anonymous
     this.anonymous = anonymous
     const paths: Record<Verb, string[]> = {

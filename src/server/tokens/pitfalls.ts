@@ -4,6 +4,7 @@ import type { ResolvedOptions } from '../options/resolve.ts'
 import { isConditional } from './conditional.ts'
 import { Holder, type Permission } from './permissions.ts'
 import type { TokenFile } from './schema.ts'
+import { isTeamRole, SAMPLE_TEAM, TEAM, withTeam } from './teams.ts'
 
 /** Lists warnings about a valid token file that allows more than its author probably means. */
 export function pitfallsOf(file: TokenFile, history: ResolvedOptions['askedHistory']): string[] {
@@ -11,7 +12,7 @@ export function pitfallsOf(file: TokenFile, history: ResolvedOptions['askedHisto
   // Roles are checked one by one, since a second role is the usual way to widen the first.
   const lists = [
     ...Object.entries(roles).map(
-      ([name, permissions]) => [`the role '${name}'`, permissions] as const,
+      ([name, permissions]) => [`the role '${name}'`, withTeam(permissions, SAMPLE_TEAM)] as const,
     ),
     ...tokens.map(({ name, rights = [] }) => [`the token '${name}'`, rights] as const),
     ["'anonymous'", anonymous] as const,
@@ -22,6 +23,8 @@ export function pitfallsOf(file: TokenFile, history: ResolvedOptions['askedHisto
         `'where' or 'fields' of ${owner} does not limit '${verb}', since a plain permission of its own or of 'anonymous' covers the same paths`,
     ),
   )
+  for (const [name, permissions] of Object.entries(roles))
+    warnings.push(...teamPitfalls(permissions, anonymous).map((why) => `the role '${name}' ${why}`))
   const publicPaths = new Holder('', anonymous).paths('read')
   for (const [pattern, versions] of Object.entries(history)) {
     if (versions === 0 || !publicPaths.some((path) => intersect(path, pattern))) continue
@@ -32,12 +35,31 @@ export function pitfallsOf(file: TokenFile, history: ResolvedOptions['askedHisto
   return warnings
 }
 
+function holderOf(permissions: readonly Permission[]): Holder {
+  return new Holder('', permissions, { subject: 'any-user' })
+}
+
+/** Lists the ways in which the paths of a team role reach beyond its team. */
+function teamPitfalls(role: readonly Permission[], anonymous: readonly Permission[]): string[] {
+  if (!isTeamRole(role)) return []
+  const member = holderOf(withTeam(role, SAMPLE_TEAM))
+  const outsider = holderOf([...withTeam(role, 'other'), ...anonymous])
+  const pitfalls = VERBS.filter((verb) =>
+    member.paths(verb).some((path) => path.includes(SAMPLE_TEAM) && outsider.may(verb, path)),
+  ).map(
+    (verb) =>
+      `does not limit '${verb}' to its team, since another permission of its own or of 'anonymous' covers all teams`,
+  )
+  if (role.some(({ paths }) => paths?.some((path) => path.startsWith(TEAM))))
+    pitfalls.push(`opens any top-level path to a team of that name; begin with teams/${TEAM}`)
+  return pitfalls
+}
+
 /** Lists the verbs of each conditional permission that adds nothing to the plain ones. */
 function verbsWithVoidConditions(
   permissions: readonly Permission[],
   anonymous: readonly Permission[],
 ): string[] {
-  const holderOf = (some: readonly Permission[]) => new Holder('', some, { subject: 'any-user' })
   return permissions.filter(isConditional).flatMap((permission) => {
     const [limited, whole] = [holderOf([permission]), holderOf([...permissions, ...anonymous])]
     return VERBS.filter((verb) => {

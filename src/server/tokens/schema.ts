@@ -3,10 +3,11 @@ import { nodesSchema, type Permission, permissionsSchema } from './permissions.t
 
 const MAX_TOKENS = 10_000
 const MAX_USERS = 50_000
-const MAX_ROLES = 1000
+export const MAX_ROLES = 1000
+const MAX_CLAIM_RULES = 256
 
 /** The most roles, and the most places, of one user or token. */
-const MAX_LISTED = 256
+export const MAX_LISTED = 256
 
 /** Minimum length of an access token, since shorter ones could be guessed. */
 export const MIN_TOKEN_LENGTH = 16
@@ -17,7 +18,10 @@ const MAX_ID_LENGTH = 140
 const name = { type: 'string', minLength: 1, maxLength: 128 }
 const texts = { type: 'array', minItems: 1, maxItems: MAX_LISTED, items: { type: 'string' } }
 const counter = { type: 'integer', minimum: 0, maximum: Number.MAX_SAFE_INTEGER }
-const roles = { description: 'names of the roles whose permissions it has', ...texts }
+const roles = {
+  description: 'names of the roles whose permissions it has, such as auditor or editor:red',
+  ...texts,
+}
 const at = {
   description:
     'the places where it counts, such as north/*; by default only at the node that reads this file',
@@ -37,10 +41,29 @@ export const tokenFileSchema = {
       ...counter,
     },
     roles: {
-      description: 'lists of permissions by name',
+      description:
+        'lists of permissions by name; one with {team} is held for a team, as in editor:red',
       type: 'object',
       maxProperties: MAX_ROLES,
       additionalProperties: permissionsSchema,
+    },
+    claims: {
+      description: 'rules that give roles to the tokens of an identity provider',
+      type: 'array',
+      maxItems: MAX_CLAIM_RULES,
+      items: {
+        type: 'object',
+        additionalProperties: false,
+        required: ['role', 'when'],
+        properties: {
+          role: { type: 'string' },
+          when: {
+            description: 'a value that each claim must have, such as { "groups": "/teams/{team}" }',
+            type: 'object',
+            additionalProperties: { type: 'string' },
+          },
+        },
+      },
     },
     tokens: {
       type: 'array',
@@ -141,9 +164,15 @@ export interface UserRecord {
   readonly unlocks?: number | undefined
 }
 
+export interface ClaimRule {
+  readonly role: string
+  readonly when: Readonly<Record<string, string>>
+}
+
 export interface TokenFile {
   readonly revision?: number
   readonly roles?: Readonly<Record<string, readonly Permission[]>>
+  readonly claims?: readonly ClaimRule[]
   readonly tokens?: readonly TokenRecord[]
   readonly people?: readonly UserRecord[]
   readonly anonymous?: readonly Permission[]

@@ -9,6 +9,7 @@ import { isPinHash } from './password.ts'
 import { assertPlace, Holder, type Permission } from './permissions.ts'
 import {
   idOf,
+  MAX_ROLES,
   MIN_TOKEN_LENGTH,
   type UserRecord,
   type TokenFile,
@@ -16,10 +17,18 @@ import {
   type TokenRecord,
 } from './schema.ts'
 import { ajv } from './ajv.ts'
+import { assertClaimRule } from './claims.ts'
+import { assertTeamUse, isTeamRole, roleOf, SAMPLE_TEAM, TEAM, withTeam } from './teams.ts'
 
 // Reads a token file, and says in plain words what is wrong with it. No message quotes a token or a password.
 
-const fitsSchema = ajv.compile<TokenFile>(tokenFileSchema)
+const { properties } = tokenFileSchema
+
+/** Leaves the number of roles to {@link checkTokenFile}. */
+const fitsSchema = ajv.compile<TokenFile>({
+  ...tokenFileSchema,
+  properties: { ...properties, roles: { ...properties.roles, maxProperties: undefined } },
+})
 
 /** @throws Error that describes the first mistake */
 export function parseTokenFile(text: string): TokenFile {
@@ -41,14 +50,25 @@ export function parseSecretJson(text: string): unknown {
   }
 }
 
-/** @throws Error that describes the first mistake */
-export function checkTokenFile(file: unknown): TokenFile {
+/**
+ * @param maxRoles higher for a leader's list, which has each team role once for each team
+ * @throws Error that describes the first mistake
+ */
+export function checkTokenFile(file: unknown, maxRoles = MAX_ROLES): TokenFile {
   if (!fitsSchema(file)) throw new Error(describeMismatch(fitsSchema.errors![0]!, file))
-  const { roles = {}, tokens = [], people = [], anonymous = [] } = file
+  const { roles = {}, tokens = [], people = [], anonymous = [], claims = [] } = file
+  if (Object.keys(roles).length > maxRoles)
+    throw new Error(`/roles has more than ${maxRoles} items`)
   if (!(file.tokens ?? file.people ?? file.roles)) throw new Error("it lacks 'tokens' or 'people'")
   about("'anonymous'", () => assertPermissions(anonymous))
-  for (const [name, permissions] of Object.entries(roles))
-    about(`the role '${name}'`, () => assertPermissions(permissions))
+  for (const [name, permissions] of Object.entries(roles)) {
+    about(`the role '${name}'`, () => {
+      assertTeamUse(roles, name)
+      assertPermissions(withTeam(permissions, SAMPLE_TEAM))
+    })
+  }
+  for (const [index, rule] of claims.entries())
+    about(`the rule /claims/${index}`, () => assertClaimRule(rule, roles))
   const [digests, names, ids] = [new Set<string>(), new Set<string>(), new Set<string>()]
   for (const [index, token] of tokens.entries()) {
     about(`the token '${token.name}' (/tokens/${index})`, () => {
@@ -82,7 +102,7 @@ export function permissionsOf(
   file: TokenFile,
 ): Permission[] {
   const { rights = [], roles = [] } = record
-  return [...rights, ...roles.flatMap((role) => file.roles![role]!)]
+  return [...rights, ...roles.flatMap((role) => roleOf(file.roles!, role))]
 }
 
 function about(subject: string, check: () => void): void {
@@ -99,6 +119,7 @@ function assertNew(seen: Set<string>, key: string, why: string): void {
 }
 
 function assertPermissions(permissions: readonly Permission[]): void {
+  if (isTeamRole(permissions)) throw new Error(`${TEAM} works only in a role; move it to 'roles'`)
   new Holder('', permissions)
 }
 
@@ -134,12 +155,7 @@ export function whyNoPin(user: UserRecord, file: TokenFile): string | undefined 
 
 function assertRolesAndPlaces(record: TokenRecord | UserRecord, { roles = {} }: TokenFile): void {
   record.at?.forEach(assertKey)
-  const unknown = record.roles?.find((role) => !Object.hasOwn(roles, role))
-  if (unknown === undefined) return
-  const example = `${JSON.stringify(unknown)}: [{ "verbs": ["read"], "paths": ["prices/*"] }]`
-  const known = Object.keys(roles).join(', ')
-  const advice = known ? `use one of ${known}` : `add "roles": { ${example} } to the file`
-  throw new Error(`there is no role '${unknown}'; ${advice}`)
+  for (const role of record.roles ?? []) roleOf(roles, role)
 }
 
 /** Describes the expected format of each field that has a pattern in the schema. */

@@ -1,6 +1,8 @@
+import { isDeepStrictEqual } from 'node:util'
 import { foldedName } from '../../core/author.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Principal, Verb } from '../access/access.ts'
+import type { ClaimMapping } from './claims.ts'
 import { Holder, type Permission } from './permissions.ts'
 import { idOf, type TokenFile, type TokenRecord } from './schema.ts'
 import { digestOf, expiryMs, parseTokenFile, permissionsOf } from './token-file.ts'
@@ -21,6 +23,7 @@ export interface LocalUser {
   readonly password: string
   /** How often an administrator has reset the count of wrong passwords. */
   readonly unlocks?: number | undefined
+  readonly roles: readonly string[]
   readonly rights: readonly Permission[]
 }
 
@@ -31,6 +34,8 @@ const NO_TOKEN = ''
 export class Tokens {
   /** All records, also those for other places. */
   readonly file: TokenFile
+  /** Undefined without rules. The object lasts through reloads, for as long as rules and roles are unchanged. */
+  readonly claimMapping: ClaimMapping | undefined
   readonly #tokens = new Map<string, TokenGrant>()
   readonly #users = new Map<string, LocalUser>()
   readonly #usersById = new Map<string, LocalUser>()
@@ -46,12 +51,16 @@ export class Tokens {
     const counts = ({ at }: Pick<TokenRecord, 'at'>): boolean =>
       place === undefined ? at === undefined : at?.some((each) => covers(each, place)) === true
     const [tokens, users] = before ? [before.#tokens, before.#users] : []
-    const { anonymous } = file
+    const { anonymous, claims } = file
+    const mapping = claims && { rules: claims, roles: file.roles ?? {} }
+    this.claimMapping = isDeepStrictEqual(mapping, before?.claimMapping)
+      ? before?.claimMapping
+      : mapping
     for (const record of file.tokens?.filter(counts) ?? []) {
-      const { name, expires, nodes } = record
+      const { name, expires, nodes, roles } = record
       const expiresMs = expires === undefined ? undefined : expiryMs(expires)
       const permissions = [...permissionsOf(record, file), ...(anonymous ?? [])]
-      const options = { expiresMs, nodes, place: record.place, subject: name }
+      const options = { expiresMs, nodes, roles, place: record.place, subject: name }
       const key = digestOf(record)
       this.#tokens.set(key, tokenGrant(tokens?.get(key), name, permissions, options))
     }
@@ -60,12 +69,13 @@ export class Tokens {
       this.#tokens.set(NO_TOKEN, grant)
     }
     for (const record of file.people?.filter(counts) ?? []) {
-      const { name, password, unlocks } = record
+      const { name, password, unlocks, roles } = record
       const user = {
         id: idOf(record),
         name,
         password,
         unlocks,
+        roles,
         rights: permissionsOf(record, file),
       }
       const known = users?.get(foldedName(name))

@@ -27,6 +27,7 @@ export const OLDEST_PROTOCOL = 1
  * - `evict`: a leader confirms that it stores entries, before a follower evicts them
  * - `user-ids`: the users of a list may have the fields `id` and `unlocks`
  * - `retired-fields`: a permission matches no entry from which a migration has retired a field of its conditions
+ * - `team-roles`: a list of users may have more than 1,000 roles
  */
 export const FEATURES = [
   'withheld',
@@ -45,6 +46,7 @@ export const FEATURES = [
   'evict',
   'user-ids',
   'retired-fields',
+  'team-roles',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be notified of its leader's address changes. */

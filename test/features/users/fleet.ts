@@ -14,6 +14,12 @@ export const ROLES: NonNullable<TokenFile['roles']> = {
   operator: [{ verbs: ['read', 'write', 'delete', 'admin'] }],
 }
 
+export const TEAM_ROLES: typeof ROLES = {
+  ...ROLES,
+  editor: [{ verbs: ['read', 'write'], paths: ['teams/{team}/**'] }],
+  viewer: [{ verbs: ['read'], paths: ['teams/{team}/**'] }],
+}
+
 export const passwordOf = (name: string): string => `the password of ${name}`
 export const tokenOf = (name: string): string => `${name}-0123456789abcdef`
 export const bearer = (token: string) => ({ authorization: `Bearer ${token}` })

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { diagnoseUsers } from '../../../src/features/users/findings.ts'
 import { run } from '../../cli/in-process.ts'
 import { releasedBuild } from '../../released/builds.ts'
 import { directory } from '../../server/directory.ts'
@@ -13,11 +14,13 @@ import {
   ROLES,
   shopOf,
   signedIn,
+  statusWith,
+  TEAM_ROLES,
   tokenFileWith,
   tokenOf,
 } from './fleet.ts'
 
-async function oldNode(options: object, commit: 'd35538e8' | '26987e77' = 'd35538e8') {
+async function oldNode(options: object, commit: 'd35538e8' | '26987e77' | '5e9ff9c4' = 'd35538e8') {
   const { createServer } = await releasedBuild(commit)
   const node = await createServer({ port: 0, memory: true, ...options })
   onTestFinished(() => node.close())
@@ -138,4 +141,35 @@ test('no new command makes a leader of 0.3.0 reject its file without --upgrade-f
   for (const words of ['change ada --name adele --upgrade-file', 'remove bob'])
     expect((await skerry(words)).stderr).toContain('ignores all changes to it, removals too')
   await expect.poll(() => office.status().accessErrors?.join()).toContain("unknown member 'id'")
+})
+
+test('a follower of 0.5.0 enforces team roles, and still applies removals above 1,000 roles', async () => {
+  const [ada, eve] = [await account('ada', '**', 'editor:red'), await account('eve', '**')]
+  const tokens = [linkToken('old', 'north/old'), linkToken('new', 'north/new')]
+  const { office, change } = await officeWith({ roles: TEAM_ROLES, people: [ada, eve], tokens })
+  const old = await oldNode((await followerOf(office, 'old')).options, '5e9ff9c4')
+  const { shop } = await shopOf(office, 'new')
+  const follower = (id: string) => office.status().people!.followers.find(({ node }) => node === id)
+  await expect.poll(() => follower('old')).toMatchObject({ outdated: false })
+  const names = ['ada', 'eve', 'sam', 'zoe']
+  expect(await admitted(old, names)).toEqual(['ada', 'eve'])
+
+  const crowd = Array.from({ length: 1000 }, (_, n) => ({
+    ...ada,
+    name: `u${n}`,
+    roles: [`viewer:${n}`],
+  }))
+  await change({
+    people: [ada, ...crowd, await account('sam', '**'), await account('zoe', '**', 'editor:last')],
+  })
+  await expect.poll(() => follower('old')).toMatchObject({ outdated: false, lacksRights: true })
+  await expect.poll(() => follower('new')).toMatchObject({ outdated: false })
+  expect(await admitted(old, names)).toEqual(['ada', 'sam'])
+  expect(await admitted(shop, names)).toEqual(['ada', 'sam', 'zoe'])
+  const token = await signedIn(old, 'ada')
+  expect(await statusWith(old, token, 'teams/red/*')).toBe(200)
+  expect(await statusWith(old, token, 'teams/last/*')).toBe(403)
+  expect(
+    diagnoseUsers('office', office.status().people!, 0).map(({ node, says }) => `${node} ${says}`),
+  ).toEqual([expect.stringContaining('old lacks the roles of some teams')])
 })

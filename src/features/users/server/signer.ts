@@ -158,6 +158,7 @@ export class Signer {
     const principal = new Holder(user.id, user.rights, {
       expiresMs,
       userName: user.name,
+      roles: user.roles,
       subject: user.id,
       isWithdrawn: () => this.#users.withId(sub) !== user || isFromFuture(),
     })

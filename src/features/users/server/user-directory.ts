@@ -3,6 +3,7 @@ import type { Env } from '../../../core/env.ts'
 import type { Principal } from '../../../server/access/access.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
 import type { TokenFile } from '../../../server/tokens/schema.ts'
+import { isTeamRole, roleOf } from '../../../server/tokens/teams.ts'
 import { checkTokenFile, digestOf, expiryMs } from '../../../server/tokens/token-file.ts'
 import { type LocalUser, Tokens } from '../../../server/tokens/tokens.ts'
 import { Parts } from '../places.ts'
@@ -90,7 +91,7 @@ export class UserDirectory {
    */
   apply(text: string): void {
     const { place, ...list } = JSON.parse(text) as { place?: unknown }
-    const file = checkTokenFile(list)
+    const file = checkTokenFile(list, Infinity)
     this.place = typeof place === 'string' ? place : undefined
     const { roles = {}, tokens = [], people = [] } = this.place === undefined ? {} : file
     this.#received = new Tokens({ roles, tokens, people }, this.#received, this.place)
@@ -107,7 +108,10 @@ export class UserDirectory {
   }
 }
 
-/** Replaces tokens by their hashes, and dates by times that mean the same in every time zone. */
+/**
+ * Replaces tokens by their hashes, dates by times that mean the same in every time zone, and team roles by their
+ * expansions, which followers of all releases enforce.
+ */
 function forTravel({ roles = {}, people = [], tokens = [] }: TokenFile): TokenFile {
   const hashed = tokens
     .filter(({ at }) => at !== undefined)
@@ -117,5 +121,10 @@ function forTravel({ roles = {}, people = [], tokens = [] }: TokenFile): TokenFi
       sha256: digestOf(record),
       expires: record.expires && new Date(expiryMs(record.expires)).toISOString(),
     }))
-  return { roles, people, tokens: hashed }
+  const plain = Object.keys(roles).filter((name) => !isTeamRole(roles[name]!))
+  const held = [...hashed, ...people].flatMap((record) => (record.at && record.roles) ?? [])
+  const expanded = [...new Set([...plain, ...held])].map(
+    (name) => [name, roleOf(roles, name)] as const,
+  )
+  return { roles: Object.fromEntries(expanded), people, tokens: hashed }
 }

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto'
 import { foldedName } from '../../../../core/author.ts'
 import { credentialOf } from '../../../../server/tokens/password.ts'
 import { idOf, type UserRecord, type TokenFile } from '../../../../server/tokens/schema.ts'
+import { teamRoleNamed } from '../../../../server/tokens/teams.ts'
 import { PAGE_SIZE, type Shop, type User, type UserList } from '../../admin-api.ts'
 import type { FollowerList } from '../../handout.ts'
 import { placesOf, unmatched } from '../../places.ts'
@@ -30,13 +31,15 @@ export class Listing {
   /** One page of the users whose name, id, role or place contains `search`, sorted by name. */
   async page(search: string, offset: number): Promise<UserList> {
     const content = await this.#file.read()
+    const { roles = {} } = content
     const term = foldedName(search)
     const found = this.#indexOf(content).filter(({ text }) => text.includes(term))
     const shown = found.slice(offset, offset + PAGE_SIZE).map(({ person }) => person)
     return {
       total: found.length,
       people: await this.describe(shown),
-      roles: Object.keys(content.roles ?? {}),
+      roles: Object.keys(roles).filter((name) => !teamRoleNamed(roles, name)),
+      teamRoles: Object.keys(roles).filter((name) => teamRoleNamed(roles, name)),
       places: placesOf(content.tokens),
       shops: shopsOf(content, await this.#host.followers()),
     }
@@ -104,6 +107,8 @@ function shopsOf({ tokens = [] }: TokenFile, followers: readonly FollowerList[])
 function shopOf(follower: FollowerList): Shop {
   const { node, place, outdated, asOfMs, fault, lacksPeople, lacksRights } = follower
   if (outdated) return { node, place, state: 'outdated', asOfMs, fault }
+  if (follower.lacksTeamRoles)
+    return { node, place, state: 'outdated', fault: 'it accepts only 1,000 roles; upgrade it' }
   if (lacksPeople ?? lacksRights)
     return { node, place, state: 'outdated', fault: 'it runs release 0.3.0; upgrade it' }
   return { node, place, state: 'current', fault }

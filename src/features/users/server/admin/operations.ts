@@ -76,6 +76,7 @@ export const adminOperations: Readonly<Record<string, Operation>> = {
         total: { type: 'integer' },
         people: listOf(user),
         roles: texts,
+        teamRoles: texts,
         places: texts,
         shops: listOf(shop),
       }),
