@@ -42,7 +42,7 @@ export type {
   Where,
 } from './core/query/options.ts'
 export type { FeedChange, FollowOptions } from './core/follow.ts'
-export type { Watch } from './core/watch.ts'
+export type { Watch, WatchObserver } from './core/watch.ts'
 export { applySetting } from './features/rollouts/client/setting.ts'
 export type { Applied } from './core/rollout.ts'
 export type { Migrations, MigrationStep } from './core/migration.ts'

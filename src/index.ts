@@ -7,7 +7,7 @@ export { jsonElements, jsonMembers } from './core/json.ts'
 export type { Env } from './core/env.ts'
 export type { FeedChange, FollowOptions } from './core/follow.ts'
 export type { StateEntry } from './core/value.ts'
-export type { Watch } from './core/watch.ts'
+export type { Watch, WatchObserver } from './core/watch.ts'
 export {
   CommitError,
   type CommitOptions,

@@ -1,10 +1,10 @@
 import type { FeedChange, FollowOptions } from '../core/follow.ts'
-import { copyOf, isolated } from '../core/isolated.ts'
+import { copyOf } from '../core/isolated.ts'
 import { fieldsIn } from '../core/json.ts'
-import { isGlob, matches } from '../core/path.ts'
+import { isGlob } from '../core/path.ts'
 import type { Applied } from '../core/rollout.ts'
 import { type Amounts, serializable } from '../core/value.ts'
-import { Watch } from '../core/watch.ts'
+import type { Watch } from '../core/watch.ts'
 import {
   type Count,
   type CountOptions,
@@ -26,13 +26,15 @@ import { type ClientError, clientError, errorIn } from './error.ts'
 import { type ClientFiles, clientFiles } from './files/files.ts'
 import type { Endpoint } from './files/transport.ts'
 import { answerIn, explained, readOf, targetFor } from './find.ts'
+import { Identity, NO_TOKEN, type UserChange, type UserScope } from './identity.ts'
 import { type Addresses, type AnyClientOptions, resolveClientOptions } from './options.ts'
+import { Placeholders } from './placeholder.ts'
 import type { Platform } from './platform.ts'
 import { Offline } from './offline/offline.ts'
 import { Requests } from './requests.ts'
-import { delivered, nextChange, type SyncState, SyncStatus } from './status.ts'
+import { delivered, nextChange, type SyncState, SyncStatus, unloaded } from './status.ts'
 import { type Credentials, type SignedIn, signInAtAll } from './sign-in.ts'
-import { system } from './system.ts'
+import { notify, system } from './system.ts'
 import { SharedWatch } from './shared-watch.ts'
 import {
   assertText,
@@ -46,9 +48,6 @@ import {
 } from './writes.ts'
 
 const RESUBSCRIBE_MS = 1000
-
-/** How long a `set` of withdrawn entries stays refused after a watch fails, or after queued requests are sent. */
-const BLOCK_MS = 5000
 
 /** A connection to a node, made by {@link connect}. It uses one socket and reconnects automatically. */
 export class Client {
@@ -65,14 +64,17 @@ export class Client {
   readonly #watchesById = new Map<number, SharedWatch>()
   /** The listeners of offline mode's own subscriptions, by request id. */
   readonly #followers = new Map<number, (fields: ReadonlyMap<string, string>) => void>()
-  /** Tests for the writes to refuse while a listener handles a withdrawn value, which it may take for missing. */
-  readonly #withdrawn = new Set<(draft: Draft) => boolean>()
+  readonly #identity: Identity
+  readonly #placeholders: Placeholders
+  readonly #resetListeners = new Set<() => void>()
+  readonly #onReset = (listener: () => void): (() => void) => {
+    this.#resetListeners.add(listener)
+    return () => this.#resetListeners.delete(listener)
+  }
   readonly #offline: Offline | undefined
   #lastId = 0
   #hello: Hello | undefined
   #hasTriedConnecting = false
-  /** True from the start of a connection attempt until it fails, or its connection ends. */
-  #mayReceive = false
   #closed = false
 
   /**
@@ -85,30 +87,25 @@ export class Client {
     this.#urls = resolved.urls
     this.#warn = resolved.warn
     this.#report = resolved.report
+    this.#placeholders = new Placeholders(platform)
+    const identity = (this.#identity = new Identity(
+      {
+        ending: () => this.#reset(this.#offline?.showsFormerUser),
+        changed: (change) => this.#followUser(change),
+      },
+      resolved.name !== undefined,
+    ))
     this.sync = new SyncStatus(
       async (what, pattern, only) =>
-        what === 'catchUp' ? this.#catchUp() : this.#offline?.decide(what, pattern, only),
+        what === 'catchUp'
+          ? this.#catchUp(this.#scope())
+          : this.#offline?.decide(identity.scope, what, pattern, only),
       resolved.name === undefined,
     )
     this.#requests = new Requests(
       platform,
       (text) => this.#connection.send(text),
       () => ++this.#lastId,
-    )
-    const route = () => this.#endpoint()
-    const local = () => {
-      this.#assertOpen()
-      return this.#offline?.callerSession()
-    }
-    this.files = clientFiles(
-      {
-        platform,
-        status: this.sync,
-        route,
-        local,
-        isUnreachable: () => !this.#hello && this.#hasTriedConnecting,
-      },
-      resolved.name !== undefined,
     )
     if (resolved.name !== undefined) {
       this.#offline = new Offline({
@@ -117,29 +114,33 @@ export class Client {
         roams: resolved.urls.length > 1,
         status: this.sync,
         watches: this.#watches,
-        route,
+        identity,
+        // A session makes requests only while the connection is its user's.
+        route: () => this.#endpoint(identity.current!),
+        ask: (fields) => this.#requests.ask(identity.current!, fields, false),
         subscribe: (shared) => this.#subscribe(shared),
         reopenWatch: (shared) => void this.#offline!.openWatch(shared),
         resubscribe: (shared) => this.#resubscribe(shared),
         follow: (fields, listener) => this.#follow(fields, listener),
         isConnected: () => this.#hello !== undefined,
         isUnreachable: () => this.#hello === undefined && this.#hasTriedConnecting,
-        read: (fields, target) => this.#ask(fields, target),
-        ask: (fields) => this.#requests.ask(fields, false),
+        read: (fields, target) => this.#ask(identity.current!, fields, target),
         reconnect: () => this.#connection.renew(),
         erased: () => this.#erased(),
       })
     }
+    this.files = clientFiles({
+      platform,
+      status: this.sync,
+      local: this.#offline,
+      onReset: this.#onReset,
+      route: (scope) => this.#endpoint(scope),
+      scope: () => this.#scope(),
+      isUnreachable: () => !this.#hello && this.#hasTriedConnecting,
+    })
     this.#connection = new Connection(resolved, {
-      identified: (tokens) => {
-        this.#mayReceive = true
-        this.#offline?.identify(tokens)
-      },
-      signedOut: () => {
-        // Unsent writes would go out under the next user's name and permissions.
-        this.#requests.failUnsentWrites()
-        this.#forgetUser()
-      },
+      identity,
+      dialing: () => (this.#placeholders.mayReceive = true),
       opened: (hello) => void this.#opened(hello),
       message: (id, body) => this.#message(id, body),
       lost: (reason) => this.#lost(reason),
@@ -159,12 +160,32 @@ export class Client {
     const [signedIn, tokens, answers] = await signInAtAll(this.#platform, this.#urls, credentials)
     this.#assertOpen()
     this.#connection.use(tokens, answers)
+    await this.#switched()
+    return signedIn
+  }
+
+  /**
+   * Reads the option `token` again. Call it right after your app has changed its token or cookie: all later calls then
+   * belong to that user. The client connects anew unless the token is the same, and resolves once that has succeeded or
+   * failed.
+   * @throws the error of the `token` function; the user then stays the same
+   * @example
+   * token = badge
+   * await client.refreshUser()
+   */
+  async refreshUser(): Promise<void> {
+    this.#assertOpen()
+    const scope = this.#identity.expectToken()
+    await Promise.all([scope.identified, this.#connection.readTokens(scope)])
+    await this.#switched()
+  }
+
+  async #switched(): Promise<void> {
     while (!this.#closed && !this.sync.state.online && !this.sync.state.lastError)
       await nextChange(this.sync)
     // No listener may be left with the previous user's data, even if the connection failed before the storage changed.
     await this.#offline?.switched()
-    for (const shared of this.#watches.values()) await shared.replacement
-    return signedIn
+    await this.#placeholders.replaced()
   }
 
   /**
@@ -201,10 +222,10 @@ export class Client {
    */
   async count<T = unknown>(glob: string, options?: CountOptions<NoInfer<T>>): Promise<Count> {
     const target = this.#targetFor(glob, { ...options, count: true })
-    this.#assertOpen()
+    const scope = this.#scope()
     assertText(target)
-    if (this.#offline) return this.#offline.count(target)
-    return JSON.parse(await this.#ask(readOf('list', target), target)) as Count
+    if (this.#offline) return this.#offline.count(scope, target)
+    return JSON.parse(await this.#ask(scope, readOf('list', target), target)) as Count
   }
 
   /**
@@ -262,7 +283,7 @@ export class Client {
    * await client.batch([{ op: 'push', path: 'sales/*', data: sale }, { op: 'delete', path: 'carts/1' }])
    */
   async batch(writes: readonly Draft[], options: WriteOptions = {}): Promise<Written[]> {
-    this.#assertOpen()
+    const scope = this.#scope()
     if (writes.length === 0) return []
     const drafts = withConditions(writes, options)
     for (const draft of drafts) {
@@ -270,17 +291,17 @@ export class Client {
       if (draft.op === 'delete') this.#report(deleteMistake(draft.path, draft))
     }
     const hasCondition = drafts.some(isConditional)
-    if (!hasCondition) this.#assertNotWithdrawn(drafts)
+    if (!hasCondition) this.#placeholders.assertAllowed(drafts)
     const send = (checked: readonly Draft[]): Promise<Written[]> => {
       const needsBatches = drafts.length > 1 || drafts[0]!.op === 'add' || hasCondition
       if (needsBatches && this.#hello && !this.#hello.batches)
         throw clientError('BATCH_UNSUPPORTED')
-      return sendWrites(this.#requests, checked, options)
+      return sendWrites(this.#requests, scope, checked, options)
     }
     if (this.#offline === undefined) return send(drafts)
     return hasCondition
-      ? this.#offline.writeChecked(drafts, send)
-      : this.#offline.write(drafts, options)
+      ? this.#offline.writeChecked(scope, drafts, send)
+      : this.#offline.write(scope, drafts, options)
   }
 
   /**
@@ -320,20 +341,7 @@ export class Client {
     ]
     const shared = this.#watches.get(target) ?? this.#openWatch(target)
     shared.watches++
-    const watch = new Watch<unknown, ClientError>(
-      isolated(shared),
-      () => this.#unwatch(shared),
-      (only) => {
-        // A watch that is refused to a signed-in user never gets a value, though that user may write some of its paths.
-        const isFinal = shared.failure && this.#hello?.principal
-        shared.blockedUntilMs = isFinal ? this.#platform.monotonicMs() + BLOCK_MS : Infinity
-        // An abandoned iterator never finishes its value, so closing the watch must end the block too.
-        const isBlocked = ({ op, path }: Draft) =>
-          shared.watches > 0 && op === (only ?? op) && matches(pattern, path)
-        this.#withdrawn.add(isBlocked)
-        return () => this.#withdrawn.delete(isBlocked)
-      },
-    )
+    const watch = this.#placeholders.watch(shared, () => this.#unwatch(shared))
     if (listener ?? failed) watch.subscribe(listener, failed)
     return watch
   }
@@ -357,7 +365,8 @@ export class Client {
     const source = {
       platform: this.#platform,
       status: this.sync,
-      route: () => this.#endpoint(),
+      // The feed continues under the next user.
+      route: () => this.#endpoint(this.#scope()),
       isClosed: () => this.#closed,
       doubt: (message: string) => this.#report({ message }),
     }
@@ -380,11 +389,15 @@ export class Client {
    * @throws ClientError
    */
   async applied(path: string, report: Applied = {}): Promise<void> {
-    this.#assertOpen()
+    const scope = this.#scope()
     if (this.#hello && !this.#hello.receipts) throw clientError('APPLIED_UNSUPPORTED')
     const seen = this.#watches.get(path)?.value as Entry | undefined
     const data = { ...report, version: (report.version ?? (seen && timestampOf(seen)))?.toString() }
-    await this.#requests.ask(JSON.stringify({ op: 'applied', path, data }).slice(1, -1), false)
+    await this.#requests.ask(
+      scope,
+      JSON.stringify({ op: 'applied', path, data }).slice(1, -1),
+      false,
+    )
   }
 
   /**
@@ -412,34 +425,39 @@ export class Client {
    * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost. The client then stays open, unless they were
    * made during this call.
    * @throws SKERRY_ERASE_INCOMPLETE if data stays because of another user's unsent work; the client is closed
-   * @throws SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
+   * @throws SKERRY_USER_CHANGED, SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
    */
   async erase({
     unsent = false,
     allUsers = false,
   }: { readonly unsent?: boolean; readonly allUsers?: boolean } = {}): Promise<void> {
-    this.#assertOpen()
+    const scope = this.#scope()
     if (allUsers && !unsent)
       throw clientError('CLIENT_OPTION_INVALID', 'allUsers', 'it needs unsent')
+    if (scope.identified && this.#identity.current && !allUsers) await scope.identified
     if (!unsent && this.#isDelivering())
       await delivered(this.#platform, this.sync, () => this.#isDelivering())
     const left = unsent ? 0 : await this.#offline?.unsent()
+    const next = this.#identity.current
+    // Without a user, the data of all is erased, and so the caller's too.
+    if (!allUsers && scope.state === 'ended' && (next!.principal || next!.key !== NO_TOKEN))
+      throw clientError('USER_CHANGED')
     if (left) throw clientError('WRITES_UNSENT', left)
     this.#offline?.reportErase()
     this.#closed = true
-    for (const shared of this.#watches.values()) {
-      shared.clear()
-      shared.end()
-    }
-    await this.#end({ unsent, allUsers })
+    this.#reset()
+    for (const shared of this.#watches.values()) shared.end()
+    const erasing = this.#end({ unsent, allUsers })
+    this.#placeholders.erasing = erasing?.catch(() => undefined)
+    await erasing
   }
 
   /** Ends this client after another tab has signed its user out. */
   #erased(): void {
     this.#closed = true
     const lastError = clientError('CLIENT_ERASED')
+    this.#reset()
     for (const shared of this.#watches.values()) {
-      shared.clear()
       shared.fail(lastError)
       shared.end()
     }
@@ -452,6 +470,8 @@ export class Client {
     readonly allUsers: boolean
   }): Promise<void> | undefined {
     this.#connection.close()
+    // An erase has to wait for the first token, which determines whose data to erase.
+    if (!erase || this.#identity.current) this.#identity.close()
     // A later `close()` must not wait for a first connection.
     this.#hasTriedConnecting = true
     this.#requests.close(clientError('CLIENT_CLOSED'))
@@ -467,20 +487,30 @@ export class Client {
       : pending > 0 || !ready
   }
 
-  async #catchUp(): Promise<void> {
+  async #catchUp(scope: UserScope): Promise<void> {
     const changed = async (): Promise<void> => {
       this.#assertOpen()
       await nextChange(this.sync)
       this.#assertOpen()
     }
-    for (this.#assertOpen(); ;) {
+    const assertNothingLeft = async (): Promise<void> => {
+      if (await this.#offline?.hasLeftWrites(scope)) throw clientError('USER_CHANGED')
+    }
+    for (;;) {
+      if (scope.state === 'ended') {
+        await assertNothingLeft()
+        scope = this.#scope()
+      }
       // Without the key, fail as any call on the storage does.
       if (this.#offline?.keyError) await this.#offline.unsent()
       const { online, lastError } = this.sync.state
-      if (!online && lastError?.status === 401) throw lastError
-      if (!online) await changed()
-      else if ((await this.#offline?.catchUp(changed)) !== false) return
+      const isPending = scope.state === 'pending'
+      if (!online && !isPending && lastError?.status === 401) throw lastError
+      if (!online || isPending) await changed()
+      else if ((await this.#offline?.catchUp(changed)) !== false) break
     }
+    // A token that no node has seen keeps its storage when it is replaced.
+    if (scope.joined) await assertNothingLeft()
   }
 
   #targetFor(pattern: string, options: object | undefined): string {
@@ -490,20 +520,24 @@ export class Client {
   }
 
   async #read(op: 'get' | 'list', target: string): Promise<Found<Entry>> {
-    this.#assertOpen()
+    const scope = this.#scope()
     assertText(target)
     // The node refuses a `get` of a glob. Listing a plain path gives its entry, if any.
     const found =
       this.#offline && (op === 'list' || !isGlob(target))
-        ? await this.#offline.read(target)
-        : answerIn(target, await this.#ask(readOf(isGlob(target) ? op : 'get', target), target))
+        ? await this.#offline.read(scope, target)
+        : answerIn(
+            target,
+            await this.#ask(scope, readOf(isGlob(target) ? op : 'get', target), target),
+          )
     found.forEach(serializable)
+    if (scope.state === 'current') this.#placeholders.read(found)
     return found
   }
 
-  #ask(fields: string, target: string): Promise<string> {
+  #ask(scope: UserScope, fields: string, target: string): Promise<string> {
     this.#assertOpen()
-    return this.#requests.ask(fields, true).catch((error: ClientError) => {
+    return this.#requests.ask(scope, fields, true).catch((error: ClientError) => {
       throw explained(error, target, this.#hello)
     })
   }
@@ -513,39 +547,30 @@ export class Client {
   }
 
   /** Returns the node for a file's transfer. Undefined if one is worth waiting for. */
-  #endpoint(): Endpoint | undefined {
+  #endpoint({ state }: UserScope): Endpoint | undefined {
     this.#assertOpen()
+    if (state === 'ended') throw clientError('USER_CHANGED')
+    if (state === 'pending') return undefined
     const { endpoint } = this.#connection
     const { lastError } = this.sync.state
     if (!endpoint && lastError?.status === 401) throw lastError
-    return endpoint
+    return state === 'current' ? endpoint : undefined
+  }
+
+  /** Returns the scope of a call that begins now. */
+  #scope(): UserScope {
+    this.#assertOpen()
+    return this.#identity.scope
   }
 
   #assertOpen(): void {
     if (this.#closed) throw clientError('CLIENT_CLOSED')
   }
 
-  /** Refuses writes that may rest on the empty value that a watch gave at a change of user. */
-  #assertNotWithdrawn(drafts: readonly Draft[]): void {
-    const tests = [...this.#withdrawn]
-    for (const { blockedUntilMs, withdrawnPaths } of this.#watches.values())
-      if (this.#platform.monotonicMs() < blockedUntilMs)
-        tests.push(({ op, path }) => op === 'set' && withdrawnPaths.has(path))
-    if (tests.some((isBlocked) => drafts.some(isBlocked))) throw clientError('VALUE_WITHDRAWN')
-  }
-
-  /** Lets a user who has just connected write, before the values have arrived. */
-  #unblockWrites(): void {
-    // A task that got the empty value may be waiting for a response, and write its default afterwards.
-    const untilMs = this.#requests.areWaiting ? this.#platform.monotonicMs() + BLOCK_MS : 0
-    for (const shared of this.#watches.values())
-      shared.blockedUntilMs = Math.min(shared.blockedUntilMs, untilMs)
-  }
-
   #openWatch(pattern: string): SharedWatch {
     this.#assertOpen()
     assertText(pattern)
-    const shared = new SharedWatch(++this.#lastId, pattern, this.#platform, () => this.#mayReceive)
+    const shared = new SharedWatch(++this.#lastId, pattern, this.#onReset)
     this.#watches.set(pattern, shared)
     this.#watchesById.set(shared.id, shared)
     if (this.#offline === undefined) this.#subscribe(shared)
@@ -584,11 +609,10 @@ export class Client {
   async #opened(hello: Hello): Promise<void> {
     this.#hello = hello
     this.#hasTriedConnecting = true
-    const { principal, rights, leader } = hello
-    if (principal !== (this.sync.state.principal ?? principal)) this.#forgetUser()
-    if (principal) this.#unblockWrites()
-    this.sync.change({ principal, rights: copyOf(rights), leader })
-    this.#requests.opened()
+    const { principal, leader } = hello
+    this.#identity.greeted(hello.node, principal)
+    if (principal) this.#placeholders.signedIn(this.#requests.areWaiting)
+    this.sync.change({ ...userIn(hello), leader })
     // Report `online` only once the outbox is read: online with no pending writes must mean delivered.
     this.sync.change({ online: this.#offline === undefined, lastError: undefined })
     // Without its code or its key, offline mode reconnects once it has them.
@@ -599,21 +623,35 @@ export class Client {
     for (const shared of this.#watchesById.values()) this.#subscribe(shared)
   }
 
-  #forgetUser(): void {
-    // Offline mode does this when it changes storages.
-    if (this.#offline) return
-    for (const shared of this.#watches.values()) shared.clear()
-    this.sync.change({ principal: undefined, rights: undefined })
+  /** Tells the app that its user has gone. The listeners of watches must be notified afterwards. */
+  #reset(clearsWatches = true): void {
+    if (clearsWatches) for (const shared of this.#watches.values()) shared.clear()
+    notify(this.#resetListeners)
+  }
+
+  #followUser(change: UserChange): void {
+    const offline = this.#offline
+    // Offline mode withdraws any other data when it changes storages.
+    const withdraws = offline ? change === 'ended' && offline.showsFormerUser : change
+    if (withdraws) for (const shared of this.#watches.values()) shared.clear()
+    this.#requests.flush()
+    offline?.followUser()
+    if (withdraws || change === 'ended')
+      for (const shared of this.#watches.values()) shared.notify()
+    if (withdraws) this.sync.change({ ...(offline && unloaded()), ...userIn(this.#hello) })
+    // Calls that wait for the sync state also wait for their scope.
+    else if (change || this.sync.state.online) this.sync.change({})
   }
 
   #lost(reason: ClientError | undefined): void {
     this.#hello = undefined
-    this.#mayReceive = false
+    this.#placeholders.lost()
     this.#hasTriedConnecting = true
     this.#requests.lost(this.#offline !== undefined && reason !== undefined)
     this.#offline?.lost()
     for (const shared of this.#watchesById.values()) shared.setLive(false)
     this.sync.change({ online: false, lastError: reason })
+    if (reason) this.#identity.unreached()
   }
 
   /** Fails pending requests and watches after the node rejects the access token. Queued writes are kept. */
@@ -660,4 +698,8 @@ export class Client {
     if (this.#offline) this.#offline.received(shared)
     else shared.show(shared.held!.value)
   }
+}
+
+function userIn(hello: Hello | undefined): Partial<SyncState> {
+  return { principal: hello?.principal, rights: copyOf(hello?.rights) }
 }

@@ -5,12 +5,13 @@ import { dial, type Dialed, type DialTarget, type Tokens } from './dial.ts'
 import { clientError, type ClientError } from './error.ts'
 import type { LeaderStanding } from '../core/fleet/report.ts'
 import type { Endpoint } from './files/transport.ts'
+import type { Identity, UserScope } from './identity.ts'
 import type { Rights } from './status.ts'
 import type { EventSource, Platform, SocketLike } from './platform.ts'
 import { Renewal } from './renewal.ts'
 import type { SignedIn } from './sign-in.ts'
 import { findRefusal } from './token-check.ts'
-import { afterSignIn, subjectOf, type TokenSource } from './token-source.ts'
+import { afterSignIn, type TokenSource } from './token-source.ts'
 import { httpUrlOf } from './url.ts'
 
 /** The time to wait for a device's token. After that, the client opens the offline storage that was used last. */
@@ -74,14 +75,10 @@ export interface Hello {
   readonly time: bigint
 }
 
-/** The token for each node, in the order of the addresses. */
-export type NodeTokens = readonly (string | undefined)[]
-
 export interface ConnectionHost {
-  /** Called before each connection attempt. `tokens` is undefined if they are unavailable. */
-  identified(tokens: NodeTokens | undefined): void
-  /** Called when the tokens are no longer those of the user who had signed in. */
-  signedOut(): void
+  readonly identity: Identity
+  /** Called before each connection attempt. */
+  dialing(): void
   opened(hello: Hello): void
   message(id: number, body: string): void
   /** Called when the connection is lost, or without a reason when it is left for another node. */
@@ -102,13 +99,16 @@ export interface Target extends DialTarget, TokenSource {
 /** The socket to a node. It reconnects with jittered backoff, or at once when the device or browser tab wakes up. */
 export class Connection {
   /** The HTTP address of the node, while there is a connection. */
-  endpoint: Endpoint | undefined
+  endpoint: (Endpoint & { token: string | undefined }) | undefined
   #ended: AbortController | undefined
   readonly #configured: Target
-  /** Replaced at each change of user, which voids the steps that are under way. */
+  /** The configured target, or that of the latest sign-in. */
   #target: Target
-  /** The signed-in user of the latest connection attempt. */
-  #subject: string | undefined
+  /** Counts the restarts. Each voids the connection attempt that is under way. */
+  #restarts = 0
+  /** Numbers the calls of the token function, so that a slow answer does not replace a later one. */
+  #lastAsked = 0
+  #lastAnswered = 0
   readonly #platform: Platform
   readonly #host: ConnectionHost
   readonly #unwatchPage: () => void
@@ -119,6 +119,8 @@ export class Connection {
   #updateToken: (() => void) | undefined
   #renews = true
   #socket: SocketLike | undefined
+  /** The address of that socket. */
+  #url = ''
   /** Ends the running try to reach a node, or the wait for a return to a preferred one. */
   #cancelDial: (() => void) | undefined
   #cancelReceipt: (() => void) | undefined
@@ -127,7 +129,6 @@ export class Connection {
   /** Joins the requests of one event-loop turn into one message; undefined if the node does not support that. */
   #joiner: Joining | undefined
   #retries = 0
-  #hasToken = false
   #frozen = false
   #closed = false
   #dialing = false
@@ -142,7 +143,7 @@ export class Connection {
     this.#platform = target.platform
     this.#host = host
     this.#renewal = new Renewal(target.platform, target.urls, {
-      reload: () => this.#followUser(),
+      reload: () => this.readTokens(),
       changed: () => this.#updateToken?.(),
       renewed: (signedIn, url) => this.#target.onToken(signedIn, url),
     })
@@ -181,7 +182,6 @@ export class Connection {
       this.#cancelSaveCheck?.()
       this.#cancelSaveCheck = this.#platform.after(delayMs, run)
     })
-    this.#renewal.track(tokens)
     for (const [at, answer] of answers.entries()) {
       const arrived = (signedIn: SignedIn): void => {
         if (target !== this.#target || !this.#renews) return
@@ -191,43 +191,53 @@ export class Connection {
       // One node's token is enough.
       answer.then(arrived, () => undefined)
     }
-    this.#switchUser(target, tokens)
+    this.#target = target
+    this.#lastAnswered = ++this.#lastAsked
+    this.#restart(this.#track(tokens), this.#host.identity.scope)
   }
 
-  #switchUser(target: Target, tokens: Tokens): void {
+  /**
+   * Asks the app for its tokens, and connects anew if they may be another user's. For a pending scope, it does so
+   * unless the connection has that very token.
+   * @throws the error of the token function
+   */
+  async readTokens(asker = this.#host.identity.scope): Promise<void> {
+    const { identity } = this.#host
+    const asked = ++this.#lastAsked
+    let given: Tokens
+    try {
+      given = await this.#target.tokens()
+    } catch (error) {
+      identity.read(undefined, asker)
+      throw error
+    }
+    if (asked < this.#lastAnswered || this.#closed) return
+    this.#lastAnswered = asked
+    const tokens = this.#track(given)
+    const [all, token] = [this.#target.urls.map(tokens), tokens(this.#url)]
+    const isPending = asker.state === 'pending'
+    const isInUse = this.#socket && token && token === this.#acceptedTokens.get(this.#url)
+    if (identity.continues(all) && (isInUse || !isPending)) {
+      if (this.endpoint) this.endpoint.token = token
+      identity.read(all, asker)
+    } else if (this.#renews || isPending) this.#restart(tokens, asker)
+  }
+
+  #restart(tokens: Tokens, asker: UserScope): void {
     this.#joiner?.flush()
-    this.#target = target
+    this.#restarts++
     this.#refusal = undefined
     this.#dialing = false
     this.#retries = 0
     this.#drop()
     this.#host.lost(undefined)
-    // At once, so that no later write gets into the outbox of the previous user.
-    this.#identify(tokens)
-    void this.#dial()
-  }
-
-  #identify(tokens: Tokens): void {
-    const [before, hadToken] = [this.#subject, this.#hasToken]
-    const given = this.#target.urls.map(tokens)
-    this.#hasToken = given.some(Boolean)
-    this.#subject = subjectOf(this.#target, tokens)
-    this.#host.identified(given)
-    if (before === undefined ? hadToken && !this.#hasToken : before !== this.#subject)
-      this.#host.signedOut()
-  }
-
-  /** Asks the app for its tokens, and connects anew if somebody has signed in or out. */
-  async #followUser(): Promise<void> {
-    const target = this.#target
-    const tokens = await this.#tokens()
-    if (target !== this.#target || !this.#renews) return
-    if (subjectOf(target, tokens) !== this.#subject) this.#switchUser({ ...target }, tokens)
+    void this.#dial(tokens, asker)
   }
 
   #checkSavedToken(): void {
     // A token function that fails stands for the same user.
-    if (this.#target.savesTokens) this.#followUser().catch(() => undefined)
+    if (this.#target.savesTokens && this.#host.identity.current)
+      this.readTokens().catch(() => undefined)
   }
 
   /** Hands the app no further token. */
@@ -245,32 +255,35 @@ export class Connection {
     this.#drop()
   }
 
-  /** Asks the app for its tokens, and replaces those that were renewed since. */
-  async #tokens(): Promise<Tokens> {
-    const target = this.#target
-    const given = await target.tokens()
-    if (target === this.#target) this.#renewal.track(given)
+  /** Has the app's tokens renewed from now on, and replaces those that were renewed since. */
+  #track(given: Tokens): Tokens {
+    this.#renewal.track(given)
     return (url) => this.#renewal.newest(given(url))
   }
 
-  async #dial(): Promise<void> {
+  /** @param known tokens that were just read. They count at once, so that no later write is the previous user's. */
+  async #dial(known?: Tokens, asker = this.#host.identity.scope): Promise<void> {
     if (this.#dialing) return
     this.#dialing = true
-    const target = this.#target
+    const [target, restarts, { identity }] = [this.#target, this.#restarts, this.#host]
+    const isVoid = () => restarts !== this.#restarts
     this.#cancelTimer()
     // A user's slow token may be that of somebody else than last time, so only a device's storage opens without it.
     const cancel = this.#platform.after(TOKEN_WAIT_MS, () => {
-      if (this.#target.device) this.#host.identified(undefined)
+      if (target.device) identity.read(undefined, asker)
     })
     try {
-      const tokens = await this.#tokens()
-      // Somebody may have signed in meanwhile.
-      if (target !== this.#target) return
-      this.#identify(tokens)
+      const asked = known ? 0 : ++this.#lastAsked
+      const given = known ?? (await target.tokens())
+      if (isVoid()) return
+      this.#lastAnswered = Math.max(this.#lastAnswered, asked)
+      const tokens = known ?? this.#track(given)
+      this.#host.dialing()
+      identity.read(target.urls.map(tokens), asker)
       if (this.#refusal && this.#isUnanimous && this.#retries % ATTEMPTS_PER_SOCKET > 0) {
         cancel()
         await this.#checkTokens(tokens)
-        if (target !== this.#target || this.#socket) return
+        if (isVoid() || this.#socket) return
         if (this.#isUnanimous) return this.#reconnectLater()
       }
       if (this.#closed || this.#frozen || this.#socket || this.#cancelDial) return
@@ -280,13 +293,13 @@ export class Connection {
         this.#reconnectLater()
       })
     } catch {
-      if (target !== this.#target) return
+      if (isVoid()) return
       // The token callback failed: retry later.
-      this.#host.identified(undefined)
+      identity.read(undefined, asker)
       this.#reconnectLater()
     } finally {
       cancel()
-      this.#dialing = false
+      if (!isVoid()) this.#dialing = false
     }
   }
 
@@ -294,18 +307,16 @@ export class Connection {
     const fields = fieldsIn(greeting.slice(2))
     const hello = JSON.parse(fields.get('hello')!) as Omit<Hello, 'time'>
     this.#socket = socket
+    this.#url = url
     this.#acceptedTokens.set(url, token)
     this.#ended = new AbortController()
     let renewal: Promise<void> | undefined
-    const renew = async (): Promise<void> => {
-      endpoint.token = (await this.#tokens())(url)
-    }
     const endpoint = {
       url: httpUrlOf(url),
       token: tokens(url),
       signal: this.#ended.signal,
       // Many transfers meet the expiry at once, and a refresh token may work only once.
-      renewToken: () => (renewal ??= renew().finally(() => (renewal = undefined))),
+      renewToken: () => (renewal ??= this.readTokens().finally(() => (renewal = undefined))),
     }
     this.endpoint = endpoint
     this.#updateToken = () => {
@@ -378,9 +389,9 @@ export class Connection {
   }
 
   async #checkTokens(tokens: Tokens): Promise<void> {
-    const target = this.#target
-    const found = await findRefusal(target, tokens, this.#acceptedTokens)
-    if (this.#socket || this.#closed || target !== this.#target) return
+    const restarts = this.#restarts
+    const found = await findRefusal(this.#target, tokens, this.#acceptedTokens)
+    if (this.#socket || this.#closed || restarts !== this.#restarts) return
     this.#isUnanimous = found?.isUnanimous === true
     if (found === undefined) return
     if (found.refusal?.message !== this.#refusal?.message) this.#refusal = found.refusal

@@ -54,7 +54,7 @@ export function follow(source: FeedSource, pattern: string, options: FollowOptio
       if (answer?.status === 200) return parsePage(answer.text)
       if (answer?.status === 401 && token !== undefined && renewals++ < TOKEN_RENEWALS) {
         await endpoint!.renewToken()
-        if (endpoint!.token !== token) continue
+        if (endpoint!.token !== token || endpoint!.signal.aborted) continue
       }
       if (answer && !isPassing(answer)) throw errorOf(answer)
       if (source.isClosed() || signal?.aborted) break

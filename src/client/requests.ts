@@ -1,4 +1,5 @@
 import { clientError, type ClientError, errorIn } from './error.ts'
+import type { UserScope } from './identity.ts'
 import type { Platform } from './platform.ts'
 
 const MAX_WAITING = 1000
@@ -6,6 +7,7 @@ const MAX_WAITING = 1000
 const UNSENT_TIMEOUT_MS = 30_000
 
 interface Waiting {
+  readonly scope: UserScope
   readonly text: string
   /** True if the request is idempotent. */
   readonly repeatable: boolean
@@ -34,14 +36,16 @@ export class Requests {
    * @param fields the request's JSON fields as text, without the braces and the `id`
    * @returns the result, as JSON text
    */
-  ask(fields: string, repeatable: boolean): Promise<string> {
+  ask(scope: UserScope, fields: string, repeatable: boolean): Promise<string> {
+    if (!repeatable && scope.state === 'ended') return Promise.reject(clientError('USER_CHANGED'))
     if (this.#waiting.size >= MAX_WAITING) {
       return Promise.reject(clientError('CLIENT_BUSY', MAX_WAITING))
     }
     const id = this.#nextId()
     const text = `{"id":${id},${fields}}`
     return new Promise((resolve, reject) => {
-      const waiting = { text, repeatable, sent: this.#send(text), resolve, reject }
+      const waiting = { scope, text, repeatable, sent: false, resolve, reject }
+      this.#trySend(waiting)
       this.#waiting.set(id, waiting)
       if (!waiting.sent) this.#queue(id, waiting)
     })
@@ -69,8 +73,12 @@ export class Requests {
     return [...this.#waiting.values()].every(({ repeatable }) => repeatable)
   }
 
-  opened(): void {
-    for (const waiting of this.#waiting.values()) waiting.sent ||= this.#send(waiting.text)
+  /** Sends the queued requests that may go out now, and fails the unsent writes of users who have gone. */
+  flush(): void {
+    for (const [id, waiting] of this.#waiting) {
+      if (!waiting.repeatable && waiting.scope.state === 'ended') this.#failIfUnsent(id)
+      else this.#trySend(waiting)
+    }
   }
 
   /**
@@ -86,12 +94,15 @@ export class Requests {
     }
   }
 
-  failUnsentWrites(): void {
-    for (const [id, { repeatable }] of this.#waiting) if (!repeatable) this.#failIfUnsent(id)
-  }
-
   close(reason: ClientError): void {
     for (const id of this.#waiting.keys()) this.#fail(id, reason)
+  }
+
+  /** A read continues under the next user. A write would get that user's name and permissions. */
+  #trySend(waiting: Waiting): void {
+    const { state } = waiting.scope
+    if (waiting.repeatable ? state !== 'pending' : state === 'current')
+      waiting.sent ||= this.#send(waiting.text)
   }
 
   /** Marks a request as waiting to be sent, and fails it if it is still unsent after `UNSENT_TIMEOUT_MS`. */

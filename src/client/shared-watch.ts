@@ -1,12 +1,8 @@
 import type { ClientError } from './error.ts'
 import { Copy, sharedValue, type Snapshot } from '../core/copy.ts'
 import type { Value } from '../core/value.ts'
-import type { Platform } from './platform.ts'
 import { notify } from './system.ts'
 import type { Watched } from '../core/watch.ts'
-
-/** How long listeners wait for the next user's value: from the device alone, and while a node may still send it. */
-const REPLACE_MS = { local: 1000, remote: 5000 }
 
 /** The shared state of a watched path or glob: what the node has sent, and what the app is shown. */
 export class SharedWatch implements Watched<ClientError> {
@@ -22,22 +18,12 @@ export class SharedWatch implements Watched<ClientError> {
   /** True while a value from the node is on its way into the device's table. */
   isTaking = false
   ended = false
-  /** Set while listeners wait for the next user's value. Resolves once they have it, or an empty one. */
-  replacement: Promise<void> | undefined
-  /** The paths of the previous user's value, until they are shown again or known to be missing. */
-  readonly withdrawnPaths = new Set<string>()
-  /** A `set` of those paths is refused until this monotonic time, because a listener or loop got an empty value. */
-  blockedUntilMs = 0
-  #endReplacement: (() => void) | undefined
-  readonly #platform: Platform
-  readonly #mayReceive: () => boolean
   #copy: Copy
   readonly #listeners = new Set<() => void>()
+  readonly onReset: (listener: () => void) => () => void
 
-  /** @param mayReceive returns true while the client is connected or connecting */
-  constructor(id: number, pattern: string, platform: Platform, mayReceive: () => boolean) {
-    this.#platform = platform
-    this.#mayReceive = mayReceive
+  constructor(id: number, pattern: string, onReset: SharedWatch['onReset']) {
+    this.onReset = onReset
     this.id = id
     this.pattern = pattern
     this.#copy = new Copy(pattern)
@@ -46,10 +32,6 @@ export class SharedWatch implements Watched<ClientError> {
   /** The latest value of the watched path or glob that was received from the node, with its version. */
   get held(): Snapshot | undefined {
     return this.#copy.held
-  }
-
-  get isReplacing(): boolean {
-    return this.replacement !== undefined
   }
 
   subscribe(listener: () => void): () => void {
@@ -61,13 +43,11 @@ export class SharedWatch implements Watched<ClientError> {
   show(value: Value, complete = true, live = true): void {
     const shown = value === this.held?.value ? value : sharedValue(this.value, value)
     if (shown === this.value && complete === this.complete) return this.setLive(live)
-    this.#endReplacement?.()
-    this.#unblock(shown, complete)
     this.value = shown
     this.complete = complete
     this.live = live
     if (live) this.failure = undefined
-    notify(this.#listeners)
+    this.notify()
   }
 
   /**
@@ -83,69 +63,35 @@ export class SharedWatch implements Watched<ClientError> {
     this.#copy = new Copy(this.pattern)
   }
 
-  /** Drops all data, after another user has signed in. */
+  /** Drops all data of the previous user. {@link SharedWatch.notify} must follow. */
   clear(): void {
-    if (this.value !== undefined) {
-      for (const path of pathsOf(this.value)) this.withdrawnPaths.add(path)
-      // The previous user's failure would keep the next value from the listeners.
-      this.failure = undefined
-      if (!this.ended) this.#awaitReplacement()
-    }
-    this.#copy = new Copy(this.pattern)
+    // That user's failure would keep the next value from the listeners.
+    if (this.value !== undefined) this.failure = undefined
+    this.forget()
     this.value = undefined
     this.live = false
-    notify(this.#listeners)
   }
 
   setLive(live: boolean): void {
     if (this.live === live) return
     this.live = live
     if (live) this.failure = undefined
-    notify(this.#listeners)
+    this.notify()
   }
 
   end(): void {
-    this.#endReplacement?.()
     this.ended = true
     this.live = false
-    notify(this.#listeners)
+    this.notify()
   }
 
   fail(error: ClientError): void {
-    this.#endReplacement?.()
     this.failure = error
     this.live = false
+    this.notify()
+  }
+
+  notify(): void {
     notify(this.#listeners)
   }
-
-  /** Allows writes to the paths whose state is known again. A block with a deadline lasts until then. */
-  #unblock(value: Value, complete: boolean): void {
-    if (this.blockedUntilMs < Infinity && this.#platform.monotonicMs() < this.blockedUntilMs) return
-    if (complete) this.withdrawnPaths.clear()
-    if (this.withdrawnPaths.size === 0) this.blockedUntilMs = 0
-    else for (const path of pathsOf(value)) this.withdrawnPaths.delete(path)
-  }
-
-  /** Delays the empty value, since an app may take it for a missing entry, and overwrite that with a default. */
-  #awaitReplacement(): void {
-    const giveUp = () => {
-      this.#endReplacement!()
-      notify(this.#listeners)
-    }
-    const cancels = [
-      this.#platform.after(REPLACE_MS.local, () => this.#mayReceive() || giveUp()),
-      this.#platform.after(REPLACE_MS.remote, giveUp),
-    ]
-    this.replacement = new Promise((resolve) => {
-      this.#endReplacement = () => {
-        for (const cancel of cancels) cancel()
-        this.replacement = this.#endReplacement = undefined
-        resolve()
-      }
-    })
-  }
-}
-
-function pathsOf(value: Value): string[] {
-  return [value ?? []].flat().map(({ path }) => path)
 }

@@ -98,6 +98,12 @@ export const UNCONNECTED: SyncState = Object.freeze({
   ...{ storage: undefined, noRoomFor: [], lastError: undefined },
 })
 
+/** Returns the fields of the sync state that describe a user's storage, as they are before it is open. */
+export function unloaded(): Partial<SyncState> {
+  const unsent = { pending: 0, refused: [], overruled: [], files: NO_FILES }
+  return { ...unsent, ready: false, complete: false, loading: undefined }
+}
+
 /** The fields of the sync state with work that did not take effect. */
 export type Undone = 'refused' | 'overruled' | 'files'
 
@@ -179,6 +185,7 @@ export class SyncStatus {
    * Resolves once the client is online, no write is pending, and the device has saved all entries of the option
    * `keep`. Files may follow later, both ways; see `state.files`. Waits for as long as there is no connection.
    * @throws ClientError if the node refuses the token or a synced glob, the storage fails, or the client closes
+   * @throws SKERRY_USER_CHANGED if the caller's user goes, and leaves undelivered writes on this device
    */
   caughtUp(): Promise<void> {
     return this.#decide('catchUp', EVERYTHING)

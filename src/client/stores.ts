@@ -3,8 +3,9 @@ import type { FileReference } from '../core/file.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
 import { ClientError, clientError } from './error.ts'
+import type { Resettable } from './files/files.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
-import { system } from './system.ts'
+import { ON_RESET, system } from './system.ts'
 
 // The state of watches and files that components render, shared by React and Vue.
 
@@ -96,7 +97,7 @@ export interface SeenFile {
 export const NO_FILE: SeenFile = Object.freeze({ url: undefined, failure: undefined })
 const FILE_RETRY_MS = { least: 1000, most: 30_000 }
 
-/** Loads a file, and tries again until it is here. */
+/** Loads a file, and tries again until it is here. Starts over when the user changes. */
 export function fileStore(
   client: Optional<Pick<Client, 'files'>>,
   path: string,
@@ -104,7 +105,7 @@ export function fileStore(
 ): Store<SeenFile> {
   if (!client) return constantStore(NO_FILE)
   let seen = NO_FILE
-  const subscribe = (onChange: () => void): (() => void) => {
+  const start = (onChange: () => void): (() => void) => {
     let isEnded = false
     let cancel: (() => void) | undefined
     const load = async (tries: number): Promise<void> => {
@@ -128,6 +129,18 @@ export function fileStore(
       cancel?.()
       release(seen)
       seen = NO_FILE
+    }
+  }
+  const subscribe = (onChange: () => void): (() => void) => {
+    let stop = start(onChange)
+    const stopResets = (client.files as Resettable)[ON_RESET]?.(() => {
+      stop()
+      stop = start(onChange)
+      onChange()
+    })
+    return () => {
+      stopResets?.()
+      stop()
     }
   }
   return { subscribe, snapshot: () => seen }

@@ -63,6 +63,9 @@ async function importAgain<Module extends object>(
   return module
 }
 
+/** The key under which `client.files` tells the hooks that its user has gone. They may be in another bundle. */
+export const ON_RESET = Symbol.for('skerry.onReset')
+
 /** Calls every listener. Rethrows an exception later, so that the other listeners and the client go on. */
 export function notify<Args extends readonly unknown[]>(
   listeners: Iterable<(...args: Args) => void>,

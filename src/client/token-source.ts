@@ -55,10 +55,3 @@ export function afterSignIn<Source extends TokenSource>(
   }
   return { ...app, tokens, onToken }
 }
-
-/**
- * Returns the user of the first token that is from a sign-in. A node that was unreachable at that time has issued none.
- */
-export function subjectOf({ urls }: TokenSource, tokens: Tokens): string | undefined {
-  return urls.map((url) => sessionToken(tokens(url))).find(Boolean)?.subject
-}

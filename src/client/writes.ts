@@ -5,6 +5,7 @@ import { exactJson } from '../core/query/target.ts'
 import { jsonOf } from '../core/value.ts'
 import { type Entry, timestampOf } from './entry.ts'
 import { clientError, type Refusal } from './error.ts'
+import type { UserScope } from './identity.ts'
 import type { Requests } from './requests.ts'
 
 const OPS: readonly Draft['op'][] = ['set', 'push', 'patch', 'add', 'delete']
@@ -130,6 +131,7 @@ function assertCondition(name: string): void {
 /** Sends one write, or several as a batch, straight to the node. */
 export async function sendWrites(
   requests: Requests,
+  scope: UserScope,
   drafts: readonly Draft[],
   { commit, commitTimeoutMs: timeoutMs }: WriteOptions,
 ): Promise<Written[]> {
@@ -141,7 +143,7 @@ export async function sendWrites(
   const checked = (isBatch && drafts.some((draft) => draft.op === 'patch')) || undefined
   assertSendable(fields)
   const level = JSON.stringify({ commit, timeoutMs, tellsDeleted, checked }).slice(1, -1)
-  const answer = await requests.ask(level ? `${fields},${level}` : fields, false)
+  const answer = await requests.ask(scope, level ? `${fields},${level}` : fields, false)
   if (isBatch) {
     const told = JSON.parse(answer) as string[] | { paths: string[]; deleted: number[] }
     return Array.isArray(told)

@@ -36,9 +36,6 @@ export function isolated<E extends Error>(watched: Watched<E>): Watched<E> {
     get complete() {
       return watched.complete !== false
     },
-    get isReplacing() {
-      return watched.isReplacing
-    },
     get failure() {
       return watched.failure
     },
@@ -46,6 +43,7 @@ export function isolated<E extends Error>(watched: Watched<E>): Watched<E> {
       return watched.ended
     },
     subscribe: (listener) => watched.subscribe(listener),
+    onReset: watched.onReset,
   }
 }
 

@@ -3,20 +3,26 @@ export interface Watched<E extends Error = Error> {
   readonly live: boolean
   /** Default true. */
   readonly complete?: boolean
-  /** True while a withdrawn value is expected to be replaced soon. Listeners then get no empty value in between. */
-  readonly isReplacing?: boolean | undefined
   readonly failure: E | undefined
   /** True once no more updates will come. */
   readonly ended: boolean
   /** Calls `listener` when `value`, `live`, `failure` or `ended` changes. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void
+  /** Calls `listener` when the user has gone. Returns a function that unsubscribes. */
+  readonly onReset?: ((listener: () => void) => () => void) | undefined
 }
 
-/**
- * Refuses writes to the watched paths until its result is called. While a listener or loop awaits something, a write
- * may come from any part of the app, so only a `set`, which would overwrite an entry, is refused then.
- */
-type BlockWrites = (only?: 'set') => () => void
+/** The callbacks of {@link Watch.subscribe}. */
+export interface WatchObserver<V, E extends Error = Error> {
+  /** Called with each value. `null` always means that there is no entry. */
+  readonly next?: ((value: V) => void) | undefined
+  /** Called if the watch fails. */
+  readonly error?: ((error: E) => void) | undefined
+  /** Called when a client's user has gone: discard what `next` has got. It is too late to write as that user. */
+  readonly reset?: (() => void) | undefined
+  /** Called when the value is withdrawn though its user may stay, as at a new opaque token in offline mode. */
+  readonly hide?: (() => void) | undefined
+}
 
 /**
  * A live view of a path or glob.
@@ -32,16 +38,11 @@ type BlockWrites = (only?: 'set') => () => void
 export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
   readonly #watched: Watched<E>
   readonly #onClose: () => void
-  readonly #blockWrites: BlockWrites | undefined
   readonly #stops = new Set<() => void>()
   #closed = false
 
-  /**
-   * @param ended called once, when the watch is closed
-   * @param blockWrites called before a listener or loop handles a withdrawn value
-   */
-  constructor(watched: Watched<E>, ended: () => void, blockWrites?: BlockWrites) {
-    this.#blockWrites = blockWrites
+  /** @param ended called once, when the watch is closed */
+  constructor(watched: Watched<E>, ended: () => void) {
     this.#watched = watched
     this.#onClose = ended
   }
@@ -72,46 +73,64 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
   }
 
   /**
+   * Calls `next` with each new value, and at once with the current one if it is known. Returns a function that
+   * unsubscribes.
+   * @example watch.subscribe({ next: render, error: showError, reset: clearScreen })
+   */
+  subscribe(observer: WatchObserver<V, E>): () => void
+  /**
    * Calls `listener` with each new value, and at once with the current one if it is known. Returns a function that
    * unsubscribes. If a change of user leaves the value unknown, the listener gets an empty list or null.
    * @param failed called if the watch fails
    */
-  subscribe(listener?: (value: V) => void, failed?: (error: E) => void): () => void {
+  subscribe(listener?: (value: V) => void, failed?: (error: E) => void): () => void
+  subscribe(
+    next?: WatchObserver<V, E> | ((value: V) => void),
+    error?: (error: E) => void,
+  ): () => void {
+    return this.observe(next && typeof next === 'object' ? next : { next, error })
+  }
+
+  /** @param replace called with the observer's value at each change; returns true if it has taken that value back */
+  protected observe(observer: WatchObserver<V, E>, replace?: (seen: V) => boolean): () => void {
     let seen: unknown
     let hasFailed = false
     const notify = (): void => {
-      const { value, failure, isReplacing } = this.#watched
-      if (value === undefined && seen !== undefined && !isReplacing) {
-        const empty = emptyLike(seen)
-        seen = undefined
-        const unblock = this.#blockWrites?.()
-        try {
-          const result: unknown = listener?.(empty as V)
-          if (result instanceof Promise) void result.finally(this.#blockWrites?.('set'))
-        } finally {
-          unblock?.()
-        }
-      }
+      const { value, failure } = this.#watched
+      const last = seen
+      // The listener that `replace` calls may cause another notification.
+      seen = undefined
+      if (last !== undefined && !replace?.(last as V)) seen = last
       if (failure !== undefined) {
         // After a failure the listener gets the value again, even if it is the same.
         hasFailed = true
-        failed?.(failure)
+        observer.error?.(failure)
       } else if (value !== undefined && (value !== seen || hasFailed)) {
         hasFailed = false
-        listener?.((seen = value) as V)
+        observer.next?.((seen = value) as V)
       }
     }
-    const stop = this.listen(notify)
+    const reset = (): void => {
+      seen = undefined
+      observer.reset!()
+    }
+    const stop = this.#listen(notify, observer.reset && reset)
     notify()
     return stop
   }
 
   /** Calls `listener` without arguments after each change, but not initially. Suits `useSyncExternalStore`. */
   listen(listener: () => void): () => void {
+    return this.#listen(listener)
+  }
+
+  #listen(listener: () => void, reset?: () => void): () => void {
     if (this.#closed) return () => undefined
+    const stopResets = reset && this.#watched.onReset?.(reset)
     const unsubscribe = this.#watched.subscribe(listener)
     const stop = (): void => {
       unsubscribe()
+      stopResets?.()
       this.#stops.delete(stop)
     }
     this.#stops.add(stop)
@@ -131,21 +150,24 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     return this[Symbol.asyncIterator]()
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<V, void> {
+  [Symbol.asyncIterator](): AsyncGenerator<V, void> {
+    return this.iterate()
+  }
+
+  /** @param replace called with the loop's value at each change; may return what to yield in its place */
+  protected async *iterate(
+    replace?: (seen: V) => AsyncGenerator<V, void> | false,
+  ): AsyncGenerator<V, void> {
     let seen: unknown
     let wake: () => void = () => undefined
     const stop = this.listen(() => wake())
     this.#stops.add(() => wake())
     try {
       while (!this.#closed) {
-        const { value, failure, ended, isReplacing } = this.#watched
-        if (value === undefined && seen !== undefined && !isReplacing) {
-          const unblock = this.#blockWrites?.('set')
-          try {
-            yield emptyLike(seen) as V
-          } finally {
-            unblock?.()
-          }
+        const { value, failure, ended } = this.#watched
+        const replacement = seen !== undefined && replace?.(seen as V)
+        if (replacement) {
+          yield* replacement
           seen = undefined
         } else if (failure !== undefined) throw failure
         else if (value !== undefined && value !== seen) yield (seen = value) as V
@@ -157,9 +179,4 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
       this.close()
     }
   }
-}
-
-/** Returns the empty value that replaces a withdrawn one, in the type that the listener expects. */
-function emptyLike(value: unknown): [] | null {
-  return Array.isArray(value) ? [] : null
 }

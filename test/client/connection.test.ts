@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { Connection } from '../../src/client/connection.ts'
 import type { SocketClass } from '../../src/client/platform.ts'
+import { Identity } from '../../src/client/identity.ts'
 import { system } from '../../src/client/system.ts'
 
 /** A socket that neither opens nor ends by itself. */
@@ -49,8 +50,8 @@ async function discouraged(): Promise<Connection> {
   const target = { urls: ['ws://127.0.0.1:1/_skerry/live'], tokens: () => () => undefined }
   const ignore = (): void => undefined
   const user = {
-    identified: ignore,
-    signedOut: ignore,
+    identity: new Identity({ ending: ignore, changed: ignore }, false),
+    dialing: ignore,
     opened: ignore,
     message: ignore,
     lost: ignore,

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { Identity } from '../../src/client/identity.ts'
 import { Requests } from '../../src/client/requests.ts'
 import { system } from '../../src/client/system.ts'
 
@@ -12,7 +13,11 @@ test('a read that loses its connection, however late, fails if the client does n
     () => true,
     () => ++lastId,
   )
-  const failure = requests.ask('"op":"list","path":"box/*"', true).catch((error: unknown) => error)
+  const identity = new Identity({ ending() {}, changed() {} }, false)
+  identity.read([''], identity.scope)
+  const failure = requests
+    .ask(identity.scope, '"op":"list","path":"box/*"', true)
+    .catch((error: unknown) => error)
   await vi.advanceTimersByTimeAsync(60_000)
   requests.lost(false)
   await vi.advanceTimersByTimeAsync(30_000)

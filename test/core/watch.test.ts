@@ -20,7 +20,7 @@ function watched() {
   return { watch: new Watch(source, closed), listeners, closed, change }
 }
 
-test('a listener gets each value once, again after a failure, and null once it is withdrawn', () => {
+test('a listener gets each value once, again after a failure, and nothing while it is unknown', () => {
   const { watch, change } = watched()
   const [seen, failure] = [[] as unknown[], new Error('away')]
   const note = (each: unknown) => seen.push(each)
@@ -35,7 +35,7 @@ test('a listener gets each value once, again after a failure, and null once it i
     change(changes)
   stop()
   change({ value: 2 })
-  expect(seen).toEqual([1, failure, 1, null])
+  expect(seen).toEqual([1, failure, 1])
 })
 
 test('closing a watch ends a waiting loop, and removes all listeners', async () => {

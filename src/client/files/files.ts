@@ -1,5 +1,10 @@
 import type { FileReference } from '../../core/file.ts'
+import { ON_RESET } from '../system.ts'
 import type { FilesHost, Transfers } from './transfers.ts'
+
+export interface Resettable {
+  readonly [ON_RESET]?: FilesHost['onReset']
+}
 
 /** The photos and other files that entries refer to. */
 export interface ClientFiles {
@@ -8,7 +13,7 @@ export interface ClientFiles {
    * device, and otherwise once the node has it.
    * @param options.type the media type, such as `image/jpeg`. Default: that of the Blob, or `application/octet-stream`.
    * @throws ClientError; SKERRY_FILE_UNREADABLE if its source changes, SKERRY_TRANSFER_STALLED after 30 s without
-   * progress
+   * progress, SKERRY_USER_CHANGED if its user goes meanwhile
    * @example await client.set('checks/17', { photo: await client.files.put(input.files[0]) })
    */
   put(
@@ -30,7 +35,7 @@ export interface ClientFiles {
   url(path: string, file: FileReference): Promise<string>
 }
 
-export function clientFiles(host: FilesHost, isOffline: boolean): ClientFiles {
+export function clientFiles(host: FilesHost): ClientFiles & Resettable {
   let transfers: Transfers | undefined
   const loaded = async (): Promise<Transfers> => {
     if (transfers) return transfers
@@ -38,12 +43,13 @@ export function clientFiles(host: FilesHost, isOffline: boolean): ClientFiles {
     return (transfers ??= new Transfers(host))
   }
   // Load the code while there is a network. If that fails, each call tries again.
-  if (isOffline) loaded().catch(() => undefined)
+  if (host.local) loaded().catch(() => undefined)
   return {
+    [ON_RESET]: host.onReset,
     async put(source, options) {
       const copy = snapshotOf(source)
-      const session = host.local()
-      return (await loaded()).put(copy, options?.type ?? undefined, session)
+      const scope = host.scope()
+      return (await loaded()).put(copy, options?.type ?? undefined, scope)
     },
     bytes: async (path, file) => (await loaded()).bytes(path, file),
     get: async (path, file) => (await loaded()).get(path, file),

@@ -1,12 +1,13 @@
 import { FILE_HASH, type FileReference, passiveType, SVG } from '../../core/file.ts'
 import { serial } from '../../core/serial.ts'
 import { clientError } from '../error.ts'
+import type { UserScope } from '../identity.ts'
 import type { Platform } from '../platform.ts'
 import { nextChange, NO_FILES, type SyncStatus } from '../status.ts'
 import { toBase64 } from './base64.ts'
 import { bytesOf, type Content, contentOf, hasBlobs } from './content.ts'
 import { contentFrom } from './source.ts'
-import { FileTransport, referenceTo, type Route } from './transport.ts'
+import { type Endpoint, FileTransport, referenceTo } from './transport.ts'
 
 /** The files of the signed-in user on this device. */
 export interface LocalFiles {
@@ -14,45 +15,44 @@ export interface LocalFiles {
   get(file: FileReference): Promise<Content | undefined>
 }
 
-type GetSession = () => Promise<{ readonly files: LocalFiles }>
-
 export interface FilesHost {
   readonly platform: Platform
   readonly status: SyncStatus
-  readonly route: Route
+  /** The files on this device; undefined without offline mode. */
+  readonly local:
+    | {
+        putFile(scope: UserScope, file: FileReference, content: Content): Promise<void>
+        getFile(scope: UserScope, file: FileReference): Promise<Content | undefined>
+      }
+    | undefined
+  readonly onReset: (listener: () => void) => () => void
+  /** Returns the node to ask as this user, or undefined to wait for one. Throws to end the transfer. */
+  route(scope: UserScope): Endpoint | undefined
   isUnreachable(): boolean
-  /**
-   * Gives access to the files of the user who is signed in now. Returns undefined without offline mode.
-   * @throws SKERRY_CLIENT_CLOSED
-   */
-  local(): GetSession | undefined
+  /** @throws SKERRY_CLIENT_CLOSED */
+  scope(): UserScope
 }
 
 /** Implements `client.files`. Loaded on demand. */
 export class Transfers {
   readonly #host: FilesHost
-  readonly #up: FileTransport
+  readonly #up = new WeakMap<UserScope, FileTransport>()
   readonly #down: FileTransport
   readonly #inOrder = serial()
   readonly #unsentBytes = new Map<FileReference, number>()
 
   constructor(host: FilesHost) {
     this.#host = host
-    this.#up = new FileTransport(host.platform, host.route)
-    this.#down = new FileTransport(host.platform, host.route)
+    // A download continues under the next user.
+    this.#down = new FileTransport(host.platform, () => host.route(host.scope()))
   }
 
-  async put(
-    source: unknown,
-    type: string | undefined,
-    session?: GetSession,
-  ): Promise<FileReference> {
+  async put(source: unknown, type: string | undefined, scope: UserScope): Promise<FileReference> {
     const content = await contentFrom(source, type, this.#host.platform.globals)
     const file = await referenceTo(content)
     // This throws if the client was closed meanwhile.
-    this.#host.local()
-    const local = (await session?.())?.files
-    await (local ? local.put(file, content) : this.#upload(file, content))
+    this.#host.scope()
+    await (this.#host.local?.putFile(scope, file, content) ?? this.#upload(scope, file, content))
     return file
   }
 
@@ -81,8 +81,8 @@ export class Transfers {
         'file',
         'pass the path of an entry, and a reference in it',
       )
-    const local = (await this.#host.local()?.())?.files
-    const kept = await local?.get(file)
+    const { local } = this.#host
+    const kept = await local?.getFile(this.#host.scope(), file)
     // A device says at once that it is offline, rather than wait for a connection.
     if (local && !kept) await this.#assertOnline()
     return kept ?? this.#down.download(path, file, true)
@@ -90,13 +90,17 @@ export class Transfers {
 
   async #assertOnline(): Promise<void> {
     const host = this.#host
-    while (host.route() === undefined) {
+    while (host.route(host.scope()) === undefined) {
       if (host.isUnreachable()) throw clientError('OFFLINE', 'the file is not on this device')
       await nextChange(host.status)
     }
   }
 
-  async #upload(file: FileReference, content: Content): Promise<void> {
+  async #upload(scope: UserScope, file: FileReference, content: Content): Promise<void> {
+    const host = this.#host
+    const transport =
+      this.#up.get(scope) ?? new FileTransport(host.platform, () => host.route(scope))
+    this.#up.set(scope, transport)
     const progressed = (received: number): void => {
       this.#unsentBytes.set(file, file.size - received)
       this.#publish()
@@ -104,12 +108,14 @@ export class Transfers {
     progressed(0)
     try {
       await this.#inOrder(() =>
-        this.#up.upload({
+        transport.upload({
           file,
           progressed,
           read: async (start, end) => content.slice(start, end),
         }),
       )
+      // The caller would go on to write the reference as the next user.
+      if (scope.state === 'ended') throw clientError('USER_CHANGED')
     } finally {
       this.#unsentBytes.delete(file)
       this.#publish()

@@ -35,6 +35,7 @@ export interface Endpoint {
   readonly signal: AbortSignal
   /**
    * Asks the app for its token again, and puts that into `token`. A socket outlives its token, but a request doesn't.
+   * If the token may be another user's, the connection ends instead.
    */
   renewToken(): Promise<void>
 }

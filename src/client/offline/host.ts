@@ -1,5 +1,6 @@
 import type { Route } from '../files/transport.ts'
 import type { DeviceEncryption } from './encryption-option.ts'
+import type { Identity } from '../identity.ts'
 import type { Platform } from '../platform.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import type { SyncStatus } from '../status.ts'
@@ -12,6 +13,7 @@ import type { Mistake } from '../../core/strictness.ts'
 /** The options and parts of a client that its offline mode uses. */
 export interface OfflineHost extends Requester {
   readonly platform: Platform
+  readonly identity: Identity
   /** The base name of the offline storage. The device's first user gets this name; later users get it numbered. */
   readonly name: string
   readonly directory: string

@@ -1,10 +1,13 @@
 import { backoffSpanMs } from '../../core/backoff.ts'
+import type { FileReference } from '../../core/file.ts'
 import type { Count, Found } from '../../core/query/options.ts'
 import { patternOf } from '../../core/query/target.ts'
-import type { Hello, NodeTokens } from '../connection.ts'
+import type { Hello } from '../connection.ts'
 import type { Entry } from '../entry.ts'
 import { type ClientError, clientError } from '../error.ts'
+import type { Content } from '../files/content.ts'
 import { readOf } from '../find.ts'
+import type { UserScope } from '../identity.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import { delivered, type Undone } from '../status.ts'
 import {
@@ -28,15 +31,12 @@ import { Timer } from './timer.ts'
  */
 export class Offline {
   readonly #host: OfflineHost
-  readonly #firstToken: Promise<NodeTokens | undefined>
   readonly #retryTimer: Timer
   /** Resolves once the code is loaded and the first token is known. Undefined after a failure. */
   #starting: Promise<Device> | undefined
   #failedStarts = 0
-  #identified!: { resolve(tokens: NodeTokens | undefined): void; reject(error: ClientError): void }
   #device: Device | undefined
-  /** The newest tokens and the open connection, for a device that starts after them. */
-  #tokens: NodeTokens | undefined
+  /** The open connection, for a device that starts after it. */
   #greeting: Hello | undefined
   /** Resolves once reads show all writes so far. */
   #queued: Promise<unknown> | undefined
@@ -47,7 +47,6 @@ export class Offline {
   constructor(host: OfflineHost) {
     this.#host = host
     this.#retryTimer = new Timer(host.platform)
-    this.#firstToken = new Promise((resolve, reject) => (this.#identified = { resolve, reject }))
     void this.#start()
   }
 
@@ -55,11 +54,13 @@ export class Offline {
     return this.#device?.keyError
   }
 
-  /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
-  identify(tokens: NodeTokens | undefined): void {
-    this.#tokens = tokens ?? this.#tokens
-    this.#identified.resolve(tokens)
-    this.#device?.identify(tokens)
+  /** False if the watches and the sync state have already left the user whose scope has just ended. */
+  get showsFormerUser(): boolean {
+    return this.#device?.showsFormerUser ?? true
+  }
+
+  followUser(): void {
+    this.#device?.followUser()
   }
 
   /**
@@ -84,7 +85,8 @@ export class Offline {
   }
 
   /** Reads a path, glob or query. The node is asked first, unless it is out of reach or the entries are kept. */
-  read(target: string): Promise<Found<Entry>> {
+  async read(scope: UserScope, target: string): Promise<Found<Entry>> {
+    if (scope.identified) await scope.identified
     return this.#answer(
       target,
       (replica, isLastResort) => replica.answer(target, isLastResort),
@@ -93,7 +95,8 @@ export class Offline {
     )
   }
 
-  count(target: string): Promise<Count> {
+  async count(scope: UserScope, target: string): Promise<Count> {
+    if (scope.identified) await scope.identified
     const remote = async () =>
       JSON.parse(await this.#host.read(readOf('list', target), target)) as Count
     return this.#answer(target, (replica) => replica.count(target), remote)
@@ -130,7 +133,17 @@ export class Offline {
     return this.#device!.catchUp(this.#queued, changed)
   }
 
-  async write(drafts: readonly Draft[], { commit }: WriteOptions): Promise<Written[]> {
+  /** See {@link Device.hasLeftWrites}. */
+  async hasLeftWrites(scope: UserScope): Promise<boolean> {
+    await this.#queued
+    return (await this.#start()).hasLeftWrites(scope)
+  }
+
+  async write(
+    scope: UserScope,
+    drafts: readonly Draft[],
+    { commit }: WriteOptions,
+  ): Promise<Written[]> {
     const json = batchJson(drafts)
     assertSendable(json)
     if (commit !== undefined) {
@@ -142,10 +155,9 @@ export class Offline {
     let queued!: () => void
     const [before, own] = [this.#queued, new Promise<void>((resolve) => (queued = resolve))]
     this.#queued = own.then(() => before)
-    const session = this.callerSession()
     try {
       await this.#checked
-      return await (await session()).write(copies, queued)
+      return await (await this.#sessionFor(scope)).write(copies, queued)
     } finally {
       queued()
     }
@@ -156,30 +168,36 @@ export class Offline {
    * outbox: their caller needs the answer, and a second delivery would fail on the effect of the first.
    */
   writeChecked(
+    scope: UserScope,
     drafts: readonly Draft[],
     send: (drafts: Draft[]) => Promise<Written[]>,
   ): Promise<Written[]> {
     const parsed = JSON.parse(batchJson(drafts)) as Draft[]
     const copies = drafts.map((draft, at) => ({ ...draft, data: parsed[at]!.data }))
     const { status } = this.#host
-    const tokens = this.#tokens ?? this.#firstToken
-    const isBehind = () => !status.state.online || status.state.pending > 0
+    const isBehind = () =>
+      !status.state.online || status.state.pending > 0 || scope.state === 'pending'
     const waits = () =>
       isBehind() && !this.#host.isUnreachable() && !this.#isClosed && !this.keyError
     const done = Promise.all([this.#checked, this.#queued]).then(async () => {
       if (waits()) await delivered(this.#host.platform, status, waits)
+      if (scope.state === 'ended') throw clientError('USER_CHANGED')
       if (isBehind()) throw this.keyError ?? clientError('CONDITION_UNCHECKED')
-      return this.#device!.writeThrough(await tokens, copies, send)
+      return this.#device!.writeThrough(scope, copies, send)
     })
     this.#checked = done.catch(() => undefined)
     return done
   }
 
-  /** Notes who is signed in now, and returns a function that gets their session. See {@link Device.sessionOf}. */
-  callerSession(): () => Promise<UserSession> {
-    const tokens = this.#tokens ?? this.#firstToken
-    const opening = this.#device?.session()
-    return async () => (this.#device ?? (await this.#start())).sessionOf(await tokens, opening)
+  async putFile(scope: UserScope, file: FileReference, content: Content): Promise<void> {
+    await (await this.#sessionFor(scope)).files.put(file, content)
+    // The caller would go on to write the reference as the next user.
+    if (scope.state === 'ended' && !this.#host.device) throw clientError('USER_CHANGED')
+  }
+
+  async getFile(scope: UserScope, file: FileReference): Promise<Content | undefined> {
+    await scope.identified
+    return this.#withSession(({ files }) => files.get(file))
   }
 
   /** Counts the undelivered writes and files, also writes that are still being stored. */
@@ -190,8 +208,13 @@ export class Offline {
     )
   }
 
-  async decide(what: 'retry' | 'dismiss', pattern: string, only?: Undone): Promise<void> {
-    const session = await this.callerSession()()
+  async decide(
+    scope: UserScope,
+    what: 'retry' | 'dismiss',
+    pattern: string,
+    only?: Undone,
+  ): Promise<void> {
+    const session = await this.#sessionFor(scope)
     await session
       .decide(what, pattern, only)
       .catch((error: unknown) => Promise.reject(storageError(error)))
@@ -204,8 +227,6 @@ export class Offline {
   async close(erase?: EraseOptions): Promise<void> {
     this.#isClosed = true
     this.#retryTimer.cancel()
-    // An erase has to wait for the token, which determines whose data to erase.
-    if (!erase) this.#identified.reject(clientError('CLIENT_CLOSED'))
     try {
       const device = this.#device ?? (await (erase ? this.#start() : this.#starting))
       await device?.close(erase)
@@ -236,18 +257,22 @@ export class Offline {
           host.encryption ? import('./session/encrypted-device.ts') : import('./session/device.ts'),
         'Device',
       ),
-      this.#firstToken,
+      host.identity.scope.identified,
       host.migrations &&
         host.platform
           .load(() => import('./session/migrating-device.ts'), 'addTranslator')
           .then(({ addTranslator }) => addTranslator(host)),
     ])
-    this.#device = new Device(host, this.#tokens)
+    this.#device = new Device(host)
     if (this.#failedStarts > 0 && !this.#isClosed) {
       for (const shared of host.watches.values()) void this.openWatch(shared)
       host.reconnect()
     }
     return this.#device
+  }
+
+  async #sessionFor(scope: UserScope): Promise<UserSession> {
+    return (await this.#start()).sessionFor(scope)
   }
 
   async #withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {

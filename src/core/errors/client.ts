@@ -66,6 +66,11 @@ export const clientErrors = {
     status: 400,
     message: (why: string) => `refused by the option 'strict': ${why}`,
   },
+  USER_CHANGED: {
+    status: 409,
+    message: () =>
+      'the user changed while this call waited, so it had no effect; repeat it when its user is signed in',
+  },
   VALUE_WITHDRAWN: {
     status: 409,
     message: () => 'a change of user emptied the watch of this path; check watch.complete first',

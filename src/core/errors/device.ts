@@ -22,11 +22,6 @@ export const deviceErrors = {
     status: 403,
     message: () => "this device's storage is encrypted; connect with the option encryption",
   },
-  USER_CHANGED: {
-    status: 409,
-    message: () =>
-      'the user changed while this call waited, so it had no effect; repeat it when its user is signed in',
-  },
   RETRY_PENDING: {
     status: 409,
     message: () => 'a write is being retried; dismiss it if it is refused again',

@@ -24,12 +24,15 @@ export class Sales {
   readonly #world: World
   readonly #shop: Shop
   readonly #sales: Sale[] = []
+  /** The sales that a till has sent to the node. */
+  readonly #sent = new Set<Sale>()
 
   constructor(world: World, shop: Shop) {
     this.#world = world
     this.#shop = shop
     shop.onDelivery = (user, path, data) => {
       const sale = path === STOCK ? undefined : this.#sales[numberIn(data)]
+      if (sale) this.#sent.add(sale)
       if (sale && !sale.isShared && sale.user !== user)
         world.fail('privacy', `${user} delivers ${path}, which ${sale.user} wrote`)
     }
@@ -61,6 +64,10 @@ export class Sales {
       sale.answer = error.status < 500 && !isOfStorage ? 'accepted' : 'failed'
     }
     this.#world.note(`sale ${number} is ${sale.answer}`)
+    if (number % 4 > 0 || sale.answer !== 'accepted' || sale.isShared || tab.user !== user) return
+    const isCaughtUp = await unlessRefused(client.sync.caughtUp().then(() => true))
+    if (isCaughtUp && !this.#sent.has(sale))
+      this.#world.fail('sales', `caughtUp() of ${user} resolves before sale ${number} is sent`)
   }
 
   /** Checks, after all has been delivered, that the office has each accepted sale once and no failed one. */

@@ -56,29 +56,39 @@ export class Tab {
   user: string | undefined
   /** The last list that each listener got, by the owner of its notes. */
   readonly #screen = new Map<string, readonly Entry[]>()
+  /** The same for observers, which have `reset`. */
+  readonly #observed = new Map<string, readonly Entry[]>()
+  #token: string
+  #hasSignedIn = false
 
   constructor(till: Till, name: string, user: string) {
     const { world, browser, databases, key } = till
     world.note(`${name} opens for ${user}`)
     this.till = till
     this.user = user
+    this.#token = tokenOf(user)
     this.process = new Process(world, name)
     this.network = new TabNetwork(world, this.process, till.shop)
     this.client = new Client(
       'shop:8800',
       {
-        ...{ offline: 'till', keep: [KEPT], device: till.isShared, token: tokenOf(user) },
+        ...{ offline: 'till', keep: [KEPT], device: till.isShared, token: () => this.#token },
         ...(key && { encryption: { key: () => key } }),
         WebSocket: this.network.WebSocket,
         storage: (storageName) => databases.open(storageName, this.process),
       },
       browser.platformOf(this.process, (url, request) => this.network.fetch(url, request)),
     )
-    for (const owner of USERS)
-      this.client.watch(notesOf(owner), {}, (notes) => {
+    for (const owner of USERS) {
+      const watch = this.client.watch(notesOf(owner), {}, (notes) => {
         this.#screen.set(owner, notes)
         this.#checkShown(owner, notes)
       })
+      watch.subscribe({
+        next: (notes) => this.#observed.set(owner, notes),
+        reset: () => this.#observed.delete(owner),
+      })
+    }
   }
 
   kill(): void {
@@ -86,15 +96,21 @@ export class Tab {
     this.network.cut(Infinity)
   }
 
-  /** Changes the user without a reload. */
+  /** Changes the user without a reload, by a sign-in or by swapping the app's token. */
   async signIn(name: string): Promise<void> {
     const before = this.user
     if (before === undefined) return
     this.till.world.note(`${name} signs in at ${this.process.name}`)
     this.user = undefined
     this.till.userChanges++
-    const signedIn = await unlessRefused(this.client.signIn({ name, password: '' }))
-    this.user = signedIn ? name : before
+    // After a sign-in, the client no longer asks the app for its token.
+    this.#hasSignedIn ||= this.till.userChanges % 3 === 0
+    if (!this.#hasSignedIn) this.#token = tokenOf(name)
+    const change = this.#hasSignedIn
+      ? this.client.signIn({ name, password: '' })
+      : this.client.refreshUser()
+    this.user = (await unlessRefused(change.then(() => name))) ?? before
+    for (const [owner, notes] of this.#observed) this.#checkShown(owner, notes)
     // A read waits until the storage of the new user is open.
     await unlessRefused(this.client.list(KEPT))
     for (const [owner, notes] of this.#screen) this.#checkShown(owner, notes)

@@ -1,9 +1,10 @@
 import { isGlob } from '../../../core/path.ts'
 import type { Found } from '../../../core/query/options.ts'
-import type { Hello, NodeTokens } from '../../connection.ts'
+import type { Hello } from '../../connection.ts'
 import type { Entry } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { readOf } from '../../find.ts'
+import { LAST_USER, type UserScope } from '../../identity.ts'
 import type { SharedWatch } from '../../shared-watch.ts'
 import type { Draft, PendingWrite, Written } from '../../writes.ts'
 import { deviceError } from '../device-error.ts'
@@ -11,6 +12,7 @@ import { storageError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
 import { checkRequest } from '../node-requests.ts'
 import { tellTabs } from '../outbox/outbox.ts'
+import { pendingIn } from '../outbox/outbox-store.ts'
 import { Quota } from '../storage/quota.ts'
 import type { StorageMap } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
@@ -20,7 +22,6 @@ import {
   authorOf,
   isPersonal,
   ownerOf,
-  passesTo,
   principalOf,
   selectByPrincipal,
   selectByToken,
@@ -52,8 +53,18 @@ type Choice = (
   before: { name: string; busy: boolean },
 ) => StorageMap
 
+function byPrincipal(holder: string): Choice {
+  return (map, user, before) => selectByPrincipal(map, user, { holder, ...before })
+}
+
+interface WaitingCall {
+  readonly scope: UserScope
+  resolve(session: UserSession): void
+  reject(error: ClientError): void
+}
+
 /**
- * Chooses whose storage is open, and owns what all users share. It lasts as long as its client. This file and all that
+ * Opens the storage of the current scope, and owns what all users share. It lasts as long as its client. This file and all that
  * it imports are loaded on demand.
  */
 export class Device implements Users {
@@ -65,38 +76,48 @@ export class Device implements Users {
   readonly #quota: Quota
   readonly #stranded: StrandedWork
   readonly #reopenTimer: Timer
-  /** Identifies the user of the newest token. */
-  #user: StorageUser
+  /** The session that was opened last for each scope. */
+  readonly #sessions = new WeakMap<UserScope, UserSession>()
+  /** The scopes that ended before one of their changes was stored. */
+  readonly #interrupted = new WeakSet<UserScope>()
+  /** The changes that wait for their session, in the order of their calls. */
+  #waiting: WaitingCall[] = []
+  /** The scope of the newest switch. */
+  #scope: UserScope
+  /** The scope whose data the watches and the sync state show; undefined once that is withdrawn. */
+  #shown: UserScope | undefined
   /** The end of the chain of all switches so far. */
   #opening: Promise<UserSession>
   /** The session that was opened last. It stays while the user is checked again. */
   #latest: UserSession | undefined
   /** The same, but undefined while a switch is under way. */
   #current: UserSession | undefined
-  /** The wait for the end of all switches. Writes share it, so that they keep their order. */
-  #settling: Promise<UserSession> | undefined
-  /** The storage that was opened while the tokens were unavailable. */
-  #assumedName: string | undefined
+  /** The error of the newest switch. */
+  #failure: ClientError | undefined
   #sync: SyncSession | undefined
   #highestTimestampRead = 0n
   #isClosed = false
 
-  /** @param tokens undefined while they are unavailable, to open the storage that was used last */
-  constructor(host: OfflineHost, tokens: NodeTokens | undefined, encrypted?: EncryptedDatabases) {
+  constructor(host: OfflineHost, encrypted?: EncryptedDatabases) {
     this.#host = host
     this.#encrypted = encrypted
     this.#quota = new Quota(host.platform, host.status, () => this.#storages.all)
     this.#storages = new Storages(host, (write) => this.#quota.run(write), encrypted?.connect)
     this.#stranded = new StrandedWork(host, this.#storages)
     this.#reopenTimer = new Timer(host.platform)
-    this.#user = tokens ? userOf(host, tokens) : { base: host.name, key: 'last' }
-    if (tokens === undefined && !host.device) host.platform.globals.console?.warn(LAST_USER_SHOWN)
-    this.#opening = this.#openForToken(this.#user)
+    this.#scope = this.#shown = host.identity.current!
+    if (this.#scope.key === LAST_USER && !host.device)
+      host.platform.globals.console?.warn(LAST_USER_SHOWN)
+    this.#opening = this.#openForToken(userOf(host, this.#scope))
     void this.#activate(this.#opening).then(() => this.#reportStranded())
   }
 
   get latest(): UserSession | undefined {
     return this.#latest
+  }
+
+  get showsFormerUser(): boolean {
+    return this.#shown?.state === 'ended'
   }
 
   session(): Promise<UserSession> {
@@ -114,29 +135,52 @@ export class Device implements Users {
   }
 
   /**
-   * Resolves to the session for a change that was requested under `tokens`, once all switches have ended.
-   * @param opening the session at the time of that request, if the device had started
+   * Resolves to the session for a change by this user, once all switches have ended. Calls keep their order.
    * @throws SKERRY_USER_CHANGED
    */
-  async sessionOf(tokens: NodeTokens | undefined, opening = this.#opening): Promise<UserSession> {
-    const session = await (this.#settling ??= this.#settle())
-    // With `device`, the next user would deliver the change anyway.
-    if (this.#host.device || this.#isCurrentUser(tokens)) return session
-    // A new token may be the same user's or another's. The caller's own storage is right for both.
-    const own = await opening.catch(() => undefined)
-    const { map } = this.#storages
-    const name = tokens ? map[userOf(this.#host, tokens).key] : this.#assumedName
-    const isUnknown = principalOf(map, this.#user.key) === undefined
-    if (isUnknown && own && own.stored.name === name && authorOf(map, name)) return own
-    throw deviceError('USER_CHANGED')
+  sessionFor(scope: UserScope): Promise<UserSession> {
+    return new Promise((resolve, reject) => {
+      const call = { scope, resolve, reject }
+      scope.identified?.catch(reject)
+      if (!this.#serve(call)) this.#waiting.push(call)
+    })
   }
 
-  /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
-  identify(tokens: NodeTokens | undefined): void {
-    const user = tokens && userOf(this.#host, tokens)
-    if (this.#isClosed || user === undefined || user.key === this.#user.key) return
-    this.#user = user
-    void this.#switch(selectByToken, true)
+  /** Closes the session of a user who has gone, and switches to the storage of the current scope. */
+  followUser(): void {
+    if (this.#isClosed) return
+    const scope = this.#host.identity.current!
+    if (scope !== this.#scope) {
+      this.#scope = scope
+      void this.#switch(selectByToken)
+    }
+    if (this.showsFormerUser) {
+      this.#latest?.close().catch((error: unknown) => this.failed(error))
+      this.#withdraw()
+    }
+    this.#serveWaiting()
+  }
+
+  /** True if this scope has writes that the current one won't deliver. */
+  async hasLeftWrites(scope: UserScope): Promise<boolean> {
+    if (this.#host.device) return false
+    const open = await this.withSession(({ stored }) => stored.name)
+    const { map } = this.#storages
+    const names = new Set<string | undefined>()
+    for (let each: UserScope | undefined = scope; each; each = each.joined) {
+      if (this.#interrupted.has(each)) return true
+      names.add(this.#sessions.get(each)?.stored.name)
+      if (each.principal) names.add(map[`h${each.principal}`])
+      else if (each === scope.newest) names.add(map[each.key])
+    }
+    for (const { name, storage } of this.#storages.all) {
+      if (name === open || !names.has(name)) continue
+      const pending = await storage
+        .read(['outbox'], pendingIn)
+        .catch((error: unknown) => Promise.reject(storageError(error)))
+      if (pending.length > 0) return true
+    }
+    return false
   }
 
   /** Handles a new connection. Resolves once the storage of its user is open, or has failed to open. */
@@ -154,15 +198,8 @@ export class Device implements Users {
   }
 
   async switchTo(holder: string | undefined): Promise<void> {
-    const owner = this.#latest && ownerOf(this.#storages.map, this.#latest.stored.name)
-    await this.#switch(
-      (map, user, before) =>
-        // Nodes of release 0.1.0 name no principal.
-        holder === undefined
-          ? selectByToken(map, user)
-          : selectByPrincipal(map, user, { holder, ...before }),
-      (owner ?? '') !== (holder ?? ''),
-    )
+    // Nodes of release 0.1.0 name no principal.
+    await this.#switch(holder === undefined ? selectByToken : byPrincipal(holder))
     await this.#latest?.loaded
     if ((this.#host.device || holder) && !this.#isClosed)
       await this.#takeOverOthers(holder).catch((error: unknown) => this.failed(error))
@@ -188,7 +225,7 @@ export class Device implements Users {
 
   /** Sends writes past the outbox, and stores their results. */
   async writeThrough(
-    tokens: NodeTokens | undefined,
+    scope: UserScope,
     drafts: Draft[],
     send: (drafts: Draft[]) => Promise<Written[]>,
   ): Promise<Written[]> {
@@ -198,7 +235,7 @@ export class Device implements Users {
       // Another user may have signed in while the references were stored.
       if (!this.#host.status.state.online || session !== this.#latest)
         throw clientError('CONDITION_UNCHECKED')
-      if (!this.#isCurrentUser(tokens)) throw deviceError('USER_CHANGED')
+      if (scope.state !== 'current') throw clientError('USER_CHANGED')
       return send(drafts)
     }
     const results = await (session?.files.writeThrough(drafts, sendNow) ?? sendNow())
@@ -254,7 +291,7 @@ export class Device implements Users {
     this.#sync?.end()
     this.#reopenTimer.cancel()
     try {
-      const session = this.#current ?? (await this.#opening)
+      const session = this.#current ?? (await this.withSession((last) => last))
       await session.close()
       if (erase) await this.#eraseFor(session.stored, erase)
     } finally {
@@ -268,25 +305,26 @@ export class Device implements Users {
     if (!this.#isClosed) this.#host.status.change({ lastError: storageError(error) })
   }
 
-  async #settle(): Promise<UserSession> {
-    try {
-      for (;;) {
-        const opening = this.#opening
-        const session = await opening
-        if (opening === this.#opening) return session
-      }
-    } catch (error) {
-      throw storageError(error)
-    } finally {
-      this.#settling = undefined
-    }
+  #serveWaiting(): void {
+    this.#waiting = this.#waiting.filter((call) => !this.#serve(call))
   }
 
-  /** True if the current user may finish a call that began under `tokens`. */
-  #isCurrentUser(tokens: NodeTokens | undefined): boolean {
-    const [{ map }, { key }, last] = [this.#storages, this.#user, this.#assumedName]
-    if (tokens) return passesTo(map, userOf(this.#host, tokens).key, key)
-    return !last || !authorOf(map, last) || passesTo({ ...map, last }, 'last', key)
+  /** Gives a call its session or its error. Returns false if it has to wait. */
+  #serve(call: WaitingCall): boolean {
+    const scope = call.scope.newest
+    if (scope.state === 'pending' || !(this.#current ?? this.#failure)) return false
+    const own = this.#sessions.get(scope)
+    if (this.#failure) call.reject(this.#failure)
+    // With `device`, the next user would deliver the change anyway.
+    else if (scope === this.#scope || this.#host.device) call.resolve(this.#current!)
+    // A new token may be the same user's or another's. The caller's own storage is right for both.
+    else if (scope.state === 'undecided' && own && authorOf(this.#storages.map, own.stored.name))
+      call.resolve(own)
+    else {
+      this.#interrupted.add(scope)
+      call.reject(clientError('USER_CHANGED'))
+    }
+    return true
   }
 
   /**
@@ -334,41 +372,52 @@ export class Device implements Users {
     return this.#host.device && ownerOf(map, name) !== undefined && !isPersonal(map, name)
   }
 
-  /**
-   * Switches to the storage that `choose` selects, once all earlier switches have ended.
-   * @param mayBeOtherUser true to withdraw the shown data even if no storage opens
-   */
-  async #switch(choose: Choice, mayBeOtherUser = false): Promise<void> {
+  /** Switches to the storage that `choose` selects, once all earlier switches have ended. */
+  async #switch(choose: Choice): Promise<void> {
     // Another user may sign in meanwhile, whose token must not be mapped to this user's storage.
-    const user = this.#user
+    const user = userOf(this.#host, this.#scope)
     const before = this.#opening.catch(() => undefined)
-    this.#current = undefined
+    this.#current = this.#failure = undefined
     this.#opening = before.then(async (open) =>
       this.#openChosen(open ?? (await this.#openForToken(user)), user, choose),
     )
     const session = await this.#activate(this.#opening)
-    if (session === undefined && mayBeOtherUser) this.#withdraw()
     if (session === undefined || session === (await before)) return
     this.#reportStranded()
     // The values shown so far belong to another user.
     for (const shared of this.#host.watches.values()) {
       shared.clear()
+      shared.notify()
       this.#host.reopenWatch(shared)
     }
   }
 
   /** Takes the previous user's data off the screen. */
   #withdraw(): void {
-    for (const shared of this.#host.watches.values()) shared.clear()
+    this.#shown = undefined
+    for (const shared of this.#host.watches.values()) {
+      shared.clear()
+      shared.notify()
+    }
     this.#host.status.change({ refused: [], overruled: [] })
   }
 
   /** Makes a session the current one once it is open, unless another switch has begun. Tries again after a failure. */
   async #activate(opening: Promise<UserSession>): Promise<UserSession | undefined> {
+    const scope = this.#scope
     this.#reopenTimer.cancel()
     try {
       const session = await opening
+      const { map } = this.#storages
+      const owner = ownerOf(map, session.stored.name)
+      const holder = scope.isGreeted ? scope.principal : undefined
       this.keyError = undefined
+      this.#shown = scope
+      // A cookie leads to the last user's storage, though the node may have named another user by now.
+      if (owner === undefined || holder === undefined || owner === holder)
+        this.#sessions.set(scope, session)
+      else if (opening === this.#opening) void this.#switch(byPrincipal(holder))
+      this.#host.identity.lookUp((key) => principalOf(map, key))
       if (opening !== this.#opening) return session
       this.#current = session
       session.outbox.observe(this.#highestTimestampRead)
@@ -377,10 +426,16 @@ export class Device implements Users {
     } catch (error) {
       const failure = storageError(error)
       if (KEY_ERROR.test(failure.code)) this.keyError = failure
+      if (opening === this.#opening) this.#failure = failure
+      // Without a storage, the watches show what the node sends.
+      if (this.#shown !== scope) this.#withdraw()
+      this.#shown = scope
       this.failed(failure)
       if (!this.#isClosed && opening === this.#opening)
         this.#reopenTimer.set(REOPEN_MS, () => void this.#reopen())
       return undefined
+    } finally {
+      this.#serveWaiting()
     }
   }
 
@@ -393,7 +448,6 @@ export class Device implements Users {
 
   async #openForToken(user: StorageUser): Promise<UserSession> {
     const stored = await this.#storages.select((map) => selectByToken(map, user))
-    if (user.key === 'last') this.#assumedName = stored.name
     return this.#open(stored)
   }
 
@@ -404,7 +458,7 @@ export class Device implements Users {
       const next = await this.#storages.select((map) =>
         choose(map, user, { name: stored.name, busy }),
       )
-      if (next === stored) return open
+      if (next === stored && !open.isClosed) return open
       const isDrained = !Object.values(this.#storages.map).includes(stored.name)
       const closing = open.close()
       // Both closing and opening may wait for a load.

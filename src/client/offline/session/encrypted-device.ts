@@ -1,4 +1,3 @@
-import type { NodeTokens } from '../../connection.ts'
 import type { OfflineHost } from '../host.ts'
 import { encryptedName } from '../storage/names.ts'
 import { Device as PlainDevice } from './device.ts'
@@ -6,8 +5,8 @@ import { EncryptedDatabases } from './encrypted-databases.ts'
 
 /** A client with the option `encryption` loads this in place of `device.ts`, so that no other downloads a cipher. */
 export class Device extends PlainDevice {
-  constructor(given: OfflineHost, tokens: NodeTokens | undefined) {
+  constructor(given: OfflineHost) {
     const host = { ...given, name: encryptedName(given.name) }
-    super(host, tokens, new EncryptedDatabases(host))
+    super(host, new EncryptedDatabases(host))
   }
 }

@@ -1,4 +1,4 @@
-import type { NodeTokens } from '../../connection.ts'
+import { LAST_USER, MAX_TOKENS, NO_TOKEN, subjectIn, type UserScope } from '../../identity.ts'
 import type { OfflineHost } from '../host.ts'
 import type { StorageMap } from '../storage/schema.ts'
 
@@ -11,16 +11,11 @@ export interface StorageUser {
   readonly lacksFirstToken?: boolean
 }
 
-/** The maximum number of access tokens remembered for known users. The oldest tokens are dropped first. */
-const MAX_TOKENS = 100
-
-/** The key of the empty token, with which a page starts before anybody has signed in. */
-const NO_TOKEN = 't0'
-
-/** Identifies the current user by the first token that is set. */
-export function userOf({ name, roams, usesTokens }: OfflineHost, tokens: NodeTokens): StorageUser {
-  const lacksFirstToken = roams && usesTokens && !tokens[0]
-  return { base: name, key: tokenKey(tokens.find(Boolean) ?? ''), lacksFirstToken }
+export function userOf(
+  { name, roams, usesTokens }: OfflineHost,
+  { key, hasFirstToken }: UserScope,
+): StorageUser {
+  return { base: name, key, lacksFirstToken: roams && usesTokens && !hasFirstToken }
 }
 
 /** Finds or assigns the offline database for an access token. Returns the map with `last` set to its name. */
@@ -30,7 +25,7 @@ export function selectByToken(
 ): StorageMap {
   const storageMap = lacksFirstToken ? withEmptyTokenFreed(stored, key) : stored
   // If no storage was used yet, `last` names nobody. A storage with only that key would be lost with the first token.
-  const known = key === 'last' && storageMap[key] === undefined ? NO_TOKEN : key
+  const known = key === LAST_USER && storageMap[key] === undefined ? NO_TOKEN : key
   const name = storageMap[known] ?? unused(storageMap, base)
   return { ...storageMap, [known]: name, last: name }
 }
@@ -63,29 +58,8 @@ export function authorOf(storageMap: StorageMap, name: string): string | undefin
 /** Names the user of a token key: empty for nobody, and undefined if only a node can tell. */
 export function principalOf(storageMap: StorageMap, key: string): string | undefined {
   const name = storageMap[key] ?? ''
-  const author = authorOf(storageMap, name)
-  if (key[0] === 'j') return author ?? subjectIn(key)
-  return author ?? (key === NO_TOKEN || name === storageMap['h'] ? '' : undefined)
-}
-
-/** True if a call that began under the token key `from` may go on under `to`. */
-export function passesTo(storageMap: StorageMap, from: string, to: string): boolean {
-  if (from === to) return true
-  const caller = principalOf(storageMap, from)
-  // An app may replace a token before any node has seen it. Nothing would ever deliver from that token's storage.
-  if (caller === undefined) return to[0] === 't' && to !== NO_TOKEN
-  return caller === '' || caller === principalOf(storageMap, to)
-}
-
-/** Decodes the key of a JWT, which has a character for each UTF-8 byte of the subject. */
-function subjectIn(key: string): string {
-  const escaped = (byte: string) => `%${byte.charCodeAt(0).toString(16)}`
-  try {
-    return decodeURIComponent(key.slice(1).replace(/[%\x80-\xff]/g, escaped))
-  } catch {
-    // The JWT had JSON escapes, which are decoded already.
-    return key.slice(1)
-  }
+  const user = (key === LAST_USER ? authorOf : ownerOf)(storageMap, name)
+  return user ?? (key === NO_TOKEN || name === storageMap['h'] ? '' : undefined)
 }
 
 /** True if the storage's user has a JWT with a subject, such as one from a sign-in or an identity provider. */
@@ -139,20 +113,4 @@ export function unused(storageMap: StorageMap, base: string): string {
   let name = base
   for (let n = 2; names.includes(name); n++) name = `${base} ${n}`
   return name
-}
-
-/**
- * Derives a lookup key from an access token, so that the token itself is not stored. JWTs of one subject share a key.
- */
-function tokenKey(token: string): string {
-  try {
-    const claims = atob(token.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/'))
-    const { sub } = JSON.parse(claims) as { sub?: string }
-    if (sub) return `j${sub}`
-  } catch {
-    // The token is not a JWT.
-  }
-  let hash = 0
-  for (const char of token) hash = Math.imul(hash ^ char.codePointAt(0)!, 16_777_619)
-  return `t${hash}`
 }

@@ -44,6 +44,7 @@ export class UserSession {
   /** The greeting of a connection that waits for the load. */
   #hello: Hello | undefined
   #isErased = false
+  #closing: Promise<void> | undefined
 
   constructor(stored: UserStorage, host: SessionHost) {
     this.stored = stored
@@ -201,8 +202,16 @@ export class UserSession {
     if (only !== 'overruled') await this.files[what](pattern)
   }
 
-  /** Stops all work, and saves the entries. */
-  async close(): Promise<void> {
+  get isClosed(): boolean {
+    return this.#closing !== undefined
+  }
+
+  /** Stops all work at once, and saves the entries. */
+  close(): Promise<void> {
+    return (this.#closing ??= this.#close())
+  }
+
+  async #close(): Promise<void> {
     this.#hello = undefined
     this.files.close()
     this.outbox.close()
