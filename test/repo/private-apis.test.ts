@@ -44,6 +44,7 @@ const USES = [
 /** Each method of Node or a dependency that is replaced, with the check that shows whether the patch still works. */
 const PATCHES = [
   ['src/cli/file-output.ts', 'stream._write', 'test/cli/file-output.long.test.ts'],
+  ['src/server/access/capacity.ts', 'reply.then', 'test/server/capacity.test.ts'],
   ['src/server/http/listener.ts', 'server.closeIdleConnections', 'test/server/stop.test.ts'],
   ['src/server/mount.ts', 'host.emit', 'test/server/mount.test.ts'],
   ['src/server/mount.ts', 'host.shouldUpgradeCallback', 'test/server/mount.test.ts'],

@@ -303,3 +303,22 @@ test('a download that begins after its client has gone frees its place and its m
     await expect.poll(() => capacity.requests.held, SOON).toBe(0)
   }
 })
+
+test.each(['before', 'during'])(
+  'an awaited reply ends if the client disconnects %s the response',
+  async (when) => {
+    const node = await createServer({ port: 0, memory: true })
+    onTestFinished(() => node.close())
+    let hasEnded = false
+    node.app.get('/download', async (_request, asked) => {
+      if (when === 'before') await once(asked.raw.destroy(), 'close')
+      const body = new PassThrough()
+      body.write('first part')
+      await asked.send(body)
+      hasEnded = true
+    })
+    await node.listen()
+    await Promise.allSettled([fetch(`${node.url}/download`).then(({ body }) => body!.cancel())])
+    await expect.poll(() => hasEnded, SOON).toBe(true)
+  },
+)

@@ -9,8 +9,6 @@ import { nextSlice } from '../../runtime/event-loop.ts'
 import type { State } from '../../state/state.ts'
 import { clientOf } from './client.ts'
 import { FairSemaphore } from '../../core/fair-semaphore.ts'
-import { Deferred } from '../../core/deferred.ts'
-import type { Principal } from './access.ts'
 
 /** Requests and responses below this size need no memory reservation. */
 export const SMALL_BYTES = 64 * 1024
@@ -30,9 +28,6 @@ const HEAP_PER_LIST = 96 * 1024 * 1024
 
 /** The idle timeout for a client that stops reading a response. It applies only while others wait. */
 const STUCK_MS = 60_000
-
-/** How long a handler that neither returns nor sends keeps its capacity after its client has disconnected. */
-const ABANDONED_MS = 300_000
 
 type Found = Entry | undefined | Promise<Entry | undefined>
 
@@ -54,8 +49,6 @@ export class Capacity {
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
-  /** For responses whose handlers hold capacity: resolved once the handler calls `send`. */
-  readonly #sends = new WeakMap<ServerResponse, Deferred<void>>()
   /** The queues that have just read a large entry. Their next read waits for the promise, so others get a turn. */
   readonly #pauses = new Map<string, Promise<unknown>>()
 
@@ -88,19 +81,15 @@ export class Capacity {
         done(null, payload)
       })
     })
-    app.addHook('onSend', (_request, { raw }, payload, done) => {
-      this.#sends.get(raw)?.resolve()
-      done(null, payload)
-    })
-    const endOf = this.#endOf.bind(this)
     app.addHook('onRoute', (route) => {
       const { handler } = route
       route.handler = function (request, reply) {
+        reply.then = thenOver
         if (!work.has(request)) return handler.call(this, request, reply)
         if (reply.raw.destroyed) throw skerryError('REQUEST_INVALID', 'its client has gone')
         // Start large requests in turn, so that the work on their bodies does not add up.
         const handled = nextSlice().then(() => handler.call(this, request, reply) ?? reply)
-        work.set(request, endOf(handled, reply.raw))
+        work.set(request, handled)
         return handled
       }
     })
@@ -141,37 +130,15 @@ export class Capacity {
    * Limits a client's concurrent requests to a route that reads many entries. If `answer` returns the reply, the
    * request keeps its place until that is sent.
    */
-  async scan(reply: FastifyReply, answer: () => unknown, principal = reply.request.principal) {
-    const release = await this.#takePlace(reply, principal)
-    const answered = nextSlice().then(() => (reply.raw.destroyed ? reply.send() : answer()))
-    void this.#endOf(answered, reply.raw).then(release)
-    return answered
+  scan(reply: FastifyReply, answer: () => unknown, principal = reply.request.principal) {
+    return this.inPlace(reply, () => (reply.raw.destroyed ? reply.send() : answer()), principal)
   }
 
-  /** Runs `read` within the client's limit on concurrent scans of this route. `read` must not return the reply. */
-  async inPlace<T>(reply: FastifyReply, read: () => T, principal = reply.request.principal) {
-    const release = await this.#takePlace(reply, principal)
-    return nextSlice().then(read).finally(release)
-  }
-
-  #takePlace({ request, raw }: FastifyReply, principal: Principal): Promise<() => void> {
+  /** Runs `read` within the client's limit on concurrent scans of this route. */
+  async inPlace<T>({ request, raw }: FastifyReply, read: () => T, principal = request.principal) {
     const name = `${request.routeOptions.url} ${clientOf(principal, request.ip)}`
-    return takeFor(raw, this.#scans, name, 1)
-  }
-
-  /**
-   * Resolves once a handler has returned, or the response that it sent has ended. Its promise alone is not enough: if
-   * the handler returns a reply whose client disconnects, Fastify never settles that.
-   */
-  async #endOf(handled: Promise<unknown>, response: ServerResponse): Promise<void> {
-    const sent = this.#sends.get(response) ?? new Deferred<void>()
-    this.#sends.set(response, sent)
-    const returned = Promise.allSettled([handled])
-    await Promise.race([returned, responseEnd(response)])
-    if (response.headersSent) return
-    const timer = setTimeout(() => sent.resolve(), ABANDONED_MS).unref()
-    await Promise.race([returned, sent.promise])
-    clearTimeout(timer)
+    const release = await takeFor(raw, this.#scans, name, 1)
+    return nextSlice().then(read).finally(release)
   }
 
   /** Reserves memory for a body or message. Resolves to a function that releases it. */
@@ -208,7 +175,17 @@ async function takeFor(
   }
 }
 
-/** Resolves when a response is finished or aborted. Awaiting Fastify's reply would never end after an abort. */
+/**
+ * Settles a handler's promise for its reply also if the client has disconnected. Fastify's own `then` may never settle
+ * in that case, and no hook changes that. The request would keep its capacity for good, and an app's code after
+ * `await reply.send()` would never run.
+ */
+function thenOver(this: FastifyReply, over: () => void): void {
+  if (this.sent) over()
+  else whenOver(this.raw, () => over())
+}
+
+/** Resolves when a response is finished or aborted. */
 export function responseEnd(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => whenOver(response, resolve))
 }
