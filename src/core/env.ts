@@ -7,12 +7,11 @@ export interface Uptime {
   readonly ms: number
 }
 
-/** Carries a value through the asynchronous calls that a function makes, as Node's `AsyncLocalStorage` does. */
-export interface AsyncContext {
-  run<T>(value: unknown, work: () => T): T
-  getStore(): unknown
-  /** Stops the tracking until the next `run`. */
-  disable(): void
+/** Detects that a call awaits the running code, which would deadlock if it waited for that call in turn. */
+export interface CallTracker {
+  readonly run: (work: () => unknown) => Promise<void>
+  /** True if work passed to `run` awaits the calling async function. Ask only after that function's first `await`. */
+  readonly isWaiting: () => boolean
 }
 
 /** Clocks, timers, randomness and hashing. They are injected, so that the same code runs in the simulator. */
@@ -30,7 +29,7 @@ export interface Env {
   /** Yields to the event loop. Urgent work does not queue behind other long work. Default: a timer without delay. */
   readonly nextSlice?: (isUrgent: boolean) => Promise<void>
   /** Lets a consumer of events recognise calls from its own handler. Default: it recognises none. */
-  readonly newAsyncContext?: () => AsyncContext
+  readonly newCallTracker?: () => CallTracker
   /** @deprecated Skerry no longer calls it. */
   readonly awaitWrite?: (write: Promise<unknown>, isLate: boolean) => void
   /** @deprecated Skerry no longer calls it. */

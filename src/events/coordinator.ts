@@ -432,6 +432,11 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return this.#consumers.closeWithin(timeoutMs)
   }
 
+  /** Settles with `shutdown`. If a handler awaits the result, {@link endConsumers} does not wait for that handler. */
+  awaitShutdown(shutdown: Promise<void>): Promise<void> {
+    return this.#consumers.awaitShutdown(shutdown)
+  }
+
   /** Lists the consumers whose progress is on this node, whether they run or not. */
   consumerNames(): Promise<string[]> {
     return this.#consumers.names()

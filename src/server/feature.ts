@@ -90,6 +90,8 @@ export interface BuiltInFeature extends Feature {
    * limit, so the feature must have its own.
    */
   finish?(): Promise<void>
+  /** Wraps the result of each call of `close`, so that `finish` can skip work that awaits it. */
+  awaitShutdown?(shutdown: Promise<void>): Promise<void>
   /** Runs after each HTTP response, with the time since the headers of its request. */
   answered?(request: IncomingMessage, response: ServerResponse, elapsedMs: number): void
   /** Called for each error response to a client. `request` is undefined if the error answers a WebSocket message. */

@@ -330,7 +330,10 @@ export class Server {
    */
   close(): Promise<void> {
     this.#closed ??= this.#close()
-    return this.#closed
+    return this.#builtIn.reduce(
+      (closed, one) => one.awaitShutdown?.(closed) ?? closed,
+      this.#closed,
+    )
   }
 
   /** Registers a hook for a phase of {@link close}, which waits up to 2 s for it. Its errors are logged. */

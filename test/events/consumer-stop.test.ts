@@ -11,28 +11,48 @@ import { trio } from './trio.ts'
 
 async function withEvents() {
   const scene = await trio()
-  Object.assign(scene.env, { newAsyncContext: machineEnv.newAsyncContext })
+  Object.assign(scene.env, { newCallTracker: machineEnv.newCallTracker })
   for (const n of [0, 1, 2]) await scene.coordinator.put(scene.key(n), n, 'ALL')
   return scene
 }
 
-test('a handler can await the close of its consumer, and its event counts as handled', async () => {
-  const { coordinator, env, pass } = await withEvents()
-  const handled: unknown[] = []
-  const consumer = coordinator.consume('c', async ({ event }) => {
-    await sleep(env, 10)
-    await consumer.close()
-    handled.push(event)
-  })
-  await pass(8000, 1000)
-  expect(handled).toEqual([0])
-  coordinator.consume('c', ({ event }) => handled.push(event))
-  await pass()
-  expect(handled).toEqual([0, 1, 2])
-})
+async function nested(depth: number, close: () => Promise<void>): Promise<void> {
+  await (depth === 0 ? close() : nested(depth - 1, close))
+}
+
+test.each<[string, (close: () => Promise<void>, pause: Promise<void>) => Promise<unknown>]>([
+  ['directly', (close) => close()],
+  ['through many functions', (close) => nested(30, close)],
+  ['with other work', (close, pause) => Promise.allSettled([close(), pause])],
+  ['in a chain', async (close, pause) => pause.then(close).finally(() => undefined)],
+  [
+    'later',
+    async (close, pause) => {
+      const closed = close()
+      await pause
+      await closed
+    },
+  ],
+])(
+  'a handler can await the close of its consumer %s, and its event counts as handled',
+  async (_, wait) => {
+    const { coordinator, env, pass } = await withEvents()
+    const handled: unknown[] = []
+    const consumer = coordinator.consume('c', async ({ event }) => {
+      await sleep(env, 10)
+      await wait(() => consumer.close(), sleep(env, 1000))
+      handled.push(event)
+    })
+    await pass(8000, 1000)
+    expect(handled).toEqual([0])
+    coordinator.consume('c', ({ event }) => handled.push(event))
+    await pass()
+    expect(handled).toEqual([0, 1, 2])
+  },
+)
 
 test.each([
-  ['inside', 3000],
+  ['inside', 20_000],
   ['outside', 20_000],
 ])('a close from %s that the handler does not await waits for it', async (caller, workMs) => {
   const { coordinator, env, pass } = await withEvents()
@@ -47,6 +67,28 @@ test.each([
   if (caller === 'outside') close()
   await pass(workMs + 1000, 1000)
   expect(steps).toEqual(['handled', 'closed'])
+})
+
+test("a handler that closes another consumer waits for that consumer's handler", async () => {
+  const { coordinator, env, pass } = await withEvents()
+  const steps: string[] = []
+  const slow = coordinator.consume('slow', () =>
+    sleep(env, 20_000).then(() => steps.push('handled')),
+  )
+  await pass()
+  coordinator.consumeBatches('other', () => slow.close().then(() => steps.push('closed')))
+  await pass(21_000, 1000)
+  expect(steps).toEqual(['handled', 'closed'])
+})
+
+test('a handler can await the close of its node, and its progress is saved', async () => {
+  const cluster = { slots: 8, leaseMs: LONG_LEASE_MS, handoverTimeoutMs: 600_000 }
+  const node = await runningNode({ events: PATIENT_EVENTS, cluster })
+  await node.events.put(generateKey(), 1)
+  const failed = vi.fn()
+  node.events.on('error', failed)
+  await node.events.consume('last', () => node.close(), { from: '' }).ended
+  expect(failed).not.toHaveBeenCalled()
 })
 
 test('a shutdown waits for handlers up to its limit, and lets them put events', async () => {

@@ -1,5 +1,5 @@
 import { backoffMs } from '../../core/backoff.ts'
-import type { AsyncContext, Env } from '../../core/env.ts'
+import type { Env } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
 import { HOUR_LENGTH, PREFIX_END } from '../log/digests.ts'
 import { keyAt, keyTimeMs, wallMs } from '../log/key.ts'
@@ -8,6 +8,7 @@ import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
 import { Progress } from './progress.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
+import { ConsumerStop } from './stopping.ts'
 import {
   consumerNames,
   type Expiring,
@@ -72,8 +73,6 @@ const OVERLAP_MS = 10_000
 const INCOMPLETE_MS = 60_000
 const STUCK_FAILURES = 3
 const STUCK_MS = 60_000
-/** How long `close` waits for a handler that has called it. Only a handler that doesn't await the call can return. */
-const OWN_CLOSE_MS = 5_000
 const BATCH_SIZE = 500
 const MAX_BATCH_SIZE = 10_000
 /** A batch ends early at this length of JSON, to bound its memory. */
@@ -108,16 +107,15 @@ export class Consumer {
     { readonly keys: readonly string[]; readonly sinceMs: number; failures: number } | undefined
   /** The wall time from which events may be unhandled; undefined once a poll has handled all. */
   #behindSinceMs: number | undefined
-  readonly #handlerContext: AsyncContext | undefined
-  /** Identifies the running call of the handler. */
-  #call: symbol | undefined
-  readonly #closing = new AbortController()
+  readonly #stop: ConsumerStop
+  readonly #closing: AbortController
 
   /** Starts consuming events. */
   constructor(
     host: ConsumerHost & {
       readonly unread: UnreadEvents
       readonly alsoOn: () => readonly string[]
+      readonly stop?: ConsumerStop
     },
     name: string,
     handler: BatchHandler,
@@ -131,20 +129,18 @@ export class Consumer {
     this.#options = options
     this.#progress = new Progress(host.records, name)
     this.#search = host.newSearch()
-    this.#handlerContext = host.env.newAsyncContext?.()
+    this.#stop = host.stop ?? new ConsumerStop(host.env)
+    this.#closing = this.#stop.controller
     this.ended = this.#run()
   }
 
   /**
    * Stops the consumer once the current event or batch is handled. A later consumer with the same name
-   * resumes from there. If the handler itself calls this, it waits at most 5 s for that handler.
+   * resumes from there. If the handler itself awaits this, it does not wait for that handler.
    */
   async close(): Promise<void> {
     this.#closing.abort()
-    const isFromHandler =
-      this.#call !== undefined && this.#handlerContext?.getStore() === this.#call
-    if (isFromHandler) await waitAtMost(this.#host.env, OWN_CLOSE_MS, this.ended)
-    if (!isFromHandler || this.#call === undefined) await this.ended
+    if (!(await this.#stop.isAwaitedByHandler(this.ended))) await this.ended
   }
 
   status(): ConsumerStatus {
@@ -282,9 +278,8 @@ export class Consumer {
     let counted: RecordChange[] | undefined
     while (!this.#isClosed) {
       try {
-        await this.#callHandler(
-          batch.map(({ key, text }) => ({ key, event: JSON.parse(text) as unknown })),
-        )
+        const events = batch.map(({ key, text }) => ({ key, event: JSON.parse(text) as unknown }))
+        await this.#stop.callHandler(() => this.#handler(events))
         counted ??= keys.flatMap((key) => this.#unread.handled(key)).slice(-1)
         await this.#progress.add(keys, counted)
         break
@@ -297,18 +292,6 @@ export class Consumer {
     this.#current = undefined
   }
 
-  async #callHandler(events: StoredEvent[]): Promise<void> {
-    const [context, handle] = [this.#handlerContext, () => this.#handler(events)]
-    this.#call = Symbol()
-    try {
-      await (context ? context.run(this.#call, handle) : handle())
-    } finally {
-      this.#call = undefined
-      // Before Node 24, an active context slows down every promise of the process.
-      context?.disable()
-    }
-  }
-
   get #isClosed(): boolean {
     return this.#closing.signal.aborted
   }
@@ -317,6 +300,8 @@ export class Consumer {
 export class Consumers {
   readonly #host: ConsumerHost
   readonly #running = new Map<string, Consumer>()
+  readonly #stops = new Map<Consumer, ConsumerStop>()
+  #isShuttingDown = false
   readonly #unread = new Map<string, UnreadEvents>()
   readonly #forgetting = new Set<string>()
   /** For each running consumer, the peers that last said that they run one of its name. */
@@ -339,11 +324,14 @@ export class Consumers {
     const unread = this.#unreadOf(name, options.from)
     const peers = new Set<string>()
     const alsoOn = () => [...peers].filter((peer) => this.#host.peers.get(peer)?.available).sort()
-    const consumer = new Consumer({ ...this.#host, unread, alsoOn }, name, handler, options)
+    const stop = new ConsumerStop(this.#host.env)
+    const consumer = new Consumer({ ...this.#host, unread, alsoOn, stop }, name, handler, options)
+    this.#stops.set(consumer, stop)
     this.#running.set(name, consumer)
     this.#duplicates.set(name, peers)
     void consumer.ended.then(() => {
       this.#running.delete(name)
+      this.#stops.delete(consumer)
       this.#duplicates.delete(name)
     })
     // Waits a turn, so that the caller can add listeners first.
@@ -426,15 +414,34 @@ export class Consumers {
     return unread
   }
 
-  /** Stops all consumers. Resolves to the names of those that have not ended in time. */
+  /** Stops all consumers. Resolves to the names of those that neither end in time nor await the shutdown. */
   async closeWithin(timeoutMs: number): Promise<string[]> {
-    const ended = [...this.#running.values()].map((consumer) => consumer.ended)
-    await waitAtMost(this.#host.env, timeoutMs, Promise.all([this.close(), ...ended]))
-    return [...this.#running.keys()]
+    this.#isShuttingDown = true
+    const overdue = new Set(this.#running.keys())
+    const ends = [...this.#stops].map(async ([{ name, ended }, stop]) => {
+      stop.controller.abort()
+      await Promise.race([ended, stop.awaitsShutdown.promise])
+      overdue.delete(name)
+    })
+    await waitAtMost(this.#host.env, timeoutMs, Promise.all(ends))
+    return [...overdue]
+  }
+
+  /** Settles with `shutdown`. If a handler awaits the result, {@link closeWithin} does not wait for that handler. */
+  awaitShutdown(shutdown: Promise<void>): Promise<void> {
+    const checks = [...this.#stops.values()].map(async (stop) => {
+      if (await stop.isAwaitedByHandler(shutdown)) stop.awaitsShutdown.resolve()
+    })
+    return checks.length === 0 ? shutdown : Promise.all(checks).then(() => shutdown)
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#running.values()].map((consumer) => consumer.close()))
+    const ends = [...this.#stops].map(([consumer, stop]) => {
+      stop.controller.abort()
+      // A node closes the log next, so even a handler that awaits the shutdown must save its progress first.
+      return this.#isShuttingDown ? consumer.ended : consumer.close()
+    })
+    await Promise.all(ends)
   }
 }
 

@@ -90,6 +90,7 @@ export async function eventsFeature(
         warnOperator(logger, { consumer }, message)
       }
     },
+    awaitShutdown: (shutdown) => events.coordinator.awaitShutdown(shutdown),
     stop: () => events.close(),
   }
 }

@@ -1,9 +1,9 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { hash, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { type Env, NS_PER_MS, type Uptime } from '../../core/env.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
+import { newCallTracker } from './call-tracker.ts'
 
 const MAX_TIMER_MS = 2 ** 31 - 1
 
@@ -36,7 +36,7 @@ export const machineEnv: Env = {
     return () => clearTimeout(timer)
   },
   nextSlice,
-  newAsyncContext: () => new AsyncLocalStorage(),
+  newCallTracker,
   random: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
   hash: (text) => hash('sha256', text, 'hex'),
 }
@@ -52,7 +52,7 @@ export function guarded(env: Env, failed: (error: unknown) => void): Env {
     sleptMs: () => env.sleptMs?.() ?? 0,
     uptime: () => env.uptime?.(),
     ...(env.nextSlice && { nextSlice: env.nextSlice }),
-    newAsyncContext: env.newAsyncContext ?? machineEnv.newAsyncContext!,
+    newCallTracker: env.newCallTracker ?? newCallTracker,
     random: () => env.random(),
     hash: env.hash,
     ...(env.passwordCost && { passwordCost: env.passwordCost }),
