@@ -1,4 +1,4 @@
-import type { Caveat } from './merge/merge.ts'
+import type { Caveat, OverwriteReport } from './merge/merge.ts'
 
 /** The result of a revert at one path. */
 export interface RevertedPath {
@@ -51,7 +51,7 @@ export interface RevertPage {
   readonly next?: string
 }
 
-export interface WritingPeer {
+export interface WritingPeer extends Partial<OverwriteReport> {
   readonly nodeId: string
   /** The globs whose writes this node receives from the peer. */
   readonly keys: readonly string[]

@@ -18,7 +18,7 @@ import {
   wholeTimestamp,
 } from '../core/merge/merge.ts'
 import { assertKey, intersect, isGlob, matches } from '../core/path.ts'
-import type { PeerWriters, RevertedPath, RevertPage } from '../core/revert-report.ts'
+import type { PeerWriters, RevertedPath, RevertPage, WritingPeer } from '../core/revert-report.ts'
 import { serial } from '../core/serial.ts'
 import { TimeSlice } from '../core/time-slice.ts'
 import type { Decide, Write, Writer as Author } from '../store/store.ts'
@@ -27,6 +27,7 @@ import type { StateOptions } from './options.ts'
 import type { HistoryReader } from './reads/history-reader.ts'
 import { Handovers, type PathGroups } from './revert/handovers.ts'
 import { loadRuns, saveRun, type StoredRun } from './revert/runs.ts'
+import { writersByPath } from './revert/writers.ts'
 import type { Rules } from './rules/rules.ts'
 import type { CommitOptions } from './writes/commitment.ts'
 import type { Versions } from './writes/version.ts'
@@ -77,6 +78,7 @@ interface ReverterParts {
 interface Context extends RevertRequest {
   readonly runs: readonly StoredRun[]
   readonly breaksAt: (path: string) => readonly HistoryBreak[]
+  readonly writersAt: (path: string) => readonly WritingPeer[]
   readonly slice: TimeSlice
 }
 
@@ -132,7 +134,8 @@ export class Reverter {
             stored,
           )
       }
-      const context = { runs, breaksAt, slice: new TimeSlice(env), ...request }
+      const writersAt = writersByPath(request.writers ?? [])
+      const context = { runs, breaksAt, writersAt, slice: new TimeSlice(env), ...request }
       // Save the run before its writes too: after a crash, no later revert could correct a write without its period.
       const page = await this.#page(context, (upTo) =>
         save({ upTo, hasRefusals: true, isInterrupted: true }),
@@ -250,20 +253,19 @@ export class Reverter {
   /** Reads the history of a path, and works out its revert. Returns undefined if the path has no version. */
   async #examine(
     path: string,
-    { mistake, runs: all, breaksAt, slice, leaderKeys = [], writers = [] }: Context,
+    { mistake, runs: all, breaksAt, slice, leaderKeys = [], writersAt }: Context,
     finishesRuns: boolean,
   ) {
     if (slice.isOver) await slice.next()
     const runs = all.filter(({ pattern, upTo = path }) => path <= upTo && matches(pattern, path))
     const history = { breaks: breaksAt(path), ...(await this.#historyOf(path, mistake, runs)) }
     const current = history.versions.at(-1)?.entry
-    const isIn = (keys: readonly string[]) => keys.some((key) => matches(key, path))
     const options = {
       nodeId: this.#parts.store.nodeId,
       runs,
       finishesRuns,
-      isSharedWithLeader: isIn(leaderKeys),
-      writers: writers.filter(({ keys }) => isIn(keys)),
+      isSharedWithLeader: leaderKeys.some((key) => matches(key, path)),
+      writers: writersAt(path),
     }
     return current && { history, current, ...planRevert(history, mistake, options) }
   }

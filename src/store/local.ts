@@ -160,6 +160,10 @@ export class LocalStore implements port.Store {
     return this.#identity.acknowledgedTo === 0
   }
 
+  get logsOverwritesAfter(): bigint | undefined {
+    return this.#identity.logsOverwritesAfter
+  }
+
   get formerly(): readonly string[] {
     return this.#identity.formerly.map(({ epoch }) => epoch)
   }

@@ -31,6 +31,8 @@ const BACKED_UP = {
   additionsCleared: 'additions cleared ',
   /** The periods that this node has reverted. */
   reverted: 'reverted/',
+  /** The writes that were replaced before they were passed on, by hash slot. */
+  overwrites: 'overwrites ',
 
   /** Each known or forgotten peer, with its shared patterns. */
   peer: 'peer/',

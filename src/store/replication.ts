@@ -70,6 +70,8 @@ export interface MergeSource {
   readonly repair?: boolean
   /** The entries that the peer may have evicted. A version that would replace one of them is withheld. */
   readonly evicted?: readonly EvictedRange[]
+  /** Tells whether the peer has acknowledged a local change. With it, the store logs the unsent writes that it replaces. */
+  readonly hasSeen?: (path: string, seq: number) => boolean
 }
 
 export interface EvictedRange extends Cutoff {
@@ -171,6 +173,8 @@ export interface ReplicationStore {
   readonly isAfterLoss?: boolean
   /** False once the store was restored or rolled back to earlier data. Absent if the store can't tell. */
   readonly beganEmpty?: boolean
+  /** The store has logged each unsent write that lost to one after this timestamp. Absent if it can't tell. */
+  readonly logsOverwritesAfter?: bigint | undefined
   /** Reads entries in their physical order, for fast scans. Absent if the store has no such fast order. */
   readonly pages?: OrderedReads
   /** Reads the newest version at a path, even a tombstone or a version hidden for its future timestamp. */

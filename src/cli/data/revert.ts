@@ -61,7 +61,7 @@ const CAVEATS: Readonly<Record<RevertedPath['caveats'][number], string>> = {
   'written-again': 'a later write has replaced the change, and stays; check that it is right',
   'made-elsewhere':
     'another node made the change, and its edits just before may be missing here; its own history is exact',
-  'offline-edit-lost': 'an earlier edit of a device lost to the change; see skerry history',
+  'offline-edit-lost': 'an earlier edit of a device or peer lost to the change; see skerry history',
   'stamped-now':
     'the delete is too old to revert at its original timestamp, so edits from elsewhere are lost',
 }
@@ -220,7 +220,7 @@ function pathLines(report: RevertedPath): string[] {
   ]
   if (offlinePeers)
     notes.push(
-      `an earlier edit, addition or revert at or behind ${offlinePeers.join(', ')} may be missing, since that link may have been down; compare with 'skerry history PATH' there, and correct the entry once it is in sync`,
+      `an earlier edit, addition or revert at or behind ${offlinePeers.join(', ')} may be missing, since that link may have been down or behind; compare with 'skerry history PATH' there, and correct the entry once it is in sync`,
     )
   const line = [outcome, path, ...(fields.length > 0 ? [naming(fields)] : [])].join('\t')
   return [line, ...notes.map((note) => `\t${note}`)]

@@ -14,6 +14,12 @@ export { EntryWriter, type Outcome, restampedMergeMetadata } from './writing.ts'
 export type { Caveat } from './mistake.ts'
 export type { HistoryBreak, Mistake, PastVersion, PathHistory } from './path-history.ts'
 export { dataAfter, hasRevertIn, planRevert, type RevertRun } from './revert-order.ts'
+export {
+  type Overwrite,
+  type OverwriteReport,
+  overwritesIn,
+  overwritesOfDelivery,
+} from './replaced-writes.ts'
 export type { Restoration } from './restoration.ts'
 
 // Keep counters exact: recount after a late counter reset, and detect retries.

@@ -12,10 +12,24 @@ import {
   type SeenWrite,
 } from './path-history.ts'
 import { assignmentsIn } from './reading.ts'
+import {
+  accountsFor,
+  type Overwrite,
+  type OverwriteReport,
+  overwritesIn,
+} from './replaced-writes.ts'
 import { type Restoration, restored } from './restoration.ts'
 import { isSame } from './rule/changes.ts'
 import { dotted } from './rule/tree.ts'
-import { isCounter, isRevert, isRevertOf, isWrite, lastAssignment } from './rule/writes.ts'
+import {
+  isCounter,
+  isRevert,
+  isRevertOf,
+  isWrite,
+  lastAssignment,
+  revertOf,
+  type Timestamped,
+} from './rule/writes.ts'
 
 // Makes reverts in any order end as one revert of all their periods. A plan never returns to a write of a period that
 // was reverted before, and works out again each revert that may have copied the values of a mistake.
@@ -35,8 +49,21 @@ interface RevertOptions {
   /** True to finish the work that earlier reverts have left, even if the mistake has not touched the path. */
   readonly finishesRuns: boolean
   readonly isSharedWithLeader: boolean
-  /** The peers that may write the path. `linkedSince` is undefined for one that is not in sync now. */
-  readonly writers: readonly { readonly nodeId: string; readonly linkedSince: bigint | undefined }[]
+  /** The peers that may write the path, with their overwrites of it. */
+  readonly writers: readonly Writer[]
+}
+
+interface Writer extends Partial<OverwriteReport> {
+  readonly nodeId: string
+  /** Undefined if the peer is not in sync now. */
+  readonly linkedSince: bigint | undefined
+}
+
+/** A plan, with the versions from which it was made. */
+interface SourcedPlan extends RevertPlan {
+  readonly sources: PathHistory['versions']
+  /** The time at which it was carried out, if it was. */
+  readonly revertedAt?: bigint
 }
 
 /**
@@ -50,13 +77,66 @@ export function planRevert(
   const writes = new PathWrites(history, options.nodeId)
   const plan = checkedPlan(history, writes, mistake, options)
   const first = plan.restoration ? undefined : standingPlan(history, writes, mistake)
-  const { restoration } = first ?? plan
+  const sourced = first ?? { ...plan, sources: history.versions }
+  const mistakes = sourced.restoration ? mistakesIn(writes, mistake, options.runs) : []
+  const isMissed = missedBy(sourced, mistakes)
+  const current = history.versions.at(-1)!.entry
+  const hasLateEdit = history.versions
+    .slice(sourced.sources.length)
+    .flatMap(({ entry, isOverruled }) => (isOverruled ? overwritesIn(entry, current) : []))
+    .some((each) => !each.replaced!.isAddition && isMissed(each))
+  const late = hasLateEdit ? (['offline-edit-lost'] as const) : []
+  // A peer reports no edit that it has replaced by a mistake of its own.
+  const areReportsEnough = mistakes.every((write) => writes.isMadeHere(write))
+  const unproven = options.writers.filter(
+    (peer) => !areReportsEnough || !hasCompleteReport(peer, sourced, mistakes),
+  )
+  const offline = sourced.restoration
+    ? offlinePeersOf(history, writes, sourced.restoration, unproven)
+    : []
+  const overwritten = options.writers.filter(({ overwrites }) => overwrites?.some(isMissed))
   return {
     ...plan,
-    caveats: [...new Set([...plan.caveats, ...(first?.caveats ?? [])])],
+    caveats: [...new Set([...plan.caveats, ...(first?.caveats ?? []), ...late])],
     uncertain: [...new Set([...plan.uncertain, ...(first?.uncertain ?? [])])],
-    offlinePeers: restoration ? offlinePeersOf(history, writes, restoration, options.writers) : [],
+    offlinePeers: [...new Set([...overwritten.map(({ nodeId }) => nodeId), ...offline])],
   }
+}
+
+/** Lists the writes of the mistake, and those of earlier runs that had been overwritten and so got no revert. */
+function mistakesIn(
+  writes: PathWrites,
+  mistake: Mistake,
+  runs: readonly RevertRun[],
+): Timestamped[] {
+  const all = writes.all.map(({ write }) => write)
+  return all.filter(
+    (write) =>
+      writes.isOf(mistake, write) ||
+      (runs.some((run) => writes.isOf(run, write)) && !all.some((each) => isRevertOf(each, write))),
+  )
+}
+
+/** Returns a test for whether one of the mistakes, or its revert, may have replaced a write that the plan lacks. */
+function missedBy({ sources }: SourcedPlan, mistakes: readonly Timestamped[]) {
+  const isMistake = (write: Timestamped) => mistakes.some((each) => isWrite(each, write))
+  return (row: Overwrite): boolean =>
+    mistakes.some((write) => write.stamp <= row.last && revertOf(write).stamp >= row.first) &&
+    !sources.some(({ entry }) => accountsFor(entry, row, isMistake))
+}
+
+/** True if each earlier write of the peer has either arrived in time for the plan, or is in its report. */
+function hasCompleteReport(
+  { linkedSince, completeAfter }: Writer,
+  { revertedAt }: SourcedPlan,
+  mistakes: readonly Timestamped[],
+): boolean {
+  if (linkedSince === undefined || completeAfter === undefined || mistakes.length === 0)
+    return false
+  return (
+    linkedSince <= (revertedAt ?? linkedSince) &&
+    mistakes.every(({ stamp }) => stamp > completeAfter)
+  )
 }
 
 /** Recomputes this node's revert of the mistake, with its lasting caveats. Undefined unless it is still in effect. */
@@ -64,7 +144,7 @@ function standingPlan(
   history: PathHistory,
   writes: PathWrites,
   mistake: Mistake,
-): RevertPlan | undefined {
+): SourcedPlan | undefined {
   const { entry } = history.versions.at(-1)!
   const revert = assignmentsIn(entry).find(
     (each) =>
@@ -75,8 +155,10 @@ function standingPlan(
   const at = history.versions.findIndex((past) =>
     assignmentsIn(past.entry).some((each) => isWrite(each, revert)),
   )
-  const before = { ...history, versions: history.versions.slice(0, at) }
-  if (before.versions.at(-1)?.isOverruled !== false) return undefined
+  // The losers that arrived after the revert are listed before it.
+  const last = history.versions.slice(0, at).findLastIndex(({ isOverruled }) => !isOverruled)
+  if (last === -1) return undefined
+  const before = { ...history, versions: history.versions.slice(0, last + 1) }
   const plan = planMistake(before, new PathWrites(before, writes.nodeId), mistake)
   const current = versionIn(entry)
   const reset = [...current.fields.keys()]
@@ -84,6 +166,8 @@ function standingPlan(
     .map(dotted)
   return {
     ...plan,
+    sources: before.versions,
+    revertedAt: writes.all.find(({ write }) => isWrite(write, revert))!.storedAt,
     caveats: plan.caveats.filter((each) => each === 'history-gap' || each === 'offline-edit-lost'),
     uncertain: plan.uncertain.filter((name) => !reset.includes(name)),
   }

@@ -3,6 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import { assertKey } from '../../core/path.ts'
 import { momentOf } from '../../core/query/texts.ts'
 import { toSentPath } from '../../core/revert-report.ts'
+import { INQUIRY_MS } from '../../sync/fleet/inquiries.ts'
 import { assertMay, type TokenAuthenticator } from '../access/access.ts'
 import { connectionOf } from '../access/client.ts'
 import { OPERATORS, writerIn } from '../access/policy.ts'
@@ -19,7 +20,14 @@ export function revertRoute(
   tokens: TokenAuthenticator | undefined,
 ): void {
   const [store, state] = [node.store, node.state.text]
-  let inquired: (() => string[]) | undefined
+  const ask = async (pattern: string) => {
+    const [inquired, reports] = await Promise.all([
+      links.inquire(),
+      links.sync.inquiries.overwrites.askAll(pattern, INQUIRY_MS),
+    ])
+    return { pattern, inquired, reports }
+  }
+  let answers: Awaited<ReturnType<typeof ask>> | undefined
   app.post('/_skerry/revert', { config: { access: OPERATORS } }, async (request, reply) => {
     const names = ['key', 'since', 'until', 'by', 'after']
     const fields = bodyFields(request.body as Buffer | undefined, names)
@@ -36,13 +44,14 @@ export function revertRoute(
       throw skerryError('REQUEST_INVALID', 'the period ends before it begins')
     const asked = { pattern, mistake, after, isDryRun: isDry, reverter: writerIn(request) }
     // Ask only before the first page, since the writes of the revert itself put the peers behind.
-    if (after === undefined) inquired = await links.inquire()
+    if (after === undefined || answers?.pattern !== pattern) answers = await ask(pattern)
+    const { inquired, reports } = answers
     const { leaderKeys, writers, ...unseen } = await unseenPeers(links, pattern, inquired)
     return app.capacity.scan(reply, async () => {
       const page = await state.parts.reverter.page({
         ...asked,
         leaderKeys,
-        writers,
+        writers: writers.map((peer) => ({ ...peer, ...reports.get(peer.nodeId) })),
         from: connectionOf(request),
       })
       const userId = by === undefined ? undefined : tokens?.differingIdOf(by)

@@ -2,7 +2,7 @@ import { NS_PER_MS } from '../../core/env.ts'
 import { allLinkedSinceMs, type NodeReport, NOT_LINKED_MS } from '../../core/fleet/report.ts'
 import { intersect } from '../../core/path.ts'
 import type { PeerWriters, UnseenPeers, WritingPeer } from '../../core/revert-report.ts'
-import { KnownPeers } from '../../sync/peers/known.ts'
+import { KnownPeers, receivedKeys } from '../../sync/peers/known.ts'
 import { isOwnEpoch } from '../../sync/protocol/epochs.ts'
 import type { Links } from '../links/links.ts'
 
@@ -28,7 +28,7 @@ export async function unseenPeers(
   const leaderKeys: string[] = []
   const writers: WritingPeer[] = []
   for (const peer of known.all) {
-    const { nodeId, keys, receiveOnlyKeys, sendOnlyKeys, forgotten, durable, follows } = peer
+    const { nodeId, keys, receiveOnlyKeys, forgotten, durable, follows } = peer
     if (follows === false && !forgotten) leaderKeys.push(...keys)
     const isLinked = admitted.has(nodeId)
     if (forgotten || !(durable || isLinked) || ![...keys, ...receiveOnlyKeys].some(overlaps))
@@ -42,7 +42,7 @@ export async function unseenPeers(
     const since = others > peer.since ? others : peer.since
     writers.push({
       nodeId,
-      keys: [...keys.filter((key) => !sendOnlyKeys.includes(key)), ...receiveOnlyKeys],
+      keys: receivedKeys(peer),
       linkedSince: othersMs < NOT_LINKED_MS ? since : undefined,
     })
     const isAhead = keys.some(overlaps) && behind.some(keepsLostWrites)

@@ -4,11 +4,14 @@ import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
 import {
   joinEntries,
+  overwritesIn,
+  overwritesOfDelivery,
   restampedMergeMetadata,
   returnedWrite,
   wholeTimestamp,
 } from '../../core/merge/merge.ts'
 import { conflictsOf } from '../history/conflict.ts'
+import { overwriteOps } from '../history/overwrite-log.ts'
 import { deliveredEntry, editedEntry, reassertedEntry, restoredEntry } from './edits.ts'
 import { foldOps, recountedEntry } from './folds.ts'
 import { formerCounterOps } from './former-counters.ts'
@@ -348,6 +351,8 @@ export class Group extends Staging {
       this.#putDelivered(entry, stored)
       this.#annotate(entry, stored?.entry)
     }
+    if (stored && (outcome === 'overruled' || outcome === 'partly'))
+      this.overwrites.push(...overwritesOfDelivery(stored.entry, stamp, this.#context.nodeId))
     if (loser) this.#recordLoser(loser, this.held(path)!)
     return outcome
   }
@@ -411,6 +416,7 @@ export class Group extends Staging {
       const joined = this.#winner(stored, screened)
       const winner = joined.members ? await this.#recounted(stored?.entry, joined) : joined
       if (stored) contests.push(...conflictsOf(entry, stored, winner, this.#context.nodeId))
+      if (stored) this.#logOverwrites(entry, stored, winner, source)
       if (winner !== stored?.entry) {
         const taken = this.#migrated(winner)
         // A join that makes a plain tombstone has repeated an automatic delete, which is a local change.
@@ -430,6 +436,14 @@ export class Group extends Staging {
       if (this.held(path)!.visibleEntry !== undefined) aside.push(path)
     }
     return { changed, aside, contests, beaten }
+  }
+
+  /** Logs the writes that a merge keeps from reaching the peer, and those of the peer that get no further. */
+  #logOverwrites(offered: Entry, stored: StoredVersion, winner: Entry, source: MergeSource): void {
+    if (source.hasSeen === undefined || stored.from === source.peer) return
+    const losers = source.hasSeen(offered.path, stored.seq) ? [offered] : [offered, stored.entry]
+    for (const loser of losers)
+      for (const row of overwritesIn(loser, winner, this.#context.nodeId)) this.overwrites.push(row)
   }
 
   /** Hides a peer's version that may destroy data, or repeats the delete that it would undo. False if it can merge. */
@@ -581,6 +595,8 @@ export class Group extends Staging {
     const steps: StoreStep[] = [...this.metadata.values(), ...withholding, ...history]
     const edits = this.changes.filter(({ entry }) => entry.members)
     if (edits.length > 0) steps.push(...(await foldOps(edits, this.#context)))
+    if (this.overwrites.length > 0)
+      steps.push(...(await overwriteOps(this.overwrites, this.#context)))
     steps.push(...formerCounterOps(this.changes, this.#context.clock.mark, this.#context.hash))
     for (const [path, old] of this.collected) steps.push({ path, old })
     for (const [path, stored] of this.records) {

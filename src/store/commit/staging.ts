@@ -1,4 +1,5 @@
 import { sizeOf } from '../../core/entry.ts'
+import type { Overwrite } from '../../core/merge/merge.ts'
 import type { HistoryChange } from '../history/change.ts'
 import type { EngineOp } from '../engine.ts'
 import type { Delay } from '../entry-store.ts'
@@ -35,13 +36,14 @@ export class Staging {
   /** The total size of the entries that this group commit had read before the current request began. */
   protected loadedBefore = 0
   protected readonly withheld: Withheld[] = []
+  protected readonly overwrites: Overwrite[] = []
   /** The principal of the current write, if known. */
   protected by: Writer | undefined
   /** The work of listeners that the answers wait for. */
   readonly delays: Promise<void>[] = []
   readonly #callbacks: (() => void)[] = []
   #undoLog: [map: Map<string, unknown>, key: string, before: unknown][] = []
-  readonly #lists = [this.changes, this.history, this.withheld, this.#callbacks]
+  readonly #lists = [this.changes, this.history, this.withheld, this.overwrites, this.#callbacks]
 
   constructor(seq: number, epoch: string, rangeDeletes: readonly RangeDelete[]) {
     this.seq = seq
@@ -51,7 +53,7 @@ export class Staging {
 
   get isEmpty(): boolean {
     const keys = this.records.size + this.collected.size + this.metadata.size
-    return keys + this.history.length + this.withheld.length === 0
+    return keys + this.history.length + this.withheld.length + this.overwrites.length === 0
   }
 
   get isFull(): boolean {

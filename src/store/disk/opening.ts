@@ -46,7 +46,9 @@ export async function openStore(
     throw skerryError('OPTION_INVALID', 'id', nodeId, why)
   }
   const before = known ?? newIdentity(env, nodeId ?? origin ?? randomId(env))
-  const named = { ...before, nodeId: nodeId ?? before.nodeId }
+  // Another server of a shared store may be of a release that logs no overwrites.
+  const log = !engine.sharing && { logsOverwritesAfter: mark > env.now() ? mark : env.now() }
+  const named = { ...log, ...before, nodeId: nodeId ?? before.nodeId }
   // A server that joins others must not end the run that their links are in.
   const identity = known && engine.sharing ? named : startRun(env, named, seq + 1)
   // A tool such as `restore` opens the store without a policy, and changes no entry.

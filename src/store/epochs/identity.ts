@@ -1,4 +1,4 @@
-import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readCount, readText, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import { type Env, randomId } from '../../core/env.ts'
 import type { Position } from '../store.ts'
 
@@ -29,6 +29,8 @@ export interface Identity {
   readonly formerly: readonly FormerEpoch[]
   /** Changes up to this sequence number are assumed replicated, since peers' acknowledgements may have been lost. */
   readonly acknowledgedTo: number
+  /** The start of the overwrite log. A new epoch drops it, and so does a start by a release that keeps no such log. */
+  readonly logsOverwritesAfter?: bigint
 }
 
 export function newIdentity(env: Env, nodeId: string): Identity {
@@ -87,11 +89,15 @@ export function packIdentity(identity: Identity): Uint8Array {
     ending ? [packRuns(ending.runs), ending.seq] : null,
   )
   const names = formerly.map((former) => former.epoch)
-  return pack([nodeId, epoch, packRuns(identity.runs), names, acknowledgedTo, endings])
+  const logged = identity.logsOverwritesAfter === undefined ? [] : [identity.logsOverwritesAfter]
+  return pack([nodeId, epoch, packRuns(identity.runs), names, acknowledgedTo, endings, ...logged])
 }
 
 export function unpackIdentity(bytes: Uint8Array): Identity {
-  const [nodeId, epoch, runs, names, acknowledgedTo, said] = readTuple(unpack(bytes), 'identity')
+  const [nodeId, epoch, runs, names, acknowledgedTo, said, logged] = readTuple(
+    unpack(bytes),
+    'identity',
+  )
   const endings = readTuple(said ?? [], 'endings of former epochs').map(unpackEnding)
   return {
     nodeId: readText(nodeId, 'node id'),
@@ -101,6 +107,7 @@ export function unpackIdentity(bytes: Uint8Array): Identity {
       return { epoch: readText(name, 'epoch'), ending: endings[i] }
     }),
     acknowledgedTo: readCount(acknowledgedTo ?? 0, 'acknowledged sequence'),
+    ...(logged !== undefined && { logsOverwritesAfter: readTimestamp(logged, 'start of log') }),
   }
 }
 

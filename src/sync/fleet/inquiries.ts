@@ -5,7 +5,14 @@ import { counted } from '../../core/fleet/format.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 import { Stranded } from '../peers/stranded.ts'
-import { FOLLOWS, type Inquiry, type InquiryAnswer, supports } from '../protocol/messages.ts'
+import {
+  FOLLOWS,
+  type Inquiry,
+  type InquiryAnswer,
+  type OverwriteQuery,
+  supports,
+} from '../protocol/messages.ts'
+import { OverwriteQueries } from './overwrites.ts'
 import { auditPushedKeys } from './pushed-audit.ts'
 
 /** The time that a peer has to receive this node's changes, and to answer. */
@@ -43,6 +50,7 @@ export interface InquiryHost {
  * follower's latest write, and a connection may have failed since.
  */
 export class Inquiries {
+  readonly overwrites: OverwriteQueries
   readonly #context: SyncContext
   readonly #host: InquiryHost
   /** The checks of those who wait for an acknowledgement, an answer, or the end of a link. */
@@ -55,6 +63,9 @@ export class Inquiries {
   constructor(context: SyncContext, host: InquiryHost) {
     this.#context = context
     this.#host = host
+    this.overwrites = new OverwriteQueries(context, (link, withinMs, query) =>
+      this.#ask(link, withinMs, false, query),
+    )
   }
 
   /** Asks all peers, which ask their followers. Resolves to the ids of the peers that are not known to be in sync. */
@@ -132,7 +143,12 @@ export class Inquiries {
     return true
   }
 
-  async #ask(link: Link, withinMs: number, audit: boolean): Promise<InquiryAnswer | undefined> {
+  async #ask(
+    link: Link,
+    withinMs: number,
+    audit: boolean,
+    query?: OverwriteQuery,
+  ): Promise<InquiryAnswer | undefined> {
     const { env } = this.#context
     const endMs = env.monotonicMs() + withinMs
     const isDelivered = await this.#deliver(link, Math.min(withinMs, INQUIRY_MS) / 2)
@@ -141,7 +157,7 @@ export class Inquiries {
     const id = ++this.#lastId
     const asked: Asked = { link }
     this.#asked.set(id, asked)
-    link.wire.send({ kind: 'inquiry', id, withinMs: leftMs, audit })
+    link.wire.send({ kind: 'inquiry', id, withinMs: leftMs, audit, ...(query && { query }) })
     await this.#until(link, leftMs, () => asked.answer !== undefined)
     this.#asked.delete(id)
     return asked.answer && { ...asked.answer, inStep: asked.answer.inStep && isDelivered }
@@ -153,9 +169,12 @@ export class Inquiries {
     this.#answering.set(link, answering + 1)
     const withinMs = Math.min(inquiry.withinMs, INQUIRY_MS) * PASSED_ON
     const endMs = this.#context.env.monotonicMs() + withinMs
-    const areFollowersInStep = !link.leads || (await this.#askFollowers(link, withinMs))
+    const { query } = inquiry
+    const report = query && (await this.overwrites.answer(link, query, withinMs))
+    const areFollowersInStep =
+      query !== undefined || !link.leads || (await this.#askFollowers(link, withinMs))
     const isDelivered = await this.#deliver(link, endMs - this.#context.env.monotonicMs())
-    await this.#host.report(link)
+    if (!query) await this.#host.report(link)
     // A peer with limited permissions must not learn of other data, nor make this node read it all.
     const onlyHere =
       inquiry.audit && !link.restricted && link.open ? await this.#auditFor(link) : null
@@ -163,6 +182,7 @@ export class Inquiries {
     link.wire.send({
       ...{ kind: 'inquiry-answer', id: inquiry.id, onlyHere: JSON.stringify(onlyHere) },
       inStep: areFollowersInStep && isDelivered,
+      ...(report && { report }),
     })
   }
 

@@ -37,6 +37,11 @@ export interface KnownPeer {
   readonly forgotten: boolean
 }
 
+/** Lists the paths and globs whose writes this node receives from a peer. */
+export function receivedKeys({ keys, sendOnlyKeys, receiveOnlyKeys }: KnownPeer): string[] {
+  return [...keys.filter((key) => !sendOnlyKeys.includes(key)), ...receiveOnlyKeys]
+}
+
 /** The storage encoding of a peer's record. Older releases wrote only the fields up to `forgotten`. */
 const PEER = record<Omit<KnownPeer, 'nodeId'>>({
   epoch: text,

@@ -1,5 +1,7 @@
 import { pack, type Packable, readCount, readTuple, unpack } from '../../core/codec.ts'
 import { skerryError } from '../../core/errors.ts'
+import type { OverwriteReport } from '../../core/merge/merge.ts'
+import { overwriteTuple, readOverwrite } from '../../store/history/overwrite-log.ts'
 import type { Position } from '../../store/store.ts'
 import {
   bytes,
@@ -22,7 +24,7 @@ import {
   text,
   texts,
 } from './fields.ts'
-import type { Compared, Forget, Message, Tail } from './messages.ts'
+import type { Compared, Forget, Message, OverwriteQuery, Tail } from './messages.ts'
 import { bothWays, type Offer } from './sharing.ts'
 
 type Kind = Message['kind']
@@ -45,6 +47,9 @@ function format<T>(permissions: Format<T>['rights'], fields: NoInfer<Fields<T>>)
 const entries = list(entry)
 const cutoffs = optional(list(cutoff))
 const position = nullable(record<Position>({ epoch: text, run: text, seq: count }))
+const query = optional(record<OverwriteQuery>({ id: text, pattern: text }))
+const overwrites = list({ write: overwriteTuple, read: readOverwrite })
+const report = optional(record<OverwriteReport>({ overwrites, completeAfter: nullable(stamp) }))
 
 const differing: Field<Compared['differing']> = {
   write: (pairs) => pairs.flat(),
@@ -190,8 +195,8 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   files: format('shared', { body: opaque }),
   'tail-wanted': format('shared', { id: count, ends: counts, checksums: counts }),
   tail: format('shared', { id: count, omitted: count, bytes }),
-  inquiry: format('none', { id: count, withinMs: count, audit: flag }),
-  'inquiry-answer': format('none', { id: count, inStep: flag, onlyHere: text }),
+  inquiry: format('none', { id: count, withinMs: count, audit: flag, query }),
+  'inquiry-answer': format('none', { id: count, inStep: flag, onlyHere: text, report }),
   // No permission needed: a leader picks the user list by the link's place, and a follower accepts one only from
   // the leader that it has asked.
   'people-held': format('none', { digest: text, wants: flag, fault: nullable(text) }),

@@ -1,6 +1,7 @@
 import type { Packable } from '../../core/codec.ts'
 import type { Cutoff } from '../../store/replication.ts'
 import type { Entry } from '../../core/entry.ts'
+import type { OverwriteReport } from '../../core/merge/merge.ts'
 import type { Position } from '../../store/store.ts'
 import type { Offer } from './sharing.ts'
 
@@ -28,6 +29,7 @@ export const OLDEST_PROTOCOL = 1
  * - `user-ids`: the users of a list may have the fields `id` and `unlocks`
  * - `retired-fields`: a permission matches no entry from which a migration has retired a field of its conditions
  * - `team-roles`: a list of users may have more than 1,000 roles
+ * - `overwrites`: an inquiry can ask for the writes that were replaced before they were passed on
  */
 export const FEATURES = [
   'withheld',
@@ -47,6 +49,7 @@ export const FEATURES = [
   'user-ids',
   'retired-fields',
   'team-roles',
+  'overwrites',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be notified of its leader's address changes. */
@@ -410,6 +413,14 @@ export interface Inquiry {
   readonly withinMs: number
   /** True to ask for everything that only the receiver has, shared or not. */
   readonly audit: boolean
+  /** Asks for the overwrites under a pattern, in place of a fresh report. Requires `overwrites`. */
+  readonly query?: OverwriteQuery | undefined
+}
+
+export interface OverwriteQuery {
+  /** Stays the same when the query is forwarded. */
+  readonly id: string
+  readonly pattern: string
 }
 
 export interface InquiryAnswer {
@@ -419,6 +430,8 @@ export interface InquiryAnswer {
   readonly inStep: boolean
   /** The result of an audit as a JSON list; `null` without one. */
   readonly onlyHere: string
+  /** The answer to the inquiry's `query`. */
+  readonly report?: OverwriteReport | undefined
 }
 
 /** A follower's report to its leader on the list of users that it has. Requires the `people` extension. */

@@ -116,6 +116,7 @@ export class Intake {
       peer: peer.nodeId,
       checkpoints: seq === undefined ? [] : [incoming.saw(seq)],
       repair: true,
+      hasSeen: peerHasSeen,
       doubted,
       deleted,
       evicted: evictedByPeer(this.#link),

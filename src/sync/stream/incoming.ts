@@ -4,6 +4,8 @@ import type { Changes } from '../protocol/messages.ts'
 import { evictedByPeer, type Peering } from '../protocol/peering.ts'
 import { TailReceiver } from './tails.ts'
 
+type IncomingLink = Peering & { readonly peerHasSeen: (path: string, seq: number) => boolean }
+
 /**
  * Merges one peer's stream of changes into the local store. Saves the position in that stream (the checkpoint)
  * atomically with the changes, so it never runs ahead of the data. Saves no checkpoint for a path or glob during its
@@ -11,7 +13,7 @@ import { TailReceiver } from './tails.ts'
  */
 export class Incoming {
   readonly tails: TailReceiver
-  readonly #link: Peering
+  readonly #link: IncomingLink
   readonly #repairing: Set<string>
   #received: number
   /** The sequence number up to which this node has durably stored the peer's changes. */
@@ -33,7 +35,7 @@ export class Incoming {
    * @param start the sequence number in the peer's change feed at which the stream starts
    * @param repairing the replicated paths and globs that can't resume from a checkpoint
    */
-  constructor(link: Peering, start: number, repairing: readonly string[]) {
+  constructor(link: IncomingLink, start: number, repairing: readonly string[]) {
     this.#link = link
     this.tails = new TailReceiver(link)
     this.#repairing = new Set(repairing)
@@ -92,11 +94,11 @@ export class Incoming {
     const doubted = new Set(checks.flatMap((paths) => paths()))
     const checkpoints = this.#checkpoints(upTo)
     // Save the checkpoint before acknowledging: a checkpoint below an acknowledgement means a rollback.
-    const { store, peer } = this.#link
+    const { store, peer, peerHasSeen: hasSeen } = this.#link
     const evicted = evictedByPeer(this.#link)
     const merged =
       entries.length > 0
-        ? await store.merge(entries, { peer: peer.nodeId, checkpoints, doubted, evicted })
+        ? await store.merge(entries, { peer: peer.nodeId, checkpoints, doubted, evicted, hasSeen })
         : await store.saveCheckpoints(checkpoints).then(() => undefined)
     this.merged = upTo
     return merged

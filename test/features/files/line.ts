@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { Deferred } from '../../../src/core/deferred.ts'
 
 /** A bad line to a node. All its connections share one queue each way, as behind a modem. */
 export class Line {
@@ -48,6 +49,13 @@ export class Line {
 
   up(): void {
     this.downFrom = Infinity
+  }
+
+  /** Holds back what goes to the node (`up`) or comes from it. Returns a function that lets it through. */
+  hold(direction: 'up' | 'down'): () => void {
+    const [way, released] = [direction === 'up' ? 0 : 1, new Deferred<void>()]
+    this.#queues[way] = this.#queues[way]!.then(() => released.promise)
+    return () => released.resolve()
   }
 
   #drop(): void {

@@ -177,8 +177,9 @@ test('a revert fails where a disconnected peer may have added to a counter or re
 
   north = await leader.shop('north', { ...options, keys })
   await expect.poll(async () => (await pulled()).stderr).toBe('')
-  for (const revert of [afterReturn, onlyOwn])
-    expect(await revert()).toMatchObject(failsFor('north'))
+  for (const revert of [patched, onlyOwn]) expect(await revert()).toMatchObject(failsFor('north'))
+  // This recomputes the revert of the counter, whose addition has either arrived late or was replaced.
+  expect(await afterReturn()).toMatchObject({ code: 1 })
   expect((await run(['history', PATH, '--url', north.url])).stdout).toContain('99')
   await state.patch(PATH, { left: 99 })
   expect(await patched()).toMatchObject({ code: 0 })

@@ -1,0 +1,81 @@
+import { randomId } from '../../core/env.ts'
+import type { OverwriteReport } from '../../core/merge/merge.ts'
+import { assertKey, intersect } from '../../core/path.ts'
+import { compacted, loadOverwrites, within } from '../../store/history/overwrite-log.ts'
+import type { SyncContext } from '../link/context.ts'
+import type { Link } from '../link/link.ts'
+import { receivedKeys } from '../peers/known.ts'
+import { type InquiryAnswer, type OverwriteQuery, supports } from '../protocol/messages.ts'
+
+/** Limit on the detailed rows of an answer, which must cross a slow link in time. */
+const MAX_ROWS = 200
+
+const REMEMBERED_QUERIES = 100
+const END_OF_TIME = 2n ** 63n - 1n
+
+type Ask = (
+  link: Link,
+  withinMs: number,
+  query: OverwriteQuery,
+) => Promise<InquiryAnswer | undefined>
+
+/** Collects, for a revert, the writes that other nodes have replaced before passing them on. */
+export class OverwriteQueries {
+  readonly #context: SyncContext
+  readonly #ask: Ask
+  /** The hashed ids of the last queries. Each is forwarded once, since links may form cycles. */
+  #forwarded: string[] = []
+
+  constructor(context: SyncContext, ask: Ask) {
+    this.#context = context
+    this.#ask = ask
+  }
+
+  /** Resolves to a report for each linked peer that may write the pattern, unless its release has none. */
+  askAll(pattern: string, withinMs: number): Promise<Map<string, OverwriteReport>> {
+    return this.#forward({ id: randomId(this.#context.env), pattern }, withinMs)
+  }
+
+  /** Reports on this node and on the nodes behind it, as far as the link carries their writes. */
+  async answer(link: Link, query: OverwriteQuery, withinMs: number): Promise<OverwriteReport> {
+    const { store, known, admitted } = this.#context
+    assertKey(query.pattern)
+    const shared = overlap(link.session?.sharing.sent ?? [], query.pattern)
+    if (shared.length === 0) return { overwrites: [], completeAfter: undefined }
+    const others = await this.#forward(query, withinMs, link)
+    let completeAfter = store.logsOverwritesAfter
+    for (const peer of known.all) {
+      const { nodeId, forgotten, durable } = peer
+      if (nodeId === link.peer!.nodeId || forgotten || !(durable || admitted.has(nodeId))) continue
+      if (overlap(receivedKeys(peer), query.pattern).length === 0) continue
+      const theirs = others.get(nodeId)?.completeAfter
+      if (theirs === undefined || theirs > (completeAfter ?? theirs)) completeAfter = theirs
+    }
+    const rows = [...others.values()].flatMap(({ overwrites }) => overwrites)
+    const overwrites = compacted(within(rows.concat(await loadOverwrites(store)), shared), MAX_ROWS)
+    return { overwrites, completeAfter }
+  }
+
+  async #forward(query: OverwriteQuery, withinMs: number, asker?: Link) {
+    const reports = new Map<string, OverwriteReport>()
+    const hash = this.#context.env.hash(query.id)
+    if (this.#forwarded.includes(hash)) return reports
+    this.#forwarded = [hash, ...this.#forwarded].slice(0, REMEMBERED_QUERIES)
+    const asked = [...this.#context.admitted].map(async ([nodeId, link]) => {
+      const shared = overlap(link.session?.sharing.taken ?? [], query.pattern)
+      if (link === asker || shared.length === 0 || !supports(link.peer!, 'overwrites')) return
+      const answer = await this.#ask(link, withinMs, query)
+      // A peer with a backlog may still have any write to send, or to lose.
+      const { overwrites, completeAfter } = (answer?.inStep ? answer.report : undefined) ?? {
+        overwrites: [{ path: query.pattern, first: 0n, last: END_OF_TIME }],
+      }
+      reports.set(nodeId, { overwrites: within(overwrites, shared), completeAfter })
+    })
+    await Promise.all(asked)
+    return reports
+  }
+}
+
+function overlap(keys: readonly string[], pattern: string): string[] {
+  return keys.flatMap((key) => intersect(key, pattern) ?? [])
+}
