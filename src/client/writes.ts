@@ -79,6 +79,8 @@ export interface PendingWrite {
   readonly setBack?: bigint
   /** Set if the node is to check a patch of this write for mistakes, since the device may not know its entry. */
   readonly checked?: true
+  /** How far the node's time has moved towards the device's clock since the write; null if it has moved away. */
+  readonly stepMs?: number | null
   /** For each part of the write: the timestamp of the version that the device had, and a number that grows. */
   readonly seen?: readonly (readonly [stamp: string, serial: number] | null)[]
   /** The client id to send this write under. It is set for a retry, and for a write of another user of this device. */

@@ -130,6 +130,8 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare' | 'caller' | 'e
   readonly stamp: bigint
   /** How far the client has corrected the timestamp. An addition is known by the one that it had first. */
   readonly setBack?: bigint | undefined
+  /** How far the node's time has moved against the device's clock since the write, in nanoseconds, if that is known. */
+  readonly step?: bigint | undefined
   /**
    * The timestamp of the version that the client had read, if that is not below the write's. The write follows that
    * version by `serial` nanoseconds, which grows with each write of the client.

@@ -28,6 +28,8 @@ import { Expansions } from './glob-deletes/expansions.ts'
 import { RangeDeletes } from './glob-deletes/range-deletes.ts'
 import type { Knowledge } from './commit/replaced.ts'
 import { restamp } from './clock/restamp.ts'
+import { Corrections } from './commit/corrections.ts'
+import { horizonAt } from './commit/edits.ts'
 import { WriteTimes } from './clock/write-times.ts'
 import { StoreFollower } from './shared/follower.ts'
 import * as port from './store.ts'
@@ -47,6 +49,7 @@ export class LocalStore implements port.Store {
   readonly #engine: ClosableEngine
   readonly #clock: HybridClock
   readonly #writeTimes: WriteTimes
+  readonly #corrections: Corrections
   readonly #ledger: Opened['ledger']
   readonly #feed: Feed
   readonly #digests: Digests
@@ -122,6 +125,7 @@ export class LocalStore implements port.Store {
     const drift = options.maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
     this.#clock = new HybridClock(() => env.now(), opened.mark, drift)
     this.#writeTimes = new WriteTimes(env, this.#clock, opened.moments)
+    this.#corrections = new Corrections(this.#engine, () => this.#writeTimes.wrongPeriods(), env.hash)
     this.#digests = new Digests(this.#engine, env)
     this.#ranges = new RangeDeletes(env, this.#engine, this.#submit, options.deletesPerStep)
     this.pages = new Reader(this.#engine, env, this.#ranges, options.cacheCharacters)
@@ -411,6 +415,8 @@ export class LocalStore implements port.Store {
       clock: this.#clock,
       feed: this.#feed,
       written: this.#writeTimes,
+      corrections: this.#corrections,
+      horizon: horizonAt(this.time(), { tombstoneTtlMs: this.#tombstoneTtlMs }),
       knowledge: this.#knowledge,
       renew: (group) => this.#beginEpoch(group, identities.renewed),
       submit: this.#submit,
@@ -507,6 +513,7 @@ export class LocalStore implements port.Store {
       epoch: this.epoch,
       clock: this.#clock,
       tombstoneTtlMs: this.#tombstoneTtlMs,
+      corrections: this.#corrections,
       annotator: this.#annotator,
       guards: this.#guards,
       migrator: this.migrator,

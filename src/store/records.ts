@@ -19,6 +19,10 @@ const BACKED_UP = {
   restamped: 'restamped ',
   /** The writes of an outbox that lost, so that a second delivery gets the same response. */
   lost: 'lost ',
+  /** The last periods in which the clock was wrong, with its errors. */
+  correctedPeriods: 'corrected periods',
+  /** How a clock correction has moved the writes of an entry, by hashed path. */
+  correctedEntry: 'corrected/',
   /** The hashed paths and the timestamps of the last purged tombstones, by page. */
   purged: 'purged ',
   /** Set once the change feed has had a consumer. */

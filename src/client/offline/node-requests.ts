@@ -55,9 +55,10 @@ export function writeJson(
 }
 
 /** Builds the fields that put a write in order where a wrong clock keeps its timestamp from doing so. */
-function orderJson({ stamp, seen }: PendingWrite): string {
+function orderJson({ stamp, seen, stepMs = 0 }: PendingWrite): string {
   const [read = 0, serial] = seen?.[0] ?? []
-  return BigInt(read) < stamp ? '' : `,"seen":${read},"serial":${serial}`
+  const step = stepMs === null ? '' : `,"stepMs":${stepMs}`
+  return BigInt(read) < stamp ? step : `${step},"seen":${read},"serial":${serial}`
 }
 
 /** A node's answer to one delivered write. A valid one has an outcome or an error. */

@@ -1,18 +1,79 @@
 import { CLIENT_ORIGIN } from '../author.ts'
-import type { Entry } from '../entry.ts'
+import { type Entry, timestampOf } from '../entry.ts'
+import { NS_PER_MS } from '../env.ts'
 import { ledgerIn } from './encoding/pages.ts'
 import { versionIn } from './entries.ts'
+import { lastWriteBeforeMigration } from './migration/derived.ts'
+import { assignmentsIn } from './reading.ts'
 import type { Edit } from './rule/addition.ts'
 import { leavesOf } from './rule/changes.ts'
 import { authorOf } from './rule/ledger.ts'
 import { wayTo } from './rule/tree.ts'
-import { isRevert, type Timestamped } from './rule/writes.ts'
+import { isRevert, lastWrite, type Timestamped } from './rule/writes.ts'
 
 // Answers questions about the writes of offline clients in an entry.
+
+/** A write that is delivered within this time comes from a connected client. */
+export const FRESH_NS = 2000n * NS_PER_MS
+
+/**
+ * A node corrects the timestamp of a device's write only by multiples of this prime, about a millisecond. Any node can
+ * then recognise the write when the device sends it again.
+ */
+const CORRECTION_UNIT_NS = 1_000_003n
 
 /** Goes by the origin, since a patched entry does not record which node accepted its whole write. */
 export function isDeviceWrite(write: Timestamped): boolean {
   return write.author.origin.startsWith(CLIENT_ORIGIN) && !isRevert(write)
+}
+
+/**
+ * Returns the node that made or accepted the write from which an entry has its timestamp, if there is such a write.
+ * Each delivery that arrives out of order adds 1 ns to that timestamp.
+ */
+export function timestampingNode(entry: Entry): string | undefined {
+  const version = versionIn(entry)
+  const last = lastWriteBeforeMigration(version) ?? lastWrite(version)
+  const added = timestampOf(entry) - last.stamp
+  if (added < 0n || added > NS_PER_MS || isRevert(last)) return undefined
+  return last.author.via ?? last.author.origin
+}
+
+/** Lists the whole write and the assignments of an entry that come from devices. */
+export function deviceAssignmentsIn(entry: Entry): Timestamped[] {
+  return assignmentsIn(entry).filter(isDeviceWrite)
+}
+
+/** Rounds up the corrected timestamp of an entry, so that {@link correctedCopyIn} finds its devices' writes. */
+export function alignedCorrection(entry: Entry, timestamp: bigint): bigint {
+  if (deviceAssignmentsIn(entry).length === 0) return timestamp
+  const { stamp } = lastWrite(versionIn(entry))
+  return stamp + alignedShift(timestamp - stamp)
+}
+
+/** Rounds up the amount by which a device's write is moved. */
+export function alignedShift(shift: bigint): bigint {
+  const rest = -shift % CORRECTION_UNIT_NS
+  return shift + (rest < 0n ? rest + CORRECTION_UNIT_NS : rest)
+}
+
+/** Finds a device's write that another node has accepted with the timestamp `minted`, and may have corrected. */
+export function correctedCopyIn(
+  entry: Entry,
+  clients: readonly string[],
+  minted: bigint,
+  nodeId: string,
+): Timestamped | undefined {
+  return deviceAssignmentsIn(entry).find(
+    ({ stamp, author: { origin, via } }) =>
+      clients.includes(origin) && via !== nodeId && (minted - stamp) % CORRECTION_UNIT_NS === 0n,
+  )
+}
+
+/** Lists by how much other nodes may have moved their additions. A row's serial number keeps the time of its arrival. */
+export function rowShiftsIn(entry: Entry, nodeId: string): bigint[] {
+  const { rows } = ledgerIn(versionIn(entry).pages)
+  return rows.flatMap(({ source, stamp, serial }) => (source.startsWith(`${nodeId} `) ? [] : stamp - serial))
 }
 
 /**

@@ -58,7 +58,17 @@ export {
 } from './rule/writes.ts'
 
 // Ask about the writes of offline clients.
-export { competingWrites, isDeviceWrite } from './device-writes.ts'
+export {
+  alignedCorrection,
+  alignedShift,
+  competingWrites,
+  correctedCopyIn,
+  deviceAssignmentsIn,
+  FRESH_NS,
+  isDeviceWrite,
+  rowShiftsIn,
+  timestampingNode,
+} from './device-writes.ts'
 
 // Read JSON field by field.
 export { amountOf, amountText } from './rule/amount.ts'

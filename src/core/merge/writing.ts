@@ -2,6 +2,7 @@ import { crc32OfAscii } from '../crc32.ts'
 import { type Entry, type Hash, timestampOf } from '../entry.ts'
 import { NS_PER_MS } from '../env.ts'
 import type { HybridClock } from '../hlc.ts'
+import { FRESH_NS } from './device-writes.ts'
 import { applyPaged, paged, plain, type Version, withNullsCounted } from './encoding/paged.ts'
 import { idRangesIn, ledgerIn, rowWith, talliesIn } from './encoding/pages.ts'
 import { joinEntries, mergedEntry, versionIn } from './entries.ts'
@@ -34,9 +35,6 @@ import { conversionOf, migratedVersion, tiesWithDefault, withKeptFields } from '
 import type { Step } from './migration/steps.ts'
 
 // Makes the entries of writes that change single fields, and of the writes of offline clients.
-
-/** An addition that is delivered within this time comes from a connected client. */
-const FRESH_NS = 2000n * NS_PER_MS
 
 /** The node that accepts a write. */
 export interface Acceptor {

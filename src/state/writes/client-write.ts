@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '../../core/env.ts'
 import { CLIENT_ORIGIN } from '../../core/author.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { MAX_WRITE_SERIAL } from '../../core/hlc.ts'
@@ -21,6 +22,7 @@ const FIELDS = [
   'data',
   'stamp',
   'setBack',
+  'stepMs',
   'seen',
   'serial',
   'outbox',
@@ -29,7 +31,7 @@ const FIELDS = [
 ]
 
 /** A write that a client queued locally, possibly while offline, and has now sent to this node. */
-export interface ClientWrite extends Pick<Delivery, 'place' | 'setBack' | 'seen'> {
+export interface ClientWrite extends Pick<Delivery, 'place' | 'setBack' | 'step' | 'seen'> {
   /** The kind of write. A `push` arrives as a `set`, because the client has already generated the new path. */
   readonly kind: 'set' | 'patch' | 'add' | 'delete'
   /** The path to write. It may be a glob only if `kind` is `delete`. */
@@ -121,8 +123,15 @@ function readWrite(fields: ReadonlyMap<string, string>): ClientWrite {
     data: fields.get('data') ?? '',
     stamp: timestampIn(fields, 'stamp'),
     setBack,
+    step: fields.has('stepMs') ? stepIn(fields) : undefined,
     seen: fields.has('seen') ? seenIn(fields) : undefined,
   }
+}
+
+function stepIn(fields: ReadonlyMap<string, string>): bigint {
+  const text = fields.get('stepMs')!
+  if (!/^-?\d{1,16}$/.test(text)) invalid("'stepMs' is a whole number")
+  return BigInt(text) * NS_PER_MS
 }
 
 function seenIn(fields: ReadonlyMap<string, string>): Delivery['seen'] {

@@ -215,7 +215,7 @@ function deliveriesOf(
   planned: readonly Write[],
   guard: (decide: Decide) => Decide,
 ): Delivery[] {
-  const { stamp, setBack, seen, place } = write
+  const { stamp, setBack, step, seen, place } = write
   const { isVoid, authorize, admit, amounts, isFiltered, mayBeEvicted } = planner.delivering(
     requestOf(write),
   )
@@ -228,6 +228,7 @@ function deliveriesOf(
     stamp,
     isDelete: write.kind === 'delete',
     setBack,
+    step,
     seen,
     place,
     amounts,

@@ -1,14 +1,21 @@
-import { type Entry, timestampOf } from '../../core/entry.ts'
+import { compare, type Entry, timestampOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import { EVERYTHING } from '../../core/path.ts'
-import { timestampOrigin } from '../../core/merge/merge.ts'
+import {
+  competingWrites,
+  deviceAssignmentsIn,
+  isDeviceWrite,
+  lastWriteIn,
+  timestampOrigin,
+} from '../../core/merge/merge.ts'
 import type { Feed } from '../feed/feed.ts'
+import type { Corrections, WrongPeriod } from '../commit/corrections.ts'
 import type { Group } from '../commit/group.ts'
 import type { Submit } from '../commit/queue.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import type { StoreEngine } from '../store-engine.ts'
-import type { Knowledge } from '../commit/replaced.ts'
-import type { WriteTimes } from './write-times.ts'
+import { floorOf, isOwn, type Knowledge } from '../commit/replaced.ts'
+import type { WriteTimes, WrongTimes } from './write-times.ts'
 
 interface RestampHost {
   readonly engine: Pick<StoreEngine, 'walk'>
@@ -16,6 +23,9 @@ interface RestampHost {
   readonly feed: Feed
   readonly written: WriteTimes
   readonly knowledge: Knowledge
+  readonly corrections: Corrections
+  /** The time before which corrections may be forgotten. */
+  readonly horizon: bigint
   /** Gives the store's change feed a new epoch (identity), as part of the group commit `group`. */
   renew(group: Group): void
   readonly submit: Submit
@@ -31,14 +41,16 @@ export async function restamp(host: RestampHost): Promise<number> {
   const survey = new DriftSurvey(clock)
   const wrong = new Set<string>()
   const note = (stored: StoredVersion): void => {
-    const [{ entry }, seq] = [stored, writeSeqOf(stored)]
+    const { entry } = stored
     survey.note(entry)
-    if (written.correctedTimestamp(seq, timestampOf(entry)) !== undefined) wrong.add(entry.path)
+    if (written.correctedTimestamp(writeSeqOf(stored), timestampOf(entry)) !== undefined)
+      wrong.add(entry.path)
   }
   const stop = feed.watch(({ changes }) => changes.forEach(note))
   try {
     for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING })) chunk.forEach(note)
-    return await host.submit((group) => {
+    return await host.submit(async (group) => {
+      await host.corrections.expire(group, host.horizon)
       for (const stored of group.records.values()) note(stored)
       return restampOwn(host, survey, wrong, group)
     })
@@ -71,12 +83,18 @@ export class DriftSurvey {
 }
 
 /** True if a clock correction may lower this version's timestamp. Only unacknowledged local writes qualify. */
-export function mayLower({ entry, seq, from }: StoredVersion, knowledge: Knowledge): boolean {
-  // A write that overrules a future-dated version needs its high timestamp to keep winning.
-  if (timestampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
+export function mayLower(stored: StoredVersion, knowledge: Knowledge, clock: HybridClock): boolean {
+  // A write that overrules a future-dated version needs its high timestamp, unless no peer knows that version.
+  const mustStay =
+    stored.entry.overrules && (!stored.replaced?.own || clock.isAhead(floorOf(stored, knowledge)))
+  return !mustStay && mayRestamp(stored, knowledge)
+}
+
+function mayRestamp(stored: StoredVersion, knowledge: Knowledge): boolean {
+  const { entry, seq } = stored
   // A merged version from a peer also contains other nodes' timestamps, which can't be distinguished from ours.
-  if (entry.members !== undefined && from !== '') return false
-  return !knowledge.acknowledged(entry.path, seq)
+  const isOwnWhole = entry.members === undefined && entry.origin === knowledge.nodeId
+  return (isOwnWhole || isOwn(stored, knowledge.nodeId)) && !knowledge.acknowledged(entry.path, seq)
 }
 
 /**
@@ -86,11 +104,16 @@ export function mayLower({ entry, seq, from }: StoredVersion, knowledge: Knowled
 function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, group: Group) {
   const { clock, knowledge, written } = host
   const due: { held: StoredVersion; stamp: bigint | undefined }[] = []
-  for (const path of new Set([...survey.ahead, ...wrong])) {
+  const paths = new Set([...survey.ahead, ...wrong])
+  for (const path of paths) {
     const stored = group.held(path)
-    if (stored === undefined || !mayLower(stored, knowledge)) continue
+    if (stored === undefined || !mayRestamp(stored, knowledge)) continue
     const timestamp = timestampOf(stored.entry)
-    const right = written.correctedTimestamp(writeSeqOf(stored), timestamp)
+    const right =
+      timestampOrigin(stored.entry) === knowledge.nodeId
+        ? written.correctedTimestamp(writeSeqOf(stored), timestamp)
+        : written.correctedDelivery(writeSeqOf(stored), timestamp)
+    if ((right ?? 0n) <= timestamp && !mayLower(stored, knowledge, clock)) continue
     if (right === undefined && !clock.isAhead(timestamp)) continue
     due.push({
       held: stored,
@@ -99,11 +122,66 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
   }
   due.sort((a, b) => (timestampOf(a.held.entry) < timestampOf(b.held.entry) ? -1 : 1))
   if (clock.isAhead(clock.mark)) clock.lower(survey.highest)
-  for (const { held, stamp } of due) group.restamp(held, stamp)
+  const wrongTimes = written.wrongTimes()
+  const moves = due.map(({ held, stamp }): Move => {
+    const keptUpTo = lastCorrectDelivery(held.entry, stamp ?? clock.time(), wrongTimes)
+    return { before: held.entry, floor: group.restamp(held, stamp, keptUpTo) }
+  })
+  saveCorrections(host, group, moves, due.length === paths.size ? 'all' : 'some')
   // A peer may have merged versions without acknowledging them, so a full repair follows.
   if (due.length > 0) host.renew(group)
   group.afterwards(() => written.clear())
   return due.length
+}
+
+/** An entry whose writes above `floor` have been corrected. */
+interface Move {
+  readonly before: Entry
+  readonly floor: bigint
+}
+
+function saveCorrections(
+  { corrections, written }: RestampHost,
+  group: Group,
+  moves: readonly Move[],
+  corrected: 'some' | 'all',
+): void {
+  const entries = moves.flatMap(({ before, floor }) => {
+    const { entry } = group.held(before.path)!
+    const writes = competingWrites(entry, undefined, floor).sort((a, b) => compare(a.stamp, b.stamp))
+    if (writes.length === 0) return []
+    const [first, last] = [writes[0]!.stamp, writes.at(-1)!.stamp]
+    const shift = last - lastWriteIn(before).stamp
+    return { path: entry.path, shift, first, last, hasDeviceWrites: writes.some(isDeviceWrite) }
+  })
+  const periods = written.wrongPeriods().map((period): WrongPeriod => ({ ...period, corrected }))
+  // Writes from before the last boot have no clock samples.
+  if (periods.length === 0 && entries.length > 0) {
+    const { shift, first, last } = entries.at(-1)!
+    periods.push({ shift, from: first - shift, to: last - shift, corrected: 'some' })
+  }
+  if (periods.length === 0) return
+  corrections.savePeriods(group, periods)
+  const start = periods[0]!.from + periods[0]!.shift
+  const since = entries.reduce((least, { first }) => (first < least ? first : least), start)
+  for (const { path, ...entry } of entries) corrections.saveEntry(group, path, { ...entry, since })
+}
+
+/**
+ * Finds the last write within an entry that a device may have dated by a correct clock; 0 if there is none.
+ * @param right the corrected timestamp of the entry
+ */
+function lastCorrectDelivery(entry: Entry, right: bigint, wrongTimes: WrongTimes): bigint {
+  if (entry.members === undefined) return 0n
+  const earlier = competingWrites(entry, undefined, 0n).filter(
+    (write) => isDeviceWrite(write) && wrongTimes.areAfter(write.stamp),
+  )
+  // If an edit that waited offline were dated too late, it would beat newer writes that it never saw.
+  const raised = right > timestampOf(entry) ? deviceAssignmentsIn(entry) : []
+  const last = lastWriteIn(entry).stamp
+  return [...earlier, ...raised.filter(({ stamp }) => !wrongTimes.include(stamp))]
+    .filter(({ stamp }) => stamp < last && stamp < right)
+    .reduce((most, { stamp }) => (stamp > most ? stamp : most), 0n)
 }
 
 /**

@@ -1,6 +1,9 @@
 import { pack, readCount, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
+import { compare } from '../../core/entry.ts'
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
+import { FRESH_NS } from '../../core/merge/merge.ts'
+import type { WrongPeriod } from '../commit/corrections.ts'
 import type { EngineItem, EngineOp } from '../engine.ts'
 import { clockSampleKey } from '../layout.ts'
 
@@ -17,6 +20,12 @@ interface ClockSample {
   readonly monotonicMs: number
   /** Wall time in nanoseconds, from the clock that timestamps writes. */
   readonly time: bigint
+}
+
+/** The times that a wrong clock showed at the commits, to within a few seconds. */
+export interface WrongTimes {
+  include(timestamp: bigint): boolean
+  areAfter(timestamp: bigint): boolean
 }
 
 /**
@@ -104,6 +113,47 @@ export class WriteTimes {
     return right + (isByClock ? after : BigInt(seq - sample.seq))
   }
 
+  /**
+   * Corrects the timestamp of a device's write. A write that waited offline may have been dated before the clock went
+   * wrong, so it is corrected only if it is dated after the real time of its delivery.
+   */
+  correctedDelivery(seq: number, timestamp: bigint): bigint | undefined {
+    const sample = this.#sampleOf(seq)
+    if (sample === undefined || !this.#isWrong(sample)) return undefined
+    const [right, age] = [this.#rightTime(sample), sample.time - timestamp]
+    if (age <= 0n) return this.correctedTimestamp(seq, timestamp)
+    const wasAhead = timestamp > right && this.#clock.isBeyondDrift(timestamp - right)
+    return age < FRESH_NS || wasAhead ? right - age : undefined
+  }
+
+  /** Lists the periods of the wrong samples. Each reaches from the sample before, or the boot, to the sample after. */
+  wrongPeriods(): WrongPeriod[] {
+    if (!this.anyWrong) return []
+    const periods: WrongPeriod[] = []
+    for (const [at, sample] of this.#samples.entries()) {
+      if (!this.#isWrong(sample)) continue
+      const [before = this.#corrected, after] = [this.#samples[at - 1], this.#samples[at + 1]]
+      const shift = this.#rightTime(sample) - sample.time
+      const from = this.#rightTime(before ?? { monotonicMs: 0 }) - shift
+      const to = (after ? this.#rightTime(after) : this.#clock.time()) - shift
+      const last = periods.at(-1)
+      const continues = last && last.to >= from && Math.abs(Number(last.shift - shift)) < FRESH_NS
+      periods.push(continues ? { ...periods.pop()!, to } : { shift, from, to, corrected: 'none' })
+    }
+    return periods
+  }
+
+  wrongTimes(): WrongTimes {
+    const width = FRESH_NS + BigInt(this.#stepMs) * NS_PER_MS
+    const wrong = this.#samples.filter((sample) => this.#isWrong(sample))
+    const slots = new Set(wrong.map(({ time }) => time / width))
+    const [first] = wrong.map(({ time }) => time).sort(compare)
+    return {
+      include: (timestamp) => [-1n, 0n, 1n].some((near) => slots.has(timestamp / width + near)),
+      areAfter: (timestamp) => first === undefined || timestamp < first - FRESH_NS,
+    }
+  }
+
   /** Estimates what to add to the timestamp of a write without a sample. An earlier correction must not count twice. */
   likelyOffset(seq: number): bigint {
     const last = this.#corrected
@@ -134,7 +184,7 @@ export class WriteTimes {
     return this.#samples[low - 1]
   }
 
-  #rightTime({ monotonicMs }: ClockSample): bigint {
+  #rightTime({ monotonicMs }: Pick<ClockSample, 'monotonicMs'>): bigint {
     const passedMs = this.#elapsedMs() - monotonicMs
     return this.#clock.time() - BigInt(Math.floor(passedMs)) * NS_PER_MS
   }

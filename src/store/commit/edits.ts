@@ -3,6 +3,7 @@ import { NS_PER_MS } from '../../core/env.ts'
 import {
   assignmentsIn,
   competingWrites,
+  correctedCopyIn,
   type Edit,
   EntryWriter,
   isObject,
@@ -69,7 +70,7 @@ export function keyId(
 }
 
 /** Returns the time before which rows may fold, and keys be forgotten. */
-export function horizonAt(now: bigint, { tombstoneTtlMs }: GroupContext): bigint {
+export function horizonAt(now: bigint, { tombstoneTtlMs }: Pick<GroupContext, 'tombstoneTtlMs'>): bigint {
   return now - BigInt(tombstoneTtlMs ?? DEFAULT_TOMBSTONE_TTL_MS) * NS_PER_MS
 }
 
@@ -87,12 +88,14 @@ export function deliveredEntry(
   const { clock, nodeId } = context
   const { setBack = 0n, place } = delivery
   const minted = mintedTimestamp(delivery)
+  if (stored && hasCorrectedCopy(stored, delivery, hand, context)) return ['known']
   const plain = mergedAt(hand.stamp, stored, delivery, { hand, context })
   const hasLost = plain[0] === 'overruled' || plain[0] === 'partly'
   if (!hasLost || stored === undefined || stored.visibleEntry !== undefined) return plain
   const raisedTo = (stamp: bigint): Outcome => {
     const [outcome, entry] = mergedAt(stamp, stored, delivery, { hand, context })
     if (entry === undefined) return [outcome]
+    // The mark also tells a clock correction that the timestamp is not the time of the write.
     return [outcome, { ...entry, overrules: true }]
   }
   const causal = causalTimestamp(stored, delivery, hand)
@@ -111,6 +114,23 @@ export function deliveredEntry(
   // A restamped write was made under the fast clock, so its original timestamp determines its order.
   const above = ceilingOf(stored) + 1n
   return raisedTo(setBack > 0n && minted < above ? minted : above)
+}
+
+/** True if another node has accepted the write, and one of the two nodes has corrected its timestamp. */
+function hasCorrectedCopy(
+  stored: StoredVersion,
+  delivery: Delivery,
+  hand: Hand,
+  context: GroupContext,
+): boolean {
+  const { place, step, amounts } = delivery
+  const minted = mintedTimestamp(delivery)
+  const isMoved = minted !== hand.stamp || !!step
+  if (place === undefined || amounts || (step === 0n && !isMoved)) return false
+  const copy = correctedCopyIn(stored.entry, [place.outbox, hand.origin], minted, context.nodeId)
+  if (copy === undefined || isMoved) return copy !== undefined
+  // One in a million timestamps matches by chance, so without a sign of a wrong clock the values must match too.
+  return mergedAt(copy.stamp + 1n, stored, delivery, { hand, context })[1]?.data === stored.entry.data
 }
 
 /**
@@ -143,7 +163,7 @@ function causalTimestamp(
 }
 
 /** Returns the timestamp that a device first gave to its write, by which all nodes know it. */
-function mintedTimestamp({ stamp, setBack = 0n }: Delivery): bigint {
+export function mintedTimestamp({ stamp, setBack = 0n }: Delivery): bigint {
   return stamp + setBack
 }
 
@@ -189,7 +209,7 @@ export function reassertedEntry(
 }
 
 /** Returns the JSON fields that a write changes; undefined if the write must replace the whole entry. */
-function editOf(
+export function editOf(
   { edit }: Pick<Write, 'edit'>,
   { entry, visibleEntry }: StoredVersion,
 ): Edit | undefined {

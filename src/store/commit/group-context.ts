@@ -4,6 +4,7 @@ import type { VersionHistory } from '../history/version-history.ts'
 import type { Annotator, Horizon } from '../store.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import type { RangeDelete } from '../range-delete.ts'
+import type { Corrections } from './corrections.ts'
 import type { Knowledge } from './replaced.ts'
 import type { WithholdingContext } from '../withheld/withholding.ts'
 import type { Migrator } from '../migrator.ts'
@@ -13,6 +14,8 @@ import type { EngineOp } from '../engine.ts'
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
   readonly clock: HybridClock
+  /** A store without these leaves the timestamps of devices alone. */
+  readonly corrections?: Corrections
   /** The age from which additions may fold. Default: 30 days. */
   readonly tombstoneTtlMs?: number | undefined
   /** Returns an upper bound on the timestamps of any garbage-collected tombstones for `path`. */

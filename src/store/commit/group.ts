@@ -3,6 +3,8 @@ import { skerryError } from '../../core/errors.ts'
 import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
 import {
+  alignedCorrection,
+  FRESH_NS,
   joinEntries,
   overwritesIn,
   overwritesOfDelivery,
@@ -17,6 +19,7 @@ import { foldOps, recountedEntry } from './folds.ts'
 import { formerCounterOps } from './former-counters.ts'
 import type { GroupContext } from './group-context.ts'
 import { IdempotencyKeys } from './idempotency.ts'
+import { deliveryTime, keepsTimestamp } from './late-delivery.ts'
 import { lostVersion } from './lost-write.ts'
 import { authorName, isRange } from '../entry-store.ts'
 import type { Delivered, Delivery, Write, Writer, Written } from '../entry-store.ts'
@@ -316,13 +319,15 @@ export class Group extends Staging {
   deliver(delivery: Delivery, origin: string): Delivered['outcome'] {
     this.#assertRoom()
     this.by = delivery.by
-    const { path, stamp } = delivery
+    const { clock, corrections } = this.#context
+    const { path } = delivery
+    const stored = isRange(delivery) ? undefined : this.held(path)
+    const { stamp, correction } = deliveryTime(delivery, stored, this, this.#context)
     if (isRange(delivery)) {
       this.#deleteExpansion(delivery, { stamp, origin })
       return 'written'
     }
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
-    const stored = this.held(path)
     const isDamaged = () => stored === undefined && this.#context.isDamaged?.(path) === true
     if (delivery.isVoid?.(visible(stored)) && !isDamaged()) {
       // The stored tombstone may be this very write, delivered to another node before.
@@ -349,6 +354,11 @@ export class Group extends Staging {
       lostVersion({ delivery, hand, held: stored, outcome }, archive, this.history)
     if (entry !== undefined) {
       this.#putDelivered(entry, stored)
+      // A clock correction would take an old write on a future-dated version for one of just now.
+      const isOld = entry.overrules && clock.time() - stamp > FRESH_NS
+      if (isOld || !corrections || keepsTimestamp(delivery, origin, stored?.entry))
+        this.#pinTimestamp(path)
+      if (correction) corrections?.saveEntry(this, path, correction)
       this.#annotate(entry, stored?.entry)
     }
     if (stored && (outcome === 'overruled' || outcome === 'partly'))
@@ -382,6 +392,12 @@ export class Group extends Staging {
   #putDelivered(entry: Entry, stored: StoredVersion | undefined): void {
     this.#context.clock.observe(timestampOf(entry))
     this.#put(entry, '', stored)
+  }
+
+  /** Exempts a staged delivery from clock corrections. */
+  #pinTimestamp(path: string): void {
+    const record = this.records.get(path)!
+    this.set(this.records, path, { ...record, replaced: { known: ceilingOf(record) } })
   }
 
   /** Merges entries from a peer. The last writer wins, per entry or per JSON field. */
@@ -550,17 +566,21 @@ export class Group extends Staging {
    * Gives a stored version of an entry a new timestamp. The new timestamp is always later than those of the entry's
    * earlier versions, because peers may still have those versions.
    * @param at the desired timestamp; default: the clock's next timestamp
+   * @param keptUpTo the timestamp up to which the writes within the entry keep theirs
+   * @returns the timestamp up to which they did
    */
-  restamp(stored: StoredVersion, at?: bigint): void {
+  restamp(stored: StoredVersion, at?: bigint, keptUpTo = 0n): bigint {
     const { clock } = this.#context
-    const floor = floorOf(stored, this.#context)
+    const known = floorOf(stored, this.#context)
+    const floor = known > keptUpTo ? known : keptUpTo
     clock.observe(floor)
     const next = at ?? clock.next()
-    const timestamp = floor < next ? next : floor + 1n
+    const timestamp = alignedCorrection(stored.entry, floor < next ? next : floor + 1n)
     const entry =
       restampedMergeMetadata(stored.entry, floor, timestamp) ?? restamped(stored.entry, timestamp)
     clock.observe(timestampOf(entry))
     this.#recordRestamped(clock.isAhead(floor) ? { ...entry, overrules: true } : entry, stored)
+    return floor
   }
 
   /**
@@ -582,8 +602,10 @@ export class Group extends Staging {
     const { clock, nodeId } = this.#context
     if (!clock.isAhead(timestampOf(entry)) || !isOutlived(entry, stored, nodeId)) return false
     const winner = reassertedEntry(stored, entry, this.#context)
-    if (winner !== undefined) this.#recordRestamped(winner, stored)
-    return winner !== undefined
+    if (winner === undefined) return false
+    this.#recordRestamped(winner, stored)
+    this.#raiseFloor(entry, this.held(entry.path)!)
+    return true
   }
 
   /** The storage operations of this commit. Only the last record of each path is written. */

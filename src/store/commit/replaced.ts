@@ -1,5 +1,5 @@
 import { type Entry, timestampOf } from '../../core/entry.ts'
-import { timestampOrigin } from '../../core/merge/merge.ts'
+import { timestampingNode, timestampOrigin } from '../../core/merge/merge.ts'
 import type { StoredVersion, Replaced } from '../stored-version.ts'
 
 export interface Knowledge {
@@ -18,9 +18,11 @@ export function replacing(
   horizon: bigint,
   knowledge: Knowledge,
 ): Replaced | undefined {
-  if (from !== '' || timestampOrigin(entry) !== knowledge.nodeId)
-    return lagging(entry, old, horizon)
-  if (old === undefined) return horizon === 0n ? undefined : { known: horizon }
+  if (from !== '' || !isDatedBy(knowledge.nodeId, entry)) return lagging(entry, old, horizon)
+  if (old === undefined)
+    return horizon === 0n && isOwn({ entry, from }, knowledge.nodeId)
+      ? undefined
+      : { known: horizon }
   const { seq, replaced } = old
   const timestamp = timestampOf(old.entry)
   const known = replaced?.known ?? 0n
@@ -71,10 +73,26 @@ function withKnown(replaced: Replaced | undefined, known: bigint): Replaced {
   return replaced?.own ? { known, own: replaced.own } : { known }
 }
 
-/** True if this node wrote the stored version and no peer has acknowledged it yet. */
-function isUnacknowledged({ entry, seq, from }: StoredVersion, knowledge: Knowledge): boolean {
-  const own = from === '' && timestampOrigin(entry) === knowledge.nodeId
-  return own && !knowledge.acknowledged(entry.path, seq)
+/** True if an entry has its timestamp from this node, or from one of its devices, which follow its clock. */
+function isDatedBy(nodeId: string, entry: Entry): boolean {
+  return timestampOrigin(entry) === nodeId || timestampingNode(entry) === nodeId
+}
+
+/** True if a version was written at this node, by itself or by a device, and is open to a clock correction. */
+export function isOwn(
+  { entry, from, replaced }: Omit<StoredVersion, 'seq'>,
+  nodeId: string,
+): boolean {
+  if (from !== '') return false
+  if (timestampOrigin(entry) === nodeId) return true
+  // Earlier releases did not record which timestamps a device's write has replaced.
+  const hasFloor = replaced ? replaced.known < timestampOf(entry) : entry.updated === 0n
+  return hasFloor && timestampingNode(entry) === nodeId
+}
+
+/** True if the stored version was written at this node, and no peer has acknowledged it yet. */
+function isUnacknowledged(stored: StoredVersion, knowledge: Knowledge): boolean {
+  return isOwn(stored, knowledge.nodeId) && !knowledge.acknowledged(stored.entry.path, stored.seq)
 }
 
 /** Returns the highest timestamp that peers have seen on this path. A clock correction must stay above it. */
@@ -88,10 +106,7 @@ export function floorOf({ entry, replaced }: StoredVersion, knowledge: Knowledge
 /** True if `entry` is an earlier local write that this node overwrote with `stored`, whatever their timestamps. */
 export function isOutlived(entry: Entry, stored: StoredVersion, nodeId: string): boolean {
   const own = stored.replaced?.own
-  const ours =
-    timestampOrigin(entry) === nodeId &&
-    timestampOrigin(stored.entry) === nodeId &&
-    stored.from === ''
+  const ours = isDatedBy(nodeId, entry) && isOwn(stored, nodeId)
   return (
     ours && own !== undefined && timestampOf(entry) <= own.stamp && entry.data !== stored.entry.data
   )

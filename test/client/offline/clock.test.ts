@@ -18,7 +18,7 @@ class FastEnv extends ManualEnv {
 }
 
 /** A node whose clock is an hour fast, and a till that makes a new connection to it at each `connect`. */
-async function shop() {
+async function shop(isReleased = false) {
   const env = new FastEnv()
   const node = await runningNode({}, env)
   const storage = storeOn()
@@ -39,12 +39,13 @@ async function shop() {
       },
     })
     const hello = {
-      node: at.store.nodeId,
+      // A client of 0.5.0 sets its writes back alike at every node.
+      node: isReleased ? '' : at.store.nodeId,
       epoch: '',
       maxClockDriftMs: 60_000,
       batches: true,
       renames,
-      causal: renames,
+      causal: renames && !isReleased,
     }
     const opened = outbox
     const reconnect = () => opened.opened({ ...hello, time: at.store.time() })
@@ -193,8 +194,9 @@ test("a write by a device whose clock is as fast as the node's was replaces that
 const HOUR_NS = 3_600_000_000_000n
 
 /** A shop whose clock is off, with an office and a till whose clocks are right. Both nodes have the office's `stock`. */
-async function fleet(aheadNs: bigint) {
-  const scene = await shop()
+async function fleet(aheadNs: bigint, client: 'current' | '0.5.0' = 'current') {
+  const isReleased = client === '0.5.0'
+  const scene = await shop(isReleased)
   const { env, node, status } = scene
   const right = new ManualEnv()
   const office = await runningNode({ id: 'office' }, right)
@@ -221,6 +223,11 @@ async function fleet(aheadNs: bigint) {
     ...{ ...scene, office, pass, exchange },
     read: async () => [timestampOf((await node.store.read('stock'))!)],
     delivered: () => expect.poll(() => status.state.pending, { interval: 2 }).toBe(0),
+    /** Delivers a write of another till, which is connected. */
+    other: (kind: 'patch' | 'add', left: number, reportsSteps = true) =>
+      node.state.text.deliver('c'.repeat(32), [
+        { kind, path: 'stock', data: `{"left":${left}}`, stamp: node.store.time(), step: reportsSteps ? 0n : undefined },
+      ]),
     correct: () => {
       env.aheadNs = 0n
       return node.store.restamp()
@@ -230,22 +237,60 @@ async function fleet(aheadNs: bigint) {
 
 const stock = (op: 'set' | 'patch' | 'add', left: number) => [{ op, path: 'stock', data: { left } }]
 
-test.each(['set', 'patch'] as const)(
-  "a %s that waited through the correction of a fast shop keeps another till's later sale",
-  async (op) => {
-    const { node, connect, pass, dataAt, delivered, correct } = await fleet(HOUR_NS)
+test.each([HOUR_NS, -HOUR_NS])(
+  "a node whose clock was off by %i ns gives a till's sales their real times",
+  async (aheadNs) => {
+    const { office, connect, pass, correct, exchange } = await fleet(aheadNs)
+    pass(7_200_000)
+    const till = await connect()
+    await till.write(stock('add', -1))
+    pass()
+    await office.state.patch('stock', { left: 10 })
+    pass()
+    await till.write(stock('add', -2))
+    await correct()
+    expect(await exchange()).toEqual({ left: 8 })
+  },
+)
+
+test.each([HOUR_NS, -HOUR_NS])(
+  'an old offline edit keeps its time at a node whose clock was off by %i ns',
+  async (aheadNs) => {
+    const { env, office, connect, pass, delivered, correct, exchange } = await fleet(0n)
     const till = await connect()
     till.lost()
-    await till.write(stock(op, 10))
+    await till.write(stock('patch', 1))
     pass()
-    await node.state.text.deliver('c'.repeat(32), [
-      { kind: 'add', path: 'stock', data: '{"left":-3}', stamp: node.store.time() },
-    ])
-    pass()
-    await correct()
+    await office.state.patch('stock', { left: 10 })
+    pass(7_200_000)
+    env.aheadNs = aheadNs
     await till.reconnect()
     await delivered()
-    expect(await dataAt('stock')).toEqual({ left: 7 })
+    await till.write(stock('add', -2))
+    await correct()
+    expect(await exchange()).toEqual({ left: 8 })
+  },
+)
+
+test.each([
+  ['set', 'the shop', 'after'],
+  ['set', 'the office', 'after'],
+  ['patch', 'the office', 'after'],
+  ['patch', 'the office', 'before'],
+] as const)(
+  'an unanswered %s at a fast shop, resent to %s %s the correction, keeps the sales since',
+  async (op, where, when) => {
+    const { node, office, status, connect, pass, delivered, correct, exchange } =
+      await fleet(HOUR_NS)
+    await (await connect('loses answers')).write(stock(op, 10))
+    pass()
+    await node.state.add('stock', { left: -3 })
+    pass()
+    if (when === 'after') await correct().then(exchange)
+    await connect('works', true, where === 'the shop' ? node : office)
+    await delivered()
+    await correct()
+    expect([await exchange(), status.state.overruled]).toEqual([{ left: 7 }, []])
   },
 )
 
@@ -298,3 +343,161 @@ test('an offline edit that is set back at a slow node still follows the version 
   await delivered()
   expect(await dataAt('stock')).toEqual({ left: 10 })
 })
+
+test.each([
+  ['the node', 'kept running'],
+  ['the till', 'was restarted'],
+])(
+  'after a slow clock is corrected, a waiting sale follows a stocktake by %s, if the app %s',
+  async (counter, app) => {
+    const { node, connect, pass, dataAt, delivered, correct } = await fleet(-HOUR_NS)
+    pass(7_200_000)
+    const till = await connect()
+    if (counter === 'the till') await till.write(stock('set', 10))
+    else await node.state.set('stock', { left: 10 })
+    till.lost()
+    pass()
+    await till.write(stock('add', -1))
+    expect(await correct()).toBe(1)
+    await (app === 'kept running' ? till.reconnect() : connect())
+    await delivered()
+    expect(await dataAt('stock')).toEqual({ left: 9 })
+  },
+)
+
+test("a till's sales from before its node's clock ran fast keep their times", async () => {
+  const { env, office, connect, pass, correct, exchange } = await fleet(0n)
+  pass(7_200_000)
+  await office.state.patch('stock', { left: 10 })
+  pass()
+  await (await connect()).write(stock('add', -1))
+  pass()
+  env.aheadNs = HOUR_NS
+  await (await connect()).write(stock('add', -2))
+  expect([await correct(), await exchange()]).toEqual([1, { left: 7 }])
+})
+
+test.each(['set', 'patch'] as const)(
+  "a %s that waited through the correction of a fast shop keeps another till's later sale",
+  async (op) => {
+    const { node, connect, pass, dataAt, delivered, correct } = await fleet(HOUR_NS)
+    const till = await connect()
+    till.lost()
+    await till.write(stock(op, 10))
+    pass()
+    await node.state.text.deliver('c'.repeat(32), [
+      { kind: 'add', path: 'stock', data: '{"left":-3}', stamp: node.store.time() },
+    ])
+    pass()
+    await correct()
+    await till.reconnect()
+    await delivered()
+    expect(await dataAt('stock')).toEqual({ left: 7 })
+  },
+)
+
+const WAITS = (['current', '0.5.0'] as const).flatMap((client) =>
+  [60, 3, -3, -60].flatMap((offMin) => [0, 90].map((awayMin) => ({ client, offMin, awayMin }))),
+)
+
+test.each(WAITS)(
+  'the waiting writes of a $client client keep their order with corrected ones: $offMin min off, back after $awayMin min',
+  async ({ client, offMin, awayMin }) => {
+    const { connect, pass, other, delivered, correct, exchange } = await fleet((BigInt(offMin) * HOUR_NS) / 60n, client)
+    pass(7_200_000)
+    const till = await connect()
+    till.lost()
+    for (const write of [
+      () => till.write(stock('add', -1)),
+      () => other('add', -2),
+      () => till.write(stock('patch', 100)),
+      () => other('add', -4),
+      () => till.write(stock('add', -8)),
+    ]) {
+      await write()
+      pass(100_000)
+    }
+    expect(await correct()).toBe(1)
+    pass(awayMin * 60_000)
+    await connect()
+    await delivered()
+    expect(await exchange()).toEqual({ left: 88 })
+  },
+)
+
+test.each([
+  [HOUR_NS, 'is never corrected'],
+  [-HOUR_NS, 'is never corrected'],
+  [HOUR_NS, 'keeps its timestamps'],
+  [-HOUR_NS, 'keeps its timestamps'],
+])('a waiting stocktake keeps its place in an entry that was dated %i ns off and %s', async (aheadNs, how) => {
+  const { env, connect, pass, other, dataAt, delivered, correct } = await fleet(aheadNs)
+  pass(7_200_000)
+  const till = await connect()
+  till.lost()
+  await other('add', -1, false)
+  pass()
+  await till.write(stock('patch', 10))
+  pass()
+  await other('add', -3, false)
+  if (how === 'is never corrected') env.aheadNs = 0n
+  else expect(await correct()).toBe(0)
+  pass(7_200_000)
+  await connect()
+  await delivered()
+  expect(await dataAt('stock')).toEqual({ left: 7 })
+})
+
+test.each([
+  ['add', 9],
+  ['patch', -1],
+] as const)("a waiting %s that a slow clock has dated follows the office's earlier stocktake", async (op, left) => {
+  const { node, office, connect, pass, delivered, correct, exchange } = await fleet(-HOUR_NS)
+  await node.state.set('opened', true)
+  const till = await connect()
+  till.lost()
+  await office.state.patch('stock', { left: 10 })
+  pass()
+  await till.write(stock(op, -1))
+  await correct().then(exchange)
+  await connect()
+  await delivered()
+  expect(await exchange()).toEqual({ left })
+})
+
+test('an offline edit from after a correction is not taken for one of the fast clock', async () => {
+  const { connect, pass, other, delivered, correct, exchange } = await fleet(HOUR_NS)
+  pass(1_800_000)
+  await other('patch', 5)
+  await correct()
+  const till = await connect()
+  till.lost()
+  pass(3_000_000)
+  await till.write(stock('patch', 10))
+  pass()
+  await connect()
+  await delivered()
+  expect(await exchange()).toEqual({ left: 10 })
+})
+
+test.each(
+  (['current', '0.5.0'] as const).flatMap((client) =>
+    ['unanswered', 'unsent'].flatMap((state) => [0, 90].map((awayMin) => ({ client, state, awayMin }))),
+  ),
+)(
+  'an $state stocktake of a $client client at a fast shop, sent to the office after $awayMin min, keeps later sales',
+  async ({ client, state, awayMin }) => {
+    const { office, connect, pass, other, delivered, correct, exchange } = await fleet(HOUR_NS, client)
+    const till = await connect('loses answers')
+    if (state === 'unsent') till.lost()
+    await till.write(stock('patch', 10))
+    pass()
+    await other('add', -3, client === 'current')
+    pass()
+    await correct().then(exchange)
+    pass(awayMin * 60_000)
+    await connect('works', true, office)
+    await delivered()
+    expect(await exchange()).toEqual({ left: 7 })
+  },
+)

@@ -12,6 +12,7 @@ export class Timestamps {
   #highestTimestampRead = 0n
   /** The offset in nanoseconds to add to this device's monotonic clock to get the server's time. */
   #nodeTimeAtZero = 0n
+  #node = ''
   readonly #platform: Platform
 
   constructor(platform: Platform) {
@@ -23,13 +24,14 @@ export class Timestamps {
   }
 
   /** Records the server's time from the handshake. Returns that time minus the device's time, in nanoseconds. */
-  syncWith({ time, maxClockDriftMs, renames }: Hello): bigint {
+  syncWith({ node, time, maxClockDriftMs, renames }: Hello): bigint {
     this.#takesNewNames = renames === true
     // A timestamp from a fast clock would hide all timestamps that are read from now on.
     if (Number(this.#highestTimestampRead - time) > maxClockDriftMs * 1e6)
       this.#highestTimestampRead = 0n
     this.#maxDriftMs = maxClockDriftMs
     this.#nodeTimeAtZero = time - ticks(this.#platform)
+    this.#node = node
     return time - wallClock(this.#platform)
   }
 
@@ -50,10 +52,13 @@ export class Timestamps {
    */
   corrected(
     before: ClientRecord,
-    writes: readonly PendingWrite[],
+    queued: readonly PendingWrite[],
     offset: bigint,
   ): [ClientRecord, readonly PendingWrite[]] {
     const record = { ...before, offset }
+    if (this.#takesNewNames && offset > this.#maxDriftMs * 1e6) record.fastNode = this.#node
+    else delete record.fastNode
+    const writes = this.#withStep(queued, before.offset, offset)
     const judge = this.#clock({ ...record, mark: 0n })
     const valid = writes.filter(({ stamp }) => !judge.isAhead(stamp))
     if (valid.length === writes.length && !judge.isAhead(record.mark)) return [record, writes]
@@ -66,7 +71,7 @@ export class Timestamps {
     clock.observe(record.delivered)
     clock.observe(record.mark)
     // At an older node, only a current timestamp beats the versions that its fast clock has dated.
-    const gained = this.#takesNewNames ? leadOf(record) - leadOf(before) : 0n
+    const gained = this.#takesNewNames ? gainBetween(before, record, this.#node) : 0n
     const timestamped = writes.slice(valid.length).map((write): PendingWrite => {
       const [made, now] = [write.stamp - gained, clock.time()]
       // The first part of a batch gets that time, and the others the timestamps after it.
@@ -85,6 +90,17 @@ export class Timestamps {
     return [{ ...next, mark: clock.mark }, named]
   }
 
+  /** Notes a change of the offset in the waiting writes. They keep their timestamps, by which nodes know a repeat. */
+  #withStep(writes: readonly PendingWrite[], from: bigint, to: bigint): readonly PendingWrite[] {
+    const byMs = Number((to - from) / 1_000_000n)
+    if (Math.abs(byMs) <= this.#maxDriftMs) return writes
+    // A node that moves away from the device's clock has more likely gone wrong than been corrected.
+    return writes.map(({ stepMs = 0, ...write }) => ({
+      ...write,
+      stepMs: stepMs !== null && to * to < from * from ? stepMs + byMs : null,
+    }))
+  }
+
   #clock({ mark, offset }: ClientRecord): HybridClock {
     const clock = new HybridClock(() => this.#time(offset), mark, this.#maxDriftMs)
     clock.observe(this.#highestTimestampRead)
@@ -97,6 +113,15 @@ export class Timestamps {
     const byTicks = this.#nodeTimeAtZero + ticks(this.#platform)
     return byClock > byTicks ? byClock : byTicks
   }
+}
+
+/**
+ * Returns how far to set back the writes that are ahead. At another node, that includes the error of the last node's
+ * clock: it may have accepted a write already, and a second copy that is dated later would erase the writes in between.
+ */
+function gainBetween(before: ClientRecord, after: ClientRecord, node: string): bigint {
+  const { fastNode = node } = before
+  return fastNode === node ? leadOf(after) - leadOf(before) : before.offset - after.offset
 }
 
 /** Returns how far the device's clock is ahead of the node's, in nanoseconds; 0 if it is behind. */

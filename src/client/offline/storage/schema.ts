@@ -19,6 +19,8 @@ export interface ClientRecord {
   readonly delivered: bigint
   /** The node's clock minus this device's at the last connection, in nanoseconds. */
   readonly offset: bigint
+  /** The id of the node of that connection, if its clock was far ahead of this device's. */
+  readonly fastNode?: string
   /** The last number in the field `seen` of a write. */
   readonly serial?: number
   /** The client id with which this record was made. A tab that finds another knows that the storage was erased. */
@@ -302,7 +304,7 @@ export function outboxRowOf(write: QueuedWrite): OutboxRow {
 }
 
 export function withoutRowFields(write: PendingWrite): PendingWrite {
-  const { kind, path, data, stamp, setBack, checked, seen, client, outbox, author } = write
+  const { kind, path, data, stamp, setBack, checked, stepMs, seen, client, outbox, author } = write
   return {
     kind,
     path,
@@ -310,6 +312,7 @@ export function withoutRowFields(write: PendingWrite): PendingWrite {
     stamp,
     ...(setBack && { setBack }),
     ...(checked && { checked }),
+    ...(stepMs !== undefined && { stepMs }),
     ...(seen && { seen }),
     ...(client && { client }),
     ...(outbox && { outbox }),

@@ -2,8 +2,6 @@ import { timestampOf } from '../../../core/entry.ts'
 import { EVERYTHING } from '../../../core/path.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import { patternRange } from '../../../store/layout.ts'
-import { floorOf } from '../../../store/commit/replaced.ts'
-import type { StoredVersion } from '../../../store/stored-version.ts'
 import { DriftSurvey, mayLower } from '../../../store/clock/restamp.ts'
 import type { NodeServer } from './server.ts'
 
@@ -41,17 +39,10 @@ function restampOwn(server: NodeServer, survey: DriftSurvey, group: Group): numb
     acknowledged: (path: string, seq: number) => server.ledger.wasAcknowledged(path, seq),
   }
   for (const { entry } of group.records.values()) survey.note(entry)
-  // A write that came after the clock was lowered has overruled the version before it, even one of this node's own.
-  // It needs its high timestamp only if a peer knows a future-dated version of the path.
-  const asWritten = (stored: StoredVersion): StoredVersion => {
-    const { overrules, ...entry } = stored.entry
-    return overrules && !clock.isAhead(floorOf(stored, knowledge)) ? { ...stored, entry } : stored
-  }
   const own = [...survey.ahead]
     .flatMap((path) => group.held(path) ?? [])
     .filter(
-      (stored) =>
-        clock.isAhead(timestampOf(stored.entry)) && mayLower(asWritten(stored), knowledge),
+      (stored) => clock.isAhead(timestampOf(stored.entry)) && mayLower(stored, knowledge, clock),
     )
     .sort((a, b) => (timestampOf(a.entry) < timestampOf(b.entry) ? -1 : 1))
   for (const stored of own) group.restamp(stored)
