@@ -673,7 +673,8 @@ export class Client {
     const leader = id === 0 ? fields.get('leader') : undefined
     if (leader !== undefined) {
       this.sync.change({ leader: (JSON.parse(leader) ?? undefined) as SyncState['leader'] })
-    } else if (this.#followers.has(id)) this.#followers.get(id)!(fields)
+    } else if (fields.has('clock')) this.#offline?.clockStepped()
+    else if (this.#followers.has(id)) this.#followers.get(id)!(fields)
     else if (shared === undefined) this.#requests.answer(id, fields)
     else if (fields.has('snapshot')) this.#applyFrame(shared, fields)
     else if (fields.has('error')) {

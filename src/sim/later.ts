@@ -18,6 +18,7 @@ const ANSWER_MS = 5000
 const WRITES = 6
 
 const PATHS = ['articles/a', 'articles/b', 'articles/c']
+const WAITING = 'articles/waiting'
 const STOCK = 'stock/lamp'
 
 /**
@@ -45,7 +46,7 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   const write = async (writer: Node | Device, path: string): Promise<void> => {
     const data = `{"atMs":${Math.floor(world.nowMs)}}`
     if (writer instanceof Device) {
-      await till.deliver()
+      if (path !== WAITING) await till.deliver()
       await till.finish(till.client.set(path, JSON.parse(data)))
     } else await put(world, writer, path, data)
     last.set(path, data)
@@ -72,6 +73,11 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
     await write(random.pick([leader, leader, node, till, till]), random.pick(PATHS))
     await sell(n)
   }
+  // One write waits on the till through the correction, before or after one of the node.
+  await till.deliver()
+  till.network.cut(Infinity)
+  for (const writer of random.chance(0.5) ? [till, node] : [node, till])
+    await write(writer, WAITING)
   cluster.isolate(node, false)
   await world.run(LINKED_MS)
   await till.deliver()

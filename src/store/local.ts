@@ -125,7 +125,11 @@ export class LocalStore implements port.Store {
     const drift = options.maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
     this.#clock = new HybridClock(() => env.now(), opened.mark, drift)
     this.#writeTimes = new WriteTimes(env, this.#clock, opened.moments)
-    this.#corrections = new Corrections(this.#engine, () => this.#writeTimes.wrongPeriods(), env.hash)
+    this.#corrections = new Corrections(
+      this.#engine,
+      () => this.#writeTimes.wrongPeriods(),
+      env.hash,
+    )
     this.#digests = new Digests(this.#engine, env)
     this.#ranges = new RangeDeletes(env, this.#engine, this.#submit, options.deletesPerStep)
     this.pages = new Reader(this.#engine, env, this.#ranges, options.cacheCharacters)

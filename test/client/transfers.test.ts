@@ -61,12 +61,8 @@ test.each([false, true])('files go on under a renewed token; offline: %s', async
   await node.state.set('old', old)
   await Promise.all([client.sync.caughtUp(), fixed.sync.caughtUp()])
 
-  // Both clocks advance, since a step of the wall clock alone makes a device reconnect.
-  for (const clock of [Date, performance] as { now: () => number }[]) {
-    const now = clock.now.bind(clock)
-    const later = vi.spyOn(clock, 'now').mockImplementation(() => now() + 3_600_000)
-    onTestFinished(() => later.mockRestore())
-  }
+  vi.useFakeTimers({ toFake: ['Date'], now: expires, shouldAdvanceTime: true })
+  onTestFinished(() => void vi.useRealTimers())
   expect((await client.files.get('old', old)).size).toBe(old.size)
   const file = await client.files.put(photo().blob)
   await client.set('new', file)

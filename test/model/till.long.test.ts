@@ -184,9 +184,6 @@ modelTest('a till refuses no write while something could be evicted, and all of 
       >
     for (const till of tillsOf(run)) {
       const { folder, accepted, sales, client } = till
-      // A recent step of the node's clock closes the socket at the next delivery, and must not interrupt a download.
-      await client.set(`${folder}-checked`, true)
-      await till.settle()
       const own = await listed(`${folder}/*`)
       expect(Object.fromEntries(own.map(({ path, data }) => [path, data]))).toEqual({
         ...Object.fromEntries(accepted),

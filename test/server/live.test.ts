@@ -273,7 +273,7 @@ test('a delete waits for its commit level as other writes do', async () => {
 })
 
 test.each([-3000, 3000])(
-  'after a step of the clock by %i ms, devices must connect again, and other clients stay',
+  'after a step of the clock by %i ms, devices of earlier releases must connect again, and other clients stay',
   async (stepMs) => {
     const env = new VirtualEnv()
     const node = await runningNode({}, env)
@@ -292,3 +292,18 @@ test.each([-3000, 3000])(
     expect(await other.answer(1)).toEqual({ result: null })
   },
 )
+
+test('a step of the clock closes no socket before its request is answered', async () => {
+  const env = new VirtualEnv()
+  const node = await runningNode({}, env)
+  const { send, answer, closed } = await live(node)
+  send({ id: 1, op: 'ping', path: 'time' })
+  send({ id: 2, op: 'set', path: 'a', data: 1, commit: 'ONE', timeoutMs: 2500 })
+  await expect.poll(() => node.state.get('a'), SOON).not.toBeNull()
+  await turnEnd()
+  env.stepClock(3000)
+  env.advance(2500)
+  expect(await answer(2)).toMatchObject({ error: { code: 'SKERRY_COMMIT_UNREACHED' } })
+  env.advance(1000)
+  expect(await closed).toBe(1012)
+})

@@ -14,9 +14,9 @@ export interface Requester {
   ask(fields: string): Promise<string>
 }
 
-/** Asks for the node's clock in nanoseconds. Nodes of release 0.1.0 don't report it. */
+/** Asks for the node's clock in nanoseconds, and for a notice when it steps. Nodes of release 0.1.0 don't report it. */
 export async function askTime(node: Requester): Promise<bigint | undefined> {
-  const answer = await node.ask('"op":"ping","path":"time"')
+  const answer = await node.ask('"op":"ping","path":"time","version":"steps"')
   return answer === 'null' ? undefined : BigInt(answer)
 }
 

@@ -79,6 +79,10 @@ export class Offline {
     await this.#device?.withSession(() => undefined).catch(() => undefined)
   }
 
+  clockStepped(): void {
+    this.#device?.clockStepped()
+  }
+
   lost(): void {
     this.#greeting = undefined
     this.#device?.disconnect()

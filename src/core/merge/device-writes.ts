@@ -73,7 +73,9 @@ export function correctedCopyIn(
 /** Lists by how much other nodes may have moved their additions. A row's serial number keeps the time of its arrival. */
 export function rowShiftsIn(entry: Entry, nodeId: string): bigint[] {
   const { rows } = ledgerIn(versionIn(entry).pages)
-  return rows.flatMap(({ source, stamp, serial }) => (source.startsWith(`${nodeId} `) ? [] : stamp - serial))
+  return rows.flatMap(({ source, stamp, serial }) =>
+    source.startsWith(`${nodeId} `) ? [] : stamp - serial,
+  )
 }
 
 /**

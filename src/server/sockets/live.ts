@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
-import { STEP_CHECK_MS, stepDetector } from '../../core/clock-step.ts'
+import { DeviceClock, STEP_CHECK_MS } from '../../core/clock-step.ts'
 import type { Connection } from '../../core/commitment.ts'
 import type { Env } from '../../core/env.ts'
 import { messageOf, type SkerryError, skerryError } from '../../core/errors.ts'
@@ -142,7 +142,7 @@ class LiveSocket {
   /** A lock that lets this socket build only one large response at a time, to bound memory. */
   readonly #longAnswers = new FairSemaphore({ total: 1, each: 1 })
   readonly #clockChecks: Ticker
-  readonly #hasClockStepped: () => boolean
+  readonly #deviceClock: DeviceClock
   /** True once the client is known to date its writes by this node's time. */
   #isDevice = false
   #isClosed = false
@@ -154,7 +154,14 @@ class LiveSocket {
   constructor(context: LiveContext, peer: Peer, clockChecks: Ticker) {
     this.#context = context
     this.#clockChecks = clockChecks
-    this.#hasClockStepped = stepDetector(context.store, context.env)
+    this.#deviceClock = new DeviceClock(context.store, context.env, {
+      isBusy: () => this.#inFlight > 0 || !this.#inbox.isEmpty || this.#outbox.bufferedBytes > 0,
+      notify: () => this.#send(0, '{"clock":true}'),
+      close: () => {
+        this.#outbox.flush()
+        peer.socket.close(CLOSED_FOR_CLOCK, "the node's clock was set; connect again")
+      },
+    })
     this.#peer = peer
     const { socket, stream } = peer
     this.#remote = (stream as Partial<Socket>).remoteAddress
@@ -253,10 +260,13 @@ class LiveSocket {
     try {
       if (request.op === 'list' || request.op === 'compare') await turn()
       if (this.#isClosed && held.length > 0) return
-      // All writes wait alike here, and none waits again before it is in its write queue. So they keep their order.
-      const counting = WRITES.has(request.op) ? this.#context.counted(this.#remote) : undefined
-      if (counting !== undefined) await counting
-      const result = await this.#resultOf(request, room, doubt)
+      const run = () => {
+        // All writes wait alike here, and none waits again before it is in its write queue. So they keep their order.
+        const counting = WRITES.has(request.op) ? this.#context.counted(this.#remote) : undefined
+        if (counting === undefined) return this.#resultOf(request, room, doubt)
+        return counting.then(() => this.#resultOf(request, room, doubt))
+      }
+      const result = await (request.op === 'deliver' ? this.#deliver(run) : run())
       const warned = warnings ? `,"warnings":${JSON.stringify([...warnings])}` : ''
       if (result !== undefined) this.#send(request.id, `{"result":${result}${warned}}`)
     } catch (error) {
@@ -289,8 +299,6 @@ class LiveSocket {
     doubt: Doubt,
   ): string | undefined | Promise<string> {
     const { op } = request
-    const usesTime = op === 'deliver' || (op === 'ping' && request.path === 'time')
-    if (usesTime && !this.#checkClock()) return undefined
     if (op === 'ping') return this.#ping(request)
     if (op === 'watch' || op === 'keep') return this.#watch(request, doubt)
     if (op === 'unwatch') return this.#unwatch(request.id)
@@ -302,24 +310,26 @@ class LiveSocket {
     return perform(request, { state, store, principal, capacity, room, connection, doubt })
   }
 
-  /**
-   * Closes a device's socket as soon as this node's time has stepped, and then returns false. Clients of all releases
-   * measure that time when they connect, and send unanswered writes again.
-   */
-  #checkClock(): boolean {
-    const { socket } = this.#peer
-    if (!this.#isDevice && !this.#isClosed) this.#clockChecks.add(socket, () => this.#checkClock())
+  async #deliver<T>(run: () => T | Promise<T>): Promise<T | undefined> {
+    const result = await this.#watchedClock().deliver(run)
+    if (result === undefined) void turnEnd().then(() => this.#deviceClock.check())
+    return result
+  }
+
+  /** Begins to look for steps of this node's time, since the client dates its writes by it. */
+  #watchedClock(): DeviceClock {
+    if (!this.#isDevice && !this.#isClosed)
+      this.#clockChecks.add(this.#peer.socket, () => this.#deviceClock.check())
     this.#isDevice = true
-    if (!this.#hasClockStepped()) return true
-    socket.close(CLOSED_FOR_CLOCK, "the node's clock was set; connect again")
-    return false
+    return this.#deviceClock
   }
 
   /** Answers a client's ping, with the node's time if asked. A ping may also report the client's rejected writes. */
-  #ping({ path, data }: LiveRequest): string | Promise<string> {
+  #ping({ path, data, version }: LiveRequest): string | Promise<string> {
     const { refused, store } = this.#context
     if (path === 'strict') this.#isStrict = true
     if (path === 'pieces') this.#outbox.cuts = true
+    if (path === 'time') this.#watchedClock().measured(version === 'steps')
     const answer = () => (path === 'time' ? `${store.time()}` : 'null')
     if (data === '') return answer()
     const noted = refused.note(this, this.#peer.principal, data)

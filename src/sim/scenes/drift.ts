@@ -1,8 +1,11 @@
+import { timestampOf } from '../../core/entry.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import type { Cluster } from '../cluster.ts'
 import { TOPOLOGIES } from '../layout.ts'
+import type { Node } from '../node.ts'
 import { HOUR_MS, randomPlan, RARE_COLLECTIONS_MS, RARE_REPAIRS_MS } from '../plans.ts'
 import type { Scene } from '../scene.ts'
+import { Device } from '../tills/device.ts'
 
 /** Range of the duration of a clock error, in milliseconds. */
 const WRONG_MS: readonly [number, number] = [50, 3000]
@@ -24,7 +27,19 @@ export const drift: Scene = {
       collectIntervalMs: random.pick(RARE_COLLECTIONS_MS),
     }
   },
-  begin: (cluster) => ({ storm: () => jump(cluster) }),
+  begin: (cluster) => {
+    const { world, nodes } = cluster
+    const node = world.random.pick(nodes)
+    const till = new Device(world, node)
+    return {
+      storm: () => jump(cluster, till),
+      mend: async () => {
+        await till.deliver()
+        await checkTime(cluster, node, till)
+        till.stop()
+      },
+    }
+  },
 }
 
 /**
@@ -36,14 +51,27 @@ function beyondDrift(share: number): number {
   return Math.sign(share) * DEFAULT_MAX_CLOCK_DRIFT_MS * most ** Math.abs(share)
 }
 
-/** Makes random clocks jump during the workload, and corrects most of them again. */
-async function jump({ world, nodes }: Cluster): Promise<void> {
+/** Makes random clocks jump during the workload, and corrects most of them again. A till sells meanwhile. */
+async function jump({ world, nodes }: Cluster, till: Device): Promise<void> {
   const { random } = world
   for (let round = 0; round < ROUNDS; round++) {
     const { clock } = random.pick(nodes).plan
     clock.step(beyondDrift(random.within([-1, 1])))
     await world.run(random.within(WRONG_MS))
+    if (random.chance(0.3)) till.network.cut(random.within(WRONG_MS))
+    void till.client.set(`sales/${round}`, round)
     if (random.chance(0.7)) clock.set()
     await world.run(random.within(WRONG_MS))
   }
+}
+
+/** Checks that the till has followed the steps of its node's time. */
+async function checkTime({ world }: Cluster, node: Node, till: Device): Promise<void> {
+  const before = node.store.time()
+  await till.finish(till.client.set('sales/last', 0))
+  await till.deliver()
+  const sale = node.disk.record('sales/last')?.entry
+  const lagMs = (time: bigint) => Number(time - timestampOf(sale!)) / 1e6
+  if (!sale || Math.min(lagMs(before), lagMs(node.store.time())) > DEFAULT_MAX_CLOCK_DRIFT_MS)
+    world.fail('later', `the till of ${node.name} dates its sales by an outdated time`)
 }

@@ -1,5 +1,5 @@
 import type { HttpRequest } from '../../client/platform.ts'
-import { STEP_CHECK_MS, stepDetector } from '../../core/clock-step.ts'
+import { DeviceClock, STEP_CHECK_MS } from '../../core/clock-step.ts'
 import { entryJson, timestampOf } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { FILES_ROUTE } from '../../core/file.ts'
@@ -91,6 +91,7 @@ interface Peer {
 export class ShopSession {
   readonly #shop: Shop<ShopNode>
   readonly #isOver: () => boolean
+  readonly #clock: DeviceClock
   readonly #user: string
   readonly #peer: Peer
   readonly #subscriptions = new Map<number, Subscription>()
@@ -101,11 +102,18 @@ export class ShopSession {
     this.#peer = peer
     shop.sessions.add(this)
     const { store } = shop.node
-    const hasStepped = stepDetector(store, { monotonicMs: () => world.nowMs })
-    this.#isOver = () => !shop.node.serving || shop.node.store !== store || hasStepped()
+    const env = { monotonicMs: () => world.nowMs }
+    this.#clock = new DeviceClock(store, env, {
+      isBusy: () => false,
+      notify: () => peer.send('0\n{"clock":true}'),
+      close: () => this.close(),
+    })
+    this.#isOver = () => !shop.node.serving || shop.node.store !== store
     const check = (): void => {
       if (this.#isOver()) this.close()
-      else if (shop.sessions.has(this)) world.at(STEP_CHECK_MS, '', check)
+      if (!shop.sessions.has(this)) return
+      this.#clock.check()
+      world.at(STEP_CHECK_MS, '', check)
     }
     check()
     const conditional = shop.conditional && [shop.conditional.glob]
@@ -134,7 +142,9 @@ export class ShopSession {
     const { id } = request
     if (request.op === 'unwatch') return this.#subscriptions.get(id)?.close()
     try {
-      this.#peer.send(`${id}\n{"result":${await this.#perform(request, text)}}`)
+      const run = () => this.#perform(request, text)
+      const result = await (request.op === 'deliver' ? this.#clock.deliver(run) : run())
+      if (result !== undefined) this.#peer.send(`${id}\n{"result":${result}}`)
     } catch (error) {
       if (!(error instanceof SkerryError)) throw error
       const { code, status, message } = error
@@ -147,6 +157,7 @@ export class ShopSession {
     const path = patternOf(target)
     const { store } = this.#shop.node
     const state = this.#shop.node.state!
+    if (op === 'ping' && path === 'time') this.#clock.measured(request.version === 'steps')
     if (op === 'ping') return path === 'time' ? `${store.time()}` : 'null'
     if (op === 'deliver') return this.#deliver(request.client!, splitFields(text).get('data')!)
     const permissions = this.#shop.conditionsOf(this.#user, 'read', path)

@@ -49,8 +49,9 @@ export async function restamp(host: RestampHost): Promise<number> {
   const stop = feed.watch(({ changes }) => changes.forEach(note))
   try {
     for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING })) chunk.forEach(note)
-    return await host.submit(async (group) => {
-      await host.corrections.expire(group, host.horizon)
+    const expired = await host.corrections.expired(host.horizon)
+    return await host.submit((group) => {
+      for (const key of expired) group.keep({ key })
       for (const stored of group.records.values()) note(stored)
       return restampOwn(host, survey, wrong, group)
     })
@@ -148,7 +149,9 @@ function saveCorrections(
 ): void {
   const entries = moves.flatMap(({ before, floor }) => {
     const { entry } = group.held(before.path)!
-    const writes = competingWrites(entry, undefined, floor).sort((a, b) => compare(a.stamp, b.stamp))
+    const writes = competingWrites(entry, undefined, floor).sort((a, b) =>
+      compare(a.stamp, b.stamp),
+    )
     if (writes.length === 0) return []
     const [first, last] = [writes[0]!.stamp, writes.at(-1)!.stamp]
     const shift = last - lastWriteIn(before).stamp

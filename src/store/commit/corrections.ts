@@ -83,10 +83,10 @@ export class Corrections {
     commit.keep({ key: this.#keyOf(path), value })
   }
 
-  /** Forgets the corrections of writes from before `horizon`. */
-  async expire(commit: Commit, horizon: bigint): Promise<void> {
-    for (const [key, value] of await recordsAt(this.#engine, metadataKey(RECORD.correctedEntry)))
-      if (unpackCorrection(value).last < horizon && !commit.metadata.has(key)) commit.keep({ key })
+  /** Lists the keys of the corrections whose writes are all from before `horizon`. */
+  async expired(horizon: bigint): Promise<string[]> {
+    const records = await recordsAt(this.#engine, metadataKey(RECORD.correctedEntry))
+    return records.flatMap(([key, value]) => (unpackCorrection(value).last < horizon ? key : []))
   }
 
   #savedPeriods(commit: Commit): WrongPeriod[] {

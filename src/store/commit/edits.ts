@@ -8,6 +8,7 @@ import {
   EntryWriter,
   isObject,
   type Outcome,
+  type Timestamped,
   wholeTimestamp,
 } from '../../core/merge/merge.ts'
 import { authorName } from '../entry-store.ts'
@@ -70,7 +71,10 @@ export function keyId(
 }
 
 /** Returns the time before which rows may fold, and keys be forgotten. */
-export function horizonAt(now: bigint, { tombstoneTtlMs }: Pick<GroupContext, 'tombstoneTtlMs'>): bigint {
+export function horizonAt(
+  now: bigint,
+  { tombstoneTtlMs }: Pick<GroupContext, 'tombstoneTtlMs'>,
+): bigint {
   return now - BigInt(tombstoneTtlMs ?? DEFAULT_TOMBSTONE_TTL_MS) * NS_PER_MS
 }
 
@@ -130,7 +134,9 @@ function hasCorrectedCopy(
   const copy = correctedCopyIn(stored.entry, [place.outbox, hand.origin], minted, context.nodeId)
   if (copy === undefined || isMoved) return copy !== undefined
   // One in a million timestamps matches by chance, so without a sign of a wrong clock the values must match too.
-  return mergedAt(copy.stamp + 1n, stored, delivery, { hand, context })[1]?.data === stored.entry.data
+  return (
+    mergedAt(copy.stamp + 1n, stored, delivery, { hand, context })[1]?.data === stored.entry.data
+  )
 }
 
 /**
@@ -156,9 +162,14 @@ function causalTimestamp(
   }
   // A client delivers in order, so a write of its own is dated later only because this node has moved it.
   const later = stored.from === '' ? competingWrites(stored.entry, edit, hand.stamp) : []
-  const followsOwn = later.every(
-    ({ author }) => author.origin === hand.origin && author.via === hand.via,
-  )
+  const isOwn = ({ author }: Timestamped) =>
+    author.origin === hand.origin && author.via === hand.via
+  // A patched entry does not record which node accepted its whole write. A later write of the client here stands for it.
+  const precedesOwn = ({ author, stamp }: Timestamped) =>
+    author.origin === hand.origin &&
+    author.via === undefined &&
+    competingWrites(stored.entry, undefined, stamp).some(isOwn)
+  const followsOwn = later.every((write) => isOwn(write) || precedesOwn(write))
   return later.length > 0 && followsOwn ? ceilingOf(stored) + 1n : undefined
 }
 

@@ -7,6 +7,7 @@ import { readDelivery, resultsJson } from '../../../src/state/writes/client-writ
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { system } from '../../../src/client/system.ts'
+import { connected } from '../connected.ts'
 import { openOutbox, storeOn } from './outboxes.ts'
 
 class FastEnv extends ManualEnv {
@@ -226,7 +227,13 @@ async function fleet(aheadNs: bigint, client: 'current' | '0.5.0' = 'current') {
     /** Delivers a write of another till, which is connected. */
     other: (kind: 'patch' | 'add', left: number, reportsSteps = true) =>
       node.state.text.deliver('c'.repeat(32), [
-        { kind, path: 'stock', data: `{"left":${left}}`, stamp: node.store.time(), step: reportsSteps ? 0n : undefined },
+        {
+          kind,
+          path: 'stock',
+          data: `{"left":${left}}`,
+          stamp: node.store.time(),
+          step: reportsSteps ? 0n : undefined,
+        },
       ]),
     correct: () => {
       env.aheadNs = 0n
@@ -403,7 +410,10 @@ const WAITS = (['current', '0.5.0'] as const).flatMap((client) =>
 test.each(WAITS)(
   'the waiting writes of a $client client keep their order with corrected ones: $offMin min off, back after $awayMin min',
   async ({ client, offMin, awayMin }) => {
-    const { connect, pass, other, delivered, correct, exchange } = await fleet((BigInt(offMin) * HOUR_NS) / 60n, client)
+    const { connect, pass, other, delivered, correct, exchange } = await fleet(
+      (BigInt(offMin) * HOUR_NS) / 60n,
+      client,
+    )
     pass(7_200_000)
     const till = await connect()
     till.lost()
@@ -430,40 +440,46 @@ test.each([
   [-HOUR_NS, 'is never corrected'],
   [HOUR_NS, 'keeps its timestamps'],
   [-HOUR_NS, 'keeps its timestamps'],
-])('a waiting stocktake keeps its place in an entry that was dated %i ns off and %s', async (aheadNs, how) => {
-  const { env, connect, pass, other, dataAt, delivered, correct } = await fleet(aheadNs)
-  pass(7_200_000)
-  const till = await connect()
-  till.lost()
-  await other('add', -1, false)
-  pass()
-  await till.write(stock('patch', 10))
-  pass()
-  await other('add', -3, false)
-  if (how === 'is never corrected') env.aheadNs = 0n
-  else expect(await correct()).toBe(0)
-  pass(7_200_000)
-  await connect()
-  await delivered()
-  expect(await dataAt('stock')).toEqual({ left: 7 })
-})
+])(
+  'a waiting stocktake keeps its place in an entry that was dated %i ns off and %s',
+  async (aheadNs, how) => {
+    const { env, connect, pass, other, dataAt, delivered, correct } = await fleet(aheadNs)
+    pass(7_200_000)
+    const till = await connect()
+    till.lost()
+    await other('add', -1, false)
+    pass()
+    await till.write(stock('patch', 10))
+    pass()
+    await other('add', -3, false)
+    if (how === 'is never corrected') env.aheadNs = 0n
+    else expect(await correct()).toBe(0)
+    pass(7_200_000)
+    await connect()
+    await delivered()
+    expect(await dataAt('stock')).toEqual({ left: 7 })
+  },
+)
 
 test.each([
   ['add', 9],
   ['patch', -1],
-] as const)("a waiting %s that a slow clock has dated follows the office's earlier stocktake", async (op, left) => {
-  const { node, office, connect, pass, delivered, correct, exchange } = await fleet(-HOUR_NS)
-  await node.state.set('opened', true)
-  const till = await connect()
-  till.lost()
-  await office.state.patch('stock', { left: 10 })
-  pass()
-  await till.write(stock(op, -1))
-  await correct().then(exchange)
-  await connect()
-  await delivered()
-  expect(await exchange()).toEqual({ left })
-})
+] as const)(
+  "a waiting %s that a slow clock has dated follows the office's earlier stocktake",
+  async (op, left) => {
+    const { node, office, connect, pass, delivered, correct, exchange } = await fleet(-HOUR_NS)
+    await node.state.set('opened', true)
+    const till = await connect()
+    till.lost()
+    await office.state.patch('stock', { left: 10 })
+    pass()
+    await till.write(stock(op, -1))
+    await correct().then(exchange)
+    await connect()
+    await delivered()
+    expect(await exchange()).toEqual({ left })
+  },
+)
 
 test('an offline edit from after a correction is not taken for one of the fast clock', async () => {
   const { connect, pass, other, delivered, correct, exchange } = await fleet(HOUR_NS)
@@ -482,12 +498,17 @@ test('an offline edit from after a correction is not taken for one of the fast c
 
 test.each(
   (['current', '0.5.0'] as const).flatMap((client) =>
-    ['unanswered', 'unsent'].flatMap((state) => [0, 90].map((awayMin) => ({ client, state, awayMin }))),
+    ['unanswered', 'unsent'].flatMap((state) =>
+      [0, 90].map((awayMin) => ({ client, state, awayMin })),
+    ),
   ),
 )(
   'an $state stocktake of a $client client at a fast shop, sent to the office after $awayMin min, keeps later sales',
   async ({ client, state, awayMin }) => {
-    const { office, connect, pass, other, delivered, correct, exchange } = await fleet(HOUR_NS, client)
+    const { office, connect, pass, other, delivered, correct, exchange } = await fleet(
+      HOUR_NS,
+      client,
+    )
     const till = await connect('loses answers')
     if (state === 'unsent') till.lost()
     await till.write(stock('patch', 10))
@@ -499,5 +520,36 @@ test.each(
     await connect('works', true, office)
     await delivered()
     expect(await exchange()).toEqual({ left: 7 })
+  },
+)
+
+test('a till can patch again and again an entry that it has set over a future-dated one', async () => {
+  const { env, node, connect, dataAt } = await shop()
+  await node.state.set('stock', { left: 0 })
+  env.aheadNs = 0n
+  const till = await connect()
+  await till.write(stock('set', 1))
+  for (const left of [2, 3]) await till.write(stock('patch', left))
+  expect(await dataAt('stock')).toEqual({ left: 3 })
+})
+
+test.each([HOUR_NS, -HOUR_NS])(
+  'a connected device takes a step of %i ns without going offline',
+  async (stepNs) => {
+    const env = new FastEnv()
+    const node = await runningNode({}, env)
+    const client = connected(node.url, { offline: true })
+    await client.sync.caughtUp()
+    const troubles: unknown[] = []
+    client.sync.subscribe(({ online, lastError }) => {
+      if (!online || lastError) troubles.push(lastError)
+    })
+    env.aheadNs += stepNs
+    await client.set('during', 1)
+    await expect.poll(() => node.state.get('during')).not.toBeNull()
+    await client.set('after', 2)
+    const offNs = timestampOf((await node.store.read('after'))!) - node.store.time()
+    expect(Math.abs(Number(offNs))).toBeLessThan(HOUR_NS / 2n)
+    expect(troubles).toEqual([])
   },
 )

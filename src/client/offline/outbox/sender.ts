@@ -120,6 +120,7 @@ export class Sender {
     const sent = new Set<string>()
     let mustSync = false
     for (;;) {
+      const hello = this.#hello
       // One read serves many deliveries: writes made meanwhile, by any page, have later timestamps.
       const outgoing = await this.#store.outgoing()
       await this.#host.onRead(outgoing.writes)
@@ -143,7 +144,8 @@ export class Sender {
         }
         sent.add(id)
         const receipts = await this.#store.receipts(writes, client)
-        if (!this.isOnline) return
+        // A new measurement of the node's time may have changed the writes. It wakes this sender again.
+        if (this.#hello !== hello) return
         const isBacklog = writes.at(-1) !== outgoing.writes.at(-1)
         await this.#settle(writes, await this.#send(delivery, receipts), { mustSync, isBacklog })
       }

@@ -191,6 +191,12 @@ export class Device implements Users {
     return this.#sync.started
   }
 
+  clockStepped(): void {
+    // At once, since the refusal of a delivery may follow.
+    this.#latest?.outbox.lost()
+    this.#sync?.clockStepped().catch(() => this.#host.reconnect())
+  }
+
   disconnect(): void {
     this.#sync?.end()
     this.#sync = undefined

@@ -80,6 +80,18 @@ export class SyncSession {
     this.#started = this.#start(hello)
   }
 
+  /** Measures the node's time again. The outbox pauses meanwhile, and all other requests go on. */
+  async clockStepped(): Promise<void> {
+    const { outbox } = await this.ready()
+    const before = this.#hello
+    if (before === undefined) return
+    outbox.lost()
+    const hello = await withLiveClock(this.#host.platform, before, () => askTime(this.#host))
+    if (this.#hello !== before) return
+    this.#hello = hello
+    await (await this.ready()).outbox.opened(hello)
+  }
+
   end(): void {
     this.#hello = undefined
     this.#ended.abort()
