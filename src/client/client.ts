@@ -702,5 +702,5 @@ export class Client {
 }
 
 function userIn(hello: Hello | undefined): Partial<SyncState> {
-  return { principal: hello?.principal, rights: copyOf(hello?.rights) }
+  return { principal: hello?.principal, rights: copyOf(hello?.rights), roles: copyOf(hello?.roles) }
 }

@@ -52,6 +52,7 @@ export interface Hello {
   readonly batches?: boolean
   /** The access permissions of the client's token; omitted by nodes of older releases. */
   readonly rights?: Rights
+  readonly roles?: readonly string[]
   readonly leader?: LeaderStanding
   /** True if the node supports conditions, ordering and paging when listing entries. */
   readonly finds?: boolean

@@ -17,6 +17,8 @@ export type Addresses = string | readonly string[]
 export interface KeptList<Glob extends string = string> {
   readonly glob: Glob
   readonly where?: Where | undefined
+  /** True if the list is empty, instead of refused, for a user who may read no part of it. Default false. */
+  readonly readable?: boolean | undefined
 }
 
 /**
@@ -178,12 +180,13 @@ function offlineOptionsOf({
     typeof each === 'string' && each.split('/').every((segment) => /^(\*|[^*\n]+)$/.test(segment))
   const isKept = (each: KeptList | undefined): boolean =>
     isPattern(each) ||
-    (isPattern(each?.glob) && Object.keys(each!).every((name) => /^(glob|where)$/.test(name)))
+    (isPattern(each?.glob) &&
+      Object.keys(each!).every((name) => /^(glob|where|readable)$/.test(name)))
   if (keep !== undefined && !(Array.isArray(keep) && keep.every(isKept)))
     refuse('keep', "use a list of paths, globs and { glob, where }, such as ['articles/*']")
   const given: NonNullable<AnyClientOptions['keep']> = keep ?? []
   const lists = given.map((each): KeptList => (typeof each === 'string' ? { glob: each } : each))
-  const keptTargets = lists.map(({ glob, where }) => targetFor(glob, { where }))
+  const keptTargets = lists.map(({ glob, where, readable }) => targetFor(glob, { where, readable }))
   return { keep: lists.map(({ glob }) => glob), keptTargets, storage, encryption, migrations }
 }
 

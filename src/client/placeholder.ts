@@ -172,10 +172,20 @@ class PlaceholderWatch extends Watch<unknown, ClientError> {
     failed?: (error: ClientError) => void,
   ): () => void {
     if (listener && typeof listener === 'object') {
+      let hasValue = false
       const observer: typeof listener = {
-        next: (value) => listener.next?.(value),
-        error: (error) => listener.error?.(error),
-        reset: () => void this.#logFailure(() => listener.reset?.()),
+        next: (value) => {
+          hasValue = true
+          listener.next?.(value)
+        },
+        error: (error) => {
+          if (hasValue && error.status === 403) observer.reset!()
+          listener.error?.(error)
+        },
+        reset: () => {
+          hasValue = false
+          void this.#logFailure(() => listener.reset?.())
+        },
       }
       return this.observe(observer, () => {
         if (this.value !== undefined) return false

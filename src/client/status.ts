@@ -85,6 +85,8 @@ export interface SyncState {
   /** The user's id or the token's name, which fills `{sub}` in permissions. Offline mode keeps it through a reload. */
   readonly principal: string | undefined
   readonly rights: Rights | undefined
+  /** The user's roles, such as `editor:red`, if the node names any. Offline mode keeps them through a reload. */
+  readonly roles?: readonly string[] | undefined
   /** The server's replication state relative to its leader. Undefined if it has no leader or runs an old release. */
   readonly leader: LeaderStanding | undefined
   /** The latest error, such as a failed connection, a full storage or a refused write. A new connection clears it. */

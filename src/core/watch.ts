@@ -18,7 +18,7 @@ export interface WatchObserver<V, E extends Error = Error> {
   readonly next?: ((value: V) => void) | undefined
   /** Called if the watch fails. */
   readonly error?: ((error: E) => void) | undefined
-  /** Called when a client's user has gone: discard what `next` has got. It is too late to write as that user. */
+  /** Called when a client's user has gone or lost access: discard what `next` has got. It is too late to write. */
   readonly reset?: (() => void) | undefined
   /** Called when the value is withdrawn though its user may stay, as at a new opaque token in offline mode. */
   readonly hide?: (() => void) | undefined

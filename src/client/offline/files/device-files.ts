@@ -466,8 +466,8 @@ export class DeviceFiles implements LocalFiles {
     for (const key of this.#unattached) if (!keys.has(key)) this.#unattached.delete(key)
     const unkept = this.#take(rows)
     this.#publish()
-    const { selectors, readable } = this.#lists
-    const knowsAll = selectors.length > 0 && readable.every((list) => this.#table.hasAll(list))
+    const { isEmpty, readable } = this.#lists
+    const knowsAll = !isEmpty && readable.every((list) => this.#table.hasAll(list))
     const nowMs = this.#host.platform.nowMs()
     let ownBytes = 0
     return unkept

@@ -1,5 +1,5 @@
 import { isGlob, sharedKeys } from '../../../core/path.ts'
-import { patternOf } from '../../../core/query/target.ts'
+import { patternOf, targetOf } from '../../../core/query/target.ts'
 import type { ClientError } from '../../error.ts'
 import { Selector } from './selector.ts'
 import { areCovered, type EntryTable } from './table.ts'
@@ -9,7 +9,7 @@ import type { Version } from './version.ts'
 export class KeptLists {
   /** The mistake in a `where`. Its list is left out. */
   readonly failure: ClientError | undefined
-  readonly #targets: string[] = []
+  readonly #lists: Selector[] = []
   readonly #table: EntryTable
   #known: { rights: readonly string[]; selectors: readonly Selector[] } | undefined
 
@@ -18,7 +18,7 @@ export class KeptLists {
     this.#table = table
     for (const target of targets) {
       try {
-        this.#targets.push(new Selector(target, table).target)
+        this.#lists.push(new Selector(target, table))
       } catch (error) {
         this.failure = error as ClientError
       }
@@ -27,21 +27,28 @@ export class KeptLists {
 
   /**
    * One selector for each readable part of a list. A list with no readable part is not split, so that the node refuses
-   * it.
+   * it, unless it has `readable`.
    */
   get selectors(): readonly Selector[] {
     const { rights } = this.#table
     if (this.#known?.rights === rights) return this.#known.selectors
-    const targets = this.#targets.flatMap((target) => {
-      const glob = patternOf(target)
+    const targets = this.#lists.flatMap((list) => {
+      const { where, readable } = list.options
+      const glob = patternOf(list.target)
+      const target = readable === undefined ? list.target : targetOf(glob, { where })
       const parts = sharedKeys([glob], rights)
       // Only a glob can have conditions.
       const withOptions = (part: string) => (isGlob(part) ? part + target.slice(glob.length) : part)
-      return parts.length > 0 ? parts.map(withOptions) : target
+      return parts.length > 0 || readable ? parts.map(withOptions) : target
     })
     const selectors = [...new Set(targets)].map((target) => new Selector(target, this.#table))
     this.#known = { rights, selectors }
     return selectors
+  }
+
+  /** True if the app keeps no list, whatever the token may read. */
+  get isEmpty(): boolean {
+    return this.#lists.length === 0
   }
 
   get targets(): string[] {

@@ -177,13 +177,14 @@ async function copy(
     takesAll: true,
     keepsRefused: true,
   }
-  const { work, record, entries, landed, overruled, report, spareFiles } =
+  const { work, record, entries, landed, overruled, report, roles, spareFiles } =
     await from.storage.change(ALL_TABLES, async (tables) => ({
       record: await recordIn(tables),
       entries: await tables.copies.all(),
       landed: (await tables.outbox.all()).filter((row) => row.landed),
       overruled: await tables.overruled.all(),
       report: await tables.report.all(),
+      roles: await tables.roles.all(),
       spareFiles: (await tables.files.all()).filter((row) => !row.isUnsent && !isDraft(row)),
       work: await release(tables, takeover),
     }))
@@ -198,6 +199,7 @@ async function copy(
     // Two sets of saved entries can't be mixed. The node has whatever the encrypted one lacks.
     if ((await tables.copies.all()).length > 0) return
     for (const row of entries) tables.copies.put(row)
+    for (const row of roles) tables.roles.put(row)
     for (const row of landed)
       if (!(await tables.outbox.get(row.key)))
         tables.outbox.put({ client: record.client, outbox: record.client, ...row })

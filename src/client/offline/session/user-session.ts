@@ -43,6 +43,7 @@ export class UserSession {
   readonly #storing = new Set<readonly Draft[]>()
   /** The greeting of a connection that waits for the load. */
   #hello: Hello | undefined
+  #savingRoles: Promise<void> | undefined
   #isErased = false
   #closing: Promise<void> | undefined
 
@@ -87,7 +88,7 @@ export class UserSession {
       await replica.open(stored.name)
       const active = { stored, files, entries: replica.store, loaded: this.loaded }
       if (!replica.isLoading) quota.activeUser = active
-      await files.load().catch(failed)
+      await Promise.all([files.load().catch(failed), stored.roles.load(status).catch(failed)])
       await this.outbox.load()
       if (replica.isLoading) {
         this.loaded = replica.loadRest(stored.name).then(() => {
@@ -163,6 +164,7 @@ export class UserSession {
   /** Starts syncing. Resolves once the refused writes that a new connection tries again are pending. */
   async connect(hello: Hello): Promise<void> {
     this.#hello = hello
+    this.#savingRoles = this.stored.roles.save(hello).catch(this.#host.failed)
     if (this.replica.isLoading) {
       this.replica.greeted(hello)
       await this.loaded
@@ -217,6 +219,7 @@ export class UserSession {
     this.outbox.close()
     await this.replica.close()
     await Promise.allSettled(this.#delayed)
+    await this.#savingRoles
     if (this.#isErased) await this.stored.files.abandon()
     this.stored.storage.onErased = this.stored.writes.isKnown = undefined
   }

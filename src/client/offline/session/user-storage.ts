@@ -8,6 +8,7 @@ import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
 import { type FileRow, REPORT_KEY, type Tables } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
+import { SavedRoles } from './saved-roles.ts'
 
 export interface EraseOptions {
   /** True to erase undelivered writes and files too. */
@@ -25,6 +26,7 @@ export class UserStorage implements Evictable {
   readonly writes: OutboxStore
   readonly entries: SavedEntries
   readonly files: FileStore
+  readonly roles: SavedRoles
 
   constructor(platform: Platform, name: string, storage: Storage, bytes: ByteStorages) {
     this.name = name
@@ -32,6 +34,7 @@ export class UserStorage implements Evictable {
     this.writes = new OutboxStore(storage)
     this.entries = new SavedEntries(storage)
     this.files = new FileStore(platform, storage, bytes)
+    this.roles = new SavedRoles(storage)
   }
 
   evictIndexes(): Promise<boolean> {
@@ -51,6 +54,7 @@ export class UserStorage implements Evictable {
     const forget = async (): Promise<void> => {
       await this.writes.dismiss((kept) => 'partly' in kept)
       await this.entries.clear()
+      await this.roles.clear()
     }
     await Promise.all([forget(), this.files.eraseSpare()])
   }

@@ -78,6 +78,15 @@ interface ReportRow {
   readonly deviceIds: readonly string[]
 }
 
+export const ROLES_KEY = 'roles'
+
+/** The roles of the last greeting. */
+interface RolesRow {
+  readonly key: typeof ROLES_KEY
+  readonly principal: string
+  readonly roles: readonly string[] | undefined
+}
+
 interface OverruledRow extends OverruledWrite {
   readonly key: string
 }
@@ -266,6 +275,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     storageMap: new Rows<StorageMapRow>(record, 'places'),
     overruled: new Rows<OverruledRow>(record, 'partly'),
     report: new Rows<ReportRow>(record, 'deviceIds'),
+    roles: new Rows<RolesRow>(record, 'roles'),
     receipts: new Rows<ReceiptRow>(record, 'members'),
     files: new Rows<FileRow>(record, 'file'),
     claims: new Rows<ClaimRow>(record, 'reference'),

@@ -1,0 +1,122 @@
+import { expect, onTestFinished, test } from 'vitest'
+import type { Client } from '../../src/client.ts'
+import type { AnyClientOptions } from '../../src/client/options.ts'
+import { LinkProxy } from '../../src/testing.ts'
+import { scratchDir } from '../cli/command.ts'
+import { account, officeWith, signedIn, TEAM_ROLES } from '../features/users/fleet.ts'
+import { AdminApi, TOKENS } from '../features/users/managed.ts'
+import { connected, untilOnline } from './connected.ts'
+
+const GLOB = 'teams/*/*'
+
+/** Ada is in the team red, and Bob in blue. `open` starts the app on their shared device. */
+async function board() {
+  const people = [
+    await account('ada', undefined, 'editor:red'),
+    await account('bob', undefined, 'editor:blue'),
+  ]
+  const { office } = await officeWith(
+    { roles: { ...TEAM_ROLES, guest: [] }, people, tokens: TOKENS },
+    { managePeople: true },
+  )
+  for (const team of ['red', 'blue'])
+    await office.state.set(`teams/${team}/${team}`, { open: true })
+  const line = await LinkProxy.open(office.url)
+  onTestFinished(() => line.close())
+  const [token, directory] = [await signedIn(office, 'ada'), scratchDir()]
+  const keep = [{ glob: GLOB, where: { open: true }, readable: true }]
+  const open = (more: AnyClientOptions = {}) =>
+    connected(line.url, { token, directory, offline: 'board', keep, ...more })
+  const assign = (role: string) =>
+    new AdminApi(office).call('PATCH', 'people/ada', { roles: [role] })
+  return { office, line, token, open, assign }
+}
+
+async function shown(client: Client): Promise<string> {
+  const entries = await client.list(GLOB, { where: { open: true }, readable: true })
+  return `${client.sync.state.roles?.join()} sees ${entries.map(({ index }) => index).join() || 'nothing'}`
+}
+
+test('leaving a team takes its data off the device, and keeps unsent work until the user rejoins', async () => {
+  const { office, line, open, assign } = await board()
+  let client = open()
+  await client.sync.caughtUp()
+  expect(await shown(client)).toBe('editor:red sees red')
+  line.cut()
+  await untilOnline(client, false)
+  await client.patch('teams/red/red', { done: true })
+  await client.close()
+  await assign('editor:blue')
+  line.heal()
+  client = open()
+  await client.sync.caughtUp()
+  await client.close()
+
+  line.cut()
+  client = open()
+  expect(await shown(client)).toBe('editor:blue sees blue')
+  await expect(client.get('teams/red/red')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+  expect(client.sync.state.refused).toHaveLength(1)
+  await assign('editor:red')
+  line.heal()
+  await client.sync.caughtUp()
+  expect(await shown(client)).toBe('editor:red sees red')
+  expect((await office.state.get('teams/red/red'))!.data).toEqual({ open: true, done: true })
+})
+
+test('a user without a team catches up only if the kept list has `readable`', async () => {
+  const { open, assign } = await board()
+  const client = open()
+  await client.sync.caughtUp()
+  const watch = client.watch(GLOB, { where: { open: true }, readable: true })
+  await expect.poll(() => watch.value).toHaveLength(1)
+  await assign('guest')
+  await expect.poll(() => watch.value).toEqual([])
+  await client.sync.caughtUp()
+  expect([await shown(client), client.sync.state.complete]).toEqual(['guest sees nothing', true])
+  await expect(open({ offline: 'other', keep: [GLOB] }).sync.caughtUp()).rejects.toMatchObject({
+    status: 403,
+  })
+  await assign('editor:blue')
+  await expect.poll(() => watch.value).toMatchObject([{ index: 'blue' }])
+})
+
+test('offline, the roles follow the user, also after the device is encrypted', async () => {
+  const { office, line, open, token: ofAda } = await board()
+  const plain = open()
+  await plain.sync.caughtUp()
+  await plain.close()
+  line.cut()
+  let token = ofAda
+  const client = open({ token: () => token, encryption: { key: () => new Uint8Array(32).fill(1) } })
+  expect(await shown(client)).toBe('editor:red sees red')
+  token = await signedIn(office, 'bob')
+  await client.refreshUser()
+  expect(client.sync.state.roles).toBeUndefined()
+  await client.set('teams/blue/new', {})
+  expect(client.sync.state.roles).toBeUndefined()
+  token = ofAda
+  await client.refreshUser()
+  expect(await shown(client)).toBe('editor:red sees red')
+})
+
+test('a watch that becomes forbidden resets an observer, and gives a plain listener only the error', async () => {
+  const { open, assign } = await board()
+  const watch = open({ offline: false, keep: undefined }).watch('teams/red/*')
+  const [observed, listened]: [unknown[], unknown[]] = [[], []]
+  watch.subscribe({
+    next: ({ length }) => observed.push(length),
+    error: ({ status }) => observed.push(status),
+    reset: () => observed.push('reset'),
+  })
+  watch.subscribe(
+    ({ length }) => listened.push(length),
+    ({ status }) => listened.push(status),
+  )
+  await expect.poll(() => observed).toEqual([1])
+  await assign('guest')
+  await expect.poll(() => observed).toEqual([1, 'reset', 403])
+  await assign('editor:red')
+  await expect.poll(() => observed).toEqual([1, 'reset', 403, 1])
+  expect(listened).toEqual([1, 403, 1])
+})
