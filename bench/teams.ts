@@ -7,8 +7,8 @@ import { median, printRatio } from './lib/figures.ts'
 import { startNode } from './lib/node.ts'
 
 const USERS_PER_TEAM = 5
-const WARM_UP = 200
-const SAMPLES = 1000
+const WARM_UP = 50
+const SAMPLES = 250
 const PASSWORD = 'the password of all'
 
 const inTeam = (...verbs: string[]) => [
