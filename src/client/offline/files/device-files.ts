@@ -32,12 +32,15 @@ const MAX_PATHS = 4
 /** The most references without a file that a device keeps asking about. The node reports all of them. */
 const MAX_UNATTACHED = 1000
 
+/** The most removed files that a tab remembers. */
+const MAX_REMOVED = 10_000
+
 /** The statuses which prove that a write was not made. */
 const REFUSED_WRITE = [400, 401, 403, 404, 409, 412, 413, 422]
 
 interface FilesHost extends OfflineHost {
   readonly changed: () => void
-  /** Makes the other tabs look again which files are unsent. */
+  /** Makes the other tabs look again which files are unsent or missing. */
   readonly tellTabs: () => void
   readonly isLoadingReferences: () => boolean
   readonly quota: Quota
@@ -65,6 +68,10 @@ export class DeviceFiles implements LocalFiles {
   readonly #lists: KeptLists
   /** The references of the synced entries, by path. */
   readonly #kept = new Map<string, FileReference[]>()
+  /** The hashes in the device's other entries, by path. A tab with another `keep` may have fetched those files. */
+  readonly #unkept = new Map<string, string[]>()
+  /** The files that this tab has removed. One that returns is another tab's, and would be fetched again and again. */
+  readonly #removed = new Set<string>()
   /** The references of pending and refused writes, by key. */
   #written = new Map<string, ClaimRow>()
   /** The references of the write with a condition that is under way. */
@@ -114,9 +121,13 @@ export class DeviceFiles implements LocalFiles {
     this.#lists = new KeptLists(host.keptTargets, table)
     const version = (path: string): void => {
       const data = table.get(path)?.data
-      const refers = filesIn(data).length > 0 && this.#lists.accept(table.get(path)!)
-      if (refers) this.#kept.set(path, referencesIn(JSON.parse(data!)))
-      if ((refers || this.#kept.delete(path)) && !host.isLoadingReferences()) this.#wake()
+      const hashes = filesIn(data)
+      const isKept = hashes.length > 0 && this.#lists.accept(table.get(path)!)
+      const wasUnkept = this.#unkept.delete(path) && this.#isUsed
+      if (isKept) this.#kept.set(path, referencesIn(JSON.parse(data!)))
+      else if (hashes.length > 0) this.#unkept.set(path, hashes)
+      if ((isKept || this.#kept.delete(path) || wasUnkept) && !host.isLoadingReferences())
+        this.#wake()
     }
     if (host.keep.length > 0) table.listeners.push({ version, coverage: () => undefined })
   }
@@ -326,7 +337,7 @@ export class DeviceFiles implements LocalFiles {
   }
 
   async #work(): Promise<void> {
-    for (const row of await this.#survey()) await this.store.remove(row)
+    await this.#remove(await this.#survey())
     for (const { file } of this.#unsent)
       await this.#try(file.$file, (transport) => this.#send(transport, file.$file))
     await this.#checkClaims()
@@ -345,7 +356,24 @@ export class DeviceFiles implements LocalFiles {
       // Uploading a new file from this device has priority.
       if (isTried && this.#isDue) return
     }
+    // The room may have run out only now.
+    if (this.#missing.size > 0 && this.#unkept.size > 0) {
+      const spare = await this.#survey()
+      this.#isDue ||= spare.length > 0
+    }
     if (this.#failures.size === 0) this.#retries = 0
+  }
+
+  async #remove(rows: readonly FileRow[]): Promise<void> {
+    if (rows.length === 0) return
+    if (this.#removed.size > MAX_REMOVED) this.#removed.clear()
+    for (const row of rows) {
+      await this.store.remove(row)
+      this.#storedBytes -= row.file.size
+      if (!isDraft(row)) this.#removed.add(row.file.$file)
+    }
+    // A tab that keeps one of them must count it as missing.
+    this.#host.tellTabs()
   }
 
   #fits({ $file, size }: FileReference): boolean {
@@ -469,6 +497,9 @@ export class DeviceFiles implements LocalFiles {
     const { isEmpty, readable } = this.#lists
     const knowsAll = !isEmpty && readable.every((list) => this.#table.hasAll(list))
     const nowMs = this.#host.platform.nowMs()
+    // This tab's own files go first where there is not room for all.
+    const hasRoom = [...this.#missing.values()].every(([, file]) => this.#fits(file))
+    const ofOthers = new Set(hasRoom && unkept.length > 0 ? [...this.#unkept.values()].flat() : [])
     let ownBytes = 0
     return unkept
       .sort((a, b) => b.atMs - a.atMs)
@@ -477,7 +508,8 @@ export class DeviceFiles implements LocalFiles {
         if (isDraft(row)) return isOld
         if (isToSend(row) || awaitsWrite(row, nowMs)) return false
         // Only a client that knows all synced entries can determine that a fetched file is unused.
-        if (row.atMs === 0) return knowsAll
+        if (row.atMs === 0)
+          return knowsAll && !ofOthers.has(row.file.$file) && !this.#removed.has(row.file.$file)
         return isOld || (ownBytes += row.file.size) > OWN_BYTES
       })
   }
@@ -491,6 +523,7 @@ export class DeviceFiles implements LocalFiles {
     this.#missing = new Map(
       [...this.#kept].flatMap(([path, files]) => files.map((file) => [file.$file, [path, file]])),
     )
+    for (const hash of this.#removed) if (this.#missing.has(hash)) this.#removed.delete(hash)
     return rows.filter((row) => isDraft(row) || !this.#missing.delete(row.file.$file))
   }
 
