@@ -66,7 +66,18 @@ export class FolderVolume implements Volume {
   async finish(name: string, file: string): Promise<void> {
     try {
       await this.#sync(name)
-      await rename(join(this.#folder, name), join(this.#folder, file))
+      await rename(join(this.#folder, name), join(this.#folder, file)).catch(
+        async (error: NodeJS.ErrnoException) => {
+          // Windows refuses to replace a file that is being read. One with the same hash needs no replacing.
+          if (
+            error.code !== 'EPERM' ||
+            !FILE_HASH.test(file) ||
+            (await this.size(file)) === undefined
+          )
+            throw error
+          await this.remove(name)
+        },
+      )
       for (const folder of [this.#folder, this.#data]) await syncPath(folder)
     } catch (error) {
       throw writeFailure(error, name)

@@ -33,6 +33,8 @@ export interface OfflineHost extends Requester {
   /** True to also deliver the writes of earlier users of this device. */
   readonly device: boolean
   readonly status: SyncStatus
+  /** Logs each message once. */
+  readonly warn: (message: string) => void
   /** Refuses a mistaken call, or warns of it. */
   readonly report: (mistake: Mistake | undefined) => void
   /** The open watches, by path, glob or query. */

@@ -22,6 +22,11 @@ export const deviceErrors = {
     status: 403,
     message: () => "this device's storage is encrypted; connect with the option encryption",
   },
+  COMPACTION_FAILED: {
+    status: 507,
+    message: (why: string) =>
+      `the storage's file could not be compacted (${why}), so removed data may stay in it; make room, and close other programs that have it open`,
+  },
   RETRY_PENDING: {
     status: 409,
     message: () => 'a write is being retried; dismiss it if it is refused again',

@@ -1,10 +1,12 @@
 import { cpSync, readdirSync, readFileSync } from 'node:fs'
-import { expect, onTestFinished, test } from 'vitest'
+import files from 'node:fs/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { Client } from '../../../src/client/client.ts'
 import { system } from '../../../src/client/system.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
+import { renameAsOnWindows } from '../../support/windows.ts'
 import { connected } from '../connected.ts'
 import { NOWHERE, tablet } from './tablet.ts'
 
@@ -47,7 +49,8 @@ test('a removed entry and its file leave the disk within an hour', async () => {
   await expect.poll(traces).toEqual([false, false])
 })
 
-test('a removed entry and its file leave the disk at close()', async () => {
+test('a removed entry and its file leave the disk at close(), on Windows too', async () => {
+  renameAsOnWindows()
   const { client, traces } = await afterRemoval()
   await client.close()
   expect(traces()).toEqual([false, false])
@@ -72,4 +75,21 @@ test('a deleted entry leaves the disk although it was the last of a page', async
   await client.get('visits/1')
   await client.close()
   expect(isIn(directory)).toBe(false)
+})
+
+test('a failed compaction is reported, also at a start, and loses no later write', async () => {
+  renameAsOnWindows()
+  const warn = vi.spyOn(console, 'warn').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  const { client, directory, passHour } = await afterRemoval()
+  const reader = await files.open(`${directory}/skerry%20app.log`)
+  onTestFinished(() => reader.close())
+  passHour()
+  await expect.poll(() => client.sync.state.lastError?.code).toBe('SKERRY_COMPACTION_FAILED')
+  await client.set('visits/new', { day: 1 })
+  await client.close()
+  warn.mockClear()
+  const next = connected(NOWHERE, { offline: 'app', directory })
+  expect(await next.get('visits/new')).toMatchObject({ data: { day: 1 } })
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('could not be compacted'))
 })

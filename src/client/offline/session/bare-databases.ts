@@ -7,7 +7,7 @@ import { encryptedName, plainName } from '../storage/names.ts'
 import { connectTo } from '../storage/open.ts'
 import { KEY_ROW, rowsIn, STORAGE_MAP_KEY } from '../storage/schema.ts'
 import type { Connect } from '../storage/storage.ts'
-import { byteStorageNames } from './storages.ts'
+import { byteStorageNames, reportCompaction } from './storages.ts'
 
 /** Empties the plain and encrypted databases of all users, without the key. A second call ends an interrupted one. */
 export async function eraseAllUsers(host: OfflineHost): Promise<void> {
@@ -46,7 +46,8 @@ export class BareDatabases {
 
   connect(name: string): Connect {
     const { platform, directory, storage: open } = this.#host
-    return connectTo(platform, name, directory, { open, browser: this.#browser })
+    const compactionFailed = (error: unknown) => reportCompaction(this.#host, error)
+    return connectTo(platform, name, directory, { open, compactionFailed, browser: this.#browser })
   }
 
   with<T>(name: string, use: (engine: Engine) => Promise<T>): Promise<T> {

@@ -102,15 +102,28 @@ export class Storages {
 
   #database(name: string): Storage {
     const { platform, directory, storage: open } = this.#host
-    const settings = { open, withEviction: this.#withEviction, browser: this.#browser }
+    const compactionFailed = (error: unknown) => reportCompaction(this.#host, error)
+    const settings = {
+      open,
+      compactionFailed,
+      withEviction: this.#withEviction,
+      browser: this.#browser,
+    }
     const database =
       this.#databases.get(name) ??
       (this.#connect
-        ? new Storage(platform, this.#connect(name), this.#withEviction)
+        ? new Storage(platform, this.#connect(name), this.#withEviction, compactionFailed)
         : storageOf(platform, name, directory, settings))
     this.#databases.set(name, database)
     return database
   }
+}
+
+/** Reports to the console too, since the next connection clears the last error, and a closing client shows none. */
+export function reportCompaction({ warn, status }: OfflineHost, error: unknown): void {
+  const lastError = deviceError('COMPACTION_FAILED', String(error))
+  warn(lastError.message)
+  if (!status.state.lastError) status.change({ lastError })
 }
 
 export function byteStorageNames(base: string): [own: string, cache: string] {

@@ -35,6 +35,8 @@ class DiskEngine extends MemoryEngine {
   #hasReserve = false
   /** True after a failure or close; the rows in memory are then invalid. */
   isClosed = false
+  /** Called when a compaction fails that no caller waits for. */
+  readonly compactionListeners = new Set<(error: unknown) => void>()
 
   constructor(path: string) {
     super()
@@ -58,8 +60,7 @@ class DiskEngine extends MemoryEngine {
     }
     const rows = this.#snapshot()
     if (text === '' || torn !== '' || changes.includes(undefined)) return this.#compact(rows)
-    this.#file = await this.#files.open(this.#path, 'a', 0o600)
-    this.#size = (await this.#file.stat()).size
+    await this.#openLog()
     // The last process may have been killed with removed entries still in the log.
     if (changes.flat().length > rows.length) await this.#tryCompact(rows)
   }
@@ -176,9 +177,10 @@ class DiskEngine extends MemoryEngine {
     try {
       await this.#compact(rows)
       await this.#reserve()
-    } catch {
-      // A failed compaction only leaves the log longer.
+    } catch (error) {
+      // The log is whole, so the transaction stands.
       this.#compactAtBytes = 2 * this.#size
+      for (const listener of this.compactionListeners) listener(error)
     }
   }
 
@@ -198,11 +200,11 @@ class DiskEngine extends MemoryEngine {
 
   /** Closes the engine after a failed write, so that the next use reloads the log. */
   async #fail(): Promise<void> {
-    const file = this.#file!
+    const file = this.#file
     this.#file = undefined
     this.isClosed = true
     this.#hasFailed = true
-    await file.close().catch(() => undefined)
+    await file?.close().catch(() => undefined)
   }
 
   #snapshot(): Change[] {
@@ -213,29 +215,32 @@ class DiskEngine extends MemoryEngine {
 
   async #compact(rows: readonly Change[]): Promise<void> {
     const path = `${this.#path}.new`
-    const file = await this.#files.open(path, 'w', 0o600)
+    const [log, copy] = [this.#file, await this.#files.open(path, 'w', 0o600)]
     try {
-      let lines = ''
-      for (const row of rows) {
-        if ((lines += lineOf([row])).length < WRITE_CHARACTERS) continue
-        await file.appendFile(lines)
-        lines = ''
-      }
-      await file.appendFile(lines)
-      await file.datasync()
+      await writeRows(copy, rows).finally(() => copy.close())
+      // Windows refuses to replace a file that is open.
+      this.#file = undefined
+      await log?.close()
       await this.#files.rename(path, this.#path)
     } catch (error) {
+      if (log && !this.#file) await this.#openLog()
       // The partial copy may hold the last free space of the disk.
       await this.#files.unlink(path)
       throw error
-    } finally {
-      await file.close()
     }
-    await this.#file?.close()
-    this.#file = await this.#files.open(this.#path, 'a', 0o600)
-    this.#size = (await this.#file.stat()).size
-    this.#compactAtBytes = Math.max(MIN_COMPACT_BYTES, 2 * this.#size)
     await this.#syncDirectory()
+    await this.#openLog()
+    this.#compactAtBytes = Math.max(MIN_COMPACT_BYTES, 2 * this.#size)
+  }
+
+  async #openLog(): Promise<void> {
+    try {
+      this.#file = await this.#files.open(this.#path, 'a', 0o600)
+      this.#size = (await this.#file.stat()).size
+    } catch (error) {
+      await this.#fail()
+      throw error
+    }
   }
 
   /** Syncs the log file's directory, so that a rename is durable. Errors are ignored: Windows can't do this. */
@@ -245,6 +250,17 @@ class DiskEngine extends MemoryEngine {
     await directory?.sync().catch(() => undefined)
     await directory?.close()
   }
+}
+
+async function writeRows(file: FileHandle, rows: readonly Change[]): Promise<void> {
+  let lines = ''
+  for (const row of rows) {
+    if ((lines += lineOf([row])).length < WRITE_CHARACTERS) continue
+    await file.appendFile(lines)
+    lines = ''
+  }
+  await file.appendFile(lines)
+  await file.datasync()
 }
 
 /** Creates the error that IndexedDB throws for a closed database. Callers react to it by reopening the database. */
@@ -265,7 +281,11 @@ const sharedEngines = new Map<string, SharedEngine>()
  * Opens the on-disk database called `name` in `directory`. Creates the directory if it is missing.
  * @throws if another process has the database open, or the database file can't be read or written
  */
-export async function diskEngine(directory: string, name: string): Promise<Engine> {
+export async function diskEngine(
+  directory: string,
+  name: string,
+  compactionFailed?: (error: unknown) => void,
+): Promise<Engine> {
   const path = pathOf(directory, name)
   let shared = sharedEngines.get(path)
   if (shared === undefined || shared.engine.isClosed) {
@@ -274,7 +294,10 @@ export async function diskEngine(directory: string, name: string): Promise<Engin
   }
   const { engine, opened } = shared
   shared.users++
+  const listener = (error: unknown) => compactionFailed?.(error)
+  engine.compactionListeners.add(listener)
   const close = (): void => {
+    engine.compactionListeners.delete(listener)
     if (--shared.users > 0) return
     shared.ended ??= engine.end().then(async () => (await opened)())
   }

@@ -25,6 +25,7 @@ export function warnIfTemporary({ globals }: Platform, lifetime: SyncState['stor
 }
 
 interface StorageSettings {
+  readonly compactionFailed?: (error: unknown) => void
   readonly open?: OpenEngine | undefined
   readonly withEviction?: WithEviction
   /** Shared by all storages of a client, so that either all are in memory or none is. */
@@ -41,6 +42,7 @@ export function storageOf(
     platform,
     connectTo(platform, name, directory, settings),
     settings.withEviction,
+    settings.compactionFailed,
   )
 }
 
@@ -49,7 +51,7 @@ export function connectTo(
   platform: Platform,
   name: string,
   directory: string,
-  { open, browser = new BrowserDatabases(platform) }: StorageSettings,
+  { open, compactionFailed, browser = new BrowserDatabases(platform) }: StorageSettings,
 ): Connect {
   if (open) return async (begin) => begin(await open(name))
   return async (begin) => {
@@ -57,6 +59,6 @@ export function connectTo(
     if (engine !== undefined) return engine
     if (!isNode || hasIndexedDb(platform)) return begin(new MemoryEngine())
     const { diskEngine } = await import('./disk.ts')
-    return begin(await diskEngine(directory, name))
+    return begin(await diskEngine(directory, name, compactionFailed))
   }
 }

@@ -40,6 +40,7 @@ export class Storage {
   readonly #platform: Platform
   readonly #connect: Connect
   readonly #compactTimer: Timer
+  readonly #compactionFailed: ((error: unknown) => void) | undefined
   #hasLog = false
   #firstClient: string | undefined
   #opening: Promise<Engine> | undefined
@@ -49,7 +50,9 @@ export class Storage {
     platform: Platform,
     connect: Connect,
     withEviction: WithEviction = (write) => write(),
+    compactionFailed?: (error: unknown) => void,
   ) {
+    this.#compactionFailed = compactionFailed
     this.#platform = platform
     this.#connect = connect
     this.#compactTimer = new Timer(platform)
@@ -165,7 +168,10 @@ export class Storage {
   async #compact(): Promise<void> {
     this.#compactTimer.cancel()
     // The disk may lack room for the copy. The timer or the next start then tries again.
-    await this.#run(async (engine) => engine.compactLog?.()).catch(() => this.compactSoon())
+    await this.#run(async (engine) => engine.compactLog?.()).catch((error: unknown) => {
+      this.#compactionFailed?.(error)
+      this.compactSoon()
+    })
   }
 
   close(): void {
