@@ -183,7 +183,7 @@ export class Offline {
       !status.state.online || status.state.pending > 0 || scope.state === 'pending'
     const waits = () =>
       isBehind() && !this.#host.isUnreachable() && !this.#isClosed && !this.keyError
-    const done = Promise.all([this.#checked, this.#queued]).then(async () => {
+    const done = Promise.all([this.#checked, this.#queued, this.#retryKey()]).then(async () => {
       if (waits()) await delivered(this.#host.platform, status, waits)
       if (scope.state === 'ended') throw clientError('USER_CHANGED')
       if (isBehind()) throw this.keyError ?? clientError('CONDITION_UNCHECKED')
@@ -200,12 +200,14 @@ export class Offline {
   }
 
   async getFile(scope: UserScope, file: FileReference): Promise<Content | undefined> {
+    this.#device?.retryKey()
     await scope.identified
     return this.#withSession(({ files }) => files.get(file))
   }
 
   /** Counts the undelivered writes and files, also writes that are still being stored. */
   async unsent(): Promise<number> {
+    this.#device?.retryKey()
     await this.#queued
     return this.#withSession((session) => session.countUnsent()).catch((error: unknown) =>
       Promise.reject(storageError(error)),
@@ -275,7 +277,21 @@ export class Offline {
     return this.#device
   }
 
+  /** A device that gets its key late connects anew. Returns the wait for that, for a call that needs the node. */
+  #retryKey(): Promise<void> | undefined {
+    const host = this.#host
+    this.#device?.retryKey()
+    if (!this.keyError) return undefined
+    const wasConnected = host.isConnected()
+    const waits = () =>
+      wasConnected && !host.status.state.online && !this.keyError && !this.#isClosed
+    return this.switched().then(() =>
+      waits() ? delivered(host.platform, host.status, waits) : undefined,
+    )
+  }
+
   async #sessionFor(scope: UserScope): Promise<UserSession> {
+    this.#device?.retryKey()
     return (await this.#start()).sessionFor(scope)
   }
 
@@ -290,6 +306,7 @@ export class Offline {
     early?: (replica: Replica) => Promise<T | undefined> | undefined,
   ): Promise<T> {
     const host = this.#host
+    const reconnected = this.#retryKey()
     await this.#queued
     const isLocal = (replica: Replica) => !host.isConnected() || replica.keeps(target)
     const known = await this.#withSession(async ({ replica }) => {
@@ -297,6 +314,7 @@ export class Offline {
       return (await early?.(replica)) ?? replica.whenLoaded(() => local(replica, false))
     })
     if (known) return known
+    if (reconnected) await reconnected
     try {
       if (!host.isUnreachable()) return await remote()
     } catch (error) {

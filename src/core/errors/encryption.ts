@@ -8,7 +8,7 @@ export const encryptionErrors = {
   ENCRYPTION_KEY_WRONG: {
     status: 403,
     message: () =>
-      "this key or passphrase does not open the device's storage; give the right one, or discard all data by erase({ unsent: true, allUsers: true })",
+      "this key or passphrase does not open the device's storage; give the right one, and repeat the call",
   },
   STORAGE_DAMAGED: {
     status: 500,

@@ -205,6 +205,64 @@ describe('the key', () => {
     expect(key).not.toHaveBeenCalledWith({ isNew: true })
   })
 
+  test.each<[string, (client: Client) => Promise<unknown>]>([
+    ['a read of the node', (client) => client.get('visits/a')],
+    ['a write', (client) => client.set('visits/a', 1)],
+    ['a conditional write', (client) => client.set('visits/a', 1, { ifNoneMatch: '*' })],
+    ['caughtUp()', (client) => client.sync.caughtUp()],
+  ])('is asked for again by %s, just after a wrong one', async (_, call) => {
+    const [node, phone] = [await runningNode(), new Phone()]
+    await phone.report('a', ON)
+    const key = vi.fn(WRONG.encryption.key)
+    const client = phone.open({ encryption: { key } }, node.url)
+    await expect
+      .poll(() => client.sync.state)
+      .toMatchObject({ rights: {}, lastError: failure('ENCRYPTION_KEY_WRONG') })
+    await expect(call(client)).rejects.toMatchObject(failure('ENCRYPTION_KEY_WRONG'))
+    key.mockImplementation(KEY.key)
+    await call(client)
+  })
+
+  test('is asked for again by a call that comes while a wrong one is checked', async () => {
+    const phone = new Phone()
+    await phone.report('a', ON)
+    const client = phone.open({
+      encryption: { key: vi.fn(KEY.key).mockImplementationOnce(WRONG.encryption.key) },
+    })
+    const read = new Promise((resolve) => {
+      const unwrap = vi.spyOn(Cipher, 'unwrap').mockImplementation((...given) => {
+        unwrap.mockRestore()
+        resolve(client.get('reports/a'))
+        return Cipher.unwrap(...given)
+      })
+    })
+    expect(await read).toMatchObject({ path: 'reports/a' })
+  })
+
+  test("is removed by the last user's erase, and their other tab can't write with it", async () => {
+    const phone = new Phone()
+    for (const token of ['ada', 'bob']) await phone.report(token, { ...ON, token })
+    await phone.open({ ...ON, token: 'ada' }).erase({ unsent: true })
+    await expect(phone.open(WRONG).get('a')).rejects.toMatchObject(failure('ENCRYPTION_KEY_WRONG'))
+    expect(await phone.reports({ ...ON, token: 'bob' })).toEqual(['bob'])
+    const other = phone.open({ ...ON, token: 'bob' })
+    await other.get('reports/bob')
+    await phone.open({ ...ON, token: 'bob' }).erase({ unsent: true })
+    await expect(other.set('a', 1)).rejects.toThrow(/erased|closed/)
+    await phone.report('sue', { ...WRONG, token: 'sue' })
+    expect(await phone.reports({ ...WRONG, token: 'sue' })).toEqual(['sue'])
+  })
+
+  test("stays at an erase while another user's tab is open, though that has stored nothing", async () => {
+    const phone = new Phone()
+    await phone.report('ada', { ...ON, token: 'ada' })
+    const other = phone.open({ ...ON, token: 'bob' })
+    await expect.poll(() => other.sync.state.ready).toBe(true)
+    await phone.open({ ...ON, token: 'ada' }).erase({ unsent: true })
+    await other.set('reports/bob', await other.files.put(new Blob([PHOTO, 'bob'])))
+    expect(await phone.reports({ ...ON, token: 'bob' })).toEqual(['bob'])
+  })
+
   test('is not awaited by a client that closes', async () => {
     const key = vi.fn(() => new Promise<never>(() => undefined))
     const client = new Phone().open({ encryption: { key } })

@@ -25,6 +25,7 @@ export class Keyring {
   #rejected: string | undefined
   #cancel: (() => void) | undefined
   #isCancelled = false
+  #hasAnswer = false
 
   constructor(platform: Platform, option: DeviceEncryption, withKeys: WithEngine) {
     this.#platform = platform
@@ -32,8 +33,15 @@ export class Keyring {
     this.#withKeys = withKeys
   }
 
-  get isUnlocked(): boolean {
-    return this.#cipher !== undefined
+  get cipher(): Cipher | undefined {
+    return this.#cipher
+  }
+
+  /** Returns true once for each answer of the app that has not unlocked the device, since it may have a better one. */
+  outdateAnswer(): boolean {
+    const hadAnswer = this.#hasAnswer
+    this.#hasAnswer = false
+    return hadAnswer && !this.#cipher
   }
 
   /**
@@ -87,7 +95,9 @@ export class Keyring {
       // The delay lets a key that is at hand through, for the writes that were made just before a close.
       this.#cancel = () => void this.#platform.after(0, () => reject(clientError('CLIENT_CLOSED')))
       if (this.#isCancelled) this.#cancel()
-      secretOf(this.#option, isNew).then(resolve, (error: unknown) => {
+      this.#hasAnswer = false
+      const answer = secretOf(this.#option, isNew).finally(() => (this.#hasAnswer = true))
+      answer.then(resolve, (error: unknown) => {
         const { refusal } = encryptionError('ENCRYPTION_KEY_UNAVAILABLE', String(error))
         reject(new ClientError(refusal, error))
       })

@@ -96,6 +96,8 @@ export class Device implements Users {
   #failure: ClientError | undefined
   #sync: SyncSession | undefined
   #highestTimestampRead = 0n
+  /** True if a call has come since the opening that is under way has got its key. */
+  #isRetryDue = false
   #isClosed = false
 
   constructor(host: OfflineHost, encrypted?: EncryptedDatabases) {
@@ -127,9 +129,11 @@ export class Device implements Users {
   /** Runs `use` on the current session. Runs it again if the device has switched to another meanwhile. */
   async withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {
     const opening = this.#opening
-    const session = await opening.catch((error: unknown) => Promise.reject(storageError(error)))
+    const session = await opening.catch((error: unknown) => {
+      if (opening === this.#opening) throw storageError(error)
+    })
     // Skip a session that was replaced while it opened, or a watch would show the previous user's values.
-    if (opening !== this.#opening) return this.withSession(use)
+    if (!session || opening !== this.#opening) return this.withSession(use)
     const result = await use(session)
     return opening === this.#opening ? result : this.withSession(use)
   }
@@ -144,6 +148,13 @@ export class Device implements Users {
       scope.identified?.catch(reject)
       if (!this.#serve(call)) this.#waiting.push(call)
     })
+  }
+
+  /** Asks for the key again, so that a new call does not fail for an answer that the user has corrected since. */
+  retryKey(): void {
+    if (this.#isClosed || !this.#encrypted?.outdateAnswer()) return
+    if (this.#failure) void this.#reopen()
+    else this.#isRetryDue = true
   }
 
   /** Closes the session of a user who has gone, and switches to the storage of the current scope. */
@@ -304,6 +315,7 @@ export class Device implements Users {
       this.#quota.close()
       await this.#storages.close()
     }
+    if (erase) await this.#encrypted?.dropUnusedKey()
   }
 
   /** Reports a failure in the sync state. */
@@ -418,6 +430,7 @@ export class Device implements Users {
       const owner = ownerOf(map, session.stored.name)
       const holder = scope.isGreeted ? scope.principal : undefined
       this.keyError = undefined
+      this.#isRetryDue = false
       this.#shown = scope
       // A cookie leads to the last user's storage, though the node may have named another user by now.
       if (owner === undefined || holder === undefined || owner === holder)
@@ -431,12 +444,17 @@ export class Device implements Users {
       return session
     } catch (error) {
       const failure = storageError(error)
+      // A listener that reads at each change of the sync state would otherwise cause retries without end.
+      const isRepeat =
+        failure.code === this.keyError?.code &&
+        failure.code === this.#host.status.state.lastError?.code
       if (KEY_ERROR.test(failure.code)) this.keyError = failure
+      if (this.#isRetryDue && !this.#isClosed) void this.#reopen()
       if (opening === this.#opening) this.#failure = failure
       // Without a storage, the watches show what the node sends.
       if (this.#shown !== scope) this.#withdraw()
       this.#shown = scope
-      this.failed(failure)
+      if (!isRepeat) this.failed(failure)
       if (!this.#isClosed && opening === this.#opening)
         this.#reopenTimer.set(REOPEN_MS, () => void this.#reopen())
       return undefined
@@ -447,6 +465,7 @@ export class Device implements Users {
 
   /** Reopens the user's storage after a failure. Then reconnects, to learn the user and the node's time. */
   async #reopen(): Promise<void> {
+    this.#isRetryDue = false
     this.disconnect()
     await this.#switch(selectByToken)
     if (this.#current !== undefined && !this.#isClosed) this.#host.reconnect()

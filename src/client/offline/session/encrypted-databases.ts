@@ -1,9 +1,10 @@
 import { type ClientError, clientError } from '../../error.ts'
-import { Keyring } from '../encryption/keyring.ts'
+import { keyIn, Keyring } from '../encryption/keyring.ts'
 import { SealedEngine } from '../encryption/sealed-engine.ts'
 import type { OfflineHost } from '../host.ts'
 import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
-import { ENCRYPTED_KEY, KEY_ROW, rowsIn } from '../storage/schema.ts'
+import { type Step, type TableName, TABLES } from '../storage/engine.ts'
+import { CLIENT_KEY, ENCRYPTED_KEY, KEY_ROW, rowsIn } from '../storage/schema.ts'
 import type { Connect } from '../storage/storage.ts'
 import { withLock } from '../tabs.ts'
 import { BareDatabases } from './bare-databases.ts'
@@ -44,10 +45,50 @@ export class EncryptedDatabases {
         return await this.#sealed(name, (isNew) => this.#mark(isNew))(begin)
       } catch (error) {
         // The caller needs the first error. A count that fails is tried again with the next connection.
-        if (!this.#keyring.isUnlocked) await this.#reportUnsent().catch(() => undefined)
+        if (!this.#keyring.cipher) await this.#reportUnsent().catch(() => undefined)
         throw error
       }
     }
+
+  /** See {@link Keyring.outdateAnswer}. */
+  outdateAnswer(): boolean {
+    return this.#keyring.outdateAnswer()
+  }
+
+  /**
+   * Removes the key if nothing is stored under it, so that the next user can choose their own. Another tab's user is in
+   * the storage map, and so keeps the key. A tab that starts meanwhile can't write to a database without its copy.
+   */
+  async dropUnusedKey(): Promise<void> {
+    const [databases, { cipher }] = [this.#databases, this.#keyring]
+    if (cipher === undefined) return
+    const all = Object.keys(TABLES) as TableName[]
+    const isEmpty =
+      (name: string): Step<boolean> =>
+      async (tables) => {
+        // Each database that was opened has a client record.
+        const bare: unknown[] = [KEY_ROW, cipher.name([name, 'record', CLIENT_KEY])]
+        for (const table of all)
+          for (const { key } of (await tables[table].all()) as { key?: unknown }[])
+            if (!bare.includes(key)) return false
+        return true
+      }
+    const purge = (name: string, step: Step<void>) =>
+      databases.with(name, (engine) => engine.purge?.(all, step) ?? engine.change(all, step))
+    const read = <T>(name: string, step: Step<T>) =>
+      databases.with(name, (engine) => engine.read(all, step))
+    const names = await databases.sealedNames()
+    for (const name of names) if (!(await read(name, isEmpty(name)))) return
+    for (const name of names) {
+      await purge(name, async (tables) => {
+        if (await isEmpty(name)(tables)) tables.record.clear()
+      })
+      // Every tab begins with the first database, and stores the key there again.
+      for (const each of new Set([name, this.#host.name]))
+        if (await read(each, ({ record }) => keyIn(record))) return
+    }
+    await purge(databases.keys, async ({ record }) => record.delete(KEY_ROW))
+  }
 
   /** Stops waiting for the key, so that the client can close. */
   cancel(): void {
