@@ -167,7 +167,7 @@ export class Client {
   /**
    * Reads the option `token` again. Call it right after your app has changed its token or cookie: all later calls then
    * belong to that user. The client connects anew unless the token is the same, and resolves once that has succeeded or
-   * failed.
+   * failed. The answer of a `token` function also replaces an earlier {@link Client.signIn}.
    * @throws the error of the `token` function; the user then stays the same
    * @example
    * token = badge

@@ -207,7 +207,7 @@ export class Connection {
     const asked = ++this.#lastAsked
     let given: Tokens
     try {
-      given = await this.#target.tokens()
+      given = await this.#target.tokens(asker.state === 'pending')
     } catch (error) {
       identity.read(undefined, asker)
       throw error

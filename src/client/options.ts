@@ -146,6 +146,7 @@ export function resolveClientOptions(
       }
     },
     usesTokens: token !== undefined,
+    hasTokenFunction: typeof token === 'function',
     savesTokens: onToken !== undefined && typeof token === 'function',
     WebSocket,
     platform,

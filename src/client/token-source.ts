@@ -8,11 +8,13 @@ const LAST_SAVE_CHECK_MS = 16_000
 
 export interface TokenSource {
   readonly urls: readonly string[]
-  readonly tokens: () => Tokens | Promise<Tokens>
+  /** @param isRefresh true if the app has said that its token has changed */
+  readonly tokens: (isRefresh?: boolean) => Tokens | Promise<Tokens>
   /** Hands the app a new token of the node with this live socket. May return a promise of its save. */
   readonly onToken: (signedIn: SignedIn, url: string) => unknown
   /** True if the app has both `onToken` and a token function, so that its tabs may share a saved token. */
   readonly savesTokens?: boolean
+  readonly hasTokenFunction?: boolean
 }
 
 /**
@@ -29,7 +31,8 @@ export function afterSignIn<Source extends TokenSource>(
   const isOwnAt = (given: Tokens, url: string): boolean =>
     sessionToken(given(url))?.session === sessionToken(own(url))?.session
   const areOwn = (given: Tokens): boolean => app.urls.some((url) => isOwnAt(given, url))
-  const tokens = async (): Promise<Tokens> => {
+  const tokens = async (isRefresh = false): Promise<Tokens> => {
+    if (isRefresh && app.hasTokenFunction) isSaved = true
     if (!isSaved && isOverdue) await checkSave(Infinity)
     if (!isSaved) return own
     const given = await app.tokens()

@@ -312,3 +312,21 @@ test('an opaque token that is swapped offline hides the value, and only the node
   await socket().greet({ principal: 'sue' })
   expect(events).toEqual(['of ada', 'hide', 'reset'])
 })
+
+test.each([
+  ['provider', undefined],
+  ['cookie', 'sue'],
+] as const)(
+  'after a sign-in, refreshUser() follows only a token function (%s)',
+  async (kind, principal) => {
+    const { client, socket, become } = await tillOfAda(kind)
+    vi.stubGlobal('fetch', async () => Response.json({ token: TOKENS.provider('sue', 1) }))
+    track(client.signIn({ name: 'sue', password: '' }))
+    await pass()
+    await socket().greet({ principal: 'sue' })
+    become('')
+    track(client.refreshUser())
+    await pass()
+    expect(client.sync.state.principal).toBe(principal)
+  },
+)

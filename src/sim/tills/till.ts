@@ -59,7 +59,6 @@ export class Tab {
   /** The same for observers, which have `reset`. */
   readonly #observed = new Map<string, readonly Entry[]>()
   #token: string
-  #hasSignedIn = false
 
   constructor(till: Till, name: string, user: string) {
     const { world, browser, databases, key } = till
@@ -103,12 +102,9 @@ export class Tab {
     this.till.world.note(`${name} signs in at ${this.process.name}`)
     this.user = undefined
     this.till.userChanges++
-    // After a sign-in, the client no longer asks the app for its token.
-    this.#hasSignedIn ||= this.till.userChanges % 3 === 0
-    if (!this.#hasSignedIn) this.#token = tokenOf(name)
-    const change = this.#hasSignedIn
-      ? this.client.signIn({ name, password: '' })
-      : this.client.refreshUser()
+    const signsIn = this.till.userChanges % 2 === 0
+    if (!signsIn) this.#token = tokenOf(name)
+    const change = signsIn ? this.client.signIn({ name, password: '' }) : this.client.refreshUser()
     this.user = (await unlessRefused(change.then(() => name))) ?? before
     for (const [owner, notes] of this.#observed) this.#checkShown(owner, notes)
     // A read waits until the storage of the new user is open.

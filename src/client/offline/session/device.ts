@@ -53,7 +53,13 @@ type Choice = (
   before: { name: string; busy: boolean },
 ) => StorageMap
 
-function byPrincipal(holder: string): Choice {
+/** Returns the name that a node has given to the scope's user. Nodes of release 0.1.0 give none. */
+function holderOf({ isGreeted, principal }: UserScope): string | undefined {
+  return isGreeted ? principal : undefined
+}
+
+function choiceFor(holder: string | undefined): Choice {
+  if (holder === undefined) return selectByToken
   return (map, user, before) => selectByPrincipal(map, user, { holder, ...before })
 }
 
@@ -163,7 +169,7 @@ export class Device implements Users {
     const scope = this.#host.identity.current!
     if (scope !== this.#scope) {
       this.#scope = scope
-      void this.#switch(selectByToken)
+      void this.#switch(choiceFor(holderOf(scope)))
     }
     if (this.showsFormerUser) {
       this.#latest?.close().catch((error: unknown) => this.failed(error))
@@ -184,6 +190,8 @@ export class Device implements Users {
       if (each.principal) names.add(map[`h${each.principal}`])
       else if (each === scope.newest) names.add(map[each.key])
     }
+    // The current user's own storage is next, if the open one is only being emptied.
+    names.delete(map[`h${this.#scope.principal}`])
     for (const { name, storage } of this.#storages.all) {
       if (name === open || !names.has(name)) continue
       const pending = await storage
@@ -215,8 +223,7 @@ export class Device implements Users {
   }
 
   async switchTo(holder: string | undefined): Promise<void> {
-    // Nodes of release 0.1.0 name no principal.
-    await this.#switch(holder === undefined ? selectByToken : byPrincipal(holder))
+    await this.#switch(choiceFor(holder))
     await this.#latest?.loaded
     if ((this.#host.device || holder) && !this.#isClosed)
       await this.#takeOverOthers(holder).catch((error: unknown) => this.failed(error))
@@ -428,14 +435,14 @@ export class Device implements Users {
       const session = await opening
       const { map } = this.#storages
       const owner = ownerOf(map, session.stored.name)
-      const holder = scope.isGreeted ? scope.principal : undefined
+      const holder = holderOf(scope)
       this.keyError = undefined
       this.#isRetryDue = false
       this.#shown = scope
       // A cookie leads to the last user's storage, though the node may have named another user by now.
       if (owner === undefined || holder === undefined || owner === holder)
         this.#sessions.set(scope, session)
-      else if (opening === this.#opening) void this.#switch(byPrincipal(holder))
+      else if (opening === this.#opening) void this.#switch(choiceFor(holder))
       this.#host.identity.lookUp((key) => principalOf(map, key))
       if (opening !== this.#opening) return session
       this.#current = session
