@@ -217,7 +217,11 @@ class DiskEngine extends MemoryEngine {
     const path = `${this.#path}.new`
     const [log, copy] = [this.#file, await this.#files.open(path, 'w', 0o600)]
     try {
-      await writeRows(copy, rows).finally(() => copy.close())
+      try {
+        await writeRows(copy, rows)
+      } finally {
+        await copy.close()
+      }
       // Windows refuses to replace a file that is open.
       this.#file = undefined
       await log?.close()
