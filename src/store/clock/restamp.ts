@@ -118,7 +118,10 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
     if (right === undefined && !clock.isAhead(timestamp)) continue
     due.push({
       held: stored,
-      stamp: right ?? likelyTimestamp(timestamp, written.likelyOffset(writeSeqOf(stored)), clock),
+      stamp:
+        right ??
+        written.timeAfterStep(writeSeqOf(stored)) ??
+        likelyTimestamp(timestamp, written.likelyOffset(writeSeqOf(stored)), clock),
     })
   }
   due.sort((a, b) => (timestampOf(a.held.entry) < timestampOf(b.held.entry) ? -1 : 1))

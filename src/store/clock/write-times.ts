@@ -126,6 +126,14 @@ export class WriteTimes {
     return age < FRESH_NS || wasAhead ? right - age : undefined
   }
 
+  /** Returns the time of a write that was made after a fast clock was set right, and dated above that clock's writes. */
+  timeAfterStep(seq: number): bigint | undefined {
+    const sample = this.#sampleOf(seq)
+    if (sample === undefined || !this.anyWrong) return undefined
+    // Count from the first sample, which keeps the order with the writes of the same millisecond before the step.
+    return this.#rightTime(sample) + BigInt(seq - this.#samples[0]!.seq)
+  }
+
   /** Lists the periods of the wrong samples. Each reaches from the sample before, or the boot, to the sample after. */
   wrongPeriods(): WrongPeriod[] {
     if (!this.anyWrong) return []

@@ -553,3 +553,19 @@ test.each([HOUR_NS, -HOUR_NS])(
     expect(troubles).toEqual([])
   },
 )
+
+test('a write between the setting of a fast clock and the correction gets its real time', async () => {
+  const { env, node, connect, pass, dataAt, delivered, correct } = await fleet(HOUR_NS)
+  await node.state.set('opened', true)
+  env.aheadNs = 0n
+  await node.state.set('stock', { left: 10 })
+  const till = await connect()
+  till.lost()
+  pass()
+  await till.write(stock('add', -1))
+  pass()
+  await correct()
+  await connect()
+  await delivered()
+  expect(await dataAt('stock')).toEqual({ left: 9 })
+})
