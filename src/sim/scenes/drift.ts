@@ -65,8 +65,10 @@ async function jump({ world, nodes }: Cluster, till: Device): Promise<void> {
   }
 }
 
-/** Checks that the till has followed the steps of its node's time. */
-async function checkTime({ world }: Cluster, node: Node, till: Device): Promise<void> {
+/** Checks that the till follows a step of its node's time. */
+async function checkTime({ world, nodes }: Cluster, node: Node, till: Device): Promise<void> {
+  for (const { plan } of nodes) plan.clock.step(2 * DEFAULT_MAX_CLOCK_DRIFT_MS)
+  await till.deliver()
   const before = node.store.time()
   await till.finish(till.client.set('sales/last', 0))
   await till.deliver()
