@@ -43,7 +43,7 @@ export interface Stranded {
   readonly storage: string
   /** The number of its pending writes, refused writes and unsent files. */
   readonly unsent: number
-  /** The id of the user who left it on this device; absent for the storage of another address. */
+  /** The id of the user who left it on this device. Empty if unknown, and absent for the storage of another address. */
   readonly user?: string
 }
 

@@ -277,6 +277,71 @@ test('caughtUp() fails for a write that is left under a token that no node has s
   await pass()
   await socket().greet({ principal: 'sue' })
   expect(caughtUp()).toBe(CHANGED)
+  expect(client.sync.state.stranded).toMatchObject([{ user: '', unsent: 1 }])
+})
+
+test.each(['arrives', 'is refused'])(
+  "caughtUp() waits for the writes of a user's former token, while a file of the new one %s",
+  async (outcome) => {
+    const { client, socket, answer, become, sent } = await tillOfAda('opaque', { offline: true })
+    await socket().end()
+    await client.set('sales/1', 1)
+    become('ada')
+    await pass(1000)
+    await client.files.put(new Uint8Array(1))
+    let respond!: () => void
+    const responded = new Promise<void>((resolve) => (respond = resolve))
+    vi.stubGlobal('fetch', async () => {
+      await responded
+      return outcome === 'arrives'
+        ? Response.json({ complete: true })
+        : Response.json({ error: 'Too large.', code: 'SKERRY_FILE_TOO_LARGE' }, { status: 413 })
+    })
+    const caughtUp = track(client.sync.caughtUp())
+    await socket().greet({ principal: 'ada' })
+    expect(caughtUp()).toBe('waits')
+    respond()
+    await pass(500)
+    await answer('ping', { result: null })
+    expect([sent(), caughtUp()]).toEqual([['sales/1'], 'waits'])
+    await answer('deliver', { result: [{ outcome: 'written' }] })
+    expect(caughtUp()).toBe('done')
+    expect(client.sync.state.files.unsent).toBe(outcome === 'arrives' ? 0 : 1)
+  },
+)
+
+test("caughtUp() waits for the writes of both a user's former and new token", async () => {
+  const { client, socket, answer, become, sent } = await tillOfAda('opaque', { offline: true })
+  await socket().end()
+  await client.set('sales/1', 1)
+  become('ada')
+  await pass(1000)
+  await client.set('sales/2', 1)
+  const caughtUp = track(client.sync.caughtUp())
+  await socket().greet({ principal: 'ada' })
+  await answer('deliver', { result: [{ outcome: 'written' }] })
+  await answer('ping', { result: null })
+  expect([sent().sort(), caughtUp()]).toEqual([['sales/1', 'sales/2'], 'waits'])
+  await answer('deliver', { result: [{ outcome: 'written' }] })
+  expect(caughtUp()).toBe('done')
+})
+
+test("erase() covers a user's own storage while that of their new token is being emptied", async () => {
+  const engines: MemoryEngine[] = []
+  const storage = () => Promise.resolve((engines[engines.length] = new MemoryEngine()))
+  const { client, socket, answer, become } = await tillOfAda('opaque', { offline: true, storage })
+  const stored = () => engines[0]!.read(['outbox'], async ({ outbox }) => outbox.all())
+  await socket().end()
+  await client.set('sales/1', 1)
+  become('ada')
+  await pass(1000)
+  await client.set('sales/2', 1)
+  await socket().greet({ principal: 'ada' })
+  const erase = track(client.erase())
+  await answer('deliver', { result: [{ outcome: 'written' }] })
+  expect([erase(), (await stored()).length]).toEqual(['SKERRY_WRITES_UNSENT', 1])
+  await client.erase({ unsent: true })
+  expect(await stored()).toEqual([])
 })
 
 test("an erase that waits for a delivery does not erase the next user's data", async () => {

@@ -209,9 +209,11 @@ export class Offline {
   async unsent(): Promise<number> {
     this.#device?.retryKey()
     await this.#queued
-    return this.#withSession((session) => session.countUnsent()).catch((error: unknown) =>
-      Promise.reject(storageError(error)),
-    )
+    try {
+      return await (this.#device ?? (await this.#start())).countUnsent()
+    } catch (error) {
+      throw storageError(error)
+    }
   }
 
   async decide(

@@ -139,6 +139,11 @@ export class DeviceFiles implements LocalFiles {
     return this.#unsent.length
   }
 
+  /** False if the node has refused all files that are left to send. A takeover moves those. */
+  get isSending(): boolean {
+    return this.#unsent.some((row) => !row.isUnsent || !this.#refused.has(row.file.$file))
+  }
+
   /** Loads the pending files, and resumes their transfers. */
   async load(): Promise<void> {
     this.#isLoaded = true
@@ -533,6 +538,8 @@ export class DeviceFiles implements LocalFiles {
     this.#failures.set(hash, failure)
     this.#refused[[403, 413, 422].includes(failure.status) ? 'add' : 'delete'](hash)
     this.#publish()
+    // The sync state shows only the first failure.
+    this.#host.changed()
     const pauseMs = backoffSpanMs(this.#retries, RETRY_MS.least, RETRY_MS.most)
     this.#cancelRetry ??= this.#host.platform.after(pauseMs, () => {
       this.#retries++

@@ -12,7 +12,7 @@ import { storageError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
 import { checkRequest } from '../node-requests.ts'
 import { tellTabs } from '../outbox/outbox.ts'
-import { pendingIn } from '../outbox/outbox-store.ts'
+import { pendingIn, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { Quota } from '../storage/quota.ts'
 import type { StorageMap } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
@@ -283,6 +283,11 @@ export class Device implements Users {
       const { stored, replica, outbox } = await opening
       await Promise.all([queued, sync?.requeued])
       while (lasts() && outbox.writes.length > 0) await changed()
+      const later = await this.#storageAfter(stored)?.storage.read(['outbox'], pendingIn)
+      if (later?.length) while (lasts()) await changed()
+      // The change to that storage may have begun.
+      await sync?.started
+      if (!lasts()) return false
       await replica.refresh()
       while (lasts() && !replica.isCaughtUp()) await changed()
       if (lasts()) await replica.save()
@@ -292,6 +297,14 @@ export class Device implements Users {
       if (lasts()) throw storageError(error)
     }
     return lasts()
+  }
+
+  /** Counts the current user's undelivered writes and files. */
+  countUnsent(): Promise<number> {
+    return this.withSession(async (session) => {
+      const later = await this.#storageAfter(session.stored)?.storage.read(WRITE_TABLES, unsentIn)
+      return (await session.countUnsent()) + (later ?? 0)
+    })
   }
 
   /** Withdraws the report of the refused writes that an erase is about to discard, while there is a connection. */
@@ -317,7 +330,9 @@ export class Device implements Users {
     try {
       const session = this.#current ?? (await this.withSession((last) => last))
       await session.close()
+      const later = this.#storageAfter(session.stored)
       if (erase) await this.#eraseFor(session.stored, erase)
+      if (erase && later) await this.#eraseFor(later, erase)
     } finally {
       this.#quota.close()
       await this.#storages.close()
@@ -328,6 +343,13 @@ export class Device implements Users {
   /** Reports a failure in the sync state. */
   failed(error: unknown): void {
     if (!this.#isClosed) this.#host.status.change({ lastError: storageError(error) })
+  }
+
+  /** Returns the user's own storage, if the open one is that of their new token and is only being emptied. */
+  #storageAfter(open: UserStorage): UserStorage | undefined {
+    const holder = holderOf(this.#scope)
+    const name = holder && this.#storages.map[`h${holder}`]
+    return name && name !== open.name ? this.#storages.named(name) : undefined
   }
 
   #serveWaiting(): void {
@@ -486,7 +508,7 @@ export class Device implements Users {
   async #openChosen(open: UserSession, user: StorageUser, choose: Choice): Promise<UserSession> {
     const { stored } = open
     try {
-      const busy = (await stored.writes.outgoing()).writes.length + open.files.unsent > 0
+      const busy = (await stored.writes.outgoing()).writes.length > 0 || open.files.isSending
       const next = await this.#storages.select((map) =>
         choose(map, user, { name: stored.name, busy }),
       )

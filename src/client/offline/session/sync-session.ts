@@ -73,7 +73,7 @@ export class SyncSession {
     const hello = this.#hello
     if (hello === undefined) return
     this.report(outbox)
-    const isEmpty = outbox.writes.length + files.unsent === 0
+    const isEmpty = outbox.writes.length === 0 && !files.isSending
     if (!isEmpty || hello.principal === undefined || !this.#users.isDraining(hello.principal))
       return
     this.#hello = undefined
