@@ -414,7 +414,8 @@ export class Client {
     if (this.#isDelivering()) await delivered(this.#platform, this.sync, () => this.#isDelivering())
     // Closing waits for the storage to be read, so the counts below are complete.
     await this.#end()
-    return this.sync.state.pending + this.sync.state.refused.length
+    const { pending, refused } = this.sync.state
+    return pending + refused.length + (this.#offline?.unloadedWrites ?? 0)
   }
 
   /**

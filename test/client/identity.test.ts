@@ -267,7 +267,8 @@ test('a waiting write goes on at a node that has another name for the same token
 })
 
 test('caughtUp() fails for a write that is left under a token that no node has seen', async () => {
-  const { client, socket, become } = await tillOfAda('opaque', { offline: true })
+  const storage = () => Promise.resolve(Object.assign(new MemoryEngine(), { lasts: true }))
+  const { client, socket, become } = await tillOfAda('opaque', { offline: true, storage })
   become('bob')
   track(client.refreshUser())
   await client.set('sales/1', 1)
@@ -324,6 +325,19 @@ test("caughtUp() waits for the writes of both a user's former and new token", as
   expect([sent().sort(), caughtUp()]).toEqual([['sales/1', 'sales/2'], 'waits'])
   await answer('deliver', { result: [{ outcome: 'written' }] })
   expect(caughtUp()).toBe('done')
+})
+
+test("close() counts the writes of a user's former token", async () => {
+  const { client, socket, answer, become } = await tillOfAda('opaque', { offline: true })
+  await socket().end()
+  await client.set('sales/1', 1)
+  become('ada')
+  await pass(1000)
+  await client.set('sales/2', 1)
+  await socket().greet({ principal: 'ada' })
+  const left = client.close()
+  await answer('deliver', { result: [{ outcome: 'written' }] })
+  expect(await left).toBe(1)
 })
 
 test("erase() covers a user's own storage while that of their new token is being emptied", async () => {

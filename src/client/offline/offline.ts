@@ -54,6 +54,10 @@ export class Offline {
     return this.#device?.keyError
   }
 
+  get unloadedWrites(): number {
+    return this.#device?.unloadedWrites ?? 0
+  }
+
   /** False if the watches and the sync state have already left the user whose scope has just ended. */
   get showsFormerUser(): boolean {
     return this.#device?.showsFormerUser ?? true

@@ -76,6 +76,8 @@ interface WaitingCall {
 export class Device implements Users {
   /** Set while the key of an encrypted storage is wrong, missing or damaged. No call may then bypass the storage. */
   keyError: ClientError | undefined
+  /** The number of the user's undelivered writes that closing has found outside the open storage. */
+  unloadedWrites = 0
   readonly #host: OfflineHost
   readonly #storages: Storages
   readonly #encrypted: EncryptedDatabases | undefined
@@ -331,8 +333,13 @@ export class Device implements Users {
       const session = this.#current ?? (await this.withSession((last) => last))
       await session.close()
       const later = this.#storageAfter(session.stored)
-      if (erase) await this.#eraseFor(session.stored, erase)
-      if (erase && later) await this.#eraseFor(later, erase)
+      if (erase) {
+        await this.#eraseFor(session.stored, erase)
+        if (later) await this.#eraseFor(later, erase)
+      } else if (later) {
+        const { writes, refused } = await later.writes.outgoing()
+        this.unloadedWrites = writes.length + refused.length
+      }
     } finally {
       this.#quota.close()
       await this.#storages.close()
