@@ -56,7 +56,11 @@ test('a text index frees the words of replaced texts, and is reported once it ou
   const { store, state } = await runningNode()
   const indexes = new Indexes({ store, env, textIndex, maxBytes: 6e6 })
   const article = (n: number) => ({ name: `tea ${n}${'x'.repeat(50_000)}` })
-  for (let n = 0; n < 60; n++) await state.set('a/1', article(n))
+  for (let n = 0; n < 60; n++) {
+    await state.set('a/1', article(n))
+    // Writes in memory never yield to a rebuild that has paused.
+    await expect.poll(() => indexes.status()[0]!.state).toBe('ready')
+  }
   const paths: string[] = []
   await indexes.each('a/*', queryOf({ search }), [], ({ path }) => paths.push(path))
   expect(paths).toEqual(['a/1'])
