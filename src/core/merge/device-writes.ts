@@ -7,9 +7,16 @@ import { lastWriteBeforeMigration } from './migration/derived.ts'
 import { assignmentsIn } from './reading.ts'
 import type { Edit } from './rule/addition.ts'
 import { leavesOf } from './rule/changes.ts'
-import { authorOf } from './rule/ledger.ts'
+import { type AdditionRow, authorOf } from './rule/ledger.ts'
 import { wayTo } from './rule/tree.ts'
-import { isRevert, lastWrite, type Timestamped } from './rule/writes.ts'
+import {
+  countedKeys,
+  isRevert,
+  isWrite,
+  lastAssignment,
+  lastWrite,
+  type Timestamped,
+} from './rule/writes.ts'
 
 // Answers questions about the writes of offline clients in an entry.
 
@@ -70,12 +77,42 @@ export function correctedCopyIn(
   )
 }
 
-/** Lists by how much other nodes may have moved their additions. A row's serial number keeps the time of its arrival. */
-export function rowShiftsIn(entry: Entry, nodeId: string): bigint[] {
+/** Lists the additions that other nodes have accepted. */
+export function foreignRowsIn(entry: Entry, nodeId: string): (AdditionRow & Timestamped)[] {
   const { rows } = ledgerIn(versionIn(entry).pages)
-  return rows.flatMap(({ source, stamp, serial }) =>
-    source.startsWith(`${nodeId} `) ? [] : stamp - serial,
+  return rows.flatMap((row) =>
+    row.source.startsWith(`${nodeId} `) ? [] : { ...row, author: authorOf(row) },
   )
+}
+
+/** A device's write to a counter, whose effect depends on its order with other writes. */
+export interface CounterWrite {
+  readonly key: string
+  readonly stamp: bigint
+  /** The timestamp of the last addition that a reset has met, or of the reset that an addition has met. */
+  readonly competing: bigint
+}
+
+/** Lists the counter resets by devices that are new in `after`. */
+export function deviceResetsBetween(before: Entry, after: Entry): CounterWrite[] {
+  const [old, next] = [versionIn(before), versionIn(after)]
+  return countedKeys(old).flatMap((key) => {
+    const reset = lastAssignment(next, key)
+    if (!isDeviceWrite(reset) || isWrite(lastAssignment(old, key), reset)) return []
+    return { key, stamp: reset.stamp, competing: old.fields.get(key)!.added!.stamp }
+  })
+}
+
+/** Lists the parts of an addition to an entry, given its amounts or the `fields` of its row. */
+export function additionsTo(entry: Entry, amounts: Edit | string, stamp: bigint): CounterWrite[] {
+  const version = versionIn(entry)
+  const keys =
+    typeof amounts === 'string' ? amounts.split('\t') : leavesOf(amounts).map(([key]) => key)
+  return keys.map((key) => ({
+    key,
+    stamp,
+    competing: lastAssignment(version, key).stamp,
+  }))
 }
 
 /**

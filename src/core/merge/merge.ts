@@ -59,14 +59,16 @@ export {
 
 // Ask about the writes of offline clients.
 export {
+  additionsTo,
   alignedCorrection,
   alignedShift,
   competingWrites,
   correctedCopyIn,
   deviceAssignmentsIn,
+  deviceResetsBetween,
+  foreignRowsIn,
   FRESH_NS,
   isDeviceWrite,
-  rowShiftsIn,
   timestampingNode,
 } from './device-writes.ts'
 

@@ -10,6 +10,7 @@ import { MAX_CHANGED_FIELDS } from './limits.ts'
 import { inexactAfter } from './loss.ts'
 import { type Restoration, restored, wholeVersion } from './restoration.ts'
 import type { Edit } from './rule/addition.ts'
+import { boundedAmountOf } from './rule/amount.ts'
 import {
   type Changes,
   changesOf,
@@ -121,6 +122,28 @@ export class EntryWriter {
   /** Gives the entry a later timestamp, and leaves those of its fields alone. */
   restate(timestamp: bigint): Entry {
     return this.#successor(versionIn(this.#entry), timestamp)
+  }
+
+  /** Marks counters as uncertain until their next reset. Only a field with additions has that mark, so each gets 0. */
+  markUncertain(keys: readonly string[]): Entry {
+    const { nodeId, clock } = this.#node
+    const stored = versionIn(this.#entry)
+    const values = new FieldTree(stored.object)
+    let version = stored
+    for (const key of isObject(this.#entry.data) ? keys : []) {
+      const isNumber = boundedAmountOf(values.get(key) ?? '') !== undefined
+      if (!isNumber || version.fields.get(key)?.doubted) continue
+      const stamp = lastAssignment(version, key).stamp + 1n
+      const editor = this.#editor({ stamp, author: { origin: nodeId } }, 0n, clock.time())
+      const next = this.#apply(
+        version,
+        { set: [], added: [[key, 0n]], object: version.object },
+        editor,
+      )
+      const field = { ...next.fields.get(key), doubted: stamp }
+      version = { ...next, fields: new Map(next.fields).set(key, field) }
+    }
+    return version === stored ? this.#entry : this.#successor(version, 0n)
   }
 
   /**

@@ -227,7 +227,7 @@ export function editOf(
   return edit && visibleEntry === undefined && isObject(entry.data) ? edit(entry) : undefined
 }
 
-function writerOf(stored: StoredVersion, context: GroupContext): EntryWriter {
+export function writerOf(stored: StoredVersion, context: GroupContext): EntryWriter {
   const { nodeId, epoch, clock, hash } = context
   const horizon = horizonAt(clock.time(), context)
   const steps = context.migrator?.stepsAt(stored.entry.path)

@@ -19,7 +19,7 @@ import { foldOps, recountedEntry } from './folds.ts'
 import { formerCounterOps } from './former-counters.ts'
 import type { GroupContext } from './group-context.ts'
 import { IdempotencyKeys } from './idempotency.ts'
-import { deliveryTime, keepsTimestamp } from './late-delivery.ts'
+import { deliveryTime, keepsTimestamp, withUncertainCounters } from './late-delivery.ts'
 import { lostVersion } from './lost-write.ts'
 import { authorName, isRange } from '../entry-store.ts'
 import type { Delivered, Delivery, Write, Writer, Written } from '../entry-store.ts'
@@ -341,7 +341,15 @@ export class Group extends Staging {
     }
     const base = this.#previewMigration(stored)
     const [outcome, delivered] = deliveredEntry(base, delivery, hand, this.#context)
-    const entry = delivered && this.#migrated(delivered)
+    const marked =
+      delivered && stamp === delivery.stamp
+        ? withUncertainCounters(
+            { before: base?.entry, after: delivered, delivery },
+            this,
+            this.#context,
+          )
+        : delivered
+    const entry = marked && this.#migrated(marked)
     if (outcome !== 'known' && delivery.authorize) {
       const isDeferred = stored?.visibleEntry !== undefined
       if (delivery.authorize(visible(stored), isDamaged(), isDeferred) === undefined) return 'left'
@@ -430,7 +438,12 @@ export class Group extends Staging {
       }
       const screened = entry.members ? await this.#keys.screen(entry, stored?.entry) : entry
       const joined = this.#winner(stored, screened)
-      const winner = joined.members ? await this.#recounted(stored?.entry, joined) : joined
+      const after = joined.members ? await this.#recounted(stored?.entry, joined) : joined
+      const winner = withUncertainCounters(
+        { before: stored?.entry, after, offered: entry },
+        this,
+        this.#context,
+      )
       if (stored) contests.push(...conflictsOf(entry, stored, winner, this.#context.nodeId))
       if (stored) this.#logOverwrites(entry, stored, winner, source)
       if (winner !== stored?.entry) {

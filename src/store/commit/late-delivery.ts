@@ -1,22 +1,31 @@
-import { compare, type Entry } from '../../core/entry.ts'
+import { compare, type Entry, timestampOf } from '../../core/entry.ts'
+import { NS_PER_MS } from '../../core/env.ts'
 import {
+  additionsTo,
   alignedShift,
   assignmentsIn,
   competingWrites,
+  deviceResetsBetween,
+  foreignRowsIn,
   FRESH_NS,
   isDeviceWrite,
-  rowShiftsIn,
   type Timestamped,
 } from '../../core/merge/merge.ts'
 import type { Delivery } from '../store.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import type { EntryCorrection, WrongPeriod } from './corrections.ts'
-import { editOf, mintedTimestamp } from './edits.ts'
+import { editOf, horizonAt, idOf, mintedTimestamp, writerOf } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
 import type { Staging } from './staging.ts'
 
 // A write that waited on a device through a clock correction is still dated by the wrong clock. It must keep its order
 // both with the writes that were corrected, and with those that could not be.
+
+/**
+ * How far from a clock error a write may be dated, and still be attributed to it. Errors such as a whole hour recur, so
+ * a matching step at another time is more likely one of the device's own clock.
+ */
+const MARGIN_NS = 86_400_000n * NS_PER_MS
 
 export interface DeliveryTime {
   readonly stamp: bigint
@@ -36,22 +45,96 @@ export function deliveryTime(
   if (step === 0n && !setBack) return { stamp }
   const periods = corrections?.periods(commit) ?? []
   if (periods.length === 0 && !step) return { stamp }
-  const saved = corrections?.ofEntry(commit, path)
+  const saved = correctionOf(path, commit, context)
+  const minted = mintedTimestamp(delivery)
   const late = new LateWrite(delivery, stored, context)
   // A device can't tell a step of the node's time from one of its own clock, so the node has to confirm it.
   const isStep = (shift: bigint) => !!step && !clock.isBeyondDrift(shift - step)
   const period = periods.findLast(
-    ({ shift, from }) => isStep(shift) && mintedTimestamp(delivery) + FRESH_NS >= from,
+    ({ shift, from, to }) => isStep(shift) && isWithin(minted, from - FRESH_NS, to + MARGIN_NS),
   )
   if (period) {
     const isOfPeriod = saved && saved.last >= period.from + period.shift
     return late.datedIn(period, isOfPeriod ? saved : undefined)
   }
-  if (saved && isStep(saved.shift)) return extended(saved, late.shiftedBy(saved.shift))
+  if (saved && isStep(saved.shift) && minted + saved.shift <= saved.last + MARGIN_NS)
+    return extended(saved, late.shiftedBy(saved.shift))
   // The device may come from another node, whose corrected additions have arrived here.
-  if (step && step < 0n && stored && rowShiftsIn(stored.entry, context.nodeId).some(isStep))
-    return { stamp: late.shiftedBy(step) }
+  if (step && step < 0n && late.hasForeignShift(isStep)) return { stamp: late.shiftedBy(step) }
   return saved ? late.orderedWithin(saved) : { stamp }
+}
+
+/** The versions before and after a delivery, or a merge with the version that a peer has `offered`. */
+interface Change {
+  readonly before: Entry | undefined
+  readonly after: Entry
+  readonly delivery?: Delivery
+  readonly offered?: Entry
+}
+
+/**
+ * Marks the counters as uncertain whose value depends on whether a device's write was dated by the wrong clock. Only
+ * the node that has corrected the entry can tell, so it also checks the writes that other nodes have accepted.
+ */
+export function withUncertainCounters(
+  { before, after, delivery, offered }: Change,
+  commit: Staging,
+  context: GroupContext,
+): Entry {
+  const { clock, corrections } = context
+  if (!before || !(before.members ?? after.members ?? offered?.members)) return after
+  const isFresh =
+    delivery && !delivery.setBack && !clock.isBeyondDrift(clock.time() - delivery.stamp)
+  if (isFresh || !corrections?.periods(commit).length) return after
+  const saved = correctionOf(after.path, commit, context)
+  // A mark would make a deferred version visible.
+  if (!saved || (!after.members && clock.isAhead(timestampOf(after)))) return after
+  const { shift, since, first, last } = saved
+  const resets = deviceResetsBetween(before, after).filter(({ stamp, competing }) => {
+    // A write that its device has set back is dated at its delivery, which follows all corrected ones.
+    const mayBeWrong = stamp + shift >= since || stamp > last
+    const [low, high] = shift < 0n ? [stamp + shift, stamp] : [stamp, stamp + shift]
+    return mayBeWrong && competing >= first && low <= last && high >= first
+  })
+  const additions = delivery?.amounts ? additionsTo(after, delivery.amounts, delivery.stamp) : []
+  if (offered && assignmentsIn(after).some(({ stamp }) => isWithin(stamp, first, last))) {
+    for (const row of foreignRowsIn(offered, context.nodeId)) {
+      if (
+        !isDeviceWrite(row) ||
+        !isWithin(row.stamp + shift, since, shift < 0n ? last : last + shift)
+      )
+        continue
+      if (clock.isBeyondDrift(row.serial - row.stamp) || isMoved(row, context))
+        additions.push(...additionsTo(after, row.fields, row.stamp))
+    }
+  }
+  const misplaced = additions.filter(
+    ({ stamp, competing }) =>
+      isWithin(competing, first, last) &&
+      stamp + shift >= since &&
+      stamp > competing !== stamp + shift > competing,
+  )
+  const keys = [...resets, ...misplaced].map(({ key }) => key)
+  if (keys.length === 0) return after
+  return writerOf({ entry: after, seq: 0, from: '' }, context).markUncertain(keys)
+}
+
+/** False for a device's addition that still has the timestamp from which its id was made, however long it has waited. */
+function isMoved(
+  { id, author, stamp }: Timestamped & { id: bigint },
+  context: GroupContext,
+): boolean {
+  return id !== idOf(`${author.origin} ${stamp}`, context)
+}
+
+/** Ignores an expired record, which stays in the store until the next correction. */
+function correctionOf(
+  path: string,
+  commit: Staging,
+  context: GroupContext,
+): EntryCorrection | undefined {
+  const saved = context.corrections?.ofEntry(commit, path)
+  return saved && saved.last >= horizonAt(context.clock.time(), context) ? saved : undefined
 }
 
 class LateWrite {
@@ -71,6 +154,17 @@ class LateWrite {
   shiftedBy(shift: bigint): bigint {
     const right = this.#minted + alignedShift(shift)
     return this.#context.clock.isAhead(right) ? this.#delivery.stamp : right
+  }
+
+  /** True if another node has moved an addition by the step. A row's serial number keeps the time of its arrival. */
+  hasForeignShift(isStep: (shift: bigint) => boolean): boolean {
+    const rows = this.#stored ? foreignRowsIn(this.#stored.entry, this.#context.nodeId) : []
+    return rows.some(
+      (row) =>
+        isStep(row.stamp - row.serial) &&
+        this.#minted <= row.serial + MARGIN_NS &&
+        isMoved(row, this.#context),
+    )
   }
 
   /** Corrects a write that the clock of `period` has dated, unless it would pass one that keeps a date of that clock. */
@@ -100,7 +194,9 @@ class LateWrite {
       const mayRise = amounts ?? (hasDeviceWrites && this.#passedBy(right, saved).length === 0)
       return mayRise ? extended(saved, right) : { stamp }
     }
-    const mayBeFast = setBack ? right < stamp : hasDeviceWrites && right >= since
+    const mayBeFast = setBack
+      ? right < stamp && right >= since - MARGIN_NS
+      : hasDeviceWrites && right >= since
     if (!mayBeFast || right > last) return { stamp }
     const floor = this.#lastAssignmentPassedBy(right, saved)
     return floor === undefined ? extended(saved, right) : { stamp: floor + 1n }

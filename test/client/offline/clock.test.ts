@@ -3,6 +3,7 @@ import type { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { timestampOf } from '../../../src/core/entry.ts'
 import { fieldsIn } from '../../../src/core/json.ts'
+import { doubtfulCounts } from '../../../src/core/merge/merge.ts'
 import { readDelivery, resultsJson } from '../../../src/state/writes/client-write.ts'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
@@ -222,6 +223,9 @@ async function fleet(aheadNs: bigint, client: 'current' | '0.5.0' = 'current') {
   env.aheadNs = aheadNs
   return {
     ...{ ...scene, office, pass, exchange },
+    uncertain: async () => doubtfulCounts((await office.store.newest('stock'))!),
+    setTillClock: (aheadNs: bigint) =>
+      clocks[0]!.mockImplementation(() => Number((right.now() + aheadNs) / 1_000_000n)),
     read: async () => [timestampOf((await node.store.read('stock'))!)],
     delivered: () => expect.poll(() => status.state.pending, { interval: 2 }).toBe(0),
     /** Delivers a write of another till, which is connected. */
@@ -569,3 +573,122 @@ test('a write between the setting of a fast clock and the correction gets its re
   await delivered()
   expect(await dataAt('stock')).toEqual({ left: 9 })
 })
+
+const MINUTES_NS = HOUR_NS / 6n
+
+test.each([
+  ['patch', '0.5.0', 'after', MINUTES_NS],
+  ['set', '0.5.0', 'after', MINUTES_NS],
+  ['patch', 'current', 'before', MINUTES_NS],
+  ['patch', 'current', 'after', -MINUTES_NS],
+] as const)(
+  'a %s of a %s client that reaches the office %s a correction of %i ns makes the counter uncertain',
+  async (op, client, when, aheadNs) => {
+    const { office, connect, pass, other, delivered, correct, exchange, uncertain } = await fleet(
+      aheadNs,
+      client,
+    )
+    pass(900_000)
+    const till = await connect()
+    till.lost()
+    await other('add', -1)
+    pass()
+    await till.write(stock(op, 10))
+    pass()
+    await other('add', -3)
+    await correct()
+    if (when === 'after') await exchange()
+    pass(900_000)
+    const moved = await connect('works', true, office)
+    await delivered()
+    await exchange()
+    expect(await uncertain()).toEqual(['left'])
+    await moved.write(stock('patch', 7))
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 7 }, []])
+  },
+)
+
+test.each([
+  ['patch', 'add', 'kept running'],
+  ['patch', 'add', 'was restarted'],
+  ['add', 'patch', 'was restarted'],
+] as const)(
+  'if both clocks are set back, a waiting %s before a corrected %s is in order or reported: the app %s',
+  async (waiting, later, app) => {
+    const { connect, pass, other, delivered, correct, exchange, uncertain, setTillClock } =
+      await fleet(MINUTES_NS)
+    setTillClock(MINUTES_NS)
+    const till = await connect()
+    till.lost()
+    await till.write(stock(waiting, 10))
+    pass()
+    await other(later, -3)
+    setTillClock(0n)
+    await correct()
+    pass(900_000)
+    await (app === 'kept running' ? till.reconnect() : connect())
+    await delivered()
+    const data = await exchange()
+    expect(await uncertain()).toEqual(app === 'kept running' ? [] : ['left'])
+    if (app === 'kept running') expect(data).toEqual({ left: 7 })
+  },
+)
+
+test.each(['an old error of the node', 'the delay of an offline sale'])(
+  "a step of a till's own clock that equals %s leaves its stocktake alone",
+  async (match) => {
+    const { env, node, office, connect, pass, other, delivered, correct, exchange, setTillClock } =
+      await fleet(0n)
+    if (match === 'an old error of the node') {
+      env.aheadNs = MINUTES_NS
+      await other('add', -1)
+      await correct()
+      env.aheadNs = 48n * HOUR_NS
+    } else {
+      const seller = await connect('works', true, office)
+      seller.lost()
+      await seller.write(stock('add', -1))
+      pass(600_000)
+      await seller.reconnect()
+      await delivered()
+      await exchange()
+    }
+    setTillClock(env.aheadNs - MINUTES_NS)
+    const till = await connect()
+    till.lost()
+    await other('add', -2)
+    pass()
+    await till.write(stock('patch', 10))
+    pass()
+    setTillClock(env.aheadNs)
+    await connect()
+    await delivered()
+    expect(await node.state.get('stock')).toMatchObject({ data: { left: 10 } })
+  },
+)
+
+test.each([
+  [MINUTES_NS, 'the shop', ['left']],
+  [-MINUTES_NS, 'the shop', ['left']],
+  [MINUTES_NS, 'the office', []],
+])(
+  'sales around a stocktake that was dated %i ns off reach the office from a till of %s: uncertain are %j',
+  async (aheadNs, home, counters) => {
+    const { node, office, connect, pass, other, delivered, correct, exchange, uncertain } =
+      await fleet(aheadNs)
+    pass(900_000)
+    const till = await connect('works', true, home === 'the shop' ? node : office)
+    if (home === 'the shop') till.lost()
+    await till.write(stock('add', -1))
+    pass()
+    await other('patch', 10)
+    pass()
+    await till.write(stock('add', -3))
+    await correct()
+    pass(900_000)
+    await connect('works', true, office)
+    await delivered()
+    await exchange()
+    expect(await uncertain()).toEqual(counters)
+  },
+)

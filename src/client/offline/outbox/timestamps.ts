@@ -13,6 +13,8 @@ export class Timestamps {
   /** The offset in nanoseconds to add to this device's monotonic clock to get the server's time. */
   #nodeTimeAtZero = 0n
   #node = ''
+  /** True if the last measurement found the node's time set back. A step ahead looks like the device's sleep. */
+  #wasSetBack = false
   readonly #platform: Platform
 
   constructor(platform: Platform) {
@@ -30,7 +32,9 @@ export class Timestamps {
     if (Number(this.#highestTimestampRead - time) > maxClockDriftMs * 1e6)
       this.#highestTimestampRead = 0n
     this.#maxDriftMs = maxClockDriftMs
-    this.#nodeTimeAtZero = time - ticks(this.#platform)
+    const atZero = time - ticks(this.#platform)
+    this.#wasSetBack = this.#nodeTimeAtZero - atZero > maxClockDriftMs * 1e6
+    this.#nodeTimeAtZero = atZero
     this.#node = node
     return time - wallClock(this.#platform)
   }
@@ -93,11 +97,13 @@ export class Timestamps {
   /** Notes a change of the offset in the waiting writes. They keep their timestamps, by which nodes know a repeat. */
   #withStep(writes: readonly PendingWrite[], from: bigint, to: bigint): readonly PendingWrite[] {
     const byMs = Number((to - from) / 1_000_000n)
-    if (Math.abs(byMs) <= this.#maxDriftMs) return writes
+    const hasChanged = Math.abs(byMs) > this.#maxDriftMs
+    // The offset hides a step of both clocks, as on the node's own machine. Such a step is reported as unknown.
+    if (!hasChanged && !this.#wasSetBack) return writes
     // A node that moves away from the device's clock has more likely gone wrong than been corrected.
     return writes.map(({ stepMs = 0, ...write }) => ({
       ...write,
-      stepMs: stepMs !== null && to * to < from * from ? stepMs + byMs : null,
+      stepMs: hasChanged && stepMs !== null && to * to < from * from ? stepMs + byMs : null,
     }))
   }
 
