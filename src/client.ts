@@ -25,6 +25,7 @@ export type {
 export type { BatchWrite, PathTo, Strict, TypedClient, TypedEntry } from './client/typed.ts'
 export type {
   Conditions,
+  ConflictingWrite,
   OverruledWrite,
   PendingWrite,
   RefusedWrite,

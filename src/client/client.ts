@@ -450,6 +450,7 @@ export class Client {
     for (const shared of this.#watches.values()) shared.end()
     const erasing = this.#end({ unsent, allUsers })
     this.#placeholders.erasing = erasing?.catch(() => undefined)
+    if (this.sync.state.conflicts.length > 0) this.sync.change({ conflicts: [] })
     await erasing
   }
 
@@ -463,7 +464,7 @@ export class Client {
       shared.end()
     }
     void this.#end()
-    this.sync.change({ pending: 0, refused: [], overruled: [], lastError })
+    this.sync.change({ pending: 0, refused: [], overruled: [], conflicts: [], lastError })
   }
 
   #end(erase?: {

@@ -70,7 +70,7 @@ export interface Hello {
   readonly pieces?: boolean
   /** True if the node accepts restamped writes under a new client id, even below timestamps that it already has. */
   readonly renames?: boolean
-  /** True if the node accepts `seen`, `serial` and `stepMs` with a delivered write. */
+  /** True if the node accepts `seen`, `serial`, `stepMs` and `base` with a delivered write. */
   readonly causal?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint

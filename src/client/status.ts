@@ -4,7 +4,7 @@ import { EVERYTHING } from '../core/path.ts'
 import { Watch } from '../core/watch.ts'
 import type { Platform } from './platform.ts'
 import { notify } from './system.ts'
-import type { OverruledWrite, RefusedWrite } from './writes.ts'
+import type { ConflictingWrite, OverruledWrite, RefusedWrite } from './writes.ts'
 
 /** The paths and globs that a token may access, for each kind of permission. */
 export type Rights = Readonly<
@@ -69,6 +69,8 @@ export interface SyncState {
   readonly refused: readonly RefusedWrite[]
   /** Writes that lost to newer ones, wholly or in part, oldest first. They stay on this device until dismissed. */
   readonly overruled: readonly OverruledWrite[]
+  /** Writes that replaced a value which this device had not seen, oldest first. The newest 500 stay until dismissed. */
+  readonly conflicts: readonly ConflictingWrite[]
   /**
    * Unsent work that this client will not deliver, as after a change of address or user, or without the encryption key.
    * It is found soon after the start.
@@ -95,19 +97,20 @@ export interface SyncState {
 
 export const UNCONNECTED: SyncState = Object.freeze({
   ...{ online: false, ready: false, pending: 0, files: NO_FILES },
-  ...{ refused: [], overruled: [], stranded: [], complete: false, loading: undefined },
+  ...{ refused: [], overruled: [], conflicts: [], stranded: [] },
+  ...{ complete: false, loading: undefined },
   ...{ principal: undefined, rights: undefined, leader: undefined },
   ...{ storage: undefined, noRoomFor: [], lastError: undefined },
 })
 
 /** Returns the fields of the sync state that describe a user's storage, as they are before it is open. */
 export function unloaded(): Partial<SyncState> {
-  const unsent = { pending: 0, refused: [], overruled: [], files: NO_FILES }
+  const unsent = { pending: 0, refused: [], overruled: [], conflicts: [], files: NO_FILES }
   return { ...unsent, ready: false, complete: false, loading: undefined }
 }
 
-/** The fields of the sync state with work that did not take effect. */
-export type Undone = 'refused' | 'overruled' | 'files'
+/** The fields of the sync state whose items can be dismissed. */
+export type Undone = 'refused' | 'overruled' | 'conflicts' | 'files'
 
 type Decide = (
   what: 'retry' | 'dismiss' | 'catchUp',
@@ -128,6 +131,7 @@ export class SyncStatus {
       ...UNCONNECTED,
       refused: [],
       overruled: [],
+      conflicts: [],
       stranded: [],
       noRoomFor: [],
       ready,
@@ -174,9 +178,10 @@ export class SyncStatus {
   }
 
   /**
-   * Permanently discards refused and overruled writes, refused files, and the warnings about unattached references:
-   * all, or those at a path or glob. Waits for an automatic retry that is in flight, which the node may still accept.
-   * @param only `overruled` for just those writes, `refused` for all the rest, or `files` to keep all writes
+   * Permanently discards refused and overruled writes, conflict reports, refused files, and the warnings about
+   * unattached references: all, or those at a path or glob. Waits for an automatic retry that is in flight, which the
+   * node may still accept.
+   * @param only `overruled` or `conflicts` for just that list, `refused` for all the rest, or `files` to keep all writes
    * @throws SKERRY_RETRY_PENDING if that retry gets no answer
    */
   dismiss(pattern = EVERYTHING, only?: Undone): Promise<void> {

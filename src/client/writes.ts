@@ -83,6 +83,8 @@ export interface PendingWrite {
   readonly stepMs?: number | null
   /** For each part of the write: the timestamp of the version that the device had, and a number that grows. */
   readonly seen?: readonly (readonly [stamp: string, serial: number] | null)[]
+  /** Internal. For each part of the write: the checksums of the values that it replaces. */
+  readonly base?: readonly (string | null)[]
   /** The client id to send this write under. It is set for a retry, and for a write of another user of this device. */
   readonly client?: string
   /** The id of the client that first queued this write. Set only if another user of this device took it over. */
@@ -104,6 +106,18 @@ export interface OverruledWrite {
   readonly write: PendingWrite
   /** True if some of it stands: other fields of a patch, or other writes of a batch. */
   readonly partly: boolean
+}
+
+/** A write that took effect, and replaced another writer's value that this device had not seen. */
+export interface ConflictingWrite {
+  readonly path: string
+  /** The top-level fields in conflict; empty if the value was no object. Absent if the node's first answer was lost. */
+  readonly fields?: readonly string[]
+  /**
+   * An object with the former values of `fields`; the whole value after a delete, or if either value is no object.
+   * Absent if the node's first answer was lost or too large.
+   */
+  readonly replaced?: unknown
 }
 
 /**

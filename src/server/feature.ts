@@ -98,6 +98,8 @@ export interface BuiltInFeature extends Feature {
   refused?(code: string, request?: FastifyRequest): void
   /** Runs for each version that lost to a concurrent write. */
   conflict?(conflict: Conflict): void
+  /** Runs for each version in which a device's write has replaced a value unseen. */
+  deviceConflict?(conflict: Conflict): void
   /** Returns the feature's top-level fields of the node status. `caller` is undefined for an in-process call. */
   statusFields?(caller?: Principal): Partial<NodeStatus>
   /** Handlers for the WebSocket API operations that this feature adds, by operation name. */

@@ -136,6 +136,8 @@ export class Server {
     this.state = stateOn(store, env, options, {
       committer: { reserve: (asked) => this.#links.reserve(asked) },
       indexes: features.find((feature) => feature.indexes)?.indexes,
+      onDeviceConflict: (conflict) =>
+        this.#builtIn.forEach((feature) => feature.deviceConflict?.(conflict)),
     })
     this.#text = this.state.text
     logDisk(this.#logger, store)

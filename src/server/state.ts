@@ -18,7 +18,7 @@ export function stateOn(
   store: Store,
   env: Env,
   options: ResolvedOptions,
-  parts: Pick<StateOptions, 'committer' | 'indexes'>,
+  parts: Pick<StateOptions, 'committer' | 'indexes' | 'onDeviceConflict'>,
 ): ValueState {
   const { bodyLimitBytes, filters, logger = silent } = options
   warnOfPitfalls(options)
@@ -38,6 +38,15 @@ export function stateOn(
     readOnly: pulledKeys(options.allKeys),
     checkPath: options.strict ? ownStoreRefusal(store, options) : undefined,
     evictAfterMs: options.evictAfterMs,
+    onDeviceConflict(conflict) {
+      const { path } = conflict.winner
+      for (const hook of [parts.onDeviceConflict, options.onDeviceConflict])
+        Promise.resolve({ ...conflict })
+          .then(hook)
+          .catch((error: unknown) =>
+            logger.warn({ err: error, path }, 'the onDeviceConflict hook failed'),
+          )
+    },
     hookFailed: ({ hook, path, error }) =>
       logger.warn({ err: error, hook, path }, 'a filter refused or failed'),
     scannedByRight: (glob, fields) =>

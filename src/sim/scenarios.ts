@@ -26,6 +26,7 @@ import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
 import { carersScenario } from './tills/carers.ts'
 import { encryptedTillsScenario, tillsScenario } from './tills/season.ts'
+import { conflictsScenario } from './tills/conflicts.ts'
 import { reloadsScenario } from './tills/reloads.ts'
 import { seasonScenario } from './season.ts'
 
@@ -79,6 +80,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     tillsScenario(),
     encryptedTillsScenario(),
     reloadsScenario(),
+    conflictsScenario(),
     carersScenario,
     replacementScenario(),
     rolloutScenario(),

@@ -1,7 +1,7 @@
 import type { Committer } from '../core/commitment.ts'
 import type { Env } from '../core/env.ts'
 import type { Doubt } from '../core/strictness.ts'
-import type { EntryStore } from '../store/entry-store.ts'
+import type { DeviceConflict, EntryStore } from '../store/entry-store.ts'
 import type { HistoryStore } from '../store/history.ts'
 import type { Store } from '../store/store.ts'
 import type { HistoryCounts } from './rules/history-retention.ts'
@@ -39,6 +39,9 @@ export interface StateOptions {
   readonly doubt?: Doubt
   /** Throws for a path or glob at which sets, pushes and patches are refused, except those from a device's outbox. */
   readonly checkPath?: ((path: string) => void) | undefined
+  /** Called after the commit of a device's write that has replaced a value unseen. It must not throw. */
+  readonly onDeviceConflict?:
+    ((conflict: NonNullable<DeviceConflict['versions']>) => void) | undefined
   /** Called for each hook that throws. */
   readonly hookFailed?: (failure: HookFailure) => void
   /** Called once for a glob that is scanned, since no index serves these fields of a conditional permission. */

@@ -18,7 +18,7 @@ import { ofItem } from './writes/batch.ts'
 import { ChangeFeed } from './feed/feed.ts'
 import type { KeptFailure } from './live/kept-failures.ts'
 import { Live } from './live/live.ts'
-import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
+import type { ClientWrite, DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { Evictor } from './expiry/evictor.ts'
 import type { StateOptions } from './options.ts'
 import { queryOf, type Range } from './reads/range.ts'
@@ -123,8 +123,8 @@ export class State extends Queries {
       checkPath: options.checkPath,
     })
     const history = new HistoryReader(options, rules, parts.versions)
-    const { committer = new LoneCommitter(store) } = options
-    this.#writer = new Writer({ ...parts, planner, committer })
+    const { committer = new LoneCommitter(store), onDeviceConflict } = options
+    this.#writer = new Writer({ ...parts, planner, committer, onDeviceConflict })
     const reverter = new Reverter({
       ...parts,
       history,
@@ -304,6 +304,7 @@ export class State extends Queries {
    * Sending the same writes again changes nothing.
    * @param client the client's id, 32 hex digits
    * @param writes ordered by their timestamps, which must also grow across deliveries
+   * @param conflicts receives a report, as JSON text, for each write that has replaced a value unseen
    * @returns the outcome or error of each write, in order; a refused one does not block the others
    * @throws SKERRY_REQUEST_INVALID for an invalid id or timestamps; SKERRY_WRITE_FAILED
    */
@@ -311,8 +312,9 @@ export class State extends Queries {
     client: string,
     writes: readonly DeliveryItem[],
     from?: CommitOptions['from'],
+    conflicts?: Map<ClientWrite, string>,
   ): Promise<DeliveryResult[]> {
-    return this.#writer.deliver(client, writes, from)
+    return this.#writer.deliver(client, writes, from, conflicts)
   }
 
   /** @deprecated A node needs no receipts to count each addition once. Resolves to `{}`. */

@@ -1,7 +1,7 @@
 import { MAX_AUTHOR_LENGTH } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
 import type { TimeSlice } from '../core/time-slice.ts'
-import type { Edit, Restoration } from '../core/merge/merge.ts'
+import type { Edit, Replacement, Restoration } from '../core/merge/merge.ts'
 import type { CreationIndex } from './creation-index.ts'
 import type { DiskHealth } from './disk-health.ts'
 import type { RangeDelete } from './range-delete.ts'
@@ -156,6 +156,26 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare' | 'caller' | 'e
   readonly mayBeEvicted?: boolean | undefined
   /** The write's position in the client's queue of offline writes, used to detect duplicates. Old clients omit it. */
   readonly place?: OutboxPlace | undefined
+  /** Checks whether the write has replaced a value that its device had not seen. A repeated commit calls it again. */
+  readonly findConflict?: ((replacement: Replacement) => DeviceConflict | undefined) | undefined
+}
+
+export interface DeviceConflict {
+  /** Absent for a repeated delivery. */
+  readonly versions?: {
+    readonly winner: Entry
+    readonly loser: Entry
+    readonly members?: readonly string[]
+  }
+  /** Absent if the device may learn nothing. */
+  readonly report?: ConflictReport
+}
+
+/** The part of a conflict that its writer may read. It is empty for a repeated delivery. */
+export interface ConflictReport {
+  readonly fields?: readonly string[]
+  /** JSON text. */
+  readonly replaced?: string
 }
 
 /** The position of a write or batch in an offline client's queue of writes, used to detect duplicates. */
@@ -185,6 +205,7 @@ export interface Delivered {
    */
   readonly outcome:
     'written' | 'partly' | 'overruled' | 'known' | 'partly-known' | 'left' | 'ahead' | 'passed'
+  readonly conflict?: DeviceConflict
 }
 
 /** An item of the change feed: a path's newest version, and the entry that readers saw before and after it. */

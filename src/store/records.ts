@@ -19,6 +19,8 @@ const BACKED_UP = {
   restamped: 'restamped ',
   /** The writes of an outbox that lost, so that a second delivery gets the same response. */
   lost: 'lost ',
+  /** The writes of an outbox that replaced an unseen value, so that a second delivery is told too. */
+  conflicted: 'conflicted ',
   /** The last periods in which the clock was wrong, with its errors. */
   correctedPeriods: 'corrected periods',
   /** How a clock correction has moved the writes of an entry, by hashed path. */

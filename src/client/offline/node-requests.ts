@@ -51,7 +51,8 @@ export function writeJson(
   const checked = write.checked ? ',"checked":true' : ''
   const lenient = ifExists ? ',"ifExists":true' : ''
   const order = causal && !parts ? orderJson(write) : ''
-  return `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)}${value}${moved}${order}${placed}${lenient}${checked}}`
+  const base = causal && !parts && write.base?.[0] ? `,"base":${JSON.stringify(write.base[0])}` : ''
+  return `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)}${value}${moved}${order}${base}${placed}${lenient}${checked}}`
 }
 
 /** Builds the fields that put a write in order where a wrong clock keeps its timestamp from doing so. */
@@ -69,6 +70,8 @@ export interface WriteResult {
   readonly partly?: boolean
   /** With an error of a batch: the positions of the additions that lack their entry. The rest is written. */
   readonly waiting?: readonly number[] | undefined
+  /** For each part of the write, as JSON text: its conflict report, or null. */
+  readonly conflicts?: readonly string[] | undefined
 }
 
 export interface DeliveryAnswer {
@@ -99,10 +102,12 @@ export async function deliver(
 }
 
 function writeResultIn(json: string): WriteResult {
-  const error = fieldsIn(json).get('error')
+  const fields = fieldsIn(json)
+  const [error, conflicts] = [fields.get('error'), fields.get('conflicts')]
   return {
     ...(JSON.parse(json) as WriteResult),
     error: error === undefined ? undefined : errorIn(error),
+    ...(conflicts && { conflicts: elementsIn(conflicts) }),
   }
 }
 

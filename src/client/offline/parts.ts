@@ -23,8 +23,21 @@ export function partsOf<W extends PendingWrite>(write: W): W[] {
   if (write.kind !== 'batch') return [write]
   return (write.data as PendingWrite[]).map(({ kind, path, data }, at, { length }) => {
     const seen = write.seen && { seen: write.seen.slice(at, at + 1) }
-    return { ...write, ...seen, kind, path, data, stamp: write.stamp - BigInt(length - 1 - at) }
+    const base = write.base && { base: write.base.slice(at, at + 1) }
+    return {
+      ...write,
+      ...seen,
+      ...base,
+      kind,
+      path,
+      data,
+      stamp: write.stamp - BigInt(length - 1 - at),
+    }
   })
+}
+
+export function withoutBase({ base: _, ...write }: PendingWrite): PendingWrite {
+  return write
 }
 
 export function byTimestamp(a: PendingWrite, b: PendingWrite): number {

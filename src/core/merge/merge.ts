@@ -71,6 +71,7 @@ export {
   isDeviceWrite,
   timestampingNode,
 } from './device-writes.ts'
+export { type Replacement, unseenFields } from './unseen.ts'
 
 // Read JSON field by field.
 export { amountOf, amountText } from './rule/amount.ts'

@@ -45,12 +45,12 @@ export function Conflicts(props: ListProps) {
       <Search place={place} label="Search conflicts" hint="A path, or any other words" />
       <p class="quiet summary">
         {value && `${counted(value.total, 'conflict')} on this node. `}
-        Of two writes that were made apart, the later one wins.
+        Of two writes that were made apart, on nodes or devices, the later one wins.
       </p>
       {error && <Failure error={error} />}
       <ul class="rows">
         {value?.conflicts.map(({ atMs, path, winner, loser, restorable, counts = [] }, at) => (
-          <li key={`${atMs} ${path} ${loser.atMs}`}>
+          <li key={`${atMs} ${path} ${loser.atMs} ${loser.text}`}>
             <PathLink {...{ path, place, words }} />
             <span class="who">
               {loser.stands ? 'restored; ' : winner.stands === false && 'changed since; '}

@@ -38,14 +38,15 @@ export function Groups({ browsed, place, withheld, compose }: GroupsProps) {
 }
 
 function OtherLists({ place, withheld }: Pick<GroupsProps, 'place' | 'withheld'>) {
-  const isAdmin = usePermissions().may('admin')
-  const { nodes, peers } = useFleet()
+  const permissions = usePermissions()
+  const isAdmin = permissions.may('admin')
+  const { peers } = useFleet()
   const [furthest] = [...peers].sort((a, b) => (b.missing ?? 0) - (a.missing ?? 0))
   const to = (show: string, node = '') => ({ place: { show, node }, isHere: place.show === show })
   return (
     <ul class="apart">
       <Group title="Recently deleted" {...to('deleted')} />
-      {nodes.length > 1 && <Group title="Conflicts" {...to('conflicts')} />}
+      {permissions.may('monitor') && <Group title="Conflicts" {...to('conflicts')} />}
       {furthest && <Group title="What differs" {...to('differences', furthest.id)} />}
       {isAdmin && (withheld > 0 || place.show === 'withheld') && (
         <Group title="Withheld" count={withheld} {...to('withheld')} />

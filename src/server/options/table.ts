@@ -178,6 +178,13 @@ const links = group('Replication', {
     ),
     text: 'Called for each [conflict](sync.md#conflict-resolution) that this node finds. Its errors are logged.',
   },
+  onDeviceConflict: {
+    kind: value<(conflict: Conflict) => unknown>(
+      'a function',
+      (given) => typeof given === 'function',
+    ),
+    text: 'Called when an offline client [replaces a value that it had not seen](offline.md#conflicting-writes). Its errors are logged.',
+  },
 })
 
 const data = group('Data', {

@@ -276,14 +276,15 @@ async function deliver(
   if (items.flat().some(({ path }) => isGlob(path))) assertNoSearch(names)
   const refusals = items.map((item) => refusalOf(principal, [item].flat()))
   const allowed = items.filter((_item, at) => refusals[at] === undefined)
-  const delivered = await state.deliver(client, allowed, performer.connection)
+  const conflicts = new Map<ClientWrite, string>()
+  const delivered = await state.deliver(client, allowed, performer.connection, conflicts)
   const results = items.map((item, at) => {
     const result = refusals[at] ?? delivered.shift()!
     return Array.isArray(item)
       ? redactedBatchError(principal, item.map(requestOf), result)
       : redactedError(principal, requestOf(item), result)
   })
-  return resultsJson(results as DeliveryResult[])
+  return resultsJson(results as DeliveryResult[], items, conflicts)
 }
 
 /** Performs an atomic batch, and returns the path of each write as JSON. */

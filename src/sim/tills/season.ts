@@ -35,6 +35,8 @@ class Season {
     const state: ClusterPlan['state'] = (options) => ({
       ...options,
       filters: { 'sales/*': { write } },
+      onDeviceConflict: ({ loser }) =>
+        world.fail('conflicts', `${loser.path} is reported, though no till replaces an edit`),
     })
     this.#cluster = new Cluster(world, { topology: 'star', size: 2, state, ...base })
     const shop = (this.#shop = new Shop(this.#cluster.nodes[1]!))

@@ -13,7 +13,12 @@ import { patternOf } from '../../core/query/target.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import type { Subscription } from '../../state/live/subscription.ts'
 import type { Kept } from '../../state/state.ts'
-import { type DeliveryItem, readDelivery, resultsJson } from '../../state/writes/client-write.ts'
+import {
+  type ClientWrite,
+  type DeliveryItem,
+  readDelivery,
+  resultsJson,
+} from '../../state/writes/client-write.ts'
 import type { Node } from '../node.ts'
 import type { World } from '../world.ts'
 import { type HttpAnswer, ShopFiles } from './shop-files.ts'
@@ -201,17 +206,23 @@ export class ShopSession {
     const [shop, name] = [this.#shop, this.#user]
     const conditions = (verb: DataVerb, path: string) => shop.conditionsOf(name, verb, path)
     const may = (verb: DataVerb, path: string) =>
-      conditions(verb, path).length === 0 && shop.mayWrite(name, path)
+      conditions(verb, path).length === 0 &&
+      (verb === 'read'
+        ? readableBy(name).some((glob) => covers(glob, path))
+        : shop.mayWrite(name, path))
     const by = { name, authenticated: true, may, conditions }
     const items = readDelivery(json, by)
     for (const { path, data } of items.flat()) shop.onDelivery(name, path, data)
     const isAllowed = (item: DeliveryItem) =>
       [item].flat().every(({ path }) => shop.mayWrite(name, path))
     const allowed = items.filter(isAllowed)
-    const delivered = await shop.node.state!.deliver(client, allowed)
+    const conflicts = new Map<ClientWrite, string>()
+    const delivered = await shop.node.state!.deliver(client, allowed, undefined, conflicts)
     const refusal = () => skerryError('FORBIDDEN', name, 'write', 'that path')
     return resultsJson(
       items.map((item) => (allowed.includes(item) ? delivered.shift()! : refusal())),
+      items,
+      conflicts,
     )
   }
 }

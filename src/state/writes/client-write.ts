@@ -6,6 +6,7 @@ import { scanRequest } from '../../core/json-scan.ts'
 import { jsonKind, parseInt64, splitElements, splitFields } from '../../core/json.ts'
 import { isGlob } from '../../core/path.ts'
 import type { Doubt } from '../../core/strictness.ts'
+import { MAX_BASE_CHARACTERS } from '../../core/write-base.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
 import { MAX_BATCH_WRITES } from './batch.ts'
 import { assertHonoured, assertNoSearch } from './narrowing.ts'
@@ -16,6 +17,9 @@ export const CLIENT_ID = /^[0-9a-f]{32}$/
 /** The maximum number of queued offline writes that a client may send in one request. A batch counts as one. */
 const MAX_DELIVERED = 100
 
+/** The longest base that is read: the names of an entry's fields, escaped once more, and their checksums. */
+const MAX_BASE_TEXT = 3 * MAX_BASE_CHARACTERS
+
 const FIELDS = [
   'kind',
   'path',
@@ -25,6 +29,7 @@ const FIELDS = [
   'stepMs',
   'seen',
   'serial',
+  'base',
   'outbox',
   'after',
   'ifExists',
@@ -42,6 +47,8 @@ export interface ClientWrite extends Pick<Delivery, 'place' | 'setBack' | 'step'
   readonly stamp: bigint
   /** True to overrule the delete of a missing or hidden entry under a row-level permission, instead of refusing it. */
   readonly ifExists?: boolean
+  /** The checksums of the values that the device had. Without them, the write is not checked for conflicts. */
+  readonly base?: string | undefined
   readonly by?: Writer | undefined
   /** Set if the client asks for a check of its patch. Clients of earlier releases don't. */
   readonly doubt?: Doubt | undefined
@@ -125,7 +132,15 @@ function readWrite(fields: ReadonlyMap<string, string>): ClientWrite {
     setBack,
     step: fields.has('stepMs') ? stepIn(fields) : undefined,
     seen: fields.has('seen') ? seenIn(fields) : undefined,
+    base: kind === 'add' || isGlob(path) ? undefined : baseIn(fields),
   }
+}
+
+function baseIn(fields: ReadonlyMap<string, string>): string | undefined {
+  const json = fields.get('base')
+  return json?.[0] === '"' && json.length <= MAX_BASE_TEXT
+    ? (JSON.parse(json) as string)
+    : undefined
 }
 
 function stepIn(fields: ReadonlyMap<string, string>): bigint {
@@ -153,8 +168,12 @@ function timestampIn(fields: ReadonlyMap<string, string>, name: string): bigint 
   return parseInt64(fields.get(name) ?? '')
 }
 
-/** Builds the answer to an offline client: the outcome of each write. */
-export function resultsJson(results: readonly DeliveryResult[]): string {
+/** Builds the answer to an offline client: the outcome of each item, and the conflict reports of its writes. */
+export function resultsJson(
+  results: readonly DeliveryResult[],
+  items: readonly DeliveryItem[] = [],
+  reports?: ReadonlyMap<ClientWrite, string>,
+): string {
   const answers = results.map((result) => {
     if (result === 'partly') return { outcome: 'written', partly: true }
     if (result === 'partly-known') return { outcome: 'known', partly: true }
@@ -162,7 +181,14 @@ export function resultsJson(results: readonly DeliveryResult[]): string {
     const { code, status, message } = result
     return { error: { code, status, message }, ...(result instanceof WaitingError && result.parts) }
   })
-  return JSON.stringify(answers)
+  if (!reports?.size) return JSON.stringify(answers)
+  const texts = answers.map((answer, at) => {
+    const [json, writes] = [JSON.stringify(answer), [items[at]!].flat()]
+    if (!writes.some((write) => reports.has(write))) return json
+    const conflicts = writes.map((write) => reports.get(write) ?? 'null')
+    return `${json.slice(0, -1)},"conflicts":[${conflicts.join()}]}`
+  })
+  return `[${texts.join()}]`
 }
 
 function invalid(why: string): never {

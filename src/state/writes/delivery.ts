@@ -5,8 +5,16 @@ import { isGlob } from '../../core/path.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import { outcomeOfAll } from '../../store/feed/losses.ts'
-import type { Decide, Delivered, Delivery as StoreDelivery, Write } from '../../store/store.ts'
+import type {
+  ConflictReport,
+  Decide,
+  Delivered,
+  Delivery as StoreDelivery,
+  Write,
+} from '../../store/store.ts'
 import type { Uniqueness } from '../indexes.ts'
+import type { StateOptions } from '../options.ts'
+import type { Rules } from '../rules/rules.ts'
 import { BatchError, DELETE, itemWrite, ofItem } from './batch.ts'
 import { CHECKS_PATCH, DOUBT, FROM_OUTBOX } from './checks.ts'
 import {
@@ -16,6 +24,7 @@ import {
   type DeliveryResult,
   WaitingError,
 } from './client-write.ts'
+import { conflictOf } from './conflicts.ts'
 import type { Planner, WriteRequest } from './writing.ts'
 
 /** Limits the writes passed to the store at once, with the entries that they replace. A single write may exceed it. */
@@ -23,9 +32,10 @@ const MAX_BATCH_CHARACTERS = 1024 * 1024
 
 const MAX_TIMESTAMP = 2n ** 63n - 1n
 
-type Delivery = StoreDelivery & { readonly isDelete: boolean }
+type Delivery = StoreDelivery & { readonly write: ClientWrite }
 
-interface DeliveryParts {
+export interface DeliveryParts extends Pick<StateOptions, 'onDeviceConflict'> {
+  readonly rules: Rules
   readonly store: EntryStore
   readonly env: Env
   readonly uniqueness: Uniqueness | undefined
@@ -40,19 +50,23 @@ interface Prepared {
 }
 
 /**
- * Applies the writes of an offline client in order, and returns the outcome of each item and the paths that got data.
+ * Applies the writes of an offline client in order. Returns the outcome of each item, the paths that got data, and the
+ * conflict reports.
  */
 export async function deliver(
-  { store, env, uniqueness, planner }: DeliveryParts,
+  parts: DeliveryParts,
   { client, caller }: { client: string; caller: string | undefined },
   items: readonly DeliveryItem[],
-): Promise<{ results: DeliveryResult[]; written: string[] }> {
+): Promise<{ results: DeliveryResult[] } & Pick<Batch, 'written' | 'reports'>> {
+  const { store, env, uniqueness, onDeviceConflict } = parts
   assertClient(client, items.flat())
   const origin = CLIENT_ORIGIN + client
   const target = uniqueness ?? store
   const slice = new TimeSlice(env)
   const results: DeliveryResult[] = []
   const written: string[] = []
+  const reports = new Map<ClientWrite, ConflictReport>()
+  const shared = { origin, caller, written, reports, onDeviceConflict }
   let batch: ClientWrite[] = []
   let characters = 0
   // Track the lengths of entries, since each patch makes a copy of its whole entry.
@@ -66,9 +80,7 @@ export async function deliver(
   }
   const flush = async (): Promise<void> => {
     if (batch.length === 0) return
-    results.push(
-      ...(await deliverBatch(target, planner, { origin, caller, written, writes: batch })),
-    )
+    results.push(...(await deliverBatch(target, parts, { ...shared, writes: batch })))
     batch = []
     characters = 0
   }
@@ -77,9 +89,7 @@ export async function deliver(
     if (Array.isArray(item)) {
       await flush()
       item.forEach(replacedLength)
-      results.push(
-        await deliverAtomically(target, planner, { origin, caller, written, writes: item }),
-      )
+      results.push(await deliverAtomically(target, parts, { ...shared, writes: item }))
       continue
     }
     // Deliver a glob in its own batch, since it must match the entries stored by earlier writes.
@@ -89,7 +99,7 @@ export async function deliver(
     characters += size
   }
   await flush()
-  return { results, written }
+  return { results, written, reports }
 }
 
 /** Finds the length of an entry in a local store. Returns 0 if the read fails, which the write then reports. */
@@ -102,22 +112,24 @@ function localLength(store: EntryStore, path: string): number {
 }
 
 /** Writes from one offline client that are passed to the store together. */
-interface Batch {
+interface Batch extends Pick<DeliveryParts, 'onDeviceConflict'> {
   readonly origin: string
   readonly caller: string | undefined
   readonly writes: readonly ClientWrite[]
   /** Collects the paths to which they store data. */
   readonly written: string[]
+  /** Collects the reports for the device. */
+  readonly reports: Map<ClientWrite, ConflictReport>
 }
 
 async function deliverBatch(
   store: Pick<EntryStore, 'deliver'>,
-  planner: Planner,
+  parts: DeliveryParts,
   batch: Batch,
 ): Promise<DeliveryResult[]> {
   const { caller, writes } = batch
   const prepared: (Prepared | SkerryError)[] = []
-  for (const write of writes) prepared.push(await prepare(planner, write, caller))
+  for (const write of writes) prepared.push(await prepare(parts, write, caller))
   const all = prepared.flatMap((each) => (each instanceof SkerryError ? [] : each.deliveries))
   const outcomes = await submit(store, batch, all)
   if (outcomes instanceof SkerryError) return writes.map(() => outcomes)
@@ -139,17 +151,17 @@ async function deliverBatch(
 /** Applies an offline client's batch atomically: if one write is refused, none is applied. */
 async function deliverAtomically(
   store: Pick<EntryStore, 'deliver'>,
-  planner: Planner,
+  parts: DeliveryParts,
   batch: Batch,
 ): Promise<DeliveryResult> {
   const { caller, writes } = batch
-  const limits = planner.batchLimits()
+  const limits = parts.planner.batchLimits()
   const deliveries: Delivery[] = []
   for (const [item, write] of writes.entries()) {
     try {
-      const plan = await planner.plan(outboxRequest(write), caller, limits)
+      const plan = await parts.planner.plan(outboxRequest(write), caller, limits)
       const guard = (decide: Decide) => itemWrite(item, { path: write.path, decide }).decide
-      for (const one of deliveriesOf(planner, write, plan.writes, guard)) deliveries.push(one)
+      for (const one of deliveriesOf(parts, write, plan.writes, guard)) deliveries.push(one)
     } catch (error) {
       return refusalOf(ofItem(item, error))
     }
@@ -192,14 +204,18 @@ async function deliverAround(
 /** Resolves to the store's outcomes, or to its error if a retry would fail the same way. Rejects with other errors. */
 async function submit(
   store: Pick<EntryStore, 'deliver'>,
-  { origin, written }: Batch,
+  { origin, written, reports, onDeviceConflict }: Batch,
   deliveries: readonly Delivery[],
 ): Promise<Delivered[] | SkerryError> {
   try {
     const outcomes = await store.deliver(origin, deliveries)
-    for (const [at, { path, outcome }] of outcomes.entries())
-      if ((outcome === 'written' || outcome === 'partly') && !deliveries[at]!.isDelete)
+    for (const [at, { path, outcome, conflict }] of outcomes.entries()) {
+      const { write } = deliveries[at]!
+      if ((outcome === 'written' || outcome === 'partly') && write.kind !== 'delete')
         written.push(path)
+      if (conflict?.versions) onDeviceConflict?.(conflict.versions)
+      if (conflict?.report) reports.set(write, conflict.report)
+    }
     return outcomes
   } catch (error) {
     const isTooHeavy = error instanceof SkerryError && error.code === 'SKERRY_WRITE_TOO_HEAVY'
@@ -210,7 +226,7 @@ async function submit(
 
 /** @param guard wraps the callbacks that may refuse the write */
 function deliveriesOf(
-  planner: Planner,
+  { planner, rules }: DeliveryParts,
   write: ClientWrite,
   planned: readonly Write[],
   guard: (decide: Decide) => Decide,
@@ -226,7 +242,7 @@ function deliveriesOf(
     edit,
     expansion,
     stamp,
-    isDelete: write.kind === 'delete',
+    write,
     setBack,
     step,
     seen,
@@ -238,6 +254,7 @@ function deliveriesOf(
     decide: guard(decide),
     authorize: authorize && guard(authorize),
     admit: admit && guard(admit),
+    findConflict: write.base ? (replacement) => conflictOf(rules, write, replacement) : undefined,
     lost: guarded(decide, () => undefined),
   }))
 }
@@ -257,17 +274,15 @@ function assertClient(client: string, writes: readonly ClientWrite[]): void {
 
 /** Validates one write from an offline client and plans its store operations. An error fails only this write. */
 async function prepare(
-  planner: Planner,
+  parts: DeliveryParts,
   write: ClientWrite,
   caller: string | undefined,
 ): Promise<Prepared | SkerryError> {
   let failure: SkerryError | undefined
   const refused = (error: SkerryError) => (failure = error)
   try {
-    const plan = await planner.plan(outboxRequest(write), caller)
-    const deliveries = deliveriesOf(planner, write, plan.writes, (decide) =>
-      guarded(decide, refused),
-    )
+    const plan = await parts.planner.plan(outboxRequest(write), caller)
+    const deliveries = deliveriesOf(parts, write, plan.writes, (decide) => guarded(decide, refused))
     return { deliveries, failure: () => failure }
   } catch (error) {
     return refusalOf(error)

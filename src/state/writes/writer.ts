@@ -8,7 +8,7 @@ import type { EntryStore } from '../../store/entry-store.ts'
 import type { Write, Written } from '../../store/store.ts'
 import type { Uniqueness } from '../indexes.ts'
 import { itemWrite, MAX_BATCH_WRITES, ofItem } from './batch.ts'
-import type { DeliveryItem, DeliveryResult } from './client-write.ts'
+import type { ClientWrite, DeliveryItem, DeliveryResult } from './client-write.ts'
 import {
   changesOf,
   commitAsked,
@@ -16,7 +16,8 @@ import {
   type CommitOptions,
   type Performed,
 } from './commitment.ts'
-import { deliver, requestOf } from './delivery.ts'
+import { reportTexts } from './conflicts.ts'
+import { deliver, type DeliveryParts, requestOf } from './delivery.ts'
 import { WriteGuard } from './guard.ts'
 import { assertNoSearch } from './narrowing.ts'
 import { WriteQueue } from './write-queue.ts'
@@ -30,7 +31,7 @@ import {
   type WriteResult,
 } from './writing.ts'
 
-export interface WriterParts {
+export interface WriterParts extends Pick<DeliveryParts, 'onDeviceConflict'> {
   readonly store: EntryStore
   readonly env: Env
   /** Receives all writes in place of the store, if any field must be unique. */
@@ -151,13 +152,17 @@ export class Writer {
     client: string,
     items: readonly DeliveryItem[],
     from?: Connection,
+    conflicts?: Map<ClientWrite, string>,
   ): Promise<DeliveryResult[]> {
     const run = () => deliver(this.#parts, { client, caller: from?.caller }, items)
     const lists = items.flat().map(requestOf).some(isGlobDelete)
-    const { results, written } = await this.lineOf(from).runAlone(
+    const { results, written, reports } = await this.lineOf(from).runAlone(
       lists ? () => this.#withListing(from, run) : run,
     )
     for (const path of written) this.#parts.rules.afterWrite(path)
+    if (conflicts && reports.size > 0)
+      for (const [write, text] of await reportTexts(this.#parts, reports))
+        conflicts.set(write, text)
     return results
   }
 

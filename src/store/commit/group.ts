@@ -214,6 +214,10 @@ export class Group extends Staging {
     return true
   }
 
+  migrationStepsAt(path: string) {
+    return this.#context.migrator?.stepsAt(path)
+  }
+
   #migrated(entry: Entry): Entry {
     const { migrator, clock } = this.#context
     // Merge metadata would make a future-dated version visible.

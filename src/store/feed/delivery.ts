@@ -6,6 +6,8 @@ import type { Group } from '../commit/group.ts'
 import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import type { Delivered, Delivery } from '../store.ts'
+import { visible } from '../stored-version.ts'
+import { conflictsKey, DeliveryConflicts } from './conflicts.ts'
 import { lastTimestampOf, Losses, lossesKey } from './losses.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
@@ -45,6 +47,12 @@ export async function deliver(
   const addSpan = (key: string, stored: Span[], span: Span) =>
     changed.set(key, joined(changed.get(key) ?? stored, span))
   const losses = new Losses(group, origin, engine)
+  const conflicts = new DeliveryConflicts(group, origin, read)
+  const repeated = (delivery: Delivery): Delivered => ({
+    path: delivery.path,
+    outcome: losses.ofRepeat(delivery),
+    ...conflicts.ofRepeat(delivery),
+  })
   let mark = before
   let joinedPlace: Delivery['place']
   /** True if a restamped write came before, under another id of its client. */
@@ -64,10 +72,11 @@ export async function deliver(
     const isNew = timestamp > before && !includes(spans ?? [], minted) && !isStored(delivery)
     const firstTimestamps = place ? restamped.get(place.outbox)! : []
     if ((includes(spans ?? [], own) && !isNew) || includes(firstTimestamps, minted))
-      return { path, outcome: losses.ofRepeat(delivery) }
+      return repeated(delivery)
     if (timestamp > horizon) return { path, outcome: 'ahead' }
     if (timestamp <= before)
-      return { path, outcome: spans === undefined ? losses.ofRepeat(delivery) : 'passed' }
+      return spans === undefined ? repeated(delivery) : { path, outcome: 'passed' }
+    const replaced = delivery.findConflict && visible(group.held(path))
     const outcome = group.deliver(delivery, origin)
     if (outcome === 'left') return { path, outcome }
     if (timestamp > mark) mark = timestamp
@@ -78,7 +87,8 @@ export async function deliver(
     }
     if (place !== undefined && setBack > 0n && minted === BigInt.asIntN(64, minted))
       addSpan(restampedKey(place.outbox), firstTimestamps, [minted - 1n, minted])
-    return { path, outcome }
+    if (!replaced || (outcome !== 'written' && outcome !== 'partly')) return { path, outcome }
+    return { path, outcome, ...conflicts.check(delivery, replaced) }
   }
   const delivered: Delivered[] = []
   const first = group.changes.length
@@ -87,6 +97,7 @@ export async function deliver(
   if (mark > before) group.keep({ key: markKey(origin), value: pack(mark) })
   for (const [key, spans] of changed) group.keep({ key, value: pack(spans) })
   losses.save(deliveries, delivered)
+  conflicts.save()
   return delivered
 }
 
@@ -98,6 +109,7 @@ export function metadataKeysOf(origin: string, deliveries: readonly Delivery[]):
     ...outboxes.map(spansKey),
     ...outboxes.map(restampedKey),
     ...[origin, ...outboxes].map(lossesKey),
+    ...[origin, ...outboxes].map(conflictsKey),
   ]
 }
 

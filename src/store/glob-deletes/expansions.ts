@@ -92,7 +92,7 @@ export class Expansions {
         else if (deleted.get(path)) repeats.set(path, delivered.length)
         else deleted.set(path, true)
       }
-      delivered.push({ path, outcome })
+      delivered.push({ ...own, path, outcome })
     })
     for (const at of repeats.values()) spared.push(at)
     // Deliver the deletes that lost to newer entries one by one, so that the history records them.

@@ -53,6 +53,8 @@ const driver = {
     const { online, pending, lastError, refused } = client.sync.state
     return { online, pending, refused: refused.length, lastError: lastError?.code }
   },
+  conflicts: () => client.sync.state.conflicts,
+  dismissConflicts: () => client.sync.dismiss('**', 'conflicts'),
   storage: () => client.sync.state.storage,
   failure: (path: string, data: unknown) =>
     client.set(path, data).then(

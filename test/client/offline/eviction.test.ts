@@ -9,6 +9,7 @@ test("indexes are evicted before files and entries, and other users' before thos
   const once = (name: string) => async () => !steps.includes(name) && steps.push(name) > 0
   const userOf = (name: string) => ({
     evictIndexes: once('indexes'),
+    evictConflicts: once('conflicts'),
     evictFiles: once(`files of ${name}`),
     evictEntries: once(`entries of ${name}`),
   })
@@ -33,6 +34,7 @@ test("indexes are evicted before files and entries, and other users' before thos
     'files of ada',
     'ada fetches less',
     'entries of bob',
+    'conflicts',
     'ada saves less',
   ])
 })

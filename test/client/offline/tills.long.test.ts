@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { override } from '../../../src/sim/override.ts'
 import { simulate } from '../../../src/sim/scenario.ts'
 import { encryptedTillsScenario, tillsScenario } from '../../../src/sim/tills/season.ts'
+import { conflictsScenario } from '../../../src/sim/tills/conflicts.ts'
 import { reloadsScenario } from '../../../src/sim/tills/reloads.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import type { Delivery } from '../../../src/store/store.ts'
@@ -18,6 +19,34 @@ test('the same holds if the tills turn on encryption, with kills during the conv
 test('a till that is queried and killed while it loads gives whole answers, and loses no sale', async () => {
   expect(await failures(reloadsScenario(), 3)).toEqual([])
 })
+
+test('each edit that a till replaces unseen is reported, and nothing else', async () => {
+  expect(await failures(conflictsScenario(), STORY_RUNS)).toEqual([])
+})
+
+test.each<[string, (delivery: Delivery) => Delivery['findConflict']]>([
+  ['reports no conflict', () => undefined],
+  [
+    "takes a till's own writes for another's",
+    ({ findConflict }) =>
+      (write) =>
+        findConflict?.({ ...write, clients: [] }),
+  ],
+])('the checker detects a node that %s', (_, broken) =>
+  expectFoundOut(
+    conflictsScenario({
+      open: async (...given) =>
+        override(await LocalStore.open(...given), {
+          deliver: (store, origin: string, deliveries: readonly Delivery[]) =>
+            store.deliver(
+              origin,
+              deliveries.map((each) => ({ ...each, findConflict: broken(each) })),
+            ),
+        }),
+    }),
+    'conflicts',
+  ),
+)
 
 test('a seed replays whole clients, with each of their messages', async () => {
   expect(await simulate(tillsScenario(), 1)).toEqual(await simulate(tillsScenario(), 1))

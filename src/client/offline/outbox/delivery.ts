@@ -1,5 +1,5 @@
 import { bytesIn, type PendingWrite } from '../../writes.ts'
-import { byTimestamp, partsOf } from '../parts.ts'
+import { byTimestamp, partsOf, withoutBase } from '../parts.ts'
 import type { Platform } from '../../platform.ts'
 import type { Outgoing } from './outbox-store.ts'
 import { writeJson } from '../node-requests.ts'
@@ -10,6 +10,9 @@ const MAX_DELIVERED = 100
 
 /** Size limit of one message of offline writes. Small messages lose little progress if a slow connection drops. */
 const MAX_DELIVERY_BYTES = 128 * 1024
+
+/** A longer write is sent without its base, which must not take it over the node's limit. */
+const MAX_CHARACTERS_WITH_BASE = 4 * 1024 * 1024
 
 export interface Delivery {
   readonly client: string
@@ -48,7 +51,9 @@ export function* deliveriesOf(
       else if (kind === 'delete') setPaths.delete(path)
     }
     if (held.has(write)) continue
-    const text = writeJson(write, { outbox, after }, ifExists, causal)
+    let text = writeJson(write, { outbox, after }, ifExists, causal)
+    if (write.base && text.length > MAX_CHARACTERS_WITH_BASE)
+      text = writeJson(withoutBase(write), { outbox, after }, ifExists, causal)
     const size = [bytesIn(text), parts.length] as const
     bytes += size[0]
     count += size[1]

@@ -1,7 +1,8 @@
 import { serial } from '../../../core/serial.ts'
+import { renamedClient } from '../../../core/write-base.ts'
 import type { OverruledWrite, PendingWrite, RefusedWrite } from '../../writes.ts'
 import { isFull } from '../error.ts'
-import { partsOf } from '../parts.ts'
+import { partsOf, withoutBase } from '../parts.ts'
 import {
   CLIENT_KEY,
   type ClientRecord,
@@ -14,6 +15,7 @@ import {
   withoutRowFields,
 } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
+import { ConflictStore } from './conflict-store.ts'
 import { readReceipts, receiptKeys, saveReceipts } from './receipts.ts'
 import { claimsOf, type IsKnown, noteReferences } from './references.ts'
 import type { Settlement } from './settlement.ts'
@@ -47,6 +49,7 @@ type Mint = (record: ClientRecord) => [ClientRecord, PendingWrite]
 /** The transactions on one user's pending, refused and overruled writes. */
 export class OutboxStore {
   readonly storage: Storage
+  readonly conflicts: ConflictStore
   /** Set while the user's entries are loaded. */
   isKnown: IsKnown | undefined
   readonly #inOrder = serial()
@@ -60,6 +63,7 @@ export class OutboxStore {
 
   constructor(storage: Storage) {
     this.storage = storage
+    this.conflicts = new ConflictStore(storage)
   }
 
   /**
@@ -78,16 +82,30 @@ export class OutboxStore {
 
   async #appendGroup(mints: readonly Mint[]): Promise<Promise<PendingWrite>[]> {
     this.#group = undefined
+    if (mints.length === 1) return [Promise.resolve(await this.#appendOne(mints[0]!))]
     try {
       return (await this.#appendAll(mints)).map((write) => Promise.resolve(write))
-    } catch (error) {
-      if (mints.length === 1) throw error
+    } catch {
+      // One write that is too large must not fail the others, so each is tried alone.
     }
-    // One write that is too large must not fail the others.
     const inOrder = serial()
-    const each = mints.map((mint) => inOrder(async () => (await this.#appendAll([mint]))[0]!))
+    const each = mints.map((mint) => inOrder(() => this.#appendOne(mint)))
     await Promise.allSettled(each)
     return each
+  }
+
+  /** On a full device, gives up the check for conflicts rather than the write. */
+  async #appendOne(mint: Mint): Promise<PendingWrite> {
+    let minted: ReturnType<Mint> | undefined
+    try {
+      return (await this.#appendAll([(record) => (minted = mint(record))]))[0]!
+    } catch (error) {
+      if (!minted?.[1].base || !isFull(error)) throw error
+    }
+    return this.#appendOne((record) => {
+      const [next, write] = mint(record)
+      return [next, withoutBase(write)]
+    })
   }
 
   async #appendAll(mints: readonly Mint[]): Promise<PendingWrite[]> {
@@ -177,17 +195,20 @@ export class OutboxStore {
   }
 
   /**
-   * Moves the chosen refused writes back into the outbox, under the new client id `client`. Under the old id, the node
-   * would skip them as duplicates, since it has already seen later timestamps from that id.
+   * Moves the chosen refused writes back into the outbox, under a new client id made of `randomId`. Under the old id,
+   * the node would skip them as duplicates, since it has already seen later timestamps from that id.
    */
   requeue(
     chosen: (refused: RefusedWrite) => boolean,
-    client: string,
+    randomId: string,
     isManual = false,
   ): Promise<number> {
-    return this.storage.change(['outbox', 'refused'], async ({ outbox, refused }) => {
+    return this.storage.change(WRITE_TABLES, async (tables) => {
+      const { outbox, refused } = tables
+      const record = await recordIn(tables)
       const found = (await refused.all()).filter(chosen)
       for (const { key, write, error } of found) {
+        const client = renamedClient(write.client ?? record.client, randomId)
         outbox.put(outboxRowOf({ ...write, client, refusal: error, isManual }))
         refused.delete(key)
       }
@@ -239,15 +260,26 @@ export class OutboxStore {
   /** Reads all that a tab shows. `acknowledged` are the delivered writes that the saved entries lack. */
   async contents() {
     const unmarked = this.#unmarked
-    const [{ rows, refused }, lost, deviceIds] = await this.storage.read(WRITE_TABLES, (tables) =>
-      Promise.all([this.#writesIn(tables), tables.overruled.all(), deviceIdsIn(tables)]),
+    const [{ rows, refused }, lost, reports, deviceIds] = await this.storage.read(
+      WRITE_TABLES,
+      (tables) =>
+        Promise.all([
+          this.#writesIn(tables),
+          tables.overruled.all(),
+          tables.conflicts.all(),
+          deviceIdsIn(tables),
+        ]),
     )
     const isAcknowledged = ({ key, landed }: OutboxRow) =>
       landed ?? (unmarked.has(key) || this.#unmarked.has(key))
     const writes = rows.filter((row) => !isAcknowledged(row)).map(withoutRowFields)
     this.storage.backup = writes
     const overruled = lost.map(({ write, partly }) => ({ write, partly }))
-    return { writes, refused, acknowledged: rows.filter(isAcknowledged), overruled, deviceIds }
+    const [acknowledged, conflicts] = [
+      rows.filter(isAcknowledged),
+      this.conflicts.withUnsaved(reports),
+    ]
+    return { writes, refused, acknowledged, overruled, conflicts, deviceIds }
   }
 
   async #writesIn(tables: Tables) {

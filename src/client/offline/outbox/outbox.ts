@@ -5,6 +5,7 @@ import { ClientError } from '../../error.ts'
 import type { Broadcast, Platform } from '../../platform.ts'
 import { delivered } from '../../status.ts'
 import type {
+  ConflictingWrite,
   Draft,
   OverruledWrite,
   PendingWrite,
@@ -13,7 +14,8 @@ import type {
 } from '../../writes.ts'
 import { deviceError } from '../device-error.ts'
 import { storageError } from '../error.ts'
-import { byTimestamp, partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
+import { byTimestamp, partsOf, type ShownChange, type ShownWrite, withoutBase } from '../parts.ts'
+import type { ConflictRow } from '../storage/schema.ts'
 import { openChannel } from '../tabs.ts'
 import { Timer } from '../timer.ts'
 import { assertDrafts, timestamped, withSeen } from './draft.ts'
@@ -56,6 +58,7 @@ interface Contents {
   readonly writes: readonly PendingWrite[]
   readonly refused: readonly RefusedWrite[]
   readonly overruled: readonly OverruledWrite[]
+  readonly conflicts: readonly ConflictRow[]
 }
 
 /**
@@ -71,7 +74,7 @@ export class Outbox {
   readonly #refreshTimer: Timer
   readonly #requeueTimer: Timer
   #broadcast: Broadcast | undefined
-  #contents: Contents = { writes: [], refused: [], overruled: [] }
+  #contents: Contents = { writes: [], refused: [], overruled: [], conflicts: [] }
   #deviceIds: readonly string[] = []
   /** True if no device id could be stored since the last connection began. */
   #hasIdFailed = false
@@ -89,7 +92,7 @@ export class Outbox {
     this.#requeueTimer = new Timer(host.platform)
     this.#sender = new Sender(store, this.#outcomes, {
       ...host,
-      onSettled: (settlement) => this.#onSettled(settlement),
+      onSettled: (settlement, hasConflicts) => this.#onSettled(settlement, hasConflicts),
       onRead: (writes) => this.#onRead(writes),
       tellTabs: () => this.tellTabs(),
     })
@@ -113,6 +116,10 @@ export class Outbox {
     return this.#contents.refused
   }
 
+  get conflicts(): readonly ConflictRow[] {
+    return this.#contents.conflicts
+  }
+
   /** The ids under which nodes may have a report of the refused writes. The first is the current one. */
   get deviceIds(): readonly string[] {
     return this.#deviceIds
@@ -126,17 +133,19 @@ export class Outbox {
    * Stores a write, or several as one batch. The outcome is `pending` if it has to wait for a connection.
    * @param queued called once reads show the write
    * @param read for each draft, the timestamp of the version that the device has of its path
+   * @param base see {@link PendingWrite.base}
    * @throws SKERRY_CLIENT_OUTBOX_FULL, SKERRY_STORAGE_FAILED, or the node's refusal
    */
   async write(
     drafts: readonly Draft[],
     queued?: () => void,
     read: readonly (bigint | undefined)[] = [],
+    base: readonly (string | null)[] = [],
   ): Promise<{ paths: string[]; outcome: WriteOutcome }> {
     assertDrafts(drafts)
     if (this.writes.length + this.refused.length >= MAX_PENDING)
       throw deviceError('CLIENT_OUTBOX_FULL', MAX_PENDING)
-    const write = await this.#outcomes.whileStoring(this.#append(drafts, read))
+    const write = await this.#outcomes.whileStoring(this.#append(drafts, read, base))
     let outcome = this.#outcomes.takeEarly(write.stamp)
     if (outcome === undefined) {
       const decided = this.#sender.isReady ? this.#outcomes.wait(write.stamp) : 'pending'
@@ -181,7 +190,8 @@ export class Outbox {
   async refresh(): Promise<void> {
     if (this.#isClosed) return
     const [appended, awaited] = [this.#appended, this.#outcomes.awaited]
-    const { writes, refused, acknowledged, overruled, deviceIds } = await this.#store.contents()
+    const { writes, refused, acknowledged, overruled, conflicts, deviceIds } =
+      await this.#store.contents()
     if (appended !== this.#appended) return this.refresh()
     if (
       refused.length > 0 &&
@@ -201,7 +211,7 @@ export class Outbox {
     if (rebasing) return rebasing.then(() => this.refresh())
     this.#deviceIds = deviceIds
     this.#host.onAcknowledged?.(acknowledged)
-    this.#publish({ writes, refused, overruled })
+    this.#publish({ writes, refused, overruled, conflicts })
     this.#scheduleRequeue()
     // An awaited write that has left the storage was delivered by another tab.
     const left = new Set(writes.map(({ stamp }) => stamp))
@@ -261,6 +271,13 @@ export class Outbox {
       throw deviceError('RETRY_PENDING')
   }
 
+  async removeConflicts(isChosen: (row: ConflictRow) => boolean): Promise<void> {
+    const isRemoved = await this.#store.conflicts.remove(isChosen)
+    // Another tab may have removed them first.
+    if (this.conflicts.some(isChosen)) await this.refresh()
+    if (isRemoved) this.#announce()
+  }
+
   /** Makes the other tabs read the storage again, also after {@link Outbox.close}. */
   tellTabs(): void {
     if (this.#broadcast) this.#announce()
@@ -286,12 +303,17 @@ export class Outbox {
   async #append(
     drafts: readonly Draft[],
     read: readonly (bigint | undefined)[],
+    base: readonly (string | null)[],
   ): Promise<PendingWrite> {
     for (const timestamp of read) this.observe(timestamp ?? 0n)
     try {
       return await this.#store.append((record) => {
         const write = timestamped(drafts, this.#timestamps.mint(record), record.client)
-        return withSeen({ ...record, mark: write.stamp }, write, read)
+        return withSeen(
+          { ...record, mark: write.stamp },
+          base.some(Boolean) ? { ...write, base } : write,
+          read,
+        )
       })
     } catch (error) {
       throw this.#report(error)
@@ -304,11 +326,14 @@ export class Outbox {
     if (this.writes.some(({ stamp }) => !pending.has(stamp))) await this.refresh()
   }
 
-  async #onSettled({ settled, written, refused, overruled }: Settlement): Promise<void> {
+  async #onSettled(
+    { settled, written, refused, overruled }: Settlement,
+    hasConflicts: boolean,
+  ): Promise<void> {
     this.#host.onAcknowledged?.([...written], this.writes.length - settled.length >= BACKLOG)
     const lastError = refused.at(-1)?.error
     if (lastError) this.#report(new ClientError(lastError))
-    if (refused.length + overruled.length === 0) {
+    if (refused.length + overruled.length === 0 && !hasConflicts) {
       const gone = new Set(settled.map(({ stamp }) => stamp))
       const writes = this.writes.filter(({ stamp }) => !gone.has(stamp))
       this.#publish({ writes }, { settled: settled.flatMap(partsOf) })
@@ -343,9 +368,15 @@ export class Outbox {
   /** @param change all that differs, if that is known */
   #publish(changes: Partial<Contents>, change?: ShownChange): void {
     if (this.#isClosed) return
-    const { writes, refused, overruled } = (this.#contents = { ...this.#contents, ...changes })
+    const { writes, refused, overruled, conflicts } = (this.#contents = {
+      ...this.#contents,
+      ...changes,
+    })
     // The app gets copies, since a storage in memory holds these very objects.
-    const lists = changes.refused && copyOf({ refused, overruled })
+    const lists = changes.refused && {
+      ...copyOf({ refused: refused.map(listed), overruled: overruled.map(listed) }),
+      conflicts: conflicts.map(({ conflict }) => JSON.parse(conflict) as ConflictingWrite),
+    }
     this.#host.status.change({ pending: writes.length, ...lists, ready: true })
     this.#host.changed(change ?? { all: shownOf(this.#contents) })
   }
@@ -385,6 +416,11 @@ export function tellTabs(platform: Platform, name: string): void {
   const channel = openChannel(platform, name)
   channel?.postMessage('outbox')
   channel?.close()
+}
+
+/** Hides the checksums of a write from the app. They may be of another user's data. */
+function listed<T extends { readonly write: PendingWrite }>(kept: T): T {
+  return { ...kept, write: withoutBase(kept.write) }
 }
 
 function shownOf({ writes, refused }: Contents): ShownWrite[] {

@@ -10,7 +10,7 @@ import { Timer } from '../timer.ts'
 import { deliveriesOf, type Delivery, exclusively } from './delivery.ts'
 import type { OutboxStore } from './outbox-store.ts'
 import type { Outcomes } from './outcomes.ts'
-import { type Settlement, settlementOf } from './settlement.ts'
+import { conflictsIn, type Settlement, settlementOf } from './settlement.ts'
 
 const FIRST_RETRY_MS = 2000
 const MAX_RETRY_MS = 120_000
@@ -20,7 +20,7 @@ export interface SenderHost extends Pick<
   'name' | 'platform' | 'status' | 'ask' | 'reconnect'
 > {
   /** Called once the storage has the result of a delivery. */
-  onSettled(settlement: Settlement): Promise<void>
+  onSettled(settlement: Settlement, hasConflicts: boolean): Promise<void>
   /** Called with the stored pending writes, before they are sent. */
   onRead(writes: readonly PendingWrite[]): Promise<void>
   tellTabs(): void
@@ -169,9 +169,15 @@ export class Sender {
   ): Promise<void> {
     const { outcomes, transient, ...settlement } = settlementOf(writes, results)
     for (const [timestamp, outcome] of outcomes) this.#outcomes.resolve(timestamp, outcome)
+    // Store the reports first. After a crash in between, the writes are merely delivered again.
+    const conflicts = conflictsIn(writes, results)
+    if (conflicts.length > 0)
+      await this.#store.conflicts
+        .add(conflicts)
+        .catch((error: unknown) => this.#host.status.change({ lastError: storageError(error) }))
     await this.#store.settle({ ...settlement, receipts, ...how })
     if (settlement.settled.length > 0) this.#failures = 0
-    await this.#host.onSettled(settlement)
+    await this.#host.onSettled(settlement, conflicts.length > 0)
     if (transient !== undefined) throw transient
   }
 }

@@ -3,6 +3,7 @@ import type { OverruledWrite, PendingWrite, RefusedWrite, WriteOutcome } from '.
 import { refusalOf } from '../error.ts'
 import type { WriteResult } from '../node-requests.ts'
 import { partsOf } from '../parts.ts'
+import { type ConflictRow, keyOf } from '../storage/schema.ts'
 
 /** The outcomes of the writes in one delivery. */
 export interface Settlement {
@@ -62,6 +63,19 @@ export function settlementOf(
     }
   }
   return verdict
+}
+
+export function conflictsIn(
+  writes: readonly PendingWrite[],
+  results: readonly WriteResult[],
+): ConflictRow[] {
+  return results.flatMap(({ conflicts }, at) =>
+    (conflicts ? partsOf(writes[at]!) : []).flatMap(({ kind, path, stamp, setBack = 0n }, part) => {
+      const conflict = conflicts![part] ?? 'null'
+      const key = `conflict ${keyOf({ stamp: stamp + setBack })}`
+      return conflict === 'null' ? [] : { key, path, conflict, isDelete: kind === 'delete' }
+    }),
+  )
 }
 
 function isTransient({ status, code }: ClientError): boolean {

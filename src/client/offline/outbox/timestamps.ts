@@ -1,4 +1,5 @@
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../../core/hlc.ts'
+import { renamedClient } from '../../../core/write-base.ts'
 import type { Hello } from '../../connection.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { partsOf } from '../parts.ts'
@@ -68,7 +69,11 @@ export class Timestamps {
     if (valid.length === writes.length && !judge.isAhead(record.mark)) return [record, writes]
     const last = valid.at(-1)?.stamp ?? 0n
     const next = this.#takesNewNames
-      ? { ...record, client: this.#platform.randomHex(32), delivered: 0n }
+      ? {
+          ...record,
+          client: renamedClient(record.client, this.#platform.randomHex(32)),
+          delivered: 0n,
+        }
       : record
     const mark = last > next.delivered ? last : next.delivered
     const clock = this.#clock({ ...record, mark })

@@ -287,7 +287,7 @@ export class Intake {
 }
 
 /** Treats an entry that permissions or filters refuse as missing. */
-function asHidden(error: ClientError): string {
+export function asHidden(error: ClientError): string {
   if (/^SKERRY_(FORBIDDEN|ROUTE_CLOSED|FILTER_REFUSED)$/.test(error.code)) return 'null'
   throw error
 }

@@ -453,7 +453,7 @@ export class Device implements Users {
       shared.clear()
       shared.notify()
     }
-    this.#host.status.change({ refused: [], overruled: [] })
+    this.#host.status.change({ refused: [], overruled: [], conflicts: [] })
   }
 
   /** Makes a session the current one once it is open, unless another switch has begun. Tries again after a failure. */
@@ -529,6 +529,7 @@ export class Device implements Users {
         // Move the writes that were refused while the old storage was drained to their user's own storage.
         await next.storage.open()
         await this.#takeOver(stored, next, true)
+        await next.writes.conflicts.add(await stored.writes.conflicts.all())
         await stored.recycle()
       }
       return await this.#open(next)

@@ -1,4 +1,5 @@
 import { MAX_DEVICE_IDS } from '../../../core/refusal-report.ts'
+import { renamedClient } from '../../../core/write-base.ts'
 import type { Platform } from '../../platform.ts'
 import { awaitsWrite, type FileStore, putFileRow } from '../files/file-store.ts'
 import {
@@ -105,7 +106,7 @@ export async function release(
     .sort(byTimestamp)
   const receipts = await readReceipts(tables, receiptKeys(writes))
   const deviceIds = await deviceIdsIn(tables)
-  const id = platform.randomHex(32)
+  const id = renamedClient(record.client, platform.randomHex(32))
   putRecord(tables, { ...record, ...(writes.length > 0 && { client: id }), takeover: id })
   for (const row of pending) tables.outbox.put(named(row))
   for (const row of refused) tables.refused.put({ ...row, write: named(row.write) })
@@ -132,12 +133,13 @@ export async function adopt(
     tables.report.put({ key: REPORT_KEY, deviceIds: deviceIds.slice(0, MAX_DEVICE_IDS) })
   }
   // A retry needs a new client id, as in `OutboxStore.requeue`.
-  const client = takeover.platform.randomHex(32)
+  const randomId = takeover.platform.randomHex(32)
   const kept = new Map(
     takeover.keepsRefused ? work.refused.map((row) => [row.write.stamp, row]) : [],
   )
   for (const write of fresh) {
     const { refusal } = write
+    const client = renamedClient(write.client!, randomId)
     const row = kept.get(write.stamp)
     if (row) tables.refused.put({ ...row, key: keyOf(write), write: withoutRowFields(write) })
     else if (refusal === undefined || takeover.keepsRefused) tables.outbox.put(outboxRowOf(write))

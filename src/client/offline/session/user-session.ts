@@ -16,7 +16,10 @@ import type { EntryTable } from '../replica/table.ts'
 import { Replica } from '../replica/replica.ts'
 import { lifetimeOf, warnIfTemporary } from '../storage/open.ts'
 import type { Quota } from '../storage/quota.ts'
+import type { ConflictRow } from '../storage/schema.ts'
+import { removeHiddenConflicts } from './hidden-conflicts.ts'
 import type { UserStorage } from './user-storage.ts'
+import { basesOf } from './write-bases.ts'
 
 export interface SessionHost extends OfflineHost {
   readonly quota: Quota
@@ -72,6 +75,18 @@ export class UserSession {
         this.replica.showWrites(change)
         if (!this.replica.isLoading) this.#tellFiles(change)
         host.changed()
+      },
+    })
+    const { table } = this.replica
+    table.listeners.push({
+      coverage: () => undefined,
+      version: (path) => {
+        if (this.outbox.conflicts.length === 0 || table.get(path) || !this.#hello?.conditional)
+          return
+        // The entry may have become hidden. After the device's own delete it is bound to be missing.
+        this.#checkReadable(
+          this.outbox.conflicts.filter((row) => row.path === path && !row.isDelete),
+        )
       },
     })
   }
@@ -133,7 +148,7 @@ export class UserSession {
         this.#storing.delete(drafts)
         queued()
       }
-      return outbox.write(drafts, shown, read)
+      return outbox.write(drafts, shown, read, basesOf(drafts, table, outbox))
     }
     if (!replica.isLoading && this.#delayed.size === 0) return writeOver(replica.table)
     const done = this.#inOrder(async () => {
@@ -165,6 +180,7 @@ export class UserSession {
   async connect(hello: Hello): Promise<void> {
     this.#hello = hello
     this.#savingRoles = this.stored.roles.save(hello).catch(this.#host.failed)
+    this.#checkReadable(this.outbox.conflicts)
     if (this.replica.isLoading) {
       this.replica.greeted(hello)
       await this.loaded
@@ -173,6 +189,15 @@ export class UserSession {
     this.replica.opened(hello)
     this.files.opened(hello)
     return this.outbox.opened(hello)
+  }
+
+  #checkReadable(reports: readonly ConflictRow[]): void {
+    const hello = this.#hello
+    if (!hello || reports.length === 0) return
+    removeHiddenConflicts(reports, hello, this.outbox, this.#host).catch((error: unknown) => {
+      // The next connection checks again.
+      if (this.#hello === hello) this.#host.failed(error)
+    })
   }
 
   disconnect(): void {
@@ -201,7 +226,9 @@ export class UserSession {
       await this.#host.quota.retry()
       await this.outbox.retry(isChosen, { isManual: true })
     } else await this.outbox.dismiss(isChosen)
-    if (only !== 'overruled') await this.files[what](pattern)
+    if (only !== 'overruled' && only !== 'conflicts') await this.files[what](pattern)
+    if (what === 'dismiss' && (!only || only === 'conflicts'))
+      await this.outbox.removeConflicts(({ path }) => matches(pattern, path))
   }
 
   get isClosed(): boolean {

@@ -49,10 +49,15 @@ export class UserStorage implements Evictable {
     return this.entries.evict()
   }
 
+  evictConflicts(): Promise<boolean> {
+    return this.writes.conflicts.evict()
+  }
+
   /** Removes all but undelivered work and the client id, so that the next unknown user can have the storage. */
   async recycle(): Promise<void> {
     const forget = async (): Promise<void> => {
       await this.writes.dismiss((kept) => 'partly' in kept)
+      await this.writes.conflicts.remove(() => true)
       await this.entries.clear()
       await this.roles.clear()
     }

@@ -19,6 +19,7 @@ export interface Evictable {
   /** Removes this share of the bytes of the files that a node has. */
   evictFiles(share: number): Promise<boolean>
   evictEntries(): Promise<boolean>
+  evictConflicts(): Promise<boolean>
 }
 
 /** The signed-in user, whose session must be notified of evictions, or it would fill the storage again. */
@@ -32,8 +33,8 @@ export interface ActiveUser {
 
 /**
  * Decides what to keep when the storage of a device is full. Unsent writes and files are always kept. The rest is
- * evicted in this order: stored indexes, files that a node has, the entries of other users, entries that were only
- * read, and synced entries.
+ * evicted in this order: stored indexes, files that a node has, the entries of other users, conflict reports, entries
+ * that were only read, and synced entries.
  */
 export class Quota {
   activeUser: ActiveUser | undefined
@@ -118,6 +119,7 @@ export class Quota {
       ...others.map((other) => () => other.evictFiles(1)),
       async () => active && evictOwnFiles(active, Math.min(1, 2 ** tries / 8)),
       ...others.map((other) => () => other.evictEntries()),
+      ...this.#allUsers().map((user) => () => user.evictConflicts()),
       async () => active?.entries.evict(),
     ]
     for (const step of steps) {

@@ -91,6 +91,15 @@ interface OverruledRow extends OverruledWrite {
   readonly key: string
 }
 
+export interface ConflictRow {
+  /** `conflict STAMP`, by the first timestamp of the write. */
+  readonly key: string
+  readonly path: string
+  /** The node's report, as JSON text. */
+  readonly conflict: string
+  readonly isDelete: boolean
+}
+
 /** An older node's confirmations of one client's additions at a path, by field. */
 export interface Receipt {
   readonly client: string
@@ -274,6 +283,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     client: new ClientRows(record, 'mark'),
     storageMap: new Rows<StorageMapRow>(record, 'places'),
     overruled: new Rows<OverruledRow>(record, 'partly'),
+    conflicts: new Rows<ConflictRow>(record, 'conflict'),
     report: new Rows<ReportRow>(record, 'deviceIds'),
     roles: new Rows<RolesRow>(record, 'roles'),
     receipts: new Rows<ReceiptRow>(record, 'members'),
@@ -299,7 +309,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
 
 export type Tables = ReturnType<typeof rowsIn>
 
-export function keyOf({ stamp }: PendingWrite): string {
+export function keyOf({ stamp }: Pick<PendingWrite, 'stamp'>): string {
   return stamp.toString(16).padStart(16, '0')
 }
 
@@ -324,6 +334,7 @@ export function withoutRowFields(write: PendingWrite): PendingWrite {
     ...(checked && { checked }),
     ...(stepMs !== undefined && { stepMs }),
     ...(seen && { seen }),
+    ...(write.base && { base: write.base }),
     ...(client && { client }),
     ...(outbox && { outbox }),
     ...(author && { author }),

@@ -44,6 +44,7 @@ export function dashboardFeature(
     },
     routes: (app) => frontRoute(app, { source: source!, authenticator, dashboard }),
     conflict: (conflict) => source?.journal.noteConflict(conflict),
+    deviceConflict: (conflict) => source?.journal.noteConflict(conflict),
     start: () => source?.journal.start(),
     stop() {
       source?.inspector.close()

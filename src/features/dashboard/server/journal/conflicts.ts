@@ -1,6 +1,7 @@
 import type { Author } from '../../../../core/author.ts'
 import type { Entry } from '../../../../core/entry.ts'
 import { matches } from '../../../../core/path.ts'
+import { serial } from '../../../../core/serial.ts'
 import type { Inspector } from '../inspector.ts'
 import type { Conflict } from '../../../../sync/options.ts'
 import { lastWriteIn } from '../../../../core/merge/merge.ts'
@@ -34,10 +35,21 @@ export interface LoggedConflict {
 /** A log of recent write conflicts, with the winning and losing values. It works without version history. */
 export class ConflictLog extends RecordLog<LoggedConflict> {
   readonly #inspector: Inspector
+  /** A load that overlaps a save could miss the saved records. */
+  readonly #inOrder = serial()
 
-  constructor(store: MetadataStore, inspector: Inspector) {
-    super(store, 'conflicts')
+  constructor(store: MetadataStore, inspector: Inspector, serverId?: string) {
+    super(store, 'conflicts', serverId)
     this.#inspector = inspector
+  }
+
+  override async load(): Promise<void> {
+    await this.#inOrder(() => super.load())
+    this.trim(MAX_CONFLICTS)
+  }
+
+  override save(): Promise<void> {
+    return this.#inOrder(() => super.save())
   }
 
   note(conflict: Conflict, atMs: number): void {

@@ -1,4 +1,4 @@
-import { type Env, NS_PER_MS } from '../../../../core/env.ts'
+import { type Env, NS_PER_MS, randomId } from '../../../../core/env.ts'
 import { type FleetStatus, overviewOf } from '../../../status/overview.ts'
 import { PeriodicTask } from '../../../../core/periodic-task.ts'
 import type { Inspector } from '../inspector.ts'
@@ -41,13 +41,15 @@ export class Journal {
   #isWritable = true
   /** The time of the next save, by the monotonic clock; undefined until the nodes' status was first polled. */
   #saveDueMs: number | undefined
+  /** The time at which the conflicts of other servers are next read, so that they expire even if nobody looks. */
+  #reloadDueMs = 0
 
   constructor(options: JournalOptions) {
     const { store, env, inspector } = options
     this.#options = options
     this.incidents = new Incidents(store)
     this.samples = new Samples(store, store.nodeId)
-    this.conflicts = new ConflictLog(store, inspector)
+    this.conflicts = new ConflictLog(store, inspector, store.lead && randomId(env))
     this.#task = new PeriodicTask(env, SURVEY_INTERVAL_MS, () => this.#step(false))
     inspector.history.onClear(async (pattern) => {
       await this.refresh()
@@ -69,15 +71,18 @@ export class Journal {
   async stop(): Promise<void> {
     this.#unwatch()
     await this.#task.stop()
-    if (this.#isRecording) await this.#step(true)
+    if (this.#isRecording || this.conflicts.hasUnsaved) await this.#step(true)
   }
 
   noteConflict(conflict: Conflict): void {
     this.conflicts.note(conflict, this.nowMs)
+    if (!this.#isRecording) void this.#task.wake()
   }
 
-  async refresh(): Promise<void> {
+  /** @param reloads false to leave out the conflicts that other servers of a shared store have saved meanwhile */
+  async refresh(reloads = true): Promise<void> {
     if (!this.#isRecording) await this.#load()
+    else if (reloads && this.#options.store.lead) await this.conflicts.load()
     const status = this.#options.status()
     const { nowMs } = this
     if (status.leads && !this.#isRecording) this.incidents.begin(status.id, nowMs)
@@ -101,10 +106,13 @@ export class Journal {
   async #step(isLast: boolean): Promise<void> {
     const { env, status, logger } = this.#options
     try {
-      if (this.#isRecording || status().leads) await this.refresh()
-      if (!this.#isRecording) return
+      const isReloadDue = env.monotonicMs() >= this.#reloadDueMs
+      if (isReloadDue) this.#reloadDueMs = env.monotonicMs() + SAVE_INTERVAL_MS
+      if (this.#isRecording || status().leads) await this.refresh(isReloadDue)
+      // Devices deliver to any server, so each saves its own conflicts.
+      if (!this.#isRecording) await this.conflicts.save()
       // The first save waits for the second overview, since a starting node has more urgent writes.
-      if (this.#saveDueMs === undefined && !isLast) this.#saveDueMs = env.monotonicMs()
+      else if (this.#saveDueMs === undefined && !isLast) this.#saveDueMs = env.monotonicMs()
       else await this.#saveIfDue(isLast)
       this.#isFailing = false
     } catch (error) {

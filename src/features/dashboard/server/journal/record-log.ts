@@ -15,13 +15,16 @@ export type MetadataStore = Pick<Store, 'notes' | 'saveNotes'>
 export class RecordLog<T> {
   readonly #store: MetadataStore
   readonly #prefix: string
+  readonly #serverId: string
   #records = new Map<string, T>()
   /** Keys of the records that may be on disk. Dropping such a record must also delete it from the disk. */
   readonly #stored = new Set<string>()
   readonly #unsaved = new Set<string>()
   #added = 0
 
-  constructor(store: MetadataStore, name: string) {
+  /** @param serverId set if every server of a shared store adds records; it keeps their keys apart */
+  constructor(store: MetadataStore, name: string, serverId = '') {
+    this.#serverId = serverId
     this.#store = store
     this.#prefix = `${RECORD.journal}${name}/`
   }
@@ -50,7 +53,7 @@ export class RecordLog<T> {
   }
 
   add(nowMs: number, record: T): string {
-    const key = `${sortable(nowMs)}.${sortable(this.#added++)}`
+    const key = `${sortable(nowMs)}.${sortable(this.#added++)}${this.#serverId}`
     this.set(key, record)
     return key
   }
@@ -89,7 +92,8 @@ export class RecordLog<T> {
         this.#stored.add(key)
         return [key, this.#records.get(key)] as const
       })
-      await this.#store.saveNotes(batch.map(([key, record]) => this.#recordOf(key, record)))
+      const records = batch.map(([key, record]) => this.#recordOf(key, record))
+      await this.#store.saveNotes(records, this.#serverId ? 'any server' : undefined)
       for (const [key, record] of batch) {
         if (this.#records.get(key) === record) this.#unsaved.delete(key)
         if (record === undefined) this.#stored.delete(key)

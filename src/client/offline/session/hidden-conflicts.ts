@@ -1,0 +1,30 @@
+import { EVERYTHING } from '../../../core/path.ts'
+import type { Hello } from '../../connection.ts'
+import { checkRequest, type Requester } from '../node-requests.ts'
+import type { Outbox } from '../outbox/outbox.ts'
+import { asHidden } from '../replica/intake.ts'
+import { areCovered } from '../replica/table.ts'
+import type { ConflictRow } from '../storage/schema.ts'
+
+/**
+ * Removes those of the reports whose entries the user may no longer read. Under a row-level permission, only the node
+ * can tell, and a deleted entry looks like a hidden one.
+ */
+export async function removeHiddenConflicts(
+  reports: readonly ConflictRow[],
+  { rights, conditional = [] }: Hello,
+  outbox: Outbox,
+  node: Requester,
+): Promise<void> {
+  const paths = [...new Set(reports.map(({ path }) => path))]
+  const remove = async (hidden: readonly string[]) => {
+    const keys = new Set(reports.filter(({ path }) => hidden.includes(path)).map(({ key }) => key))
+    if (keys.size > 0) await outbox.removeConflicts(({ key }) => keys.has(key))
+  }
+  await remove(paths.filter((path) => !areCovered([path], rights?.read ?? [EVERYTHING])))
+  const asked = paths.filter((path) => areCovered([path], conditional))
+  const answers = await Promise.all(
+    asked.map((path) => node.ask(checkRequest(path)).catch(asHidden)),
+  )
+  await remove(asked.filter((_, at) => answers[at] === 'null'))
+}
