@@ -155,3 +155,35 @@ test('a full device stores a write without its checksums', async () => {
   quota.bytes = 5000
   expect(await client.delete(TASK)).toBe('pending')
 })
+
+test('a part of a batch is reported beside an addition that waits for its entry', async () => {
+  const node = await runningNode({ filters: { 'hours/*': { write: () => undefined } } })
+  const { client, visit } = await awayFrom(node)
+  await node.state.set(TASK, { note: 'By Ada' })
+  await untilLater(node, client)
+  await client.batch([
+    { op: 'add', path: 'hours/1', data: { n: 1 } },
+    { op: 'set', path: TASK, data: { note: 'By Bob' } },
+  ])
+  expect((await visit(node)).sync.state).toMatchObject({
+    conflicts: [REPORT],
+    refused: [{ write: { path: 'hours/1' } }],
+  })
+})
+
+test('devices that overwrite their own entries, and merge the same finished ones, have no conflict', async () => {
+  const node = await runningNode()
+  await node.state.set(TASK, { text: 'finished' })
+  const devices = [await awayFrom(node), await awayFrom(node)]
+  for (const [n, { client, visit }] of devices.entries()) {
+    await untilLater(node, client)
+    for (const text of ['a', 'ab', 'abc']) await client.set(`tasks/own${n}`, { text })
+    await client.batch([
+      { op: 'set', path: `tasks/merged${n}`, data: { text: 'finished abc' } },
+      { op: 'delete', path: TASK },
+      { op: 'delete', path: `tasks/own${n}` },
+    ])
+    expect((await visit(node)).sync.state.conflicts).toEqual([])
+  }
+  expect(await node.state.keys('tasks/*')).toEqual(['tasks/merged0', 'tasks/merged1'])
+})
