@@ -2,6 +2,7 @@ import type { Finding } from '../../core/fleet/findings.ts'
 import { listed, spanOf } from '../../core/fleet/format.ts'
 import type { FollowerList } from './handout.ts'
 import type { PeopleStatus } from './status.ts'
+import { TRUNCATED } from './truncate.ts'
 
 /** Reports lists of users that lack a change or can't arrive, and users who are locked out. */
 export function diagnoseUsers(node: string, status: PeopleStatus, nowMs: number): Finding[] {
@@ -26,6 +27,13 @@ function ownList(
   nowMs: number,
 ): Finding | undefined {
   if (asOfMs !== undefined && fault === undefined) return undefined
+  if (fault === TRUNCATED) {
+    return {
+      ...{ kind: 'people', urgency: 'now', node },
+      says: `lacks some users: ${fault}.`,
+      advice: "They can't sign in there. Give the users narrower places, or fewer teams.",
+    }
+  }
   const had = asOfMs === undefined ? 'none' : `one that is ${spanOf(nowMs - asOfMs, 1)} old`
   return {
     ...{ kind: 'people', urgency: 'now', node },

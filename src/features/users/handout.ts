@@ -8,9 +8,7 @@ import type { Link } from '../../sync/link/link.ts'
 import { type FeatureMessage, type UserListOffer, supports } from '../../sync/protocol/messages.ts'
 import { readRecords, recordOf } from './records.ts'
 import type { Parts, Recipient } from './places.ts'
-
-/** A part must fit in one frame, even at three bytes a character. That is room for about 25,000 users. */
-const MAX_PART_CHARACTERS = 5_000_000
+import { truncate, TRUNCATED } from './truncate.ts'
 
 const MAX_FAULT_CHARACTERS = 300
 const DIGEST_CHARACTERS = 64
@@ -18,7 +16,6 @@ const DIGEST_CHARACTERS = 64
 export const NO_LIST =
   'the leader has no users to hand out: it lacks a current token file, or its own list'
 const NO_PLACE = "the token of the link has no 'place', so it gets nobody"
-const TOO_LARGE = 'the list is too long for one place; give its users narrower places'
 
 export interface HandoutHost {
   /** The user list that this node sends to followers; undefined if it has none. Followers then keep their lists. */
@@ -173,7 +170,7 @@ export class Handout implements SyncExtension {
     const part = this.#partFor(link, asker)
     const ageMs = asOfMs === undefined ? undefined : Math.max(0, this.#nowMs() - asOfMs)
     link.wire.send({ kind: 'people', ...part, ageMs })
-    if (part.list !== undefined) asker.digest = part.digest
+    if (part.list !== undefined) asker.digest = this.#context.env.hash(part.list)
     asker.offered = offered
     asker.fault = part.fault
   }
@@ -184,8 +181,12 @@ export class Handout implements SyncExtension {
     const recipient = recipientOf(link)
     const digest = parts.digestOf(recipient)
     const list = digest === asker.digest ? undefined : parts.textOf(recipient)
-    if (list !== undefined && list.length > MAX_PART_CHARACTERS)
-      return { digest, list: undefined, fault: TOO_LARGE }
+    const truncated = list && truncate(list)
+    if (truncated) {
+      const isHeld = this.#context.env.hash(truncated) === asker.digest
+      // With the digest of the whole list, neither node reports the follower as up to date.
+      return { digest, list: isHeld ? undefined : truncated, fault: TRUNCATED }
+    }
     return { digest, list, fault: link.place === undefined ? NO_PLACE : undefined }
   }
 
