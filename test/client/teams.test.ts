@@ -1,5 +1,7 @@
+import { inspect } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Client } from '../../src/client.ts'
+import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
 import type { AnyClientOptions } from '../../src/client/options.ts'
 import { LinkProxy } from '../../src/testing.ts'
 import { scratchDir } from '../cli/command.ts'
@@ -100,9 +102,45 @@ test('offline, the roles follow the user, also after the device is encrypted', a
   expect(await shown(client)).toBe('editor:red sees red')
 })
 
+test('without `offline`, the roles go with their user', async () => {
+  const { office, line, open, token: ofAda } = await board()
+  let token = ofAda
+  const client = open({ offline: false, keep: undefined, token: () => token })
+  expect(await shown(client)).toBe('editor:red sees red')
+  line.cut()
+  await untilOnline(client, false)
+  token = await signedIn(office, 'bob')
+  await client.refreshUser()
+  expect(client.sync.state.roles).toBeUndefined()
+  line.heal()
+  expect(await shown(client)).toBe('editor:blue sees blue')
+})
+
+test('leaving the last team removes its files, and erasing removes the roles', async () => {
+  const { office, open, assign } = await board()
+  const photo = await office.putFile(new Blob(['red']))
+  await office.state.patch('teams/red/red', { photo })
+  const engines = new Map<string, MemoryEngine>()
+  const storage = async (name: string) =>
+    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+  const stored = async () => {
+    const engine = await storage('skerry board')
+    return inspect(await engine.read(['record'], ({ record }) => record.all()))
+  }
+  const client = open({ storage, directory: undefined })
+  await expect.poll(stored).toContain(`file ${photo.$file}`)
+  await assign('guest')
+  await expect.poll(stored).not.toContain(photo.$file)
+  await expect.poll(stored).toContain('guest')
+  await client.erase()
+  expect(await stored()).not.toContain('guest')
+})
+
 test('a watch that becomes forbidden resets an observer, and gives a plain listener only the error', async () => {
   const { open, assign } = await board()
-  const watch = open({ offline: false, keep: undefined }).watch('teams/red/*')
+  const client = open({ offline: false, keep: undefined })
+  const watch = client.watch('teams/red/*')
+  const readable = client.watch('teams/red/*', { readable: true })
   const [observed, listened]: [unknown[], unknown[]] = [[], []]
   watch.subscribe({
     next: ({ length }) => observed.push(length),
@@ -116,6 +154,7 @@ test('a watch that becomes forbidden resets an observer, and gives a plain liste
   await expect.poll(() => observed).toEqual([1])
   await assign('guest')
   await expect.poll(() => observed).toEqual([1, 'reset', 403])
+  await expect.poll(() => readable.value).toEqual([])
   await assign('editor:red')
   await expect.poll(() => observed).toEqual([1, 'reset', 403, 1])
   expect(listened).toEqual([1, 403, 1])
