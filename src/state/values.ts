@@ -18,7 +18,7 @@ import {
   type ListOptions,
   withSource,
 } from '../core/query/options.ts'
-import { keyAt } from '../core/query/parse.ts'
+import { cursorKeys } from '../core/query/cursor.ts'
 import { withPlace } from '../core/query/target.ts'
 import { dateMistake, listMistake, watchMistake } from '../core/mistakes/arguments.ts'
 import { checkOptions, FOLLOW_OPTIONS } from '../core/mistakes/options.ts'
@@ -420,7 +420,7 @@ export class ValueState {
 
 function rangeOf(options: ListOptions): Range {
   const { after, ...rest } = withPlace(options)
-  return { ...rest, after: after && { ...after, key: keyAt(after, rest.orderBy) } }
+  return { ...rest, after: after && { ...after, ...cursorKeys(after, rest.orderBy) } }
 }
 
 function versionValue<T>({ entry, writer: origin, ...version }: PathVersion): ValueVersion<T> {

@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
-import { needsNewerNode } from '../../core/query/target.ts'
+import { testsSet } from '../../core/query/sets.ts'
+import { exactJson, needsNewerNode } from '../../core/query/target.ts'
 import {
   HINTS_HEADER,
   SEARCH_HEADER,
@@ -48,7 +49,7 @@ export function addMatchFlags(command: Command): Command {
 
 export function addListFlags(command: Command): Command {
   return addMatchFlags(command)
-    .option('--order-by <field>', 'sort by this field, not by time of creation')
+    .option('--order-by <field>', 'sort by this field, or by several: priority:desc,due:asc')
     .option('--order <order>', 'asc or desc')
     .option('--collate <language>', 'sort strings as this language does, such as de; or time')
     .option('--limit <n>', 'at most so many')
@@ -75,7 +76,7 @@ export async function find(
   // Refuses a search without fields, which a node would ignore.
   searchOf(search, searchFields)
   const target = withQuery(targetOf(glob), {
-    where,
+    where: where && sendable(where),
     search,
     searchFields,
     typos: typos && 'true',
@@ -97,6 +98,12 @@ export async function find(
     writeErr(`no index served this: the node read every entry of '${glob}' (see ${flag})\n`)
   }
   return answer
+}
+
+/** An older node would take `tags:keys:has:x` for an equality and find nothing, whereas it refuses the JSON. */
+function sendable(conditions: readonly string[]): readonly string[] {
+  const where = whereOf(conditions)
+  return testsSet(where) ? [exactJson(where)] : conditions
 }
 
 export function printHints(hints: readonly string[] = []): void {

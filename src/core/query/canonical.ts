@@ -1,5 +1,5 @@
 // Separate from field-name.ts, which is part of the client's first download.
-import { isOwnTime, namesOf } from './field-name.ts'
+import { isOwnTime, isSet, KEYS, namesOf } from './field-name.ts'
 import { PATH } from './key.ts'
 
 /** Caches {@link canonical}. */
@@ -14,6 +14,7 @@ export function canonical(field: string): string {
   text = names.map((name) => (/^[^".:<>=!]+$/.test(name) ? name : JSON.stringify(name))).join('.')
   // In quotes, these name fields of the data.
   if (text === PATH || isOwnTime(text)) text = `"${text}"`
+  if (isSet(field)) text += KEYS
   spellings.set(names, text)
   return text
 }

@@ -7,6 +7,9 @@ export const CREATED = '$created'
 /** Names the time of an entry's last write, which may be its creation. */
 export const UPDATED = '$updated'
 
+/** The suffix that reads an object as a set: the array of its keys whose values are neither false nor null. */
+export const KEYS = ':keys'
+
 const MAX_CHARACTERS = 4096
 
 /** Matches a JSON string. */
@@ -29,16 +32,31 @@ export interface Envelope {
 export function namesOf(field: string): readonly string[] {
   let names = splits.get(field)
   if (names !== undefined) return names
-  const parts = [...field.matchAll(NAME)]
-  if (parts.map(([text]) => text).join('') !== field) return []
+  const plain = withoutSuffix(field)
+  const parts = [...plain.matchAll(NAME)]
+  if (parts.map(([text]) => text).join('') !== plain) return []
   names = parts.map(([, quoted, bare]) => bare ?? (JSON.parse(quoted!) as string))
   if (splits.size === MAX_SPLITS) splits.clear()
   splits.set(field, names)
   return names
 }
 
+export function isSet(field: string): boolean {
+  return field.endsWith(KEYS)
+}
+
+export function withoutSuffix(field: string): string {
+  return isSet(field) ? field.slice(0, -KEYS.length) : field
+}
+
+/** True for a valid field without the suffix `:keys`. */
 export function isField(field: unknown): boolean {
-  return typeof field === 'string' && field.length <= MAX_CHARACTERS && namesOf(field).length > 0
+  return (
+    typeof field === 'string' &&
+    field.length <= MAX_CHARACTERS &&
+    !isSet(field) &&
+    namesOf(field).length > 0
+  )
 }
 
 export function isOwnTime(field: string | undefined): boolean {

@@ -3,21 +3,23 @@ import type { Entry } from '../entry.ts'
 import { nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
 import { COMPOSITE, type Fields, type Key, keyJson, type WholeValue } from './key.ts'
 import { canonical } from './canonical.ts'
-import { type Envelope, namesOf, ownKey } from './field-name.ts'
+import { type Envelope, isSet, namesOf, ownKey } from './field-name.ts'
+import { setJson } from './sets.ts'
 import { keyOfField, ParsedValue, stringAt } from './whole.ts'
 
 /** The length from which searching data for a name is faster than stepping over its fields. */
 const SEARCHED_FROM = 1024
 
-/** A field to look up. The lookup fills in all but `names`, which leads to it, as in `['address', 'city']`. */
+/** A field to look up. The lookup fills in all but `asSet` and `names`, which leads to it, as in `['address', 'city']`. */
 interface Wanted {
   readonly names: readonly string[]
+  readonly asSet: boolean
   json: string | undefined
   /** True if an array lies on the way. `json` is then an array of the values that its objects have. */
   isInArray: boolean
 }
 
-interface Found extends Omit<Wanted, 'names'> {
+interface Found extends Omit<Wanted, 'names' | 'asSet'> {
   readonly key: Key
   whole: WholeValue | undefined
 }
@@ -29,7 +31,7 @@ export function fieldsOf(entry: Envelope & Pick<Entry, 'data'>): Fields {
     const isCanonical = all.every((each) => canonical(each) === each)
     const distinct = isCanonical ? all : [...new Set(all.map(canonical))]
     const missing = found.size === 0 ? distinct : distinct.filter((each) => !found.has(each))
-    const wanted = missing.map((each) => wantedAt(namesOf(each)))
+    const wanted = missing.map((each) => wantedAt(namesOf(each), isSet(each)))
     cutOut(entry.data!, skipSpace(entry.data!, 0), wanted, 0)
     wanted.forEach(({ json, isInArray }, at) =>
       found.set(missing[at]!, { json, isInArray, key: keyOfField(json), whole: undefined }),
@@ -58,8 +60,8 @@ export function keysAt(fields: Fields, field: string): Key[] {
   return [...(keysInArrays(fields, field) ?? [fields(field)])]
 }
 
-function wantedAt(names: readonly string[]): Wanted {
-  return { names, json: undefined, isInArray: false }
+function wantedAt(names: readonly string[], asSet: boolean): Wanted {
+  return { names, asSet, json: undefined, isInArray: false }
 }
 
 function forget(wanted: Wanted): void {
@@ -68,8 +70,12 @@ function forget(wanted: Wanted): void {
 }
 
 /** Cuts a field out of a JSON text without parsing the other fields. Of two fields with one name, the last counts. */
-export function fieldJson(data: string, names: readonly string[]): string | undefined {
-  const wanted = wantedAt(names)
+export function fieldJson(
+  data: string,
+  names: readonly string[],
+  asSet = false,
+): string | undefined {
+  const wanted = wantedAt(names, asSet)
   cutOut(data, skipSpace(data, 0), [wanted], 0)
   return wanted.json
 }
@@ -93,9 +99,11 @@ function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: n
     if (met) for (const each of met) forget(each)
     const end = met ? cutOut(data, from, met, depth + 1) : valueEnd(data, from)
     if (met)
-      for (const each of met)
-        if (each.names.length === depth + 1)
-          each.json ??= met.length > 1 && data[from] === '{' ? '{}' : data.slice(from, end)
+      for (const each of met) {
+        if (each.names.length !== depth + 1) continue
+        if (each.asSet && data[from] === '{') each.json = setJson(data, from)
+        else each.json ??= met.length > 1 && data[from] === '{' ? '{}' : data.slice(from, end)
+      }
     at = nextPart(data, end)
   }
   return at + 1

@@ -40,7 +40,7 @@ export class Hints {
     this.#query = query
     this.#sum = sum
     const compared = query.allClauses.filter(({ operator }) => operator !== 'exists')
-    const named = [...compared.map(({ field }) => field), query.options.orderBy, groupBy, sum]
+    const named = [...[...compared, ...query.terms].map(({ field }) => field), groupBy, sum]
     this.#fieldNames = [...new Set(named.concat(query.search?.fields))].filter(
       (field) => field !== undefined,
     )
@@ -105,9 +105,13 @@ export class Hints {
 
   #hintOn(field: string, seen: Seen): string | undefined {
     if (seen.ranks.size === 1 && seen.ranks.has(rankOf(undefined))) {
-      return `is in none of the entries searched; ${spellingOf(field)}`
+      const isList = field === this.#query.sortField && field.includes(',')
+      const advice = isList
+        ? "give each field a direction, as 'priority:desc,due:asc'"
+        : spellingOf(field)
+      return `is in none of the entries searched; ${advice}`
     }
-    const { allClauses, options } = this.#query
+    const { allClauses, options, terms } = this.#query
     for (const clause of allClauses) {
       if (clause.field !== field || clause.operator === 'exists') continue
       const hint = formHint(clause, seen) ?? typeHint(clause, seen)
@@ -119,7 +123,7 @@ export class Hints {
     const skipped =
       field === this.#sum && typesOf([...seen.ranks].filter((rank) => rank !== rankOf(0)))
     if (skipped) return `holds ${skipped}, which a sum leaves out; store numbers`
-    const isPlainOrder = field === options.orderBy && options.collate === undefined
+    const isPlainOrder = terms.some((term) => term.field === field) && options.collate === undefined
     return isPlainOrder && field !== PATH ? orderHint(seen) : undefined
   }
 }

@@ -43,6 +43,14 @@ export type Field<T = unknown> = unknown extends T
     | '$created'
     | '$updated'
 
+/** A field, or an object that is read as a set: `tags:keys` has the keys whose values are neither false nor null. */
+type FieldOrSet<T> = Field<T> | (unknown extends T ? never : `${keyof T & string}:keys`)
+
+type Direction = 'asc' | 'desc'
+
+/** Checks only the first field, since all combinations of a wide type would exceed TypeScript's limit for unions. */
+type SortTerms<T> = `${Field<T>}:${Direction}${'' | `,${string}:${Direction}`}`
+
 type Compared<T, Name> = Name extends keyof T ? OperandFor<T[Name]> : Operand
 
 type ElementOf<V> = unknown extends V
@@ -56,7 +64,7 @@ type Condition<T, Name> =
   | Operators<Compared<T, Name>, Name extends keyof T ? ElementOf<T[Name]> : Operand>
 
 /** The branches of `$or`. Each has conditions by field, and no `$or` of its own. */
-type Branches<T> = readonly { readonly [Name in Field<T>]?: Condition<T, Name> }[]
+type Branches<T> = readonly { readonly [Name in FieldOrSet<T>]?: Condition<T, Name> }[]
 
 /** An index signature has to admit `$or`. As a kind of `Operators`, that does not widen the type of other fields. */
 type BranchesAsCondition<T> = Branches<T> & Operators<never, never>
@@ -68,7 +76,7 @@ type BranchesAsCondition<T> = Branches<T> & Operators<never, never>
  * @example { done: false, $or: [{ owner: 'ada' }, { helpers: { has: 'ada' } }] }
  */
 export type Where<T = unknown> = {
-  readonly [Name in Field<T> | '$or']?: Name extends '$or'
+  readonly [Name in FieldOrSet<T> | '$or']?: Name extends '$or'
     ? Branches<T>
     : Condition<T, Name> | (string extends Name ? BranchesAsCondition<T> : never)
 }
@@ -102,8 +110,11 @@ export interface MatchOptions<T = unknown> {
 
 /** The options of a list or watch: conditions, order and paging. */
 export interface ListOptions<T = unknown> extends MatchOptions<T> {
-  /** Sorts by this field, then by path. Default: by the time of creation. */
-  readonly orderBy?: Field<T> | undefined
+  /**
+   * Sorts by this field, or by up to four with their directions, and then by path. Default: by the time of creation.
+   * @example 'priority:desc,due:asc'
+   */
+  readonly orderBy?: Field<T> | SortTerms<T> | undefined
   /**
    * Sorts the texts of `orderBy` as a language does, such as `de`, or as moments by `time`. Default: by character code.
    */
@@ -120,7 +131,7 @@ export interface ListOptions<T = unknown> extends MatchOptions<T> {
 /** The options of a count: conditions, grouping and a sum. */
 export interface CountOptions<T = unknown> extends MatchOptions<T> {
   /** Counts separately for each value of this field, or for each element of an array; at most 10,000 values. */
-  readonly groupBy?: Field<T> | undefined
+  readonly groupBy?: FieldOrSet<T> | undefined
   /** The JSON field to sum over the matching entries. Values that are not numbers are ignored. */
   readonly sum?: Field<T> | undefined
 }

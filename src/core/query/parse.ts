@@ -1,5 +1,6 @@
 import { elementsIn, fieldsIn } from '../json.ts'
-import { type Key, keyOf, keyOfJson, PATH } from './key.ts'
+import { cursorKeys } from './cursor.ts'
+import { keyOfJson } from './key.ts'
 import type { CountOptions } from './options.ts'
 import type { Position, QueryOptions, Refuse } from './query.ts'
 import { NEWER_NODE } from './target.ts'
@@ -40,7 +41,7 @@ export function optionsIn(target: string, refuse: Refuse): TargetOptions | undef
   const place: Position | undefined = after && {
     ...after,
     created: asTime(after.created),
-    key: keyAt(after, orderBy),
+    ...cursorKeys(after, orderBy),
   }
   const isLiteral =
     options.search !== undefined && NEWER_NODE in options && options[NEWER_NODE] === true
@@ -51,11 +52,6 @@ export function optionsIn(target: string, refuse: Refuse): TargetOptions | undef
     to: asTime(to),
     after: place,
   }
-}
-
-/** Returns a paging cursor's value in the field `orderBy`, by which its list is sorted. */
-export function keyAt({ path, key }: Position, orderBy: string | undefined): Key {
-  return orderBy === PATH ? path : keyOf(key)
 }
 
 function asTime<T>(value: T): T | bigint {

@@ -1,16 +1,21 @@
 import { matches } from '../path.ts'
 import { compareKeys, type Fields, type Key, keyJson, keyOf, MAX_KEY_CHARACTERS } from './key.ts'
 import { canonical } from './canonical.ts'
-import { isField } from './field-name.ts'
+import { isField, isSet } from './field-name.ts'
 import { MOMENT, OPERATORS, type Test, testOf } from './operators.ts'
 import type { ListOptions, Operators } from './options.ts'
 import { SearchTerms } from './search.ts'
+import { isSetField } from './sets.ts'
+import { type SortTerm, termsIn } from './terms.ts'
 import { TextSearch } from './text-search.ts'
 import { collation, momentOf, type TextOrder } from './texts.ts'
 
 const MAX_CONDITIONS = 16
 const MAX_BRANCHES = 16
 const MAX_VALUES = 1000
+const MAX_TERMS = 4
+
+const ONLY_ELEMENTS = "':keys' goes with has, hasAny and groupBy; name one key as tags.urgent"
 
 /** The sort position of an entry in a list. It also serves as a paging cursor. */
 export interface Position {
@@ -18,6 +23,11 @@ export interface Position {
   readonly created: bigint
   /** The entry's value in the JSON field by which the list is sorted, or its rank in a search. */
   readonly key?: Key
+  /**
+   * The entry's value for each term of an order such as `priority:desc,due:asc`. A position with only the first values
+   * ties with all that share them.
+   */
+  readonly sortKeys?: readonly Key[] | undefined
 }
 
 export type PositionOrder = (a: Position, b: Position) => number
@@ -78,6 +88,11 @@ export class Query {
   readonly search: TextSearch | undefined
   /** True if the list is sorted by the rank of the search. */
   readonly isRanked: boolean
+  /** The fields of `orderBy` with their directions; empty without it. */
+  readonly terms: readonly SortTerm[]
+  /** The field of the first term. */
+  readonly sortField: string | undefined
+  /** The direction of the first term, or else of the creation times. */
   readonly isDescending: boolean
   readonly limit: number
   /** The fields of the conditions and of the order. */
@@ -89,6 +104,8 @@ export class Query {
     assertOptions(options, refuse)
     const { where = {}, orderBy, order, limit = Infinity, anyOf = [] } = options
     this.options = options
+    this.terms = termsOf(options, refuse)
+    this.sortField = this.terms[0]?.field
     const { clauses, branches } = conditionsOf(where, refuse, sharingTerms(makeTest))
     this.clauses = clauses
     this.branches = branches
@@ -99,10 +116,10 @@ export class Query {
         : new TextSearch(options.search, refuse, options.isLiteral)
     this.search = search?.words.length ? search : undefined
     this.isRanked = this.search !== undefined && orderBy === undefined
-    this.isDescending = order === undefined ? orderBy === undefined : order === 'desc'
+    this.isDescending = this.terms[0]?.isDescending ?? order !== 'asc'
     this.limit = limit
     this.#collation = collationIn(options, refuse)
-    this.members = [...new Set(this.allClauses.map(({ field }) => field).concat(orderBy ?? []))]
+    this.members = [...new Set([...this.allClauses, ...this.terms].map(({ field }) => field))]
   }
 
   /** The ways to look up the matches. Each is a list of conjunctions, of which every match meets at least one. */
@@ -124,22 +141,43 @@ export class Query {
 
   readonly compare: PositionOrder = (a, b) => {
     if (this.isRanked) return compareKeys(a.key, b.key) || compareKeys(a.path, b.path)
+    if (this.terms.length > 1) return this.#compareByTerms(a, b)
     const sign = this.isDescending ? -1 : 1
-    if (this.options.orderBy !== undefined) {
-      const order =
-        this.#collation && typeof a.key === 'string' && typeof b.key === 'string'
-          ? this.#collation(a.key, b.key)
-          : compareKeys(a.key, b.key)
-      return sign * (order || compareKeys(a.path, b.path))
-    }
+    if (this.sortField !== undefined)
+      return sign * (this.compareValues(a.key, b.key) || compareKeys(a.path, b.path))
     return sign * compareKeys(a.created, b.created) || compareKeys(a.path, b.path)
+  }
+
+  #compareByTerms(a: Position, b: Position): number {
+    const known = Math.min(a.sortKeys!.length, b.sortKeys!.length)
+    let sign = 1
+    for (let at = 0; at < known; at++) {
+      sign = this.terms[at]!.isDescending ? -1 : 1
+      const order = this.compareValues(a.sortKeys![at], b.sortKeys![at])
+      if (order !== 0) return sign * order
+    }
+    return known < this.terms.length ? 0 : sign * compareKeys(a.path, b.path)
+  }
+
+  /** Compares two values of a sort field, in ascending order. */
+  compareValues(a: Key, b: Key): number {
+    return this.#collation && typeof a === 'string' && typeof b === 'string'
+      ? this.#collation(a, b)
+      : compareKeys(a, b)
   }
 
   placeOf({ path, created }: Position, fields: Fields): Position {
     if (this.isRanked) return { path, created, key: this.search!.rankOf(fields) }
-    const { orderBy } = this.options
-    const key = orderBy === undefined ? undefined : fields(orderBy, this.members)
-    return { path, created, key }
+    const { sortField, members } = this
+    const key = sortField === undefined ? undefined : fields(sortField, members)
+    const hasDirections = sortField !== this.options.orderBy
+    if (!hasDirections) return { path, created, key }
+    return {
+      path,
+      created,
+      key,
+      sortKeys: this.terms.map(({ field }): Key => fields(field, members)),
+    }
   }
 
   isWithin(path: string): boolean {
@@ -192,6 +230,7 @@ function textsOf(clauses: Conjunction): string[] {
 
 export function assertField(name: string, field: unknown, refuse: Refuse): void {
   if (field === undefined || isField(field)) return
+  if (isSetField(field)) refuse(name, field, ONLY_ELEMENTS)
   refuse(name, field, 'name a field of the data, such as price, address.city or "Art.-Nr."')
 }
 
@@ -204,9 +243,6 @@ function assertOptions(options: QueryOptions, refuse: Refuse): void {
   if (order !== undefined && order !== 'asc' && order !== 'desc') {
     refuse('order', order, 'use asc or desc')
   }
-  assertField('orderBy', orderBy, refuse)
-  if (orderBy?.startsWith('-'))
-    refuse('orderBy', orderBy, "leave out the '-' and set order to desc")
   for (const name of ['from', 'to'] as const) {
     if (options[name] === undefined || typeof options[name] === 'bigint') continue
     refuse(name, options[name], 'use whole nanoseconds since the epoch')
@@ -219,6 +255,34 @@ function assertOptions(options: QueryOptions, refuse: Refuse): void {
   if (typeof after?.created !== 'bigint' || typeof after.path !== 'string') {
     refuse('after', after, 'use an entry of the list')
   }
+}
+
+function termsOf({ orderBy, order, after }: QueryOptions, refuse: Refuse): SortTerm[] {
+  if (orderBy === undefined) return []
+  const terms = termsIn(orderBy)
+  if (terms === undefined) {
+    if (isSetField(orderBy)) refuse('orderBy', orderBy, ONLY_ELEMENTS)
+    if (!isField(orderBy))
+      refuse(
+        'orderBy',
+        orderBy,
+        "name a field of the data, or several in one text, as 'priority:desc,due:asc'",
+      )
+    if (orderBy.startsWith('-'))
+      refuse('orderBy', orderBy, "leave out the '-' and set order to desc")
+    return [{ field: orderBy, isDescending: order === 'desc' }]
+  }
+  if (terms.length > MAX_TERMS) refuse('orderBy', orderBy, `use at most ${MAX_TERMS} fields`)
+  for (const { field } of terms) {
+    assertField('orderBy', field, refuse)
+    if (field.startsWith('-')) refuse('orderBy', orderBy, "leave out the '-'")
+  }
+  if (new Set(terms.map(({ field }) => canonical(field))).size < terms.length)
+    refuse('orderBy', orderBy, 'name each field once')
+  if (order !== undefined) refuse('order', order, 'orderBy has the directions already')
+  if (after !== undefined && after.sortKeys?.length !== terms.length)
+    refuse('after', after, 'use an entry of a list in this order, and a client newer than 0.5.0')
+  return terms
 }
 
 type MakeTest = (operator: keyof Operators, operands: readonly Key[], field: string) => Test
@@ -259,7 +323,7 @@ function conditionsOf(where: unknown, refuse: Refuse, makeTest: MakeTest) {
 
 function clausesOf(where: Record<string, unknown>, refuse: Refuse, makeTest: MakeTest): Clause[] {
   const clauses = Object.entries(where).flatMap(([field, given]) => {
-    assertField('where', field, refuse)
+    if (!isSetField(field)) assertField('where', field, refuse)
     const operators = Object.entries(isRecord(given) ? given : { eq: given })
     if (operators.length === 0) refuse(`where.${field}`, '{}', 'give it a value or an operator')
     return operators.map((condition) => clauseOf(field, condition, refuse, makeTest))
@@ -280,7 +344,8 @@ function clauseOf(
     refuse(name, word, `use ${Object.keys(OPERATORS).join(', ')}; or a dot for a nested field`)
   }
   const operator = word as keyof Operators
-  const { takes, takesList } = OPERATORS[operator]
+  const { takes, takesList, lists } = OPERATORS[operator]
+  if (isSet(field) && lists !== 'elements') refuse(name, word, ONLY_ELEMENTS)
   const values: unknown = takesList ? given : [given]
   if (!Array.isArray(values) || values.length > MAX_VALUES) {
     refuse(name, given, `'${operator}' takes a list of at most ${MAX_VALUES} values`)

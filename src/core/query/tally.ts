@@ -1,6 +1,7 @@
 import { COMPOSITE, compareKeys, type Fields, type Key } from './key.ts'
 import type { Count, CountOptions, Source, Total } from './options.ts'
 import { assertField, type Refuse } from './query.ts'
+import { isSetField } from './sets.ts'
 
 const MAX_GROUPS = 10_000
 
@@ -12,7 +13,7 @@ export class Tally {
   readonly #groups = new Map<Key, Sum>()
 
   constructor(options: CountOptions, refuse: Refuse) {
-    assertField('groupBy', options.groupBy, refuse)
+    if (!isSetField(options.groupBy)) assertField('groupBy', options.groupBy, refuse)
     assertField('sum', options.sum, refuse)
     this.#options = options
     this.#refuse = refuse

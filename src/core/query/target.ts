@@ -1,6 +1,8 @@
 import { isObject, jsonOf } from '../value.ts'
 import { isOwnTime, fieldOf, ownKey } from './field-name.ts'
+import { PATH } from './key.ts'
 import type { CountOptions, ListOptions } from './options.ts'
+import { termsIn } from './terms.ts'
 
 // A target is a path or glob with its options in one text: the glob, a line feed, and JSON. It identifies shared
 // watches and offline copies, and is sent as the path of a request. No valid path contains a line feed, so an older
@@ -59,13 +61,13 @@ export function withPlace(options: ListOptions): ListOptions {
   const { after, orderBy } = options
   if (!after) return options
   const { path, created, data } = after
-  const key =
-    typeof orderBy !== 'string'
-      ? undefined
-      : isOwnTime(orderBy)
-        ? ownKey(after, orderBy)
-        : fieldOf(data, orderBy)
-  const place = { path, created, ...(key !== undefined && { key: isObject(key) ? {} : key }) }
+  const valuesOf = (field: string): unknown[] => {
+    const value = ownKey(after, field) ?? fieldOf(data, field)
+    return value === undefined ? [] : [isObject(value) ? {} : value]
+  }
+  const sortKeys = termsIn(orderBy)?.map(({ field }) => valuesOf(field))
+  const [key] = sortKeys || typeof orderBy !== 'string' || orderBy === PATH ? [] : valuesOf(orderBy)
+  const place = { path, created, ...(key !== undefined && { key }), ...(sortKeys && { sortKeys }) }
   return { ...options, after: place }
 }
 

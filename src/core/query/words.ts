@@ -1,5 +1,5 @@
 import { skerryError } from '../errors.ts'
-import { QUOTED } from './field-name.ts'
+import { KEYS, QUOTED } from './field-name.ts'
 import { OPERATORS } from './operators.ts'
 import type { SearchOptions, Where } from './options.ts'
 import { parseExact } from './parse.ts'
@@ -26,7 +26,9 @@ const FOREIGN = 'neq|not|nin|le|ge|like|endsWith|startswith'
 
 const WORDS = [...Object.keys(OPERATORS), FOREIGN].join('|')
 const FIELD = String.raw`(?:(?<=^|\.)${QUOTED}|(?!(?<=^|\.)${QUOTED})[^:<>=!])+`
-const CONDITION = new RegExp(`^(${FIELD})(?::(${WORDS}):|(!=|<>|[<>=]=?|:))(.*)$`, 's')
+/** Anywhere else, `keys` is a value, as in `kind:keys`. */
+const SUFFIX = `(?:${KEYS}(?=:has(?:Any)?:))?`
+const CONDITION = new RegExp(`^(${FIELD}${SUFFIX})(?::(${WORDS}):|(!=|<>|[<>=]=?|:))(.*)$`, 's')
 const LITERAL = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?)$/
 const LISTED = new RegExp(`(?<=^|,)(?:${QUOTED}|[^,])*`, 'g')
 const ELEMENT = /\s*"(?:[^"\\]|\\.)*"|[^,]+/g

@@ -1,6 +1,7 @@
 import { matches } from '../../core/path.ts'
 import { allHold, type Position, type Query } from '../../core/query/query.ts'
 import { Selection } from '../../state/reads/selection.ts'
+import { walkByTerms } from './compound-order.ts'
 import type { Index } from './index.ts'
 import type { Row, Rows } from './rows.ts'
 
@@ -12,10 +13,14 @@ const MAX_INTERSECTED = 8192
 
 /** Looks up a query's possible matches in an index. With a limit, sorts them so that reading can stop early. */
 export function placesOf(glob: string, query: Query, rows: Rows) {
-  const { orderBy } = query.options
-  const candidates = rows.candidates(query)
+  const sortFields = query.limit === Infinity ? [] : query.terms.map(({ field }) => field)
+  const candidates = rows.candidates(query, sortFields.slice(1))
+  if (candidates.isOrdered && sortFields.length > 1) {
+    const walked = walkByTerms(rows.snapshot(), query)
+    return { places: matchingRows(glob, query, rows, walked), isOrdered: true }
+  }
   const found = () => matchingRows(glob, query, rows, candidates.rows)
-  if (query.limit === Infinity || query.isRanked || (orderBy !== undefined && !rows.has(orderBy))) {
+  if (query.limit === Infinity || query.isRanked || !sortFields.every((field) => rows.has(field))) {
     return { places: found(), isOrdered: false }
   }
   function* places() {

@@ -171,8 +171,8 @@ export class Indexes implements SecondaryIndexes {
 
   /** Finds an index for a filter field, or for one of each branch. With a limit, the sort field qualifies too. */
   #selective(glob: string, query: Query): Index | undefined {
-    const { orderBy } = query.options
-    const sorted = orderBy !== undefined && query.limit < Infinity ? [orderBy] : []
+    const { sortField } = query
+    const sorted = sortField !== undefined && query.limit < Infinity ? [sortField] : []
     const index = this.#best(glob, [...query.allClauses.map(({ field }) => field), ...sorted])
     if (index === undefined) return undefined
     const { rows } = index

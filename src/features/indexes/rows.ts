@@ -8,7 +8,7 @@ import {
   PATH,
   type Span,
 } from '../../core/query/key.ts'
-import { namesOf, ownKey, UPDATED } from '../../core/query/field-name.ts'
+import { isSet, namesOf, ownKey, UPDATED } from '../../core/query/field-name.ts'
 import { looksIntoArrays } from '../../core/query/operators.ts'
 import {
   type Clause,
@@ -55,11 +55,12 @@ export interface Update {
 }
 
 /** The parameters of a range scan over a secondary index, in the order of one indexed JSON field. */
-interface Walk {
+export interface Walk {
   readonly field: string
   readonly spans: readonly Span[]
   readonly isDescending?: boolean
-  readonly after?: Position | undefined
+  /** The first row. Without a path, the scan includes all rows with the key. */
+  readonly after?: { readonly key?: Key; readonly path?: string } | undefined
   /** True to return all indexed fields of each row; false to return only `field`. */
   readonly needsAllKeys?: boolean
 }
@@ -68,7 +69,7 @@ interface Walk {
 export interface Candidates {
   /** The rows, and undefined for each that is skipped, so that callers can pause. They can be iterated repeatedly. */
   readonly rows: Iterable<Row | undefined>
-  /** True if the rows come in the order of the query. */
+  /** True if the rows come in the order of the query's first sort field. */
   readonly isOrdered: boolean
 }
 
@@ -111,7 +112,9 @@ export class Rows {
   }
 
   rowOf(entry: Entry): Row {
-    const texts = this.#names.map((names) => fieldJson(entry.data!, names))
+    const texts = this.#names.map((names, at) =>
+      fieldJson(entry.data!, names, isSet(this.#fields[at]!)),
+    )
     const keys = texts.map((json, at): Key => ownKey(entry, this.#fields[at]!) ?? keyOfField(json))
     const elements = keys.includes(COMPOSITE) ? elementHashes(texts) : undefined
     return { path: entry.path, created: entry.created, keys, elements }
@@ -158,7 +161,7 @@ export class Rows {
     const examples: Key[] = []
     for (const span of at === -1 ? [] : TYPE_SPANS) {
       let [read, found] = [0, 0]
-      for (const { path, keys } of this.#walk({ field, spans: [span] })) {
+      for (const { path, keys } of this.walk({ field, spans: [span] })) {
         if (counts(path)) {
           examples.push(keys[at])
           found++
@@ -185,8 +188,8 @@ export class Rows {
     if (query.plans.length === 1) return this.#candidates(query.clauses, wanted, query)
     const needed = [...wanted, ...query.members]
     const best = this.#smallestPlan(query)
-    const { orderBy } = query.options
-    const isSorted = orderBy !== undefined && query.limit < Infinity && this.has(orderBy)
+    const { sortField } = query
+    const isSorted = sortField !== undefined && query.limit < Infinity && this.has(sortField)
     if (best === undefined || (isSorted && best.size >= MANY))
       return this.#candidates(query.clauses, needed, query)
     const lookups = best.plan.map((clauses) => this.#candidates(clauses, needed).rows)
@@ -221,10 +224,13 @@ export class Rows {
    * @param ordered the query whose order the rows should have, if that is cheap
    */
   #candidates(clauses: Conjunction, wanted: readonly string[], ordered?: Query): Candidates {
-    const { options = {}, limit = Infinity, isDescending = false } = ordered ?? {}
-    const { orderBy, collate, after } = options
+    const { options = {}, limit = Infinity, isDescending = false, sortField } = ordered ?? {}
+    const { collate } = options
+    // Further sort fields may put any row with the cursor's first value after it.
+    const after: Walk['after'] =
+      options.after && ordered!.terms.length > 1 ? { key: options.after.key } : options.after
     const named = clauses.map(({ field }) => field)
-    const preferred = orderBy !== undefined && limit < Infinity ? [orderBy] : []
+    const preferred = sortField !== undefined && limit < Infinity ? [sortField] : []
     const choices = [...new Set([...preferred, ...named])].filter((field) => this.has(field))
     const hasChoice = choices.length + wanted.length > 1
     const sizes = choices.map((field) => (hasChoice ? this.#estimate(field, clauses) : 0))
@@ -242,10 +248,10 @@ export class Rows {
     )
     const isWalkFaster = needsAllKeys && best !== preferred[0] && fewest * LOOKUP_COST > this.size
     const field = isWalkFaster ? PATH : best
-    const isOrdered = field === orderBy && collate === undefined
+    const isOrdered = field === sortField && collate === undefined
     const spans = spansOf(field, clauses)
     const walk = { field, spans, needsAllKeys, ...(isOrdered && { isDescending, after }) }
-    return { rows: { [Symbol.iterator]: () => snapshot.#walk(walk) }, isOrdered }
+    return { rows: { [Symbol.iterator]: () => snapshot.walk(walk) }, isOrdered }
   }
 
   /**
@@ -260,11 +266,11 @@ export class Rows {
       (each) => each.field === field && looksIntoArrays(each.operator, field),
     )
     const arrays: Walk = { field, spans: [[COMPOSITE, COMPOSITE]], needsAllKeys: true }
-    if (own.length === 0 || this.#walk(arrays).next().done) return undefined
+    if (own.length === 0 || this.walk(arrays).next().done) return undefined
     const [at, equality] = [this.#fields.indexOf(field), own.find(isEquality)]
-    const plain = () => this.#walk({ ...arrays, spans: spansOf(field, clauses) })
+    const plain = () => this.walk({ ...arrays, spans: spansOf(field, clauses) })
     const nested = () =>
-      equality ? this.#having(hashesFor(at, equality.operands)) : this.#walk(arrays)
+      equality ? this.#having(hashesFor(at, equality.operands)) : this.walk(arrays)
     return function* () {
       for (const row of plain()) yield row.keys[at] === COMPOSITE ? undefined : row
       for (const row of nested()) yield row?.keys[at] === COMPOSITE ? row : undefined
@@ -344,21 +350,22 @@ export class Rows {
     const hashes = this.#hashesIn(field, clauses)
     const spans = hashes?.map((hash): Span => [hash, hash]) ?? spansOf(field, clauses)
     const tree = this.trees.at(hashes ? -1 : this.#fields.indexOf(field) + 1)!
-    const rank = (key: Key, isInclusive: boolean) =>
-      tree.rank(writer.reset().key(key).endKey(), isInclusive)
-    let count = 0
-    for (const [low, high] of spans) count += rank(high, true) - rank(low, false)
-    return count
+    return countIn(tree, spans)
   }
 
-  *#walk({ field, spans, isDescending = false, after, needsAllKeys }: Walk): Generator<Row> {
+  /** Estimates the number of rows with this value. */
+  countOf(field: string, key: Key): number {
+    return countIn(this.trees[this.#fields.indexOf(field) + 1]!, [[key, key]])
+  }
+
+  *walk({ field, spans, isDescending = false, after, needsAllKeys }: Walk): Generator<Row> {
     const at = this.#fields.indexOf(field)
     const sign = isDescending ? -1 : 1
     for (const [low, high] of isDescending ? spans.toReversed() : spans) {
       const [first, last]: Span = isDescending ? [high, low] : [low, high]
       const isResumed = after !== undefined && sign * compareKeys(after.key, first) >= 0
       writer.reset().key(isResumed ? after.key : first)
-      if (isResumed && at !== -1) writer.key(after.path)
+      if (isResumed && at !== -1 && after.path !== undefined) writer.key(after.path)
       for (const record of this.trees[at + 1]!.from(writer.endKey(), isDescending)) {
         const row = at === -1 ? this.#rowIn(record.text(), record) : fieldRowIn(record, at)
         if (sign * compareKeys(at === -1 ? row.path : row.keys[at], last) > 0) break
@@ -380,6 +387,14 @@ export class Rows {
     const elements = keys.includes(COMPOSITE) ? Array.from({ length: number() }, number) : undefined
     return { path, created, keys, elements }
   }
+}
+
+function countIn(tree: RecordTree, spans: readonly Span[]): number {
+  const rank = (key: Key, isInclusive: boolean) =>
+    tree.rank(writer.reset().key(key).endKey(), isInclusive)
+  let count = 0
+  for (const [low, high] of spans) count += rank(high, true) - rank(low, false)
+  return count
 }
 
 /** Yields the rows of several lookups, each path once, and undefined for a repeat. */

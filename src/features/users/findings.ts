@@ -52,12 +52,14 @@ function staleList({ node, asOfMs }: FollowerList, nowMs: number): Finding {
   }
 }
 
-function oldRelease({ node, lacksTeamRoles }: FollowerList): Finding {
+function oldRelease({ node, lacksTeamRoles, lacksSetKeys }: FollowerList): Finding {
   return {
     ...{ kind: 'people', urgency: 'now', node },
     says: lacksTeamRoles
       ? 'lacks the roles of some teams, since its release accepts only 1,000 roles.'
-      : "gets no permission with 'where' or 'fields', since it runs release 0.3.0.",
+      : lacksSetKeys
+        ? "gets no permission with ':keys', since it runs release 0.5.0 or older."
+        : "gets no permission with 'where' or 'fields', since it runs release 0.3.0.",
     advice:
       'Its users, and those of the nodes below it, have only their other permissions. Upgrade it.',
   }

@@ -41,6 +41,8 @@ export interface FollowerList {
   readonly lacksRights?: true
   /** Set with `lacksRights` if the follower's users hold more roles than its release accepts. */
   readonly lacksTeamRoles?: true
+  /** Set with `lacksRights` if a missing permission has a condition on `FIELD:keys`. */
+  readonly lacksSetKeys?: true
   /** Set if the follower does not get users whose id differs from their name, which its release does not support. */
   readonly lacksPeople?: true
   /** The reason why the follower is not sent a list, or does not accept it. */
@@ -104,6 +106,7 @@ export class Handout implements SyncExtension {
           asOfMs,
           outdated,
           ...(parts?.omitsPermissions(follower) && { lacksRights: true }),
+          ...(parts?.omitsSets(follower) && { lacksRights: true, lacksSetKeys: true }),
           ...(parts?.omitsRoles(follower) && { lacksRights: true, lacksTeamRoles: true }),
           ...(parts?.omitsUsers(follower) && { lacksPeople: true }),
           fault: fault ?? asker?.fault,
@@ -216,6 +219,7 @@ function recipientOf({ place, peer }: Link): Recipient {
     place,
     lacksConditions: !supports(peer!, 'conditions'),
     lacksIds: !supports(peer!, 'user-ids'),
+    lacksSets: !supports(peer!, 'set-keys'),
     limitsRoles: !supports(peer!, 'team-roles'),
   }
 }

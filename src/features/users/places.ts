@@ -1,5 +1,7 @@
 import type { Env } from '../../core/env.ts'
 import { covers, EVERYTHING, intersect, matches } from '../../core/path.ts'
+import type { Where } from '../../core/query/options.ts'
+import { testsSet } from '../../core/query/sets.ts'
 
 /** The most roles in a list that releases up to 0.5.0 accept. */
 const OLD_MAX_ROLES = 1000
@@ -21,6 +23,8 @@ export interface Recipient {
   readonly lacksConditions?: boolean | undefined
   /** True for a release that would refuse a whole list with a user's `id` or `unlocks`. */
   readonly lacksIds?: boolean | undefined
+  /** True for a release that would refuse a whole list with a condition on `FIELD:keys`. */
+  readonly lacksSets?: boolean | undefined
   /** True for a release that would refuse a whole list with more than {@link OLD_MAX_ROLES} roles. */
   readonly limitsRoles?: boolean | undefined
 }
@@ -67,9 +71,11 @@ export class Parts {
   }
 
   /** Returns a recipient's part as JSON, unaffected by changes at other places. Without a place, it has no users. */
-  textOf({ place, lacksConditions, lacksIds, limitsRoles }: Recipient): string {
+  textOf({ place, lacksConditions, lacksIds, lacksSets, limitsRoles }: Recipient): string {
     const usable = (permissions: readonly object[] | undefined) =>
-      permissions?.filter((right) => !(lacksConditions && ('where' in right || 'fields' in right)))
+      permissions
+        ?.filter((right) => !(lacksConditions && ('where' in right || 'fields' in right)))
+        .filter((right: { where?: Where }) => !(lacksSets && testsSet(right.where)))
     const known = new Map<string, boolean>()
     const isReached = (pattern: string): boolean => {
       if (!known.has(pattern)) known.set(pattern, place !== undefined && reaches(pattern, place))
@@ -102,7 +108,13 @@ export class Parts {
 
   digestOf(recipient: Recipient): string {
     const { place, lacksConditions = false, lacksIds = false, limitsRoles = false } = recipient
-    const key = JSON.stringify([place, lacksConditions, lacksIds, limitsRoles])
+    const key = JSON.stringify([
+      place,
+      lacksConditions,
+      lacksIds,
+      limitsRoles,
+      !recipient.lacksSets,
+    ])
     if (!this.#digests.has(key)) this.#digests.set(key, this.#hash(this.textOf(recipient)))
     return this.#digests.get(key)!
   }
@@ -110,6 +122,12 @@ export class Parts {
   /** True if the recipient's part lacks permissions that a newer release would get. */
   omitsPermissions(recipient: Recipient): boolean {
     return this.digestOf(recipient) !== this.digestOf({ ...recipient, lacksConditions: false })
+  }
+
+  /** True if the recipient's part lacks permissions with conditions on sets. */
+  omitsSets(recipient: Recipient): boolean {
+    const newer = { ...recipient, lacksConditions: false }
+    return this.digestOf(newer) !== this.digestOf({ ...newer, lacksSets: false })
   }
 
   /** True if the recipient's part lacks team roles that a newer release would get. */

@@ -8,6 +8,13 @@ import { schemas } from './schemas.ts'
 /** Error statuses that any route may return. */
 const COMMON_ERRORS = [400, 401, 403, 429, 431, 500, 503]
 
+/** Explains the parameters whose values have a syntax of their own. */
+const PARAMETER_TEXTS: Readonly<Record<string, string>> = {
+  where: 'A condition such as `stock:lt:5` or `tags:keys:has:urgent`, or all conditions as JSON.',
+  orderBy: 'A field, or up to four with their directions: `priority:desc,due:asc`.',
+  groupBy: 'A field, or `tags:keys` for the keys of an object.',
+}
+
 /** The WebSocket endpoints. OpenAPI can't describe them, so they go into the extension `x-websockets`. */
 const webSockets = {
   '/': { summary: 'The time of the node, once a second.', manual: 'docs/reference/sockets.md' },
@@ -139,7 +146,14 @@ function describe(path: string, operation: Operation): Schema {
 }
 
 function parameter(name: string, place: 'path' | 'query' | 'header'): Schema {
-  return { name, in: place, required: place === 'path', schema: { type: 'string' } }
+  const description = PARAMETER_TEXTS[name]
+  return {
+    name,
+    in: place,
+    required: place === 'path',
+    schema: { type: 'string' },
+    ...(description && { description }),
+  }
 }
 
 function headersOf(responseHeaders: Readonly<Record<string, string>>): Schema {

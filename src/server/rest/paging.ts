@@ -1,6 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 import { literalPrefix } from '../../core/path.ts'
-import { keyJson, keyOf } from '../../core/query/key.ts'
+import { cursorJson, cursorKeys } from '../../core/query/cursor.ts'
 import { parseExact } from '../../core/query/parse.ts'
 import type { Position } from '../../core/query/query.ts'
 
@@ -10,9 +10,10 @@ export const AFTER = 'after'
 const CURSOR = /^(\d{1,19}) ([^\n]+)(?:\n(.+))?$/s
 
 /** Encodes a page cursor for URLs. To keep it short, the start that all paths of the glob share is left out. */
-function cursorOf(glob: string, { created, path, key }: Position): string {
-  const text = `${created} ${path.slice(literalPrefix(glob).length)}`
-  return Buffer.from(key === undefined ? text : `${text}\n${keyJson(key)}`).toString('base64url')
+function cursorOf(glob: string, last: Position): string {
+  const text = `${last.created} ${last.path.slice(literalPrefix(glob).length)}`
+  const json = cursorJson(last)
+  return Buffer.from(json === '' ? text : `${text}\n${json}`).toString('base64url')
 }
 
 /**
@@ -27,8 +28,9 @@ export function placeOf(glob: string, cursor: string): Position {
   }
   // The decoder silently skips invalid characters, so check the round trip.
   if (created === undefined || bytes.toString('base64url') !== cursor) return refuse()
-  const key = json === undefined ? undefined : keyOf(parseExact(AFTER, json, refuse))
-  return { created: BigInt(created), path: literalPrefix(glob) + rest, key }
+  const value = json === undefined ? undefined : parseExact(AFTER, json, refuse)
+  const path = literalPrefix(glob) + rest
+  return { created: BigInt(created), path, ...cursorKeys({ path, key: value, sortKeys: value }) }
 }
 
 /** Makes the `Link` header for the next page. Its URL is only a query string, so it works behind any proxy prefix. */

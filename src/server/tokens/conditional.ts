@@ -1,6 +1,6 @@
 import { excerpt } from '../../core/errors/excerpt.ts'
 import { PATH } from '../../core/query/key.ts'
-import { isField, isOwnTime, namesOf } from '../../core/query/field-name.ts'
+import { isField, isOwnTime, isSet, KEYS, namesOf } from '../../core/query/field-name.ts'
 import type { Where } from '../../core/query/options.ts'
 import type { ConditionalPermission } from '../../core/query/permission.ts'
 import { scopeOf } from '../../state/rules/scope.ts'
@@ -75,8 +75,9 @@ class Filler {
   field(field: string): string {
     const names = namesOf(field)
     const filled = names.map((name) => this.#text(name))
+    if (!names.includes(SUBJECT)) return field
     // Quote the names, so that a subject such as `a.b` stays one segment.
-    return names.includes(SUBJECT) ? filled.map((name) => JSON.stringify(name)).join('.') : field
+    return filled.map((name) => JSON.stringify(name)).join('.') + (isSet(field) ? KEYS : '')
   }
 
   #value(value: unknown): unknown {

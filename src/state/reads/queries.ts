@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import { assertPattern, EVERYTHING, isGlob, matches, pathFault } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { Hints } from '../../core/query/hints.ts'
-import { keyOf } from '../../core/query/key.ts'
+import { exactCursor, hasLongKey } from '../../core/query/cursor.ts'
 import {
   type Count,
   type CountOptions,
@@ -195,13 +195,11 @@ export class Queries {
    */
   async #withExactCursor(glob: string, query: Query): Promise<Query> {
     const { after, orderBy } = query.options
-    if (orderBy === undefined || typeof after?.key !== 'bigint') return query
+    if (orderBy === undefined || !after || !hasLongKey(after)) return query
     if (!query.isWithin(after.path)) return query
     if (!matches(glob, after.path) || pathFault(after.path) !== undefined) return query
     const entry = await this.#filtered(after.path, await this.#store.read(after.path), query)
-    const key = entry && fieldsOf(entry)(orderBy)
-    if (typeof key !== 'bigint' || keyOf(Number(key)) !== after.key) return query
-    return queryOf({ ...query.options, after: { ...after, key } })
+    return entry ? queryOf({ ...query.options, after: exactCursor(query, fieldsOf(entry)) }) : query
   }
 
   async #readAsync(path: string, query?: Query): Promise<Entry | undefined> {

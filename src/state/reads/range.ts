@@ -1,6 +1,6 @@
 import { assertJson } from '../../core/json.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
-import { keyJson } from '../../core/query/key.ts'
+import { cursorJson } from '../../core/query/cursor.ts'
 import { type Position, Query, type QueryOptions } from '../../core/query/query.ts'
 import { invalidRange } from '../../core/query/words.ts'
 
@@ -18,9 +18,10 @@ export type PlainRange = Omit<Range, 'where' | 'search' | 'orderBy' | 'collate'>
  * @throws SKERRY_RANGE_INVALID
  */
 export function queryOf(range: Range): Query {
-  const query = new Query(range, invalidRange)
   const { after, orderBy } = range
-  if (orderBy === undefined || typeof after?.data !== 'string') return query
+  if (orderBy === undefined || typeof after?.data !== 'string')
+    return new Query(range, invalidRange)
+  const query = new Query({ ...range, after: undefined }, invalidRange)
   assertJson(after.data)
   const fields = fieldsOf({ ...after, data: after.data })
   return new Query({ ...range, after: query.placeOf(after, fields) }, invalidRange)
@@ -29,7 +30,7 @@ export function queryOf(range: Range): Query {
 /** Builds a canonical cache key for a query, so that equivalent queries share one subscription result. */
 export function listName(pattern: string, { signature, isDescending, options }: Query): string {
   const { orderBy, collate, limit, from, to, after } = options
-  const place = after && `${after.created} ${after.path}\n${keyJson(after.key)}`
+  const place = after && `${after.created} ${after.path}\n${cursorJson(after)}`
   const parts = [orderBy, collate, limit, from?.toString(), to?.toString(), place, options.within]
   const isWhole =
     isDescending && signature.length === 0 && parts.every((part) => part === undefined)

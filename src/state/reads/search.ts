@@ -58,9 +58,7 @@ export class Search {
     if (await this.byIndex(glob, query, add, selection)) return this.#indexed(glob, hints)
     selection.clear()
     const isInOrder =
-      !query.isRanked &&
-      (query.options.orderBy ?? CREATED) === CREATED &&
-      query.limit <= MAX_ONE_BY_ONE
+      !query.isRanked && (query.sortField ?? CREATED) === CREATED && query.limit <= MAX_ONE_BY_ONE
     // Entries with equal creation times come in any order, so read all that tie with the last one.
     const isPast = ({ created }: Entry) => selection.hasMore && created !== selection.last!.created
     const range = isInOrder ? pageRangeOf(query) : periodOf(query)

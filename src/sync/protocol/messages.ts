@@ -29,6 +29,7 @@ export const OLDEST_PROTOCOL = 1
  * - `user-ids`: the users of a list may have the fields `id` and `unlocks`
  * - `retired-fields`: a permission matches no entry from which a migration has retired a field of its conditions
  * - `team-roles`: a list of users may have more than 1,000 roles
+ * - `set-keys`: the permissions in a list of users may have conditions on `FIELD:keys`
  * - `overwrites`: an inquiry can ask for the writes that were replaced before they were passed on
  */
 export const FEATURES = [
@@ -49,6 +50,7 @@ export const FEATURES = [
   'user-ids',
   'retired-fields',
   'team-roles',
+  'set-keys',
   'overwrites',
 ] as const
 

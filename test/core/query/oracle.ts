@@ -39,7 +39,16 @@ const VALUES: readonly (readonly [unknown, ...string[]])[] = [
   ['Ä', '"Ä"'],
   ['😀', '"😀"', '"\\ud83d\\ude00"'],
   ['\uffff', '"\\uffff"'],
-  [OBJECT, '{"a":1}', '[1]', '[]', '[ "a",1.0,null, [10]]', `[${'0,'.repeat(2100)}10]`],
+  [
+    OBJECT,
+    '{"a":1}',
+    '{"a":false, "k":0}',
+    '{"k":1,"\\u0061":true,"k":null}',
+    '[1]',
+    '[]',
+    '[ "a",1.0,null, [10]]',
+    `[${'0,'.repeat(2100)}10]`,
+  ],
 ]
 const ORDER = VALUES.map(([value]) => value)
 const FIELDS = ['a', 'b', 'c.d']
@@ -96,8 +105,33 @@ const operators = fc.oneof(
   fc.record({ exists: fc.boolean() }),
 )
 
+const onSet = fc.tuple(
+  fc.constantFrom(...FIELDS.map((field) => `${field}:keys`)),
+  fc.constantFrom<object>({ has: 'a' }, { has: 'k' }, { hasAny: ['a', 'k', 1] }),
+)
+
+const SORTABLE = [...FIELDS, '$path', '$created', '$updated']
+
+/** An order with directions, by some of these fields. */
+export const anyTerms = (fields: readonly string[]) =>
+  fc
+    .uniqueArray(fc.tuple(fc.constantFrom(...fields), fc.constantFrom('asc', 'desc')), {
+      minLength: 1,
+      maxLength: 3,
+      selector: ([field]) => field,
+    })
+    .map((terms) => terms.map((term) => term.join(':')).join())
+
 const conditions = (minKeys: number) =>
-  fc.dictionary(fc.constantFrom(...FIELDS, '$path'), operators, { minKeys, maxKeys: 2 })
+  fc
+    .array(
+      fc.oneof(
+        { weight: 4, arbitrary: fc.tuple(fc.constantFrom(...FIELDS, '$path'), operators) },
+        onSet,
+      ),
+      { minLength: minKeys, maxLength: 2 },
+    )
+    .map((all) => Object.fromEntries<object>(all))
 
 const withBranches = fc
   .tuple(fc.oneof(fc.constant({}), conditions(0)), fc.array(conditions(1), { maxLength: 3 }))
@@ -106,12 +140,16 @@ const withBranches = fc
 export const anyRange = fc
   .record({
     where: fc.oneof(conditions(0), conditions(0), withBranches),
-    orderBy: fc.constantFrom(undefined, ...FIELDS, '$path', '$created', '$updated'),
+    orderBy: fc.oneof(fc.constantFrom(undefined, ...SORTABLE), anyTerms([...FIELDS, ...SORTABLE])),
     collate: fc.constantFrom(undefined, undefined, 'de'),
     order: fc.constantFrom(undefined, 'asc', 'desc'),
     limit: fc.constantFrom(undefined, 1, 3, 20),
   })
-  .map((range) => ({ ...range, collate: range.orderBy && range.collate })) as fc.Arbitrary<Range>
+  .map((range) => ({
+    ...range,
+    order: range.orderBy?.includes(':') ? undefined : range.order,
+    collate: range.orderBy && range.collate,
+  })) as fc.Arbitrary<Range>
 
 export function fieldIn({ path, data, created, updated }: Entry, field: string): unknown {
   if (field === '$created') return created
@@ -121,7 +159,12 @@ export function fieldIn({ path, data, created, updated }: Entry, field: string):
 
 function wholeIn({ path, data }: Entry, field: string): unknown {
   const { a, b, c } = (JSON.parse(data!) ?? {}) as { a?: unknown; b?: unknown; c?: { d: unknown } }
-  return { a, b, 'c.d': c?.d, $path: path }[field]
+  const [name, suffix] = field.split(':')
+  const value = { a, b, 'c.d': c?.d, $path: path }[name!]
+  if (!suffix || typeof value !== 'object' || !value || Array.isArray(value)) return value
+  return Object.entries(value).flatMap(([key, each]) =>
+    each === false || each === null ? [] : key,
+  )
 }
 
 function holds(entry: Entry, field: string, operator: string, given: unknown): boolean {
@@ -157,7 +200,7 @@ function meets(entry: Entry, where: Conditions): boolean {
 /** The groups that an entry counts in. */
 export function groupsOf(entry: Entry, field: string): unknown[] {
   const whole = wholeIn(entry, field)
-  if (!Array.isArray(whole)) return [fieldIn(entry, field)]
+  if (!Array.isArray(whole)) return [fieldIn(entry, field.split(':')[0]!)]
   return whole.length === 0
     ? [undefined]
     : whole.map((each: unknown) => (Array.isArray(each) ? OBJECT : each))
@@ -189,12 +232,19 @@ export function answer(
       .sort((a, b) => Number(a.created - b.created) * (order === 'asc' ? 1 : -1))
       .slice(0, limit)
   }
-  found.sort((first, second) => {
-    const [a, b] = [fieldIn(first, orderBy), fieldIn(second, orderBy)]
+  const compare = (a: unknown, b: unknown, field: string) => {
+    if (field === '$path' && !collate) return (a as string) < (b as string) ? -1 : 1
     if (typeof a === 'bigint' && typeof b === 'bigint') return Number(a - b)
     if (collate && typeof a === 'string' && typeof b === 'string')
       return a.localeCompare(b, collate)
     return ORDER.indexOf(a) - ORDER.indexOf(b)
-  })
-  return (order === 'desc' ? found.reverse() : found).slice(0, limit)
+  }
+  // A sort is stable, so sort by the last term first.
+  for (const [at, term] of orderBy.split(',').reverse().entries()) {
+    const [field = '', direction = order] = term.split(':')
+    const sign = direction === 'desc' ? -1 : 1
+    if (at === 0 && sign < 0) found.reverse()
+    found.sort((a, b) => sign * compare(fieldIn(a, field), fieldIn(b, field), field))
+  }
+  return found.slice(0, limit)
 }

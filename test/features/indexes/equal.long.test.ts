@@ -1,5 +1,10 @@
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { Answers } from '../../../src/client/offline/replica/answers.ts'
+import { Overlay } from '../../../src/client/offline/replica/overlay.ts'
+import { Selector } from '../../../src/client/offline/replica/selector.ts'
+import { EntryTable } from '../../../src/client/offline/replica/table.ts'
+import { targetOf } from '../../../src/core/query/target.ts'
 import { Watcher } from '../../../src/sim/watcher.ts'
 import { type Entry, entryJson } from '../../../src/core/entry.ts'
 import { TimeSlice } from '../../../src/core/time-slice.ts'
@@ -10,7 +15,7 @@ import type { Store } from '../../../src/store/store.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { diskPlace, memoryPlace } from '../../store/places.ts'
-import { answer, anyData, anyRange, groupsOf, isMisfit } from '../../core/query/oracle.ts'
+import { answer, anyData, anyRange, anyTerms, groupsOf, isMisfit } from '../../core/query/oracle.ts'
 import { runCount } from '../../support/tiers.ts'
 
 const RUNS = runCount(4, { soak: 20 })
@@ -64,9 +69,11 @@ async function checkLists(state: State, glob: string, range: Range, all: Entry[]
     hasMore = page.hasMore
   }
   expect(lines(paged)).toEqual(lines(whole))
-  const { count, groups } = await state.count(glob, { where: range.where, groupBy: 'a' })
-  const values = new Set(whole.flatMap((entry) => groupsOf(entry, 'a')))
-  expect([count, groups!.length]).toEqual([whole.length, values.size])
+  for (const groupBy of ['a', 'a:keys']) {
+    const { count, groups } = await state.count(glob, { where: range.where, groupBy })
+    const values = new Set(whole.flatMap((entry) => groupsOf(entry, groupBy)))
+    expect([count, groups!.length]).toEqual([whole.length, values.size])
+  }
 }
 
 async function play(store: Store, writer: Store, { glob, first, later, emptied, ranges }: Scene) {
@@ -75,7 +82,7 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
   const indexes = new Indexes({
     store,
     env,
-    index: { [GLOB]: ['a', 'c.d', ...(emptied ? ['$updated'] : [])] },
+    index: { [GLOB]: ['a', 'c.d', 'a:keys', 'b:keys', ...(emptied ? ['$updated'] : [])] },
   })
   // The next scene has the same store, and indexes of its own.
   const unfollow = watch.mock.results[0]!.value as () => void
@@ -188,4 +195,58 @@ test.for(['memory', 'SQLite', 'Redis', 'a store of a user'])(
       { numRuns: RUNS, endOnFailure: true },
     )
   },
+)
+
+test(
+  'scan, index and device give the pages of a plain sort, also where many entries tie',
+  async () => {
+    const scene = fc.record({
+      // Few distinct values make large groups, which an index walks in another way than small ones.
+      common: fc.array(anyData, { minLength: 1, maxLength: 8 }),
+      rare: fc.array(anyData, { minLength: 150, maxLength: 150 }),
+      ranges: fc.array(anyRange, { minLength: 4, maxLength: 4 }),
+      orders: fc.array(anyTerms(['a', 'b', 'c.d']), { minLength: 2, maxLength: 2 }),
+    })
+    const property = fc.asyncProperty(
+      fc.noBias(scene),
+      async ({ common, rare, ranges, orders }) => {
+        const store = await (await memoryPlace()).open(env, { nodeId: 'a' })
+        await store.write(
+          Array.from({ length: 300 }, (_, n) => ({
+            path: `x/0/${n}`,
+            decide: () => rare[n] ?? common[n % common.length]!,
+          })),
+        )
+        const { entries } = await store.list(GLOB)
+        const indexes = new Indexes({
+          store,
+          env,
+          index: { [GLOB]: ['a', 'b', 'a:keys', 'c.d:keys'] },
+        })
+        const states = [new State({ store, env }), new State({ store, env, indexes })]
+        const table = new EntryTable(() => 0)
+        for (const entry of entries) table.set(entry.path, { ...entry, node: 'a', atMs: 0 })
+        const device = new Answers(table, new Overlay(table))
+        const paths = (list: readonly { path: string }[]) => list.map(({ path }) => path)
+        for (const range of [...ranges, ...orders.map((orderBy): Range => ({ orderBy }))]) {
+          const whole = answer(entries, { ...range, limit: undefined })
+          for (let from = 0; from <= whole.length; from += 11) {
+            const options = { ...range, limit: from % 2 === 0 ? 11 : 2, after: whole[from - 1] }
+            const page = paths(whole.slice(from, from + options.limit))
+            for (const state of states) expect(paths(await state.list(GLOB, options))).toEqual(page)
+            const after = options.after && {
+              ...options.after,
+              data: JSON.parse(options.after.data!) as unknown,
+            }
+            const selector = new Selector(targetOf(GLOB, { ...options, after }), table)
+            expect(paths(device.find(selector).versions)).toEqual(page)
+          }
+        }
+        for (const state of states) state.close()
+        await store.close()
+      },
+    )
+    await fc.assert(property, { numRuns: RUNS, endOnFailure: true })
+  },
+  60_000 * RUNS,
 )

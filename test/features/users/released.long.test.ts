@@ -173,3 +173,36 @@ test('a follower of 0.5.0 enforces team roles, and still applies removals above 
     diagnoseUsers('office', office.status().people!, 0).map(({ node, says }) => `${node} ${says}`),
   ).toEqual([expect.stringContaining('old lacks the roles of some teams')])
 })
+
+test('a follower of 0.5.0 gets no permission on a set, and still applies removals', async () => {
+  const [ada, eve] = [await account('ada', '**'), await account('eve', '**')]
+  const tokens = [linkToken('old', 'north/old'), linkToken('new', 'north/new')]
+  const { office, change } = await officeWith({ people: [ada, eve], tokens })
+  const old = await oldNode((await followerOf(office, 'old')).options, '5e9ff9c4')
+  const { shop } = await shopOf(office, 'new')
+  await expect.poll(() => admitted(old, ['ada', 'eve'])).toEqual(['ada', 'eve'])
+  const where = { $or: [{ open: true }, { 'staff:keys': { has: '{sub}' } }] }
+  await change({
+    roles: { cashier: [{ verbs: ['read'], paths: ['sales/*'], where }] },
+    people: [ada],
+  })
+  for (const [node, status] of [
+    [old, 403],
+    [shop, 200],
+  ] as const) {
+    await expect.poll(() => admitted(node, ['ada', 'eve'])).toEqual(['ada'])
+    expect(await statusWith(node, await signedIn(node, 'ada'), 'sales/*')).toBe(status)
+  }
+  expect(
+    diagnoseUsers('office', office.status().people!, 0).map(({ node, says }) => `${node} ${says}`),
+  ).toEqual([expect.stringContaining("old gets no permission with ':keys'")])
+  const { stderr } = await run([
+    'list',
+    'a/*',
+    '--url',
+    (await oldNode({}, '5e9ff9c4')).url,
+    '--where',
+    'tags:keys:has:x',
+  ])
+  expect(stderr).toContain("can't be tags:keys")
+})

@@ -105,7 +105,7 @@ export class FieldIndex {
   walk(
     clauses: readonly Clause[],
     { isDescending, start }: { isDescending: boolean; start: Start | undefined },
-    visit: (version: Version) => boolean,
+    visit: (version: Version, key: Key) => boolean,
   ): void {
     this.#applyChanges()
     const runs = this.#runsOf(this.#isCollated || this.#itemsInArrays > 0 ? [] : clauses)
@@ -120,7 +120,7 @@ export class FieldIndex {
       const to = isDescending ? Math.min(run[1], edge) : run[1]
       for (let step = 0; step < to - from; step++) {
         const item = this.#items[isDescending ? to - 1 - step : from + step]!
-        if (!item.isInArray && mayMeet(item) && !visit(item.version)) return
+        if (!item.isInArray && mayMeet(item) && !visit(item.version, item.key)) return
       }
     }
   }

@@ -1,6 +1,6 @@
 import { runThrough } from '../../../core/backlog.ts'
 import { fieldsOf } from '../../../core/query/fields.ts'
-import { keyOf } from '../../../core/query/key.ts'
+import { type Key, keyOf } from '../../../core/query/key.ts'
 import { CREATED, isNested } from '../../../core/query/field-name.ts'
 import { OPERATORS } from '../../../core/query/operators.ts'
 import { type Clause, isEquality, type Query } from '../../../core/query/query.ts'
@@ -40,7 +40,7 @@ export function firstAccepted(
     const found = lookUpWords(set, glob, query, lookUpValues(set, glob, query, isIndexable))
     return found ? bestRanked(set, found, query, accepts) : set.matching(glob).filter(accepts)
   }
-  const { orderBy = CREATED, collate } = query.options
+  const [orderBy, { collate }] = [query.sortField ?? CREATED, query.options]
   const isLeftToWalk = (clause: Clause) =>
     clause.field === orderBy &&
     !isNested(orderBy) &&
@@ -55,17 +55,21 @@ export function firstAccepted(
 }
 
 function walk(index: FieldIndex, query: Query, accepts: (version: Version) => boolean): Version[] {
-  const { isDescending, limit } = query
-  const { orderBy, after } = query.options
-  const isByAge = orderBy === undefined
-  const start: Start | undefined =
-    after && (isByAge ? { key: keyOf(after.created) } : { key: after.key, path: after.path })
-  const clauses = query.clauses.filter(({ field }) => field === (orderBy ?? CREATED))
+  const { isDescending, limit, sortField } = query
+  const { after } = query.options
+  // The index breaks ties by path in the direction of the walk. Any other order needs all entries that tie.
+  const needsTies = query.terms.length !== 1
+  const start: Start | undefined = after && {
+    key: sortField === undefined ? keyOf(after.created) : after.key,
+    ...(!needsTies && { path: after.path }),
+  }
+  const clauses = query.clauses.filter(({ field }) => field === (sortField ?? CREATED))
   const found: Version[] = []
-  index.walk(clauses, { isDescending, start }, (version) => {
-    // Entries of the same age sort by ascending path in both directions, so all of them are needed.
-    const isTied = isByAge && version.created === found.at(-1)?.created
-    if (found.length >= limit && !isTied) return false
+  let lastKey: Key
+  index.walk(clauses, { isDescending, start }, (version, key) => {
+    if (found.length >= limit && !(needsTies && query.compareValues(key, lastKey) === 0))
+      return false
+    lastKey = key
     if (accepts(version)) found.push(version)
     return true
   })

@@ -1,17 +1,21 @@
 import { matches, sharedKeys } from '../../../core/path.ts'
 import { fieldsOf } from '../../../core/query/fields.ts'
-import { keyOf } from '../../../core/query/key.ts'
+import { exactCursor, hasLongKey } from '../../../core/query/cursor.ts'
 import { optionsIn, type TargetOptions } from '../../../core/query/parse.ts'
 import { Query } from '../../../core/query/query.ts'
 import { exactJson, patternOf } from '../../../core/query/target.ts'
+import { testsSet } from '../../../core/query/sets.ts'
+import { termsIn } from '../../../core/query/terms.ts'
 import { clientError } from '../../error.ts'
 import { isListed, type Version } from './version.ts'
 
 /** Starts the text of a search among the conditions. */
 const SEARCH = 'search '
 
-export function isSearch({ conditions }: Pick<Selector, 'conditions'>): boolean {
-  return conditions.some((each) => each.startsWith(SEARCH))
+/** True if tabs of some earlier release can't parse this query. */
+export function needsNewerTab(target: string): boolean {
+  const { search, where, orderBy } = optionsIn(target, refuse) ?? {}
+  return search !== undefined || testsSet(where) || termsIn(orderBy) !== undefined
 }
 
 interface Known {
@@ -35,7 +39,7 @@ export class Selector {
     const options = optionsIn(target, refuse) ?? {}
     this.target = target
     this.options = options
-    this.query = new Query(withExactCursor(options, known), refuse)
+    this.query = withExactCursor(new Query(options, refuse), known)
     this.globs = options.readable
       ? sharedKeys([patternOf(target)], known.rights)
       : [patternOf(target)]
@@ -76,7 +80,7 @@ export class Selector {
 
   /** True if rounded numbers may have put a version that a node has listed out of its place. */
   mayMisplace(version: Version): boolean {
-    return !this.accepts(version) || typeof this.#cursorOf(version).key === 'bigint'
+    return !this.accepts(version) || hasLongKey(this.#cursorOf(version))
   }
 
   #cursorOf(version: Version) {
@@ -85,13 +89,11 @@ export class Selector {
 }
 
 /** Restores a long number in `after` that `JSON.parse` has rounded, as a node does. */
-function withExactCursor(options: TargetOptions, known: Known): TargetOptions {
-  const { after, orderBy } = options
-  if (typeof orderBy !== 'string' || typeof after?.key !== 'bigint') return options
-  const version = known.get(after.path)
-  const key = version?.data && fieldsOf(version)(orderBy)
-  const isRounded = typeof key === 'bigint' && keyOf(Number(key)) === after.key
-  return isRounded ? { ...options, after: { ...after, key } } : options
+function withExactCursor(query: Query, known: Known): Query {
+  const { after } = query.options
+  const version = after && hasLongKey(after) ? known.get(after.path) : undefined
+  if (!version?.data) return query
+  return new Query({ ...query.options, after: exactCursor(query, fieldsOf(version)) }, refuse)
 }
 
 export function refuse(name: string, _value: unknown, why: string): never {

@@ -1,4 +1,5 @@
-import { CREATED } from '../../../core/query/field-name.ts'
+import { hasLongKey } from '../../../core/query/cursor.ts'
+import { CREATED, isSet } from '../../../core/query/field-name.ts'
 import { COMPOSITE, compareKeys, type Key, keyOf } from '../../../core/query/key.ts'
 import { isEquality, type Query } from '../../../core/query/query.ts'
 import { spansOf } from '../../../core/query/spans.ts'
@@ -23,12 +24,13 @@ export function searchableFields(query: Query): string[] {
   const { options, limit } = query
   if (!Object.keys(options).every((name) => name === NEWER_NODE || OPTIONS.test(name))) return []
   // A rounded cursor is corrected by its entry.
-  if (typeof options.after?.key === 'bigint') return []
+  if (options.after && hasLongKey(options.after)) return []
   const clauses = lookupsOf(query)
   const fields = [...clauses.filter(isEquality), ...clauses].map(({ field }) => field)
   if (limit < MAX_CANDIDATES && options.collate === undefined)
-    fields.push(options.orderBy ?? CREATED)
-  return [...new Set(fields)]
+    fields.push(query.sortField ?? CREATED)
+  // Tabs of 0.5.0 could not update the index of a set.
+  return [...new Set(fields)].filter((field) => !isSet(field))
 }
 
 function lookupsOf({ clauses }: Query) {
@@ -52,13 +54,13 @@ export async function candidatesIn(snapshot: Snapshot, selector: Selector, field
   const opened = await openIndex(snapshot, selector, field)
   if (opened === undefined) return undefined
   const { query } = selector
-  const { orderBy, collate, after } = query.options
+  const { collate, after } = query.options
   // An entry with an array has several items, and different ones may meet different conditions.
   const hasArrays = opened.bounds.at(-1)?.[2] === COMPOSITE
-  const isInOrder = field === (orderBy ?? CREATED) && collate === undefined && !hasArrays
+  const isInOrder = field === (query.sortField ?? CREATED) && collate === undefined && !hasArrays
   const clauses = lookupsOf(query).filter((clause) => clause.field === field)
   const spans = spansOf(field, hasArrays ? clauses.slice(0, 1) : clauses)
-  const start = after && (orderBy === undefined ? keyOf(after.created) : after.key)
+  const start = after && (query.sortField === undefined ? keyOf(after.created) : after.key)
   const mayMatch = (first: Key, last: Key) =>
     spans.some(([low, high]) => compareKeys(last, low) >= 0 && compareKeys(first, high) <= 0) &&
     (!isInOrder ||

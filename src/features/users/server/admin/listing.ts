@@ -109,6 +109,8 @@ function shopOf(follower: FollowerList): Shop {
   if (outdated) return { node, place, state: 'outdated', asOfMs, fault }
   if (follower.lacksTeamRoles)
     return { node, place, state: 'outdated', fault: 'it accepts only 1,000 roles; upgrade it' }
+  if (follower.lacksSetKeys)
+    return { node, place, state: 'outdated', fault: 'it runs release 0.5.0 or older; upgrade it' }
   if (lacksPeople ?? lacksRights)
     return { node, place, state: 'outdated', fault: 'it runs release 0.3.0; upgrade it' }
   return { node, place, state: 'current', fault }
