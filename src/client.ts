@@ -10,7 +10,8 @@ export { sqliteStorage } from './client/offline/storage/sqlite.ts'
 export type { ClientFiles } from './client/files/files.ts'
 export type { FileReference } from './core/file.ts'
 export type { DeviceEncryption } from './client/offline/encryption-option.ts'
-export type { ClientOptions, KeptList } from './client/options.ts'
+export type { ClientOptions } from './client/options.ts'
+export type { KeptList } from './client/kept-list.ts'
 export type { SocketClass, SocketLike } from './client/platform.ts'
 export { type Credentials, type SignedIn, signIn } from './client/sign-in.ts'
 export type { LeaderStanding } from './core/fleet/report.ts'
@@ -18,6 +19,7 @@ export type {
   FileProgress,
   Rights,
   Stranded,
+  KeptState,
   SyncState,
   SyncStatus,
   Unfit,

@@ -1,3 +1,3 @@
 /** The entry point of `skerry/vue`; the application provides `vue`. */
-export type { Seen, SeenFile } from './client/stores.ts'
+export type { Seen, SeenFile, UseWatchOptions } from './client/stores.ts'
 export { type Refs, useFile, useSync, useWatch } from './client/vue.ts'

@@ -27,7 +27,12 @@ import { type ClientFiles, clientFiles } from './files/files.ts'
 import type { Endpoint } from './files/transport.ts'
 import { answerIn, explained, readOf, targetFor } from './find.ts'
 import { Identity, NO_TOKEN, type UserChange, type UserScope } from './identity.ts'
-import { type Addresses, type AnyClientOptions, resolveClientOptions } from './options.ts'
+import {
+  type Addresses,
+  type AnyClientOptions,
+  keptTargetsOf,
+  resolveClientOptions,
+} from './options.ts'
 import { Placeholders } from './placeholder.ts'
 import type { Platform } from './platform.ts'
 import { Offline } from './offline/offline.ts'
@@ -101,6 +106,10 @@ export class Client {
           ? this.#catchUp(this.#scope())
           : this.#offline?.decide(identity.scope, what, pattern, only),
       resolved.name === undefined,
+      resolved.name === undefined
+        ? undefined
+        : async (name, change) =>
+            this.#offline!.keep(this.#scope(), name, change && keptTargetsOf(change.lists)),
     )
     this.#requests = new Requests(
       platform,
@@ -464,7 +473,14 @@ export class Client {
       shared.end()
     }
     void this.#end()
-    this.sync.change({ pending: 0, refused: [], overruled: [], conflicts: [], lastError })
+    this.sync.change({
+      pending: 0,
+      refused: [],
+      overruled: [],
+      conflicts: [],
+      kept: undefined,
+      lastError,
+    })
   }
 
   #end(erase?: {
@@ -477,7 +493,7 @@ export class Client {
     // A later `close()` must not wait for a first connection.
     this.#hasTriedConnecting = true
     this.#requests.close(clientError('CLIENT_CLOSED'))
-    this.sync.change({ online: false })
+    this.sync.change({ online: false, ...(erase && { kept: undefined }) })
     return this.#offline?.close(erase)
   }
 
@@ -604,6 +620,7 @@ export class Client {
   #subscribe(shared: SharedWatch): void {
     const { id, pattern, held } = shared
     if (!this.#watchesById.has(id) || this.#offline?.needsSubscription(shared) === false) return
+    if (!this.#offline) shared.setUnreachable(!this.#hello && this.#hasTriedConnecting)
     const version = held === undefined ? '' : `,"version":"${held.version}"`
     this.#connection.send(`{"id":${id},"op":"watch","path":${JSON.stringify(pattern)}${version}}`)
   }
@@ -651,7 +668,11 @@ export class Client {
     this.#hasTriedConnecting = true
     this.#requests.lost(this.#offline !== undefined && reason !== undefined)
     this.#offline?.lost()
-    for (const shared of this.#watchesById.values()) shared.setLive(false)
+    for (const shared of this.#watchesById.values()) {
+      shared.setLive(false)
+      // Offline mode looks on the device first.
+      if (!this.#offline && reason) shared.setUnreachable(true)
+    }
     this.sync.change({ online: false, lastError: reason })
     if (reason) this.#identity.unreached()
   }

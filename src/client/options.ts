@@ -1,25 +1,18 @@
-import type { Where } from '../core/query/options.ts'
 import type { Migrations } from '../core/migration.ts'
 import { type Mistake, warningOnce } from '../core/strictness.ts'
 import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
 import { targetFor } from './find.ts'
+import type { KeptList } from './kept-list.ts'
 import type { DeviceEncryption } from './offline/encryption-option.ts'
 import type { OpenEngine } from './offline/storage/engine.ts'
+import type { KeptTarget } from './offline/storage/schema.ts'
 import type { Platform, SocketClass } from './platform.ts'
 import type { SignedIn } from './sign-in.ts'
 import { liveUrl } from './url.ts'
 
 /** The address of a node, or those of several linked nodes with the preferred one first. */
 export type Addresses = string | readonly string[]
-
-/** The entries of a glob that meet conditions, for the option `keep`. */
-export interface KeptList<Glob extends string = string> {
-  readonly glob: Glob
-  readonly where?: Where | undefined
-  /** True if the list is empty, instead of refused, for a user who may read no part of it. Default false. */
-  readonly readable?: boolean | undefined
-}
 
 /**
  * The options of `connect`. A variable whose `keep` has conditions needs the type `ClientOptions<string | KeptList>`.
@@ -75,8 +68,7 @@ interface ResolvedClientOptions extends Target {
   readonly name: string | undefined
   readonly storage: OpenEngine | undefined
   readonly encryption: DeviceEncryption | undefined
-  readonly keep: readonly string[]
-  readonly keptTargets: readonly string[]
+  readonly keep: readonly KeptTarget[]
   readonly migrations: Migrations | undefined
   readonly directory: string
   readonly device: boolean
@@ -157,6 +149,10 @@ export function resolveClientOptions(
   })
 }
 
+function refuse(name: string, why: string): never {
+  throw clientError('CLIENT_OPTION_INVALID', name, why)
+}
+
 function offlineOptionsOf({
   offline = false,
   keep,
@@ -164,9 +160,6 @@ function offlineOptionsOf({
   encryption,
   migrations,
 }: AnyClientOptions) {
-  const refuse = (name: string, why: string): never => {
-    throw clientError('CLIENT_OPTION_INVALID', name, why)
-  }
   for (const [name, value] of Object.entries({ keep, storage, migrations }))
     if (offline === false && value) refuse(name, 'it needs offline')
   if (storage !== undefined && typeof storage !== 'function') refuse('storage', 'it is no function')
@@ -177,18 +170,26 @@ function offlineOptionsOf({
     if (offline === false || !/^(key|passphrase) function$/.test(fields.join()))
       refuse('encryption', 'it needs offline, and one function: { key } or { passphrase }')
   }
+  return { keep: keep === undefined ? [] : keptTargetsOf(keep), storage, encryption, migrations }
+}
+
+/** Checks the form of lists to keep, and encodes them. Throws SKERRY_CLIENT_OPTION_INVALID. */
+export function keptTargetsOf(keep: readonly (string | KeptList)[]): KeptTarget[] {
   const isPattern = (each: unknown): boolean =>
     typeof each === 'string' && each.split('/').every((segment) => /^(\*|[^*\n]+)$/.test(segment))
   const isKept = (each: KeptList | undefined): boolean =>
     isPattern(each) ||
     (isPattern(each?.glob) &&
-      Object.keys(each!).every((name) => /^(glob|where|readable)$/.test(name)))
-  if (keep !== undefined && !(Array.isArray(keep) && keep.every(isKept)))
+      Object.keys(each!).every((name) => /^(glob|where|readable|index)$/.test(name)) &&
+      Array.isArray(each!.index ?? []))
+  if (!(Array.isArray(keep) && keep.every(isKept)))
     refuse('keep', "use a list of paths, globs and { glob, where }, such as ['articles/*']")
-  const given: NonNullable<AnyClientOptions['keep']> = keep ?? []
-  const lists = given.map((each): KeptList => (typeof each === 'string' ? { glob: each } : each))
-  const keptTargets = lists.map(({ glob, where, readable }) => targetFor(glob, { where, readable }))
-  return { keep: lists.map(({ glob }) => glob), keptTargets, storage, encryption, migrations }
+  const given: readonly (string | KeptList)[] = keep
+  return given.map((each) => {
+    const { glob, where, readable, index }: KeptList =
+      typeof each === 'string' ? { glob: each } : each
+    return { target: targetFor(glob, { where, readable }), index: [...(index ?? [])] }
+  })
 }
 
 /** Asks a `token` function once for each node if it takes the node, and otherwise once for all. */

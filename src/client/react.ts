@@ -1,21 +1,23 @@
 import { useMemo, useSyncExternalStore } from 'react'
 import type { FileReference } from '../core/file.ts'
-import type { ListOptions } from '../core/query/options.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
 import {
   fileStore,
+  keepsPrevious,
   keyOf,
   NO_FILE,
   NOTHING,
   type Optional,
   type Seen,
   type SeenFile,
+  ShownWatch,
   syncStore,
+  type UseWatchOptions,
   watchStore,
+  watchTarget,
 } from './stores.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
-import { targetFor } from './find.ts'
 import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
 
 /** Returns the empty state of a watch, for server-side rendering and for the start of hydration. */
@@ -37,7 +39,7 @@ export function useWatch<T = unknown>(client: Optional<Client>, path: string): S
 export function useWatch<T = unknown>(
   client: Optional<Client>,
   glob: string,
-  options: ListOptions<NoInfer<T>>,
+  options: UseWatchOptions<NoInfer<T>>,
 ): Seen<readonly Entry<T>[]>
 export function useWatch<S, P extends string>(
   client: Optional<TypedClient<S>>,
@@ -46,12 +48,14 @@ export function useWatch<S, P extends string>(
 export function useWatch<S, P extends string>(
   client: Optional<TypedClient<S>>,
   glob: Known<NoInfer<S>, P>,
-  options: NoInfer<ListOptions<DataAt<S, P>>>,
+  options: NoInfer<UseWatchOptions<DataAt<S, P>>>,
 ): Seen<ListAt<S, P>>
 export function useWatch(client: Optional<object>, path: string, options?: object): Seen<unknown> {
   // Memoise by the target's text, since the options are a new object at each render.
-  const target = () => targetFor(path, options)
-  const store = useMemo(() => watchStore(client, target), [client, keyOf(target)])
+  const target = () => watchTarget(path, options)
+  const keeps = keepsPrevious(options)
+  const shown = useMemo(() => (keeps ? new ShownWatch() : undefined), [client, keeps])
+  const store = useMemo(() => watchStore(client, target, shown), [client, shown, keyOf(target)])
   return useSyncExternalStore(store.subscribe, store.snapshot, nothing)
 }
 

@@ -18,6 +18,7 @@ export class SharedWatch implements Watched<ClientError> {
   /** True while a value from the node is on its way into the device's table. */
   isTaking = false
   ended = false
+  #isUnreachable = false
   #copy: Copy
   readonly #listeners = new Set<() => void>()
   readonly onReset: (listener: () => void) => () => void
@@ -69,7 +70,18 @@ export class SharedWatch implements Watched<ClientError> {
     if (this.value !== undefined) this.failure = undefined
     this.forget()
     this.value = undefined
-    this.live = false
+    this.live = this.#isUnreachable = false
+  }
+
+  get unavailable(): boolean {
+    return this.#isUnreachable && this.value === undefined && !this.failure
+  }
+
+  /** Records whether the node is out of reach. In offline mode, call it only after showing what the device has. */
+  setUnreachable(isUnreachable: boolean): void {
+    const before = this.unavailable
+    this.#isUnreachable = isUnreachable
+    if (this.unavailable !== before) this.notify()
   }
 
   setLive(live: boolean): void {

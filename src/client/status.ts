@@ -1,7 +1,8 @@
-import type { ClientError } from './error.ts'
+import { type ClientError, clientError } from './error.ts'
 import type { LeaderStanding } from '../core/fleet/report.ts'
 import { EVERYTHING } from '../core/path.ts'
 import { Watch } from '../core/watch.ts'
+import type { KeptList } from './kept-list.ts'
 import type { Platform } from './platform.ts'
 import { notify } from './system.ts'
 import type { ConflictingWrite, OverruledWrite, RefusedWrite } from './writes.ts'
@@ -47,6 +48,14 @@ export interface Stranded {
   readonly user?: string
 }
 
+/** The state of the lists that {@link SyncStatus.keep} has under one name. */
+export interface KeptState {
+  /** True once this device has saved all their entries, as of some connection. Their files may follow later. */
+  readonly complete: boolean
+  /** The reason why one of them is not synced, such as a missing permission (403). It resumes by itself. */
+  readonly error: ClientError | undefined
+}
+
 /** A frozen snapshot of a client's connection and pending writes. */
 export interface SyncState {
   /** True while there is a connection. In offline mode, the pending writes must have been loaded too. */
@@ -77,10 +86,12 @@ export interface SyncState {
    */
   readonly stranded: readonly Stranded[]
   /**
-   * True once this device has all entries of the option `keep`, as of some connection. False without that option, and
+   * True once this device has all entries of its kept lists, as of some connection. False without any, and
    * while the node fails to send them.
    */
   readonly complete: boolean
+  /** The state of each name given to `sync.keep`; undefined if there is none. */
+  readonly kept?: Readonly<Record<string, KeptState>> | undefined
   /** The progress in entries while synced globs are loaded or brought up to date; otherwise undefined. */
   readonly loading: { readonly loaded: number; readonly total: number } | undefined
   readonly files: FileProgress
@@ -106,7 +117,7 @@ export const UNCONNECTED: SyncState = Object.freeze({
 /** Returns the fields of the sync state that describe a user's storage, as they are before it is open. */
 export function unloaded(): Partial<SyncState> {
   const unsent = { pending: 0, refused: [], overruled: [], conflicts: [], files: NO_FILES }
-  return { ...unsent, ready: false, complete: false, loading: undefined }
+  return { ...unsent, ready: false, complete: false, loading: undefined, kept: undefined }
 }
 
 /** The fields of the sync state whose items can be dismissed. */
@@ -118,14 +129,22 @@ type Decide = (
   only?: Undone,
 ) => Promise<void>
 
+/** Replaces the lists of a name, or releases it if there is no `change`. */
+type Keep = (name: string, change?: { lists: readonly (string | KeptList)[] }) => Promise<void>
+
+const needsOffline: Keep = () =>
+  Promise.reject(clientError('CLIENT_OPTION_INVALID', 'keep', 'it needs offline'))
+
 /** The observable sync state of a client. */
 export class SyncStatus {
   #state: SyncState
   readonly #listeners = new Set<(state: SyncState) => void>()
   readonly #decide: Decide
+  readonly #keep: Keep
 
   /** Starts as `ready` if there are no saved offline writes to load first. */
-  constructor(decide: Decide, ready: boolean) {
+  constructor(decide: Decide, ready: boolean, keep = needsOffline) {
+    this.#keep = keep
     this.#decide = decide
     this.#state = Object.freeze({
       ...UNCONNECTED,
@@ -189,13 +208,31 @@ export class SyncStatus {
   }
 
   /**
-   * Resolves once the client is online, no write is pending, and the device has saved all entries of the option
-   * `keep`. Files may follow later, both ways; see `state.files`. Waits for as long as there is no connection.
+   * Resolves once the client is online, no write is pending, and the device has saved all entries of its kept
+   * lists. Files may follow later, both ways; see `state.files`. Waits for as long as there is no connection.
    * @throws ClientError if the node refuses the token or a synced glob, the storage fails, or the client closes
    * @throws SKERRY_USER_CHANGED if the caller's user goes, and leaves undelivered writes on this device
    */
   caughtUp(): Promise<void> {
     return this.#decide('catchUp', EVERYTHING)
+  }
+
+  /**
+   * Syncs lists and their files like the option `keep`, for this user in all tabs, until the name is released. Replaces
+   * the name's earlier lists. Resolves once that choice is stored, also offline; `state.kept` shows the progress.
+   * @throws SKERRY_CLIENT_OPTION_INVALID, SKERRY_USER_CHANGED, SKERRY_STORAGE_FAILED
+   * @example await client.sync.keep('dock', [{ glob: 'projects/dock/tasks/*', index: ['due'] }])
+   */
+  keep(name: string, lists: readonly (string | KeptList)[]): Promise<void> {
+    return this.#keep(name, { lists })
+  }
+
+  /**
+   * Stops syncing the lists of a name, if it has any. Their entries and files stay as a cache, and writes are delivered.
+   * @throws as {@link SyncStatus.keep} does
+   */
+  release(name: string): Promise<void> {
+    return this.#keep(name)
   }
 
   /** Merges `changes` into the sync state and notifies listeners. Internal: applications should not call it. */

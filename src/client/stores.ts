@@ -1,9 +1,11 @@
 import { backoffSpanMs } from '../core/backoff.ts'
 import type { FileReference } from '../core/file.ts'
+import type { ListOptions } from '../core/query/options.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
 import { ClientError, clientError } from './error.ts'
 import type { Resettable } from './files/files.ts'
+import { targetFor } from './find.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
 import { ON_RESET, system } from './system.ts'
 
@@ -37,6 +39,53 @@ export interface Seen<V> {
   readonly complete: boolean
   /** The error, if the node refused the watch or its arguments are invalid. */
   readonly failure: ClientError | undefined
+  /** Set while no value can come: the node is out of reach, and the device has nothing to show. */
+  readonly unavailable?: true | undefined
+}
+
+/** The options of `useWatch`. */
+export interface UseWatchOptions<T = unknown> extends ListOptions<T> {
+  /**
+   * True shows the previous list while that of new arguments loads, with `complete` and `live` false. No list is carried
+   * across a change of user or client. Default false.
+   */
+  readonly keepPreviousValue?: boolean | undefined
+}
+
+export function watchTarget(path: string, options: object | undefined): string {
+  return targetFor(path, options && { ...options, keepPreviousValue: undefined })
+}
+
+export function keepsPrevious(options: UseWatchOptions | undefined): boolean {
+  return options?.keepPreviousValue === true
+}
+
+/**
+ * The watch whose value one hook shows. It stays open until its successor has a value, so the client withdraws its
+ * value at a change of user like any other.
+ */
+export class ShownWatch {
+  watch: Watch<unknown, ClientError> | undefined
+  #stores = 0
+
+  get value(): unknown {
+    return this.watch?.failure ? undefined : this.watch?.value
+  }
+
+  replace(watch?: Watch<unknown, ClientError>): void {
+    if (watch !== this.watch) this.watch?.close()
+    this.watch = watch
+  }
+
+  /** Keeps the watch open until the result is called. React and Vue open the next store in that same task. */
+  retain(listener: () => void): () => void {
+    const stop = this.watch?.listen(listener)
+    this.#stores++
+    return () => {
+      stop?.()
+      void Promise.resolve().then(() => --this.#stores === 0 && this.replace())
+    }
+  }
 }
 
 export const NOTHING: Seen<unknown> = Object.freeze({
@@ -61,30 +110,60 @@ export function keyOf(read: () => string): string {
   }
 }
 
-/** Shows a watch. If that can't be opened, shows no value and the failure. */
-export function watchStore(client: Optional<object>, target: () => string): Store<Seen<unknown>> {
+/**
+ * Shows a watch. If that can't be opened, shows no value and the failure.
+ * @param shown for `keepPreviousValue`: shared by the stores of one hook and client
+ */
+export function watchStore(
+  client: Optional<object>,
+  target: () => string,
+  shown?: ShownWatch,
+): Store<Seen<unknown>> {
   if (!client) return constantStore(NOTHING)
   let seen = NOTHING
+  let isOpen = false
   const subscribe = (onChange: () => void): (() => void) => {
     let watch: Watch<unknown, ClientError>
     try {
       watch = (client as Client).watch(target())
     } catch (error) {
+      shown?.replace()
       seen = Object.freeze({ ...NOTHING, failure: argumentFailure(error) })
       return () => undefined
     }
     const refresh = (): void => {
-      const { value, live, complete, failure } = watch
-      seen = Object.freeze({ value, live, complete, failure })
+      const { value, live, complete, failure, unavailable } = watch
+      const isLoading = value === undefined && !failure && !unavailable
+      const previous = isLoading ? shown?.value : undefined
+      if (previous === undefined) shown?.replace(watch)
+      seen = Object.freeze({
+        value: previous ?? value,
+        live,
+        complete,
+        failure,
+        ...(unavailable && { unavailable }),
+      })
     }
-    watch.listen(() => {
+    const changed = (): void => {
       refresh()
       onChange()
-    })
+    }
+    const stops = [watch.listen(changed), shown?.retain(changed)]
+    isOpen = true
     refresh()
-    return () => watch.close()
+    return () => {
+      isOpen = false
+      for (const stop of stops) stop?.()
+      if (shown?.watch !== watch) watch.close()
+    }
   }
-  return { subscribe, snapshot: () => seen }
+  const snapshot = (): Seen<unknown> => {
+    // React renders before it subscribes.
+    if (shown && !isOpen && seen.value !== shown.value)
+      seen = Object.freeze({ ...NOTHING, value: shown.value })
+    return seen
+  }
+  return { subscribe, snapshot }
 }
 
 export interface SeenFile {

@@ -5,7 +5,7 @@ import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
 import type { ClientError } from './error.ts'
-import type { KeptList } from './options.ts'
+import type { KeptList } from './kept-list.ts'
 import type { Conditions, WriteOptions, WriteOutcome, Written } from './writes.ts'
 
 // Types only. `S` maps paths and globs to the types of their data, and `P` is the path of a call.

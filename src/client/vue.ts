@@ -12,24 +12,26 @@ import {
   watch,
 } from 'vue'
 import type { FileReference } from '../core/file.ts'
-import type { ListOptions } from '../core/query/options.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
 import type { ClientError } from './error.ts'
-import { targetFor } from './find.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
 import {
   argumentFailure,
   fileStore,
+  keepsPrevious,
   keyOf,
   NO_FILE,
   NOTHING,
   type Optional,
   type Seen,
   type SeenFile,
+  ShownWatch,
   type Store,
   syncStore,
+  type UseWatchOptions,
   watchStore,
+  watchTarget,
 } from './stores.ts'
 import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
 
@@ -109,7 +111,7 @@ export function useWatch<T = unknown>(
 export function useWatch<T = unknown>(
   client: MaybeRefOrGetter<Optional<Client>>,
   glob: MaybeRefOrGetter<string>,
-  options: MaybeRefOrGetter<ListOptions<NoInfer<T>>>,
+  options: MaybeRefOrGetter<UseWatchOptions<NoInfer<T>>>,
 ): Refs<Seen<readonly Entry<T>[]>>
 export function useWatch<S, P extends string>(
   client: MaybeRefOrGetter<Optional<TypedClient<S>>>,
@@ -118,7 +120,7 @@ export function useWatch<S, P extends string>(
 export function useWatch<S, P extends string>(
   client: MaybeRefOrGetter<Optional<TypedClient<S>>>,
   glob: MaybeRefOrGetter<Known<NoInfer<S>, P>>,
-  options: NoInfer<MaybeRefOrGetter<ListOptions<DataAt<S, P>>>>,
+  options: NoInfer<MaybeRefOrGetter<UseWatchOptions<DataAt<S, P>>>>,
 ): Refs<Seen<ListAt<S, P>>>
 export function useWatch(
   client: MaybeRefOrGetter<Optional<object>>,
@@ -126,9 +128,15 @@ export function useWatch(
   options?: MaybeRefOrGetter<object>,
 ): Refs<Seen<unknown>> {
   // Compare the target's text, since a getter makes new options each time.
-  const target = () => targetFor(toValue(path), toValue(options))
-  const open = () => watchStore(toValue(client), target)
-  return useStore(NOTHING, { client, key: target }, open, (failure) => ({ failure }))
+  const target = () => watchTarget(toValue(path), toValue(options))
+  let last: { client: unknown; shown: ShownWatch } | undefined
+  const open = () => {
+    const now = toValue(client)
+    if (!last || last.client !== now) last = { client: now, shown: new ShownWatch() }
+    return watchStore(now, target, now && keepsPrevious(toValue(options)) ? last.shown : undefined)
+  }
+  const empty: Seen<unknown> = { ...NOTHING, unavailable: undefined }
+  return useStore(empty, { client, key: target }, open, (failure) => ({ failure }))
 }
 
 /**
@@ -138,7 +146,9 @@ export function useWatch(
  */
 export function useSync(client: MaybeRefOrGetter<Optional<Pick<Client, 'sync'>>>): Refs<SyncState> {
   const open = () => syncStore(toValue(client))
-  return useStore(UNCONNECTED, { client }, open, (lastError) => ({ lastError }))
+  // Only the fields that are named here get a ref.
+  const empty: SyncState = { ...UNCONNECTED, kept: undefined, roles: undefined }
+  return useStore(empty, { client }, open, (lastError) => ({ lastError }))
 }
 
 /**

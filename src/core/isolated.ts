@@ -36,6 +36,9 @@ export function isolated<E extends Error>(watched: Watched<E>): Watched<E> {
     get complete() {
       return watched.complete !== false
     },
+    get unavailable() {
+      return watched.unavailable === true
+    },
     get failure() {
       return watched.failure
     },

@@ -3,6 +3,8 @@ export interface Watched<E extends Error = Error> {
   readonly live: boolean
   /** Default true. */
   readonly complete?: boolean
+  /** Default false. */
+  readonly unavailable?: boolean
   readonly failure: E | undefined
   /** True once no more updates will come. */
   readonly ended: boolean
@@ -65,6 +67,11 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
   /** False while there is no value, or while an offline client may lack some entries of the list. */
   get complete(): boolean {
     return this.#watched.value !== undefined && this.#watched.complete !== false
+  }
+
+  /** True while no value can come: the node is out of reach, and the device has nothing to show. */
+  get unavailable(): boolean {
+    return this.#watched.unavailable === true
   }
 
   /** The error of a failed watch, such as missing permissions; otherwise undefined. */

@@ -312,3 +312,33 @@ test.for(FIRST_RELEASES)(
     await now.shows('box/*', expected)
   },
 )
+
+test('in Chromium: two tabs keep and release lists with photos', async (context) => {
+  const scene = await Scene.open(context)
+  const addPhoto = async (path: string) =>
+    scene.server.state.set(path, {
+      photo: await scene.server.putFile(new Blob([path], { type: 'image/png' })),
+    })
+  for (const path of ['dock/1', 'pier/1']) await addPhoto(path)
+  const [first, second] = [await scene.visit(), await scene.visit()]
+  // An entry that is cached already needs its photo too.
+  await first.call('list', 'dock/*')
+  await first.call('keep', 'dock')
+  await second.call('keep', 'pier')
+  for (const tab of [first, second])
+    await expect.poll(() => tab.call('kept')).toEqual(['dock,pier', 0])
+  await first.call('release', 'pier')
+  await expect.poll(() => second.call('kept')).toEqual(['dock', 0])
+  await first.page.close()
+  for (const path of ['dock/2', 'pier/2']) await addPhoto(path)
+  await second.call('caughtUp')
+  await expect.poll(() => second.call('kept')).toEqual(['dock', 0])
+  await second.page.close()
+
+  scene.cutter.cut()
+  const reloaded = await scene.visit()
+  expect(await reloaded.call('photos', 'dock/*')).toEqual(['dock/1', 'dock/2'])
+  expect(await reloaded.call('photos', 'pier/*')).toEqual(['pier/1'])
+  expect(await reloaded.call('kept')).toEqual(['dock', 0])
+  expect(scene.browser.failures).toEqual([])
+})

@@ -3,22 +3,22 @@ import { createRoot } from 'react-dom/client'
 import { renderToString } from 'react-dom/server'
 import { expect, test, vi } from 'vitest'
 import { useFile, useSync, useWatch } from '../../src/react.ts'
-import { entry, scriptedClient, snapshot } from './scripted.ts'
+import { connected } from './connected.ts'
+import { entry, pass, scriptedClient, snapshot } from './scripted.ts'
+
+/** React needs no more of a page for components that render nothing. */
+function rootIn(window: object) {
+  Object.assign(window, { HTMLIFrameElement: class {} })
+  vi.stubGlobal('IS_REACT_ACT_ENVIRONMENT', true)
+  return createRoot({ nodeType: 1, tagName: 'DIV', ownerDocument: null, addEventListener() {} })
+}
 
 test('a component has one watch for equal options, sees its state, and closes it on unmount', async () => {
   const { client, socket, page } = await scriptedClient()
   await socket().greet()
   const known = client.watch('a/*', { limit: 2 })
   await socket().say(1, snapshot([]))
-  // React needs no more of a page for components that render nothing.
-  Object.assign(page.window, { HTMLIFrameElement: class {} })
-  vi.stubGlobal('IS_REACT_ACT_ENVIRONMENT', true)
-  const root = createRoot({
-    nodeType: 1,
-    tagName: 'DIV',
-    ownerDocument: null,
-    addEventListener() {},
-  })
+  const root = rootIn(page.window)
   let seen: object = {}
   function List({ limit }: { limit: number }) {
     seen = useWatch(client, 'a/*', limit > 0 ? { limit } : { where: { user: undefined } })
@@ -55,3 +55,39 @@ test.each([undefined, null])('the hooks render on a server with %s for a client'
   }
   expect(renderToString(createElement(Till))).toBe('undefined,undefined,false,undefined')
 })
+
+test.each(['a change of user', 'a change of client', 'a refusal'])(
+  'keepPreviousValue shows a list at each render, until %s',
+  async (end) => {
+    let token = 'ada'
+    const { client, socket, page } = await scriptedClient({ token: () => token })
+    await socket().greet()
+    const root = rootIn(page.window)
+    const seen: unknown[] = []
+    function List({ limit, from }: { limit: number; from: typeof client }) {
+      seen.push(useWatch(from, 'a/*', { limit, keepPreviousValue: true }).value?.[0]?.data)
+      return null
+    }
+    const render = (limit: number, from = client) =>
+      act(async () => root.render(createElement(List, { limit, from })))
+    await render(1)
+    await act(() => socket().say(1, snapshot([entry('a/1', 1)])))
+    seen.length = 0
+    for (const limit of [2, 3]) await render(limit)
+    await act(() => socket().say(3, snapshot([entry('a/3', 3)])))
+    await render(4)
+    expect([...new Set(seen.splice(0))]).toEqual([1, 3])
+    expect(socket().all('unwatch')).toMatchObject([{ id: 2 }, { id: 1 }])
+    if (end === 'a change of client') await render(4, connected('127.0.0.1:1'))
+    else if (end === 'a refusal')
+      await act(() =>
+        socket().say(4, { error: { code: 'SKERRY_FORBIDDEN', status: 403, message: '' } }),
+      )
+    else {
+      token = ''
+      await act(() => Promise.race([client.refreshUser(), pass()]))
+    }
+    expect([...new Set(seen)]).toEqual([undefined])
+    await act(async () => root.unmount())
+  },
+)

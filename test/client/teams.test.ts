@@ -159,3 +159,26 @@ test('a watch that becomes forbidden resets an observer, and gives a plain liste
   await expect.poll(() => observed).toEqual([1, 'reset', 403, 1])
   expect(listened).toEqual([1, 403, 1])
 })
+
+test('a named list that the user may not read holds up no other, and fills once they may', async () => {
+  const { open, assign } = await board()
+  const client = open({ keep: [] })
+  await client.sync.keep('red', ['teams/red/*'])
+  await client.sync.keep('blue', ['teams/blue/*'])
+  await client.sync.keep('optional', [{ glob: 'teams/blue/*', readable: true }])
+  await client.sync.caughtUp()
+  const [synced, denied] = [
+    { complete: true, error: undefined },
+    { complete: false, error: { status: 403 } },
+  ]
+  expect(client.sync.state).toMatchObject({
+    complete: true,
+    kept: { red: synced, blue: denied, optional: synced },
+  })
+  await assign('editor:blue')
+  await expect
+    .poll(() => client.sync.state.kept)
+    .toMatchObject({ red: denied, blue: synced, optional: synced })
+  const found = await client.list('teams/blue/*')
+  expect([found.length, found.source]).toEqual([1, 'device'])
+})

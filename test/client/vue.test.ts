@@ -151,3 +151,36 @@ export function types(client: TypedClient<{ 'stops/*': { late: boolean } }>, id:
   // @ts-expect-error a typo in the path
   useWatch(client, 'stop/*')
 }
+
+test('keepPreviousValue bridges a change of options, but not of the client', async () => {
+  const node = await runningNode()
+  for (const n of [1, 2]) await node.state.set(`a/${n}`, { n })
+  const [client, n, scope] = [shallowRef(connected(node.url)), ref(1), effectScope()]
+  const { value, complete, unavailable } = scope.run(() =>
+    useWatch(client, 'a/*', () => ({ where: { n: n.value }, keepPreviousValue: true })),
+  )!
+  const shown = () => [value.value?.[0]?.path, complete.value, unavailable?.value]
+  await expect.poll(shown).toEqual(['a/1', true, undefined])
+  n.value = 2
+  await nextTick()
+  expect(shown()).toEqual(['a/1', false, undefined])
+  await expect.poll(shown).toEqual(['a/2', true, undefined])
+  client.value = connected('127.0.0.1:1')
+  await nextTick()
+  expect(shown()).toEqual([undefined, false, undefined])
+  await expect.poll(shown).toEqual([undefined, false, true])
+  scope.stop()
+})
+
+test('keepPreviousValue closes both of its watches with its scope', async () => {
+  const { client, socket } = await scriptedClient()
+  await socket().greet()
+  const [limit, scope] = [ref(1), effectScope()]
+  scope.run(() => useWatch(client, 'a/*', () => ({ limit: limit.value, keepPreviousValue: true })))
+  await socket().say(1, snapshot([]))
+  limit.value = 2
+  await pass()
+  scope.stop()
+  await pass()
+  expect(socket().all('unwatch')).toMatchObject([{ id: 2 }, { id: 1 }])
+})

@@ -5,6 +5,7 @@ import type { Platform } from '../platform.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import type { SyncStatus } from '../status.ts'
 import type { OpenEngine } from './storage/engine.ts'
+import type { KeptTarget } from './storage/schema.ts'
 import type { Requester } from './node-requests.ts'
 import type { Migrations } from '../../core/migration.ts'
 import type { Translator } from '../../core/merge/migration/translation.ts'
@@ -22,10 +23,8 @@ export interface OfflineHost extends Requester {
   readonly migrations?: Migrations | undefined
   /** Applies `migrations`. Set once its code is loaded, before a storage opens. */
   translator?: Translator | undefined
-  /** The paths and globs of the option `keep`. */
-  readonly keep: readonly string[]
-  /** The same, each with its conditions. */
-  readonly keptTargets: readonly string[]
+  /** The lists of the option `keep`. */
+  readonly keep: readonly KeptTarget[]
   /** True if the client has the addresses of several nodes. */
   readonly roams: boolean
   /** True if the option `token` is set. An app without it may identify its user by a cookie. */

@@ -23,6 +23,7 @@ import type { Replica } from './replica/replica.ts'
 import type { Device } from './session/device.ts'
 import type { UserSession } from './session/user-session.ts'
 import type { EraseOptions } from './session/user-storage.ts'
+import type { KeptTarget } from './storage/schema.ts'
 import { Timer } from './timer.ts'
 
 /**
@@ -42,6 +43,8 @@ export class Offline {
   #queued: Promise<unknown> | undefined
   /** Resolves once the last write with a condition has ended. */
   #checked: Promise<unknown> | undefined
+  /** Resolves once all calls of `keep` so far have ended. */
+  #keeping: Promise<void> | undefined
   #isClosed = false
 
   constructor(host: OfflineHost) {
@@ -138,7 +141,7 @@ export class Offline {
 
   /** See {@link Device.catchUp}. The client calls it only while it is online, and so has a device. */
   catchUp(changed: () => Promise<void>): Promise<boolean> {
-    return this.#device!.catchUp(this.#queued, changed)
+    return this.#device!.catchUp(Promise.all([this.#queued, this.#keeping]), changed)
   }
 
   /** See {@link Device.hasLeftWrites}. */
@@ -230,6 +233,17 @@ export class Offline {
     await session
       .decide(what, pattern, only)
       .catch((error: unknown) => Promise.reject(storageError(error)))
+  }
+
+  /** See {@link UserSession.keep}. */
+  keep(scope: UserScope, name: string, lists: readonly KeptTarget[] | undefined): Promise<void> {
+    const done = this.#sessionFor(scope).then((session) => {
+      // With `device`, this would be the session of the next user.
+      if (scope.state === 'ended') throw clientError('USER_CHANGED')
+      return session.keep(name, lists)
+    })
+    this.#keeping = Promise.allSettled([this.#keeping, done]).then(() => undefined)
+    return done.catch((error: unknown) => Promise.reject(storageError(error)))
   }
 
   reportErase(): void {

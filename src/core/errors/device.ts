@@ -4,6 +4,11 @@ export const deviceErrors = {
     status: 502,
     message: (glob: string) => `the node can't send '${glob}' of the option keep; see its log`,
   },
+  KEEP_FORBIDDEN: {
+    status: 403,
+    message: (glob: string) =>
+      `this user may read nothing of '${glob}'; grant access, or release the list`,
+  },
   CLIENT_OUTBOX_FULL: {
     status: 507,
     message: (limit: number) =>

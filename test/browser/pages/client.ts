@@ -55,6 +55,25 @@ const driver = {
   },
   conflicts: () => client.sync.state.conflicts,
   dismissConflicts: () => client.sync.dismiss('**', 'conflicts'),
+  keep: (name: string) => client.sync.keep(name, [`${name}/*`]),
+  release: (name: string) => client.sync.release(name),
+  caughtUp: () => client.sync.caughtUp(),
+  /** The names of the complete lists, and the number of their missing files. */
+  kept: () => {
+    const { kept = {}, files } = client.sync.state
+    return [
+      Object.keys(kept)
+        .filter((name) => kept[name]!.complete)
+        .join(),
+      files.missing,
+    ]
+  },
+  photos: async (glob: string) => {
+    const entries = await client.list<{ photo: skerry.FileReference }>(glob, { orderBy: '$path' })
+    return Promise.all(
+      entries.map(async ({ path, data }) => (await client.files.get(path, data.photo)).text()),
+    )
+  },
   storage: () => client.sync.state.storage,
   failure: (path: string, data: unknown) =>
     client.set(path, data).then(

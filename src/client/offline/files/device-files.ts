@@ -1,5 +1,6 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { type FileReference, filesIn, referencesIn } from '../../../core/file.ts'
+import { EVERYTHING } from '../../../core/path.ts'
 import type { Hello } from '../../connection.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { type Content, contentOf } from '../../files/content.ts'
@@ -13,7 +14,7 @@ import { awaitsWrite, type FileStore, isCopied, isDraft } from './file-store.ts'
 import { claimKey, claimsOf, type IsKnown, queuedClaims } from '../outbox/references.ts'
 import type { ShownChange } from '../parts.ts'
 import type { Quota } from '../storage/quota.ts'
-import { KeptLists } from '../replica/kept-lists.ts'
+import type { KeptLists } from '../replica/kept-lists.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
 import type { OfflineHost } from '../host.ts'
 import type { ClaimRow, FileRow } from '../storage/schema.ts'
@@ -39,6 +40,7 @@ const MAX_REMOVED = 10_000
 const REFUSED_WRITE = [400, 401, 403, 404, 409, 412, 413, 422]
 
 interface FilesHost extends OfflineHost {
+  readonly lists: KeptLists
   readonly changed: () => void
   /** Makes the other tabs look again which files are unsent or missing. */
   readonly tellTabs: () => void
@@ -118,18 +120,28 @@ export class DeviceFiles implements LocalFiles {
     this.store = store
     this.#table = table
     this.#host = host
-    this.#lists = new KeptLists(host.keptTargets, table)
+    this.#lists = host.lists
     const version = (path: string): void => {
-      const data = table.get(path)?.data
-      const hashes = filesIn(data)
-      const isKept = hashes.length > 0 && this.#lists.accept(table.get(path)!)
-      const wasUnkept = this.#unkept.delete(path) && this.#isUsed
-      if (isKept) this.#kept.set(path, referencesIn(JSON.parse(data!)))
-      else if (hashes.length > 0) this.#unkept.set(path, hashes)
-      if ((isKept || this.#kept.delete(path) || wasUnkept) && !host.isLoadingReferences())
-        this.#wake()
+      if (this.#lists.isUsed && this.#scan(path) && !host.isLoadingReferences()) this.#wake()
     }
-    if (host.keep.length > 0) table.listeners.push({ version, coverage: () => undefined })
+    table.listeners.push({ version, coverage: () => undefined })
+  }
+
+  /** Records the references of an entry. Returns true if the needed files may have changed. */
+  #scan(path: string): boolean {
+    const version = this.#table.get(path)
+    const hashes = filesIn(version?.data)
+    const isKept = hashes.length > 0 && this.#lists.accept(version!)
+    const wasUnkept = this.#unkept.delete(path) && this.#isUsed
+    if (isKept) this.#kept.set(path, referencesIn(JSON.parse(version!.data!)))
+    else if (hashes.length > 0) this.#unkept.set(path, hashes)
+    return isKept || this.#kept.delete(path) || wasUnkept
+  }
+
+  /** Resolves once the sync state counts the missing files of the lists that are kept now. */
+  listsChanged(): Promise<void> {
+    for (const { path } of this.#table.matching(EVERYTHING)) this.#scan(path)
+    return this.load()
   }
 
   readonly isKnown: IsKnown = ({ path, reference }) =>
@@ -499,8 +511,8 @@ export class DeviceFiles implements LocalFiles {
     for (const key of this.#unattached) if (!keys.has(key)) this.#unattached.delete(key)
     const unkept = this.#take(rows)
     this.#publish()
-    const { isEmpty, readable } = this.#lists
-    const knowsAll = !isEmpty && readable.every((list) => this.#table.hasAll(list))
+    const { isUsed, readable } = this.#lists
+    const knowsAll = isUsed && readable.every((list) => this.#table.hasAll(list))
     const nowMs = this.#host.platform.nowMs()
     // This tab's own files go first where there is not room for all.
     const hasRoom = [...this.#missing.values()].every(([, file]) => this.#fits(file))

@@ -11,7 +11,9 @@ import { directoryIn, unbuilt } from './directory.ts'
 import { keysOfField } from './field-index.ts'
 import { compareItems, deleteIndex, type Item, makingRows } from './stored-index.ts'
 
-const MAX_INDEXES = 8
+export const MAX_INDEXES = 8
+
+export type IndexedField = Pick<StoredIndex, 'glob' | 'field'>
 
 /** The pause before a build. It doubles with each one, since steady changes of a field may void them all. */
 const PAUSE_MS = { least: 250, most: 120_000 }
@@ -30,7 +32,8 @@ export class Indexer {
   readonly #toAdd: StoredIndex[] = []
   #directory: DirectoryRow | undefined
   #builds = 0
-  #isRunning = false
+  #declared = new Set<string>()
+  #running: Promise<void> | undefined
   #isStopped = false
 
   constructor(platform: Platform, storage: Storage, failed: (error: unknown) => void) {
@@ -41,10 +44,29 @@ export class Indexer {
   }
 
   add(glob: string, field: string): void {
-    const name = `${glob}\n${field}`
+    const name = nameOf({ glob, field })
     if (this.#asked.has(name) || this.#asked.size === MAX_INDEXES) return
     this.#asked.add(name)
-    this.#toAdd.push(unbuilt(this.#platform, { glob, field }))
+    this.#enqueue({ glob, field })
+  }
+
+  /** Sets the indexes that the app has declared. Those that queries add never displace them. */
+  declare(indexes: readonly IndexedField[]): void {
+    for (const index of indexes) if (!this.#declared.has(nameOf(index))) this.#enqueue(index)
+    this.#declared = new Set(indexes.map(nameOf))
+  }
+
+  /** Makes one attempt to build the declared indexes now. A table without a directory needs none. */
+  async buildDeclared(): Promise<void> {
+    if (this.#declared.size === 0) return
+    // A build that is under way may have begun before the last save.
+    await this.#running
+    if (this.#directory) await this.#start()
+  }
+
+  #enqueue(index: IndexedField): void {
+    if (this.#toAdd.some((each) => nameOf(each) === nameOf(index))) return
+    this.#toAdd.push(unbuilt(this.#platform, index))
     this.#builds = 0
     this.follow(this.#directory)
   }
@@ -52,11 +74,11 @@ export class Indexer {
   /** Schedules the work that this directory calls for. */
   follow(directory: DirectoryRow | undefined): void {
     this.#directory = directory
-    if (!directory || this.#isRunning || this.#isStopped) return
+    if (!directory || this.#running || this.#isStopped) return
     if (this.#toAdd.length === 0 && directory.indexes.every(isBuilt)) return
     this.#timer.set(
       backoffSpanMs(this.#builds, PAUSE_MS.least, PAUSE_MS.most),
-      () => void this.#run(),
+      () => void this.#start(),
     )
   }
 
@@ -65,16 +87,22 @@ export class Indexer {
     this.#timer.cancel()
   }
 
+  #start(): Promise<void> {
+    this.#timer.cancel()
+    return (this.#running ??= this.#run())
+  }
+
   async #run(): Promise<void> {
-    this.#isRunning = true
     try {
       const added = [...this.#toAdd]
       const directory = await this.#change((tables, indexes) => {
         const isNew = ({ glob, field }: StoredIndex) =>
           !indexes.some((each) => each.glob === glob && each.field === field)
         const all = [...indexes, ...added.filter(isNew)]
-        for (const index of all.slice(0, -MAX_INDEXES)) deleteIndex(tables, index)
-        return all.slice(-MAX_INDEXES)
+        const worth = (index: StoredIndex) => Number(this.#declared.has(nameOf(index)))
+        const displaced = [...all].sort((a, b) => worth(a) - worth(b)).slice(0, -MAX_INDEXES)
+        for (const index of displaced) deleteIndex(tables, index)
+        return all.filter((index) => !displaced.includes(index))
       })
       if (directory) this.#toAdd.splice(0, added.length)
       if (directory && !directory.indexes.every(isBuilt)) await this.#build(directory)
@@ -83,7 +111,7 @@ export class Indexer {
       if (!isFull(error) && !this.#isStopped) this.#failed(error)
       this.stop()
     }
-    this.#isRunning = false
+    this.#running = undefined
     this.follow(this.#directory)
   }
 
@@ -131,6 +159,10 @@ export class Indexer {
       return after
     }))
   }
+}
+
+function nameOf({ glob, field }: IndexedField): string {
+  return `${glob}\n${field}`
 }
 
 export function isBuilt({ runs }: StoredIndex): boolean {

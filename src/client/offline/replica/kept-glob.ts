@@ -35,6 +35,7 @@ interface KeptHost extends Pick<OfflineHost, 'platform' | 'ask' | 'follow'> {
  */
 export class KeptGlob {
   readonly glob: string
+  readonly target: string
   /** The numbers of entries on the device and on the node, during the last comparison. */
   loaded = 0
   total = 0
@@ -62,6 +63,7 @@ export class KeptGlob {
 
   constructor(selector: Selector, table: EntryTable, intake: Intake, host: KeptHost) {
     this.glob = patternOf(selector.target)
+    this.target = selector.target
     this.#selector = selector
     this.#table = table
     this.#intake = intake
@@ -87,6 +89,7 @@ export class KeptGlob {
 
   end(): void {
     this.#isEnded = true
+    this.#hasSnapshot = false
     this.#stop()
   }
 
@@ -189,7 +192,7 @@ export class KeptGlob {
       // Branches that the device lacks fill a page soon, so more questions would only be sent again.
       const data = open.slice(0, open[0]![1] === 0 ? 16 : MAX_QUESTIONS)
       const answers = await compare(this.#host, selector.target, data)
-      if (answers === null) return false
+      if (answers === null || this.#isEnded) return false
       const [versions, missing] = [[] as Version[], new Set<string>()]
       for (const [at, [branch, count]] of open.splice(0, answers.length).entries()) {
         const answer = answers[at]!

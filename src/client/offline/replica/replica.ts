@@ -8,12 +8,13 @@ import { type ClientError, clientError } from '../../error.ts'
 import { partsOfAnswer } from '../../find.ts'
 import type { OfflineHost } from '../host.ts'
 import type { SharedWatch } from '../../shared-watch.ts'
+import type { KeptState } from '../../status.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { type Answer, Answers } from './answers.ts'
 import { Eviction } from './eviction.ts'
 import { Intake, type IntakeHost } from './intake.ts'
 import { KeptGlob } from './kept-glob.ts'
-import { KeptLists } from './kept-lists.ts'
+import { type KeptGroup, KeptLists } from './kept-lists.ts'
 import { KeptTrees } from './kept-trees.ts'
 import { Overlay, written } from './overlay.ts'
 import { ownAfter } from './own-writes.ts'
@@ -25,6 +26,7 @@ import { firstAccepted } from './search.ts'
 import { openSnapshot, type Snapshot } from './snapshot.ts'
 import { searchableFields } from './stored-search.ts'
 import { Selector } from './selector.ts'
+import type { NamedLists } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { TableStore } from './table-store.ts'
 import { areCovered, EntryTable } from './table.ts'
@@ -62,6 +64,8 @@ export class Replica {
   #loaded = Promise.resolve()
   #intake: Intake | undefined
   #kept: KeptGlob[] = []
+  /** Starts to sync a list over the current connection. */
+  #startSync: ((list: Selector) => KeptGlob) | undefined
   /** Resolves once this connection has removed the cached entries that conditional permissions now hide. */
   #revalidated: Promise<void> | undefined
   #isClosed = false
@@ -73,11 +77,13 @@ export class Replica {
     this.#overlay = new Overlay(this.#table, host.translator)
     this.#answers = new Answers(this.#table, this.#overlay)
     this.#trees = new KeptTrees(host.platform, this.#table)
-    this.#lists = new KeptLists(host.keptTargets, this.#table)
+    const lists = (this.#lists = new KeptLists(host.keep, this.#table))
     const eviction = new Eviction(this.#table)
     this.#store = new TableStore(storage, this.#table, {
       platform: host.platform,
-      keep: host.keep,
+      get keep() {
+        return lists.globs
+      },
       saving: () => {
         const watched = [...this.#views.keys()].map(({ pattern }) => pattern)
         eviction.run(new Set([...this.#lists.targets, ...watched]), (path) =>
@@ -98,6 +104,10 @@ export class Replica {
     return this.#store
   }
 
+  get lists(): KeptLists {
+    return this.#lists
+  }
+
   get isLoading(): boolean {
     return this.#start !== undefined
   }
@@ -115,7 +125,7 @@ export class Replica {
       return this.#lists.targets
     }
     const snapshot =
-      host.keep.length > 0
+      this.#lists.globs.length > 0
         ? await openSnapshot(this.#storage, keptUnder).catch(
             (error: unknown) => void host.failed(error),
           )
@@ -191,8 +201,8 @@ export class Replica {
     const intake: Intake = new Intake(table, hello, { ...host, changed: () => this.#changed() })
     this.#intake = intake
     table.restrict(hello.rights?.read ?? [EVERYTHING])
-    this.#trees.retain(this.#lists.targets)
-    this.#kept = this.#lists.selectors.map((list) => new KeptGlob(list, table, intake, host))
+    this.#startSync = (list) => new KeptGlob(list, table, intake, host)
+    this.#syncLists()
     // A comparison finds the hidden entries of a synced list.
     const cached = (hello.conditional ?? [])
       .flatMap((glob) => table.matching(glob))
@@ -204,9 +214,40 @@ export class Replica {
     this.#progressed()
   }
 
+  /** Replaces the named lists. The table must be loaded. */
+  keep(named: NamedLists | undefined): void {
+    const served = [...this.#views.keys()].filter(({ pattern }) => this.keeps(pattern))
+    const released = new Set(this.#lists.targets)
+    this.#lists.setNamed(named)
+    for (const target of this.#lists.targets) released.delete(target)
+    for (const target of released) {
+      const coverage = this.#table.coverages.get(target)
+      if (coverage) this.#table.setCoverage(target, { ...coverage, pinnedAtMs: 0 })
+    }
+    this.#syncLists()
+    // A full device has saved the entries of the former lists only.
+    this.#store.restore()
+    this.#store.schedule()
+    for (const shared of served.filter(({ pattern }) => !this.keeps(pattern))) {
+      shared.forget()
+      shared.setLive(false)
+      if (this.#intake) this.#host.subscribe(shared)
+    }
+    this.#progressed()
+  }
+
+  /** Starts and ends the sync of lists, and leaves those alone that are still kept. */
+  #syncLists(): void {
+    const [{ selectors, targets }, start] = [this.#lists, this.#startSync]
+    this.#trees.retain(targets)
+    const running = new Map(this.#kept.map((each) => [each.target, each]))
+    for (const [target, each] of running) if (!targets.includes(target)) each.end()
+    this.#kept = start ? selectors.map((list) => running.get(list.target) ?? start(list)) : []
+  }
+
   lost(): void {
     this.#intake?.end()
-    this.#intake = undefined
+    this.#intake = this.#startSync = undefined
     for (const kept of this.#kept.splice(0)) kept.end()
     // The node must send again what has not reached the table.
     for (const shared of this.#views.keys()) if (shared.isTaking) shared.forget()
@@ -249,14 +290,22 @@ export class Replica {
 
   /** @throws the error with which the node refuses a synced glob */
   isCaughtUp(): boolean {
-    for (const { failure } of [this.#lists, ...this.#kept]) if (failure) throw failure
-    return this.#intake !== undefined && this.#kept.every(({ isCaughtUp }) => isCaughtUp)
+    const required = this.#kept.filter((each) => !this.#isForbidden(each))
+    for (const { failure } of [this.#lists, ...required]) if (failure) throw failure
+    return this.#intake !== undefined && required.every(({ isCaughtUp }) => isCaughtUp)
+  }
+
+  /** True if the node denies access to a list that is kept only by name. That must not hold up the other lists. */
+  #isForbidden({ failure, target }: KeptGlob): boolean {
+    return (
+      failure?.status === 403 &&
+      !this.#lists.groups[0]!.selectors.some((each) => each.target === target)
+    )
   }
 
   /** True if the read concerns only synced entries that the node keeps up to date, and so needs no node. */
   keeps(target: string): boolean {
-    const { keep } = this.#host
-    if (sharedKeys(keep, [patternOf(target)]).length === 0) return false
+    if (sharedKeys(this.#lists.globs, [patternOf(target)]).length === 0) return false
     const selector = new Selector(target, this.#table)
     const hasFailed = this.#keptAmong(selector.globs).some(({ failure }) => failure)
     return !hasFailed && this.#lists.cover(selector)
@@ -458,13 +507,13 @@ export class Replica {
   }
 
   get #lacksKept(): boolean {
-    return this.#store.extent === 'nothing' && this.#host.keep.length > 0
+    return this.#store.extent === 'nothing' && this.#lists.globs.length > 0
   }
 
   #isLive(path: string): boolean {
     const shows = ({ answer }: View) => answer?.versions.some((each) => each.path === path)
     if (this.#intake?.isConditional(path)) return true
-    return areCovered([path], this.#host.keep) || [...this.#views.values()].some(shows)
+    return areCovered([path], this.#lists.globs) || [...this.#views.values()].some(shows)
   }
 
   /** Another tab may be behind this one, which has no tombstone of what it has evicted. */
@@ -530,26 +579,56 @@ export class Replica {
   /** @param isDue false to leave the sync state alone unless the copy has become complete */
   #progressed(isDue = true): void {
     this.#show()
-    const { keep, status, quota } = this.#host
+    const { status, quota } = this.#host
     if (this.#isClosed) return
     quota.report('entries', this.#store.extent !== 'all')
     quota.report('keep', this.#lacksKept)
-    if (keep.length === 0) return
-    const { selectors } = this.#lists
-    // Report a first load as complete only once a reload would find it.
-    const isSaved =
-      status.state.complete || !selectors.some(({ target }) => this.#store.isUnsaved(target))
-    const isFailing = this.#lacksKept || [this.#lists, ...this.#kept].some(({ failure }) => failure)
-    const complete =
-      isSaved &&
-      !isFailing &&
-      selectors.every((list) => (this.#start?.answers ?? this.#table).hasAll(list))
+    const lists = this.#lists
+    if (!lists.isUsed && !status.state.kept) return
+    const forbidden = this.#kept
+      .filter((each) => this.#isForbidden(each))
+      .map(({ target }) => target)
+    const required = lists.selectors.filter(({ target }) => !forbidden.includes(target))
+    const whole = this.#stateOf({ selectors: required, error: lists.failure }, status.state)
+    const complete = whole.complete && lists.globs.length > 0
+    const kept = this.#namedStates()
+    // An index that is built during a first load would be voided by each save.
+    const loaded = lists.groups.filter((each) => each.indexes.length > 0 && this.#hasAll(each))
+    if (!this.#start) this.#store.indexer.declare(loaded.flatMap(({ indexes }) => indexes))
     const sum = (name: 'loaded' | 'total') => this.#kept.reduce((all, one) => all + one[name], 0)
     const total = sum('total')
     const isLoading = this.#kept.some(({ isLive, failure }) => !isLive && !failure)
     const loading = isLoading ? { loaded: Math.min(total, sum('loaded')), total } : undefined
-    const isNews = isDue || complete !== status.state.complete
-    if (isNews) status.change({ complete, loading })
+    const hasNewStates = kept !== status.state.kept
+    const isNews = isDue || hasNewStates || complete !== status.state.complete
+    if (isNews) status.change({ complete, loading, ...(hasNewStates && { kept }) })
+  }
+
+  /** Returns `sync.state.kept`, as the same object if nothing has changed. */
+  #namedStates(): Readonly<Record<string, KeptState>> | undefined {
+    const before = this.#host.status.state.kept
+    const states = this.#lists.groups
+      .slice(1)
+      .map((group) => [group.name!, this.#stateOf(group, before?.[group.name!])] as const)
+    const kept = states.length > 0 ? Object.fromEntries(states) : undefined
+    return JSON.stringify(kept) === JSON.stringify(before) ? before : kept
+  }
+
+  #stateOf(
+    group: Pick<KeptGroup, 'selectors' | 'error'>,
+    before?: { complete: boolean },
+  ): KeptState {
+    const targets = group.selectors.map(({ target }) => target)
+    const error =
+      group.error ??
+      this.#kept.find(({ failure, target }) => failure && targets.includes(target))?.failure
+    // Report a first load as complete only once a reload would find it.
+    const isSaved = before?.complete || !targets.some((target) => this.#store.isUnsaved(target))
+    return { complete: !this.#lacksKept && isSaved && !error && this.#hasAll(group), error }
+  }
+
+  #hasAll({ selectors }: Pick<KeptGroup, 'selectors'>): boolean {
+    return selectors.every((list) => (this.#start?.answers ?? this.#table).hasAll(list))
   }
 
   /** Brings all watches up to date with the table and the outbox. */
@@ -584,6 +663,7 @@ export class Replica {
       shared.show(isGlob(selector.target) ? entries : (entries[0] ?? null), complete, live)
     }
     shared.setLive(live)
+    shared.setUnreachable(this.#host.isUnreachable())
     // A watch whose synced glob has failed gets its changes by a subscription of its own.
     const hasFailed = kept.some(({ failure }) => failure)
     if (hasFailed && !view.hasKeptFailed) this.#host.resubscribe(shared)

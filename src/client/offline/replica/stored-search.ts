@@ -1,3 +1,4 @@
+import { covers } from '../../../core/path.ts'
 import { hasLongKey } from '../../../core/query/cursor.ts'
 import { CREATED, isSet } from '../../../core/query/field-name.ts'
 import { COMPOSITE, compareKeys, type Key, keyOf } from '../../../core/query/key.ts'
@@ -5,6 +6,7 @@ import { isEquality, type Query } from '../../../core/query/query.ts'
 import { spansOf } from '../../../core/query/spans.ts'
 import { NEWER_NODE, patternOf } from '../../../core/query/target.ts'
 import type { IndexRow } from '../storage/schema.ts'
+import { isBuilt } from './indexer.ts'
 import { isIndexable } from './search.ts'
 import type { Selector } from './selector.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -39,9 +41,11 @@ function lookupsOf({ clauses }: Query) {
 
 /** Reads the bounds of a field's stored index; undefined if there is none. */
 export async function openIndex(snapshot: Snapshot, { target }: Selector, field: string) {
-  const index = snapshot.directory.indexes.find(
-    (each) => each.glob === patternOf(target) && each.field === field,
+  const glob = patternOf(target)
+  const usable = snapshot.directory.indexes.filter(
+    (each) => isBuilt(each) && each.field === field && covers(each.glob, glob),
   )
+  const index = usable.find((each) => each.glob === glob) ?? usable[0]
   const row = index && (await snapshot.row(indexKey(index)))
   return row && { index, bounds: tuplesIn<Bounds>(row as IndexRow) }
 }
@@ -68,11 +72,14 @@ export async function candidatesIn(snapshot: Snapshot, selector: Selector, field
       (query.isDescending ? compareKeys(first, start) : compareKeys(start, last)) <= 0)
   const directed = <T>(list: T[]) => (query.isDescending ? list.reverse() : list)
   const runs = directed(opened.bounds.filter(([first, , last]) => mayMatch(first, last)))
+  const isWider = opened.index.glob !== patternOf(selector.target)
+  const isCandidate = ([key, path]: Item) =>
+    mayMatch(key, key) && (!isWider || selector.matches(path))
   const items: Item[] = []
   for (const [at, bounds] of runs.entries()) {
     const row = at < MAX_RUNS && (await snapshot.row(indexKey(opened.index, bounds[3])))
     if (!row) return undefined
-    items.push(...directed(tuplesIn<Item>(row as IndexRow).filter(([key]) => mayMatch(key, key))))
+    items.push(...directed(tuplesIn<Item>(row as IndexRow).filter(isCandidate)))
     if (items.length > MAX_CANDIDATES)
       return isInOrder && query.limit < MAX_CANDIDATES ? { items, isInOrder } : undefined
   }

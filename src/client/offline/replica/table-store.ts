@@ -48,7 +48,7 @@ interface Saved {
 
 interface StoreHost {
   readonly platform: Platform
-  /** The option `keep`. Default none. */
+  /** The paths and globs that are kept at present. Default none. */
   readonly keep?: readonly string[]
   /** Called before each save. */
   saving(): void

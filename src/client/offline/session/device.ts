@@ -282,7 +282,8 @@ export class Device implements Users {
     const [sync, opening] = [this.#sync, this.#opening]
     const lasts = () => sync === this.#sync && opening === this.#opening
     try {
-      const { stored, replica, outbox } = await opening
+      const session = await opening
+      const { stored, replica, outbox } = session
       await Promise.all([queued, sync?.requeued])
       while (lasts() && outbox.writes.length > 0) await changed()
       const later = await this.#storageAfter(stored)?.storage.read(['outbox'], pendingIn)
@@ -290,9 +291,11 @@ export class Device implements Users {
       // The change to that storage may have begun.
       await sync?.started
       if (!lasts()) return false
+      await session.rereadLists()
       await replica.refresh()
       while (lasts() && !replica.isCaughtUp()) await changed()
       if (lasts()) await replica.save()
+      if (lasts()) await replica.store.indexer.buildDeclared()
       const delivered = [stored.name, ...this.#takenOverNames()]
       for (const name of delivered) this.#encrypted?.assertNoLostWrite(name)
     } catch (error) {
@@ -453,7 +456,7 @@ export class Device implements Users {
       shared.clear()
       shared.notify()
     }
-    this.#host.status.change({ refused: [], overruled: [], conflicts: [] })
+    this.#host.status.change({ refused: [], overruled: [], conflicts: [], kept: undefined })
   }
 
   /** Makes a session the current one once it is open, unless another switch has begun. Tries again after a failure. */
@@ -530,6 +533,7 @@ export class Device implements Users {
         await next.storage.open()
         await this.#takeOver(stored, next, true)
         await next.writes.conflicts.add(await stored.writes.conflicts.all())
+        await next.lists.copyFrom(stored.lists)
         await stored.recycle()
       }
       return await this.#open(next)

@@ -206,6 +206,7 @@ async function copy(
       if (!(await tables.outbox.get(row.key)))
         tables.outbox.put({ client: record.client, outbox: record.client, ...row })
   })
+  await into.lists.copyFrom(from.lists)
   if (work === undefined) return undefined
   const isAdopted = await into.storage.change(WRITE_TABLES, async (tables) => {
     const files: FileRow[] = []

@@ -16,7 +16,7 @@ import type { EntryTable } from '../replica/table.ts'
 import { Replica } from '../replica/replica.ts'
 import { lifetimeOf, warnIfTemporary } from '../storage/open.ts'
 import type { Quota } from '../storage/quota.ts'
-import type { ConflictRow } from '../storage/schema.ts'
+import type { ConflictRow, KeptTarget } from '../storage/schema.ts'
 import { removeHiddenConflicts } from './hidden-conflicts.ts'
 import type { UserStorage } from './user-storage.ts'
 import { basesOf } from './write-bases.ts'
@@ -40,6 +40,8 @@ export class UserSession {
   loaded = Promise.resolve()
   readonly #host: SessionHost
   readonly #inOrder = serial()
+  /** Orders the reads and changes of the named lists. */
+  readonly #listsInOrder = serial()
   /** The unfinished writes that have had to wait for their entries. */
   readonly #delayed = new Set<Promise<unknown>>()
   /** The writes that are being stored, and that reads don't show yet. */
@@ -61,6 +63,7 @@ export class UserSession {
     })
     this.files = new DeviceFiles(stored.files, this.replica.table, {
       ...named,
+      lists: this.replica.lists,
       tellTabs: () => this.outbox.tellTabs(),
       isLoadingReferences: () => this.replica.isLoadingReferences,
     })
@@ -70,7 +73,10 @@ export class UserSession {
       onAcknowledged: (writes, isBacklog) => this.replica.onAcknowledged(writes, isBacklog),
       rebase: (writes) => this.replica.rebase(writes),
       onConflict: (writes) => void this.replica.reread(writes).catch(failed),
-      changedElsewhere: () => this.files.load().catch(failed),
+      changedElsewhere: () => {
+        this.#followLists()
+        return this.files.load().catch(failed)
+      },
       changed: (change) => {
         this.replica.showWrites(change)
         if (!this.replica.isLoading) this.#tellFiles(change)
@@ -100,6 +106,10 @@ export class UserSession {
     if (storage !== status.state.storage) warnIfTemporary(platform, storage)
     status.change({ storage, encrypted: this.#host.encryption !== undefined })
     try {
+      await stored.lists
+        .read()
+        .then((named) => replica.lists.setNamed(named))
+        .catch(failed)
       await replica.open(stored.name)
       const active = { stored, files, entries: replica.store, loaded: this.loaded }
       if (!replica.isLoading) quota.activeUser = active
@@ -120,6 +130,37 @@ export class UserSession {
       this.#isErased = true
       this.#host.erased()
     }
+    // Another tab may have changed them before this one listened.
+    this.#followLists()
+  }
+
+  /** Stores the lists of a name, or releases it if there are none, and makes all tabs follow. */
+  async keep(name: string, lists: readonly KeptTarget[] | undefined): Promise<void> {
+    await this.#listsInOrder(() =>
+      this.stored.lists.update((before) => this.replica.lists.edited(before, name, lists)),
+    )
+    this.outbox.tellTabs()
+    await this.rereadLists()
+  }
+
+  /** Applies the stored named lists. If they have changed, that waits for the load. */
+  async rereadLists(): Promise<void> {
+    const { stored, replica, files } = this
+    const tryToApply = async (): Promise<boolean> => {
+      const named = this.isClosed ? undefined : await stored.lists.read()
+      if (this.isClosed || replica.lists.hasNamed(named)) return true
+      if (replica.isLoading) return false
+      replica.keep(named)
+      await files.listsChanged()
+      return true
+    }
+    if (await this.#listsInOrder(tryToApply)) return
+    await this.loaded
+    await this.#listsInOrder(tryToApply)
+  }
+
+  #followLists(): void {
+    this.rereadLists().catch(this.#host.failed)
   }
 
   /** See {@link Outbox.write}. */
@@ -247,6 +288,7 @@ export class UserSession {
     await this.replica.close()
     await Promise.allSettled(this.#delayed)
     await this.#savingRoles
+    await this.#listsInOrder(() => undefined)
     if (this.#isErased) await this.stored.files.abandon()
     this.stored.storage.onErased = this.stored.writes.isKnown = undefined
   }

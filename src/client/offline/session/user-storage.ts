@@ -8,6 +8,7 @@ import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
 import { type FileRow, REPORT_KEY, type Tables } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
+import { SavedLists } from './saved-lists.ts'
 import { SavedRoles } from './saved-roles.ts'
 
 export interface EraseOptions {
@@ -27,6 +28,7 @@ export class UserStorage implements Evictable {
   readonly entries: SavedEntries
   readonly files: FileStore
   readonly roles: SavedRoles
+  readonly lists: SavedLists
 
   constructor(platform: Platform, name: string, storage: Storage, bytes: ByteStorages) {
     this.name = name
@@ -34,6 +36,7 @@ export class UserStorage implements Evictable {
     this.writes = new OutboxStore(storage)
     this.entries = new SavedEntries(storage)
     this.files = new FileStore(platform, storage, bytes)
+    this.lists = new SavedLists(storage)
     this.roles = new SavedRoles(storage)
   }
 
@@ -60,6 +63,7 @@ export class UserStorage implements Evictable {
       await this.writes.conflicts.remove(() => true)
       await this.entries.clear()
       await this.roles.clear()
+      await this.lists.clear()
     }
     await Promise.all([forget(), this.files.eraseSpare()])
   }

@@ -78,6 +78,25 @@ interface ReportRow {
   readonly deviceIds: readonly string[]
 }
 
+/** A list that a device syncs. */
+export interface KeptTarget {
+  /** A path or glob, with its conditions if it has any. */
+  readonly target: string
+  /** The fields of its declared indexes. */
+  readonly index: readonly string[]
+}
+
+/** The lists of `sync.keep`. */
+export type NamedLists = readonly (readonly [name: string, lists: readonly KeptTarget[]])[]
+
+export const KEEP_KEY = 'keep'
+
+/** It stays after the last release, so that tabs go on removing the fetched files of entries that have gone. */
+interface KeepRow {
+  readonly key: typeof KEEP_KEY
+  readonly named: NamedLists
+}
+
 export const ROLES_KEY = 'roles'
 
 /** The roles of the last greeting. */
@@ -286,6 +305,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     conflicts: new Rows<ConflictRow>(record, 'conflict'),
     report: new Rows<ReportRow>(record, 'deviceIds'),
     roles: new Rows<RolesRow>(record, 'roles'),
+    keep: new Rows<KeepRow>(record, 'named'),
     receipts: new Rows<ReceiptRow>(record, 'members'),
     files: new Rows<FileRow>(record, 'file'),
     claims: new Rows<ClaimRow>(record, 'reference'),

@@ -1,0 +1,175 @@
+import { expect, test } from 'vitest'
+import type { Client } from '../../../src/client.ts'
+import { tokenOf } from '../../features/files/scene.ts'
+import { tokenFileWith } from '../../features/users/fleet.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
+import { runningNode } from '../../server/running.ts'
+import { connected } from '../connected.ts'
+import { browserOn, KEPT, stockedNode } from './catalogue.ts'
+import { isEarly } from './early-answers.ts'
+import { Quota } from './quota.ts'
+import { dataOf, lineTo, NOWHERE, tablet } from './tablet.ts'
+
+const namesIn = ({ sync }: Client) => Object.keys(sync.state.kept ?? {})
+
+test('a list that is kept offline syncs after a reload, until its name gets other lists', async () => {
+  const [node, device] = [await runningNode(), tablet()]
+  for (const path of ['dock/1', 'pier/1']) await node.state.set(path, 1)
+  let client = await device.start()
+  await client.sync.keep('mine', ['dock/*'])
+  expect(client.sync.state.kept).toEqual({ mine: { complete: false } })
+  client = await device.visit(node)
+  await Promise.all([client.sync.keep('mine', ['pier/*']), client.sync.caughtUp()])
+  expect(client.sync.state).toMatchObject({ complete: true, kept: { mine: { complete: true } } })
+  for (const path of ['dock/1', 'pier/1']) await node.state.set(path, 2)
+  await client.sync.caughtUp()
+  client = await device.start()
+  expect([dataOf(await client.list('dock/*')), dataOf(await client.list('pier/*'))]).toEqual([
+    { 1: 1 },
+    { 1: 2 },
+  ])
+})
+
+test('a watch goes on after another tab has released its list', async () => {
+  const [node, browser] = [await runningNode(), browserOn(undefined, { keep: [] })]
+  const [first, second] = [browser.open(node.url), browser.open(node.url)]
+  await first.sync.keep('dock', ['dock/*'])
+  await expect.poll(() => second.sync.state.kept).toEqual({ dock: { complete: true } })
+  const watch = second.watch('dock/*')
+  await expect.poll(() => watch.live).toBe(true)
+  await first.sync.release('dock')
+  await first.close()
+  await expect.poll(() => namesIn(second)).toEqual([])
+  await node.state.set('dock/1', 1)
+  await expect.poll(() => [dataOf(watch.value), watch.live]).toEqual([{ 1: 1 }, true])
+})
+
+test('named lists belong to their user, survive encryption, and go with an erase', async () => {
+  const all = [{ verbs: ['read'], paths: ['**'] }] as const
+  const node = await runningNode({ tokenFile: await tokenFileOf({ ada: all, bob: all }) })
+  let token = tokenOf('ada')
+  const device = tablet({ token: () => token })
+  let client = await device.visit(node)
+  await client.sync.keep('dock', ['dock/*'])
+  token = tokenOf('bob')
+  await client.refreshUser()
+  expect(namesIn(client)).toEqual([])
+  token = tokenOf('ada')
+  const encryption = { key: () => new Uint8Array(32).fill(7) }
+  client = await device.visit(node, { encryption })
+  expect(namesIn(client)).toEqual(['dock'])
+  await client.erase()
+  expect([namesIn(client), namesIn(await device.visit(node, { encryption }))]).toEqual([[], []])
+})
+
+test('an invalid list is refused, and changes nothing', async () => {
+  const client = await tablet({ keep: [{ glob: 'a/*', index: ['a'] }] }).start()
+  const refusal = { code: 'SKERRY_CLIENT_OPTION_INVALID' }
+  await client.sync.keep('dock', ['dock/*'])
+  for (const lists of [
+    undefined,
+    'pier/*',
+    ['pier/**'],
+    ['../*'],
+    [{ glob: 'pier/*', where: { n: { less: 1 } } }],
+    [{ glob: 'pier/*', where: { 'tags:keys': { has: 'a' } } }],
+    [{ glob: 'pier/*', index: 'due' }],
+    [{ glob: 'pier/*', index: ['due:asc'] }],
+    [{ glob: 'pier/*', index: 'a b c d e f g h'.split(' ') }],
+    Array.from({ length: 100 }, (_, n) => `${n}/*`),
+  ])
+    await expect(client.sync.keep('pier', lists as never)).rejects.toMatchObject(refusal)
+  await expect(client.sync.release(undefined as never)).rejects.toMatchObject(refusal)
+  await expect(connected(NOWHERE).sync.keep('pier', ['pier/*'])).rejects.toMatchObject(refusal)
+  expect(namesIn(client)).toEqual(['dock'])
+})
+
+test('a declared index serves the first reload, also for a narrower glob and several sort fields', async () => {
+  const [node, browser] = [await stockedNode(), browserOn(undefined, { keep: [] })]
+  await node.state.set('other/1', { name: 'a' })
+  const first = browser.open(node.url)
+  await first.sync.keep('all', [{ glob: '*/*', index: ['name', 'code'] }])
+  await first.sync.caughtUp()
+  expect(await browser.indexed()).toEqual(['name', 'code'])
+  await first.close()
+  const { tab, resume } = await browser.loading()
+  const options = { orderBy: 'name:asc,code:desc', limit: 3 }
+  const page = tab.list(KEPT, options)
+  expect(await isEarly(page)).toBe(true)
+  expect((await page).map(({ index }) => index)).toEqual(['400', '0', '343'])
+  const released = tab.sync.release('all')
+  resume()
+  await released
+  expect(namesIn(tab)).toEqual([])
+})
+
+test('the indexes of queries displace no declared one', async () => {
+  const [node, browser] = [await stockedNode(), browserOn()]
+  const tab = browser.open(node.url)
+  await tab.sync.keep('all', [{ glob: KEPT, index: ['code'] }])
+  await tab.sync.caughtUp()
+  for (const orderBy of 'abcdefgh') await tab.list(KEPT, { orderBy, limit: 1 })
+  await tab.sync.caughtUp()
+  expect((await browser.indexed()).join(' ')).toBe('code b c d e f g h')
+})
+
+test('no query is saved that a tab of 0.5.0 would fail on', async () => {
+  const [node, browser] = [await runningNode(), browserOn(undefined, { keep: [] })]
+  const tab = browser.open(node.url)
+  for (const options of [
+    { orderBy: 'n' },
+    { orderBy: 'n:asc' },
+    { where: { $or: [{ 'n:keys': { has: 'a' } }] } },
+  ])
+    await tab.list(KEPT, options)
+  await tab.close()
+  const targets = (await browser.rows()).flatMap((row) =>
+    'coverage' in row ? row.coverage.target : [],
+  )
+  expect(targets).toEqual([`${KEPT}\n{"orderBy":"n"}`])
+})
+
+test('a watch is unavailable only while neither the device nor a node has its list', async () => {
+  const [node, device] = [await runningNode(), tablet()]
+  const line = await lineTo(node)
+  await (await device.start(line)).list('dock/*')
+  line.cut()
+  const client = await device.start(line)
+  const [known, unknown] = [client.watch('dock/*'), client.watch('pier/*')]
+  const seen = [known.unavailable, unknown.unavailable]
+  known.listen(() => seen.push(known.unavailable))
+  await expect.poll(() => unknown.unavailable).toBe(true)
+  line.heal()
+  await expect.poll(() => [unknown.value, unknown.unavailable]).toEqual([[], false])
+  expect(seen).not.toContain(true)
+})
+
+test('a list that is kept under a token that no node has seen yet stays with its user', async () => {
+  const device = tablet()
+  for (const name of ['dock', 'pier']) {
+    const token = tokenOf(name)
+    const { path } = await tokenFileWith({
+      tokens: [{ name: 'ada', token, rights: [{ verbs: ['read'], paths: ['**'] }] }],
+    })
+    await (await device.start(undefined, { token })).sync.keep(name, [`${name}/*`])
+    await device.visit(await runningNode({ tokenFile: path }), { token })
+  }
+  const client = await device.start(undefined, { token: tokenOf('pier') })
+  await expect.poll(() => namesIn(client)).toEqual(['dock', 'pier'])
+})
+
+test('a full device saves the entries of a new list that it had only in memory', async () => {
+  const [node, device] = [await runningNode(), tablet({ storage: new Quota(20_000).storage })]
+  for (const path of ['dock/1', 'pier/1']) await node.state.set(path, 1)
+  await node.state.set('large', ''.padEnd(30_000))
+  const client = await device.start(node)
+  await client.sync.keep('dock', ['dock/*'])
+  await client.sync.caughtUp()
+  await client.get('large')
+  await client.list('pier/*')
+  await client.sync.caughtUp()
+  expect(client.sync.state.noRoomFor).toEqual(['entries'])
+  await client.sync.keep('pier', ['pier/*'])
+  await client.sync.caughtUp()
+  expect(dataOf(await (await device.start()).list('pier/*'))).toEqual({ 1: 1 })
+})
