@@ -177,6 +177,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       stuck: (name, key, error) => this.emit('consumerStuck', name, key, error),
       duplicate: (name, peer) => this.emit('consumerDuplicate', name, peer),
       replay: (name, key) => this.emit('consumerReplay', name, key),
+      slowClose: (name) => this.emit('consumerSlowClose', name),
       missed: (name, events) => this.emit('consumerMissed', name, events),
       runInBackground: (work) => this.#antiEntropy.runInBackground(work),
       failed: (error) => this.#failed(error),

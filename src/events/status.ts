@@ -26,6 +26,8 @@ export interface CoordinatorEvents {
   consumerDuplicate: [consumer: string, peer: string]
   /** Emitted when a consumer without saved progress or `from` starts at an old event, as it does on a new disk. */
   consumerReplay: [consumer: string, key: string]
+  /** Emitted when a consumer's `close()` has waited 30 s for its handler. It keeps waiting. */
+  consumerSlowClose: [consumer: string]
   /** Emitted when a background task fails. The task is retried. */
   error: [error: unknown]
 }

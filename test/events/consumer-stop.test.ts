@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Deferred } from '../../src/core/deferred.ts'
 import { sleep } from '../../src/core/sleep.ts'
 import { generateKey } from '../../src/events.ts'
@@ -67,6 +67,35 @@ test.each([
   if (caller === 'outside') close()
   await pass(workMs + 1000, 1000)
   expect(steps).toEqual(['handled', 'closed'])
+})
+
+test("a handler can await its close whatever the application's settings for stack traces", async () => {
+  const { coordinator, pass } = await withEvents()
+  const settings = { stackTraceLimit: 0, prepareStackTrace: () => 'hidden' }
+  const read = () => Object.keys(settings).map((key) => [key, Reflect.get(Error, key)] as const)
+  const saved = Object.fromEntries(read())
+  onTestFinished(() => void Object.assign(Error, saved))
+  Object.assign(Error, settings)
+  const consumer = coordinator.consume('c', (): Promise<void> => consumer.close())
+  await pass(2000, 1000)
+  expect(coordinator.consumers).toEqual([])
+  expect(read()).toEqual(Object.entries(settings))
+})
+
+test.each([
+  [20_000, ['handled', 'closed']],
+  [60_000, ['warned', 'handled', 'closed']],
+])('a close during a handler of %i ms goes through %j', async (workMs, expected) => {
+  const { coordinator, env, pass } = await withEvents()
+  const steps: string[] = []
+  coordinator.on('consumerSlowClose', () => steps.push('warned'))
+  const consumer = coordinator.consume('c', () =>
+    sleep(env, workMs).then(() => steps.push('handled')),
+  )
+  await pass()
+  void consumer.close().then(() => steps.push('closed'))
+  await pass(61_000, 250)
+  expect(steps).toEqual(expected)
 })
 
 test("a handler that closes another consumer waits for that consumer's handler", async () => {

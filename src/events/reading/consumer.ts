@@ -64,6 +64,7 @@ export interface ConsumerHost {
   missed(name: string, events: number): void
   duplicate(name: string, peer: string): void
   replay(name: string, key: string): void
+  slowClose?(name: string): void
   runInBackground(work: () => Promise<unknown>): void
 }
 
@@ -140,7 +141,10 @@ export class Consumer {
    */
   async close(): Promise<void> {
     this.#closing.abort()
-    if (!(await this.#stop.isAwaitedByHandler(this.ended))) await this.ended
+    if (await this.#stop.isAwaitedByHandler(this.ended)) return
+    // A deadlock looks like a slow handler, whose batch would be repeated if the caller went on to end the process.
+    if (this.#current) this.#host.slowClose?.(this.name)
+    await this.ended
   }
 
   status(): ConsumerStatus {

@@ -27,9 +27,9 @@ export class ConsumerStop {
   async isAwaitedByHandler(end: Promise<unknown>): Promise<boolean> {
     const ended = new AbortController()
     void Promise.allSettled([end]).then(() => ended.abort())
-    for (let check = 0; this.#tracker && check < MAX_CHECKS && !ended.signal.aborted; check++) {
+    for (let check = 0; check < MAX_CHECKS && !ended.signal.aborted; check++) {
       await sleep(this.#env, check === 0 ? 0 : CHECK_INTERVAL_MS, ended.signal)
-      if (this.#tracker.isWaiting()) return true
+      if (this.#tracker?.isWaiting()) return true
     }
     return false
   }

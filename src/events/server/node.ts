@@ -104,6 +104,10 @@ export class EventNode {
         "If it has run on another machine, it repeats those events: stop it, and restore that machine's backup, or call events.forgetConsumer and set its option 'from'"
       warnOperator(logger, { consumer, key }, message)
     })
+    this.coordinator.on('consumerSlowClose', (consumer) => {
+      const message = `close() of the consumer '${consumer}' still waits for its handler. If the handler waits for that call in turn, neither ends: call close() there without waiting for it`
+      warnOperator(logger, { consumer }, message)
+    })
     this.log.on('error', (error) => logger.error({ err: error }, 'event log'))
     this.log.on('intervalClosed', (interval) => logger.info({ interval }, 'interval closed'))
     this.membership = new EventMembership({

@@ -17,11 +17,17 @@ export function newCallTracker(): CallTracker {
   return { run, isWaiting: () => new RegExp(`\\b${name}\\b`).test(stackTrace()) }
 }
 
+/** Bypasses the application's formatter and source maps, which may drop or rename frames. */
 function stackTrace(): string {
-  const { stackTraceLimit } = Error
+  const settings = {
+    stackTraceLimit: MAX_FRAMES,
+    prepareStackTrace: (_: Error, frames: NodeJS.CallSite[]) =>
+      frames.map((frame) => frame.getFunctionName()).join(),
+  }
+  const saved = Object.keys(settings).map((key) => [key, Reflect.get(Error, key)] as const)
   // An assignment would throw under --frozen-intrinsics.
-  Reflect.set(Error, 'stackTraceLimit', MAX_FRAMES)
-  const error = new Error()
-  Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
-  return String(error.stack)
+  for (const [key, value] of Object.entries(settings)) Reflect.set(Error, key, value)
+  const { stack } = new Error()
+  for (const [key, value] of saved) Reflect.set(Error, key, value)
+  return String(stack)
 }
