@@ -4,6 +4,7 @@ import { resolveSettings } from '../../../src/features/postgres/store/options.ts
 import { postgresStore } from '../../../src/postgres.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { engineSuite, type StorePlace, storeSuite } from '../../../src/testing.ts'
+import { overwritesAcrossRestart } from '../../store/overwrite-log-scene.ts'
 import { withheldByCopyOf } from '../../store/purge-log-scene.ts'
 import { copyStore, newName, timeoutMs, withPostgres } from './scene.ts'
 
@@ -33,6 +34,10 @@ describe('the store', () => {
     remove,
   })
   storeSuite({ test, place })
+
+  test('the overwrite log is kept in PostgreSQL', async () => {
+    expect(await overwritesAcrossRestart(await place())).toEqual(['a', 'a'])
+  })
 
   test('the purge log is kept in PostgreSQL', async () => {
     expect(await withheldByCopyOf(await place())).toEqual(['deleted'])

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { storeSuite } from '../../../src/testing.ts'
+import { overwritesAcrossRestart } from '../../store/overwrite-log-scene.ts'
 import { withheldByCopyOf } from '../../store/purge-log-scene.ts'
 import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { redisPlace } from './place.ts'
@@ -16,6 +17,10 @@ beforeEach((context) => {
 afterAll(() => server?.stop())
 
 describe('the store on Redis', () => storeSuite({ test, place: () => redisPlace(server.url) }))
+
+test('the overwrite log is kept in Redis', async () => {
+  expect(await overwritesAcrossRestart(await redisPlace(server.url))).toEqual(['a', 'a'])
+})
 
 test('the purge log is kept in Redis', async () => {
   expect(await withheldByCopyOf(await redisPlace(server.url))).toEqual(['deleted'])
