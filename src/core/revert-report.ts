@@ -72,4 +72,6 @@ export interface UnseenPeers {
   readonly unrecovered: readonly string[]
   /** The others that have not confirmed that they are in sync. */
   readonly unconfirmed: readonly string[]
+  /** The linked peers whose release does not record the writes that it lost. Omitted if there are none. */
+  readonly outdated?: readonly string[] | undefined
 }

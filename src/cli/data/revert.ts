@@ -123,7 +123,7 @@ async function revert(key: string, flags: RevertFlags): Promise<void> {
 }
 
 /** Warns of writes that the revert may have missed. Prints a fixed period, so that a rerun reverts no later work. */
-function warnOfUnseen({ unrecovered, unconfirmed, until }: Report, since: string): void {
+function warnOfUnseen({ unrecovered, unconfirmed, outdated, until }: Report, since: string): void {
   const again = `revert again with --since ${since} --until ${new Date(until).toISOString()}`
   if (unrecovered.length > 0)
     writeErr(
@@ -132,6 +132,10 @@ function warnOfUnseen({ unrecovered, unconfirmed, until }: Report, since: string
   if (unconfirmed.length > 0)
     writeErr(
       `The revert can't see writes that are only at or behind ${naming(unconfirmed)}, which this server does not know to be in sync. If these entries were changed there, or a node was restored from a snapshot or backup, wait until 'skerry status' says "in step", and then ${again}\n`,
+    )
+  if (outdated)
+    writeErr(
+      `Skerry 0.5.0 or earlier runs at ${naming(outdated)}, and can't report edits that the mistake replaced before they were sent. If these entries were edited there shortly before the mistake, check their values.\n`,
     )
 }
 
@@ -167,8 +171,9 @@ async function run(remote: Remote, period: Period, isDryRun: boolean): Promise<R
     onlyReverts += page.onlyReverts ?? 0
   } while (page.next !== undefined)
   const { evicted, until, userId } = page
-  const { unrecovered, unconfirmed } = first
-  return { paths, alreadyReverted, onlyReverts, evicted, unrecovered, unconfirmed, until, userId }
+  const { unrecovered, unconfirmed, outdated } = first
+  const peers = { unrecovered, unconfirmed, outdated }
+  return { paths, alreadyReverted, onlyReverts, evicted, ...peers, until, userId }
 }
 
 function isWritten({ outcome }: RevertedPath): boolean {

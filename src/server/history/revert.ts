@@ -21,11 +21,12 @@ export function revertRoute(
 ): void {
   const [store, state] = [node.store, node.state.text]
   const ask = async (pattern: string) => {
+    const { overwrites } = links.sync.inquiries
     const [inquired, reports] = await Promise.all([
       links.inquire(),
-      links.sync.inquiries.overwrites.askAll(pattern, INQUIRY_MS),
+      overwrites.askAll(pattern, INQUIRY_MS),
     ])
-    return { pattern, inquired, reports }
+    return { pattern, inquired, reports, outdated: overwrites.outdatedPeers(pattern) }
   }
   let answers: Awaited<ReturnType<typeof ask>> | undefined
   app.post('/_skerry/revert', { config: { access: OPERATORS } }, async (request, reply) => {
@@ -45,8 +46,13 @@ export function revertRoute(
     const asked = { pattern, mistake, after, isDryRun: isDry, reverter: writerIn(request) }
     // Ask only before the first page, since the writes of the revert itself put the peers behind.
     if (after === undefined || answers?.pattern !== pattern) answers = await ask(pattern)
-    const { inquired, reports } = answers
+    const { inquired, reports, outdated } = answers
     const { leaderKeys, writers, ...unseen } = await unseenPeers(links, pattern, inquired)
+    const late = [...reports].flatMap(([nodeId, { inStep }]) =>
+      inStep || unseen.unrecovered.includes(nodeId) ? [] : [nodeId],
+    )
+    const unconfirmed = [...new Set([...unseen.unconfirmed, ...late])]
+    const peers = { ...unseen, unconfirmed, ...(outdated.length > 0 && { outdated }) }
     return app.capacity.scan(reply, async () => {
       const page = await state.parts.reverter.page({
         ...asked,
@@ -56,7 +62,7 @@ export function revertRoute(
       })
       const userId = by === undefined ? undefined : tokens?.differingIdOf(by)
       const paths = page.paths.map(toSentPath)
-      const text = JSON.stringify({ ...page, paths, ...unseen, until: textOf(end), userId })
+      const text = JSON.stringify({ ...page, paths, ...peers, until: textOf(end), userId })
       await app.capacity.hold(reply, text.length)
       return sendPage(reply, [text])
     })

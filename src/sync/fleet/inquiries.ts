@@ -172,7 +172,7 @@ export class Inquiries {
     const { query } = inquiry
     const report = query && (await this.overwrites.answer(link, query, withinMs))
     const areFollowersInStep =
-      query !== undefined || !link.leads || (await this.#askFollowers(link, withinMs))
+      report?.inStep ?? (!link.leads || (await this.#askFollowers(link, withinMs)))
     const isDelivered = await this.#deliver(link, endMs - this.#context.env.monotonicMs())
     if (!query) await this.#host.report(link)
     // A peer with limited permissions must not learn of other data, nor make this node read it all.

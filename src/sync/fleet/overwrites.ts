@@ -11,7 +11,11 @@ import { type InquiryAnswer, type OverwriteQuery, supports } from '../protocol/m
 const MAX_ROWS = 200
 
 const REMEMBERED_QUERIES = 100
-const END_OF_TIME = 2n ** 63n - 1n
+
+export interface PeerReport extends OverwriteReport {
+  /** False if the peer, or a node behind it, did not catch up in time. It may still have writes to send, or to lose. */
+  readonly inStep: boolean
+}
 
 type Ask = (
   link: Link,
@@ -32,16 +36,25 @@ export class OverwriteQueries {
   }
 
   /** Resolves to a report for each linked peer that may write the pattern, unless its release has none. */
-  askAll(pattern: string, withinMs: number): Promise<Map<string, OverwriteReport>> {
+  askAll(pattern: string, withinMs: number): Promise<Map<string, PeerReport>> {
     return this.#forward({ id: randomId(this.#context.env), pattern }, withinMs)
   }
 
+  /** Lists the linked peers that may write the pattern, but whose release logs no overwrites. */
+  outdatedPeers(pattern: string): string[] {
+    return [...this.#context.admitted]
+      .filter(
+        ([, link]) => !supports(link.peer!, 'overwrites') && takenFrom(link, pattern).length > 0,
+      )
+      .map(([nodeId]) => nodeId)
+  }
+
   /** Reports on this node and on the nodes behind it, as far as the link carries their writes. */
-  async answer(link: Link, query: OverwriteQuery, withinMs: number): Promise<OverwriteReport> {
+  async answer(link: Link, query: OverwriteQuery, withinMs: number): Promise<PeerReport> {
     const { store, known, admitted } = this.#context
     assertKey(query.pattern)
     const shared = overlap(link.session?.sharing.sent ?? [], query.pattern)
-    if (shared.length === 0) return { overwrites: [], completeAfter: undefined }
+    if (shared.length === 0) return { overwrites: [], completeAfter: undefined, inStep: true }
     const others = await this.#forward(query, withinMs, link)
     let completeAfter = store.logsOverwritesAfter
     for (const peer of known.all) {
@@ -53,27 +66,31 @@ export class OverwriteQueries {
     }
     const rows = [...others.values()].flatMap(({ overwrites }) => overwrites)
     const overwrites = compacted(within(rows.concat(await loadOverwrites(store)), shared), MAX_ROWS)
-    return { overwrites, completeAfter }
+    return { overwrites, completeAfter, inStep: [...others.values()].every(({ inStep }) => inStep) }
   }
 
   async #forward(query: OverwriteQuery, withinMs: number, asker?: Link) {
-    const reports = new Map<string, OverwriteReport>()
+    const reports = new Map<string, PeerReport>()
     const hash = this.#context.env.hash(query.id)
     if (this.#forwarded.includes(hash)) return reports
     this.#forwarded = [hash, ...this.#forwarded].slice(0, REMEMBERED_QUERIES)
     const asked = [...this.#context.admitted].map(async ([nodeId, link]) => {
-      const shared = overlap(link.session?.sharing.taken ?? [], query.pattern)
+      const shared = takenFrom(link, query.pattern)
       if (link === asker || shared.length === 0 || !supports(link.peer!, 'overwrites')) return
-      const answer = await this.#ask(link, withinMs, query)
-      // A peer with a backlog may still have any write to send, or to lose.
-      const { overwrites, completeAfter } = (answer?.inStep ? answer.report : undefined) ?? {
-        overwrites: [{ path: query.pattern, first: 0n, last: END_OF_TIME }],
-      }
-      reports.set(nodeId, { overwrites: within(overwrites, shared), completeAfter })
+      const { report, inStep = false } = (await this.#ask(link, withinMs, query)) ?? {}
+      reports.set(nodeId, {
+        overwrites: within(report?.overwrites ?? [], shared),
+        completeAfter: inStep ? report?.completeAfter : undefined,
+        inStep,
+      })
     })
     await Promise.all(asked)
     return reports
   }
+}
+
+function takenFrom({ session }: Link, pattern: string): string[] {
+  return overlap(session?.sharing.taken ?? [], pattern)
 }
 
 function overlap(keys: readonly string[], pattern: string): string[] {

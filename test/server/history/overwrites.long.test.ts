@@ -25,6 +25,7 @@ function shows({ state }: Server, cents: number, path = TEA) {
 
 async function fleet({
   hasRegion = false,
+  metered = false,
   create = undefined as typeof createServer | undefined,
 } = {}) {
   const office = await Office.open({ history: { 'prices/*': 10 } })
@@ -33,7 +34,7 @@ async function fleet({
     hasRegion ? await office.shop('region', { keys }) : office.server,
     onTestFinished,
   )
-  const options = { keys, leader: line.url, data: scratchDir() }
+  const options = { keys, metered, leader: line.url, data: scratchDir() }
   let shop = await office.shop('shop', options, create)
   for (const path of [TEA, RICE]) await WRITES.set(office.server, 300, path)
   await shows(shop, 300, RICE)
@@ -61,6 +62,9 @@ async function fleet({
       await shop.close()
       shop = await office.shop('shop', options, by)
       await office.saysSoon(ALL_IS_WELL)
+    },
+    async warnings() {
+      return (await office.ask('revert', 'prices/*', '--since', since, '--dry-run')).stderr
     },
     async revert() {
       const { code, stdout } = await office.ask('revert', 'prices/*', '--since', since, '--json')
@@ -119,15 +123,26 @@ test.each(['shop', 'region'])(
   },
 )
 
-test('a revert fails during a backlog, and afterwards for an edit that arrived too late', async () => {
+test('a revert warns during a backlog, and fails afterwards for an edit that arrived too late', async () => {
   const scene = await fleet()
   const release = scene.line.hold('up')
   await WRITES.set(scene.shop, 350)
   await scene.mistake('set')
-  expect(await scene.revert()).toEqual([1, `${RICE} shop`, `${TEA} shop`])
+  expect(await Promise.all([scene.warnings(), scene.revert()])).toEqual([
+    expect.stringContaining('only at or behind shop'),
+    [0],
+  ])
   release()
   await scene.office.saysSoon(ALL_IS_WELL)
   expect(await scene.revert()).toEqual([1, `${TEA} shop`])
+})
+
+test('a revert warns of a silent metered link behind a region', async () => {
+  const scene = await fleet({ hasRegion: true, metered: true })
+  await scene.mistake('set')
+  const release = scene.line.hold('up')
+  expect(await scene.warnings()).toContain('only at or behind region')
+  release()
 })
 
 test('a restarted shop proves that nothing is missing, unless 0.5.0 has run it since the mistake', async () => {
@@ -146,6 +161,7 @@ test.each(['shop', 'region'])(
   async (peer) => {
     const scene = await fleet({ hasRegion: peer === 'region', create: await released() })
     await scene.mistake('patch')
+    if (peer === 'shop') expect(await scene.warnings()).toContain('0.5.0 or earlier runs at shop')
     expect(await scene.revert()).toEqual([0])
     await scene.mistake('patch')
     await scene.restart(await released())

@@ -179,7 +179,14 @@ test('a revert fails where a disconnected peer may have added to a counter or re
   await expect.poll(async () => (await pulled()).stderr).toBe('')
   for (const revert of [patched, onlyOwn]) expect(await revert()).toMatchObject(failsFor('north'))
   // This recomputes the revert of the counter, whose addition has either arrived late or was replaced.
-  expect(await afterReturn()).toMatchObject({ code: 1 })
+  const { code, stdout } = await afterReturn()
+  expect([code, stdout]).toEqual([
+    1,
+    expect.stringMatching(
+      /^restored\tstock\/lamp\t[^]*(at or behind north may be missing|the counter left were concurrent)/,
+    ),
+  ])
+  expect((await state.get(PATH))!.data).toMatchObject({ price: LAMP.price })
   expect((await run(['history', PATH, '--url', north.url])).stdout).toContain('99')
   await state.patch(PATH, { left: 99 })
   expect(await patched()).toMatchObject({ code: 0 })
