@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { timestampOf } from '../../src/core/entry.ts'
 import { Query } from '../../src/core/query/query.ts'
 import { invalidRange } from '../../src/core/query/words.ts'
+import type { StateEntry } from '../../src/core/value.ts'
 import { baseText, renamedClient } from '../../src/core/write-base.ts'
 import type { ClientWrite } from '../../src/state/writes/client-write.ts'
 import { runningNode } from '../server/running.ts'
@@ -217,6 +218,16 @@ test.each([
   },
 )
 
+test('a path that is closed to reads is not checked', async () => {
+  const node = await runningNode({ static: true, filters: { [path]: { write: () => undefined } } })
+  const state = node.state.text
+  const stamp = timestampOf(await state.set(path, '1')) + 1n
+  const write: ClientWrite = { kind: 'set', path, data: '2', stamp, base: '["0",null]' }
+  const reports = new Map<ClientWrite, string>()
+  expect(await state.deliver(BOB, [write], undefined, reports)).toEqual(['written'])
+  expect(reports.size).toBe(0)
+})
+
 const refuse = () => {
   throw new Error('no')
 }
@@ -224,6 +235,7 @@ const refuse = () => {
 test.each([
   ['read', 'refuses', refuse],
   ['readList', 'hides', () => []],
+  ['readList', 'picks an entry that is not there', () => [undefined]],
   ['beforeRead', 'refuses', refuse],
   ['beforeRead', 'hangs', () => new Promise(() => undefined)],
 ])('if %s %s, the write succeeds and the device is told nothing', async (name, _, later) => {
@@ -232,6 +244,19 @@ test.each([
   await deliver([ADA, 'patch', { n: 1 }])
   hook.mockImplementation(later)
   expect(await deliver([BOB, 'patch', { n: 2 }])).toEqual([])
+})
+
+test('a read filter may start a write of its own during the check', async () => {
+  const read = vi.fn((_path: string, entry: StateEntry) => entry)
+  const { state, deliver } = await nodeWith({ n: 0 }, { filters: { 'tasks/*': { read } } })
+  await deliver([ADA, 'patch', { n: 1 }])
+  let logged: Promise<unknown> | undefined
+  read.mockImplementation((_, entry) => {
+    logged ??= state.set('lastRead', '1')
+    return entry
+  })
+  expect(await deliver([BOB, 'patch', { n: 2 }])).toHaveLength(1)
+  expect(await logged).toMatchObject({ path: 'lastRead' })
 })
 
 test('the fields that a migration has added are no conflict, but an edit under the other name is', async () => {

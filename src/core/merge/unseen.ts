@@ -51,7 +51,7 @@ export function unseenFields(
   if (unseen.length === 0) return undefined
   // A field that a read filter computes changes with the device's own writes, so the stored value must change too.
   const changes = [shown, [before.data, after.data]].map((texts) => texts.map(parsed))
-  const devices = [...clients.map(deviceOf), ...base.adopted]
+  const devices = new Set([...clients.map(deviceOf), ...base.adopted])
   const version = versionIn(before)
   const latest = latestFields(version)
   const lost = unseen.filter((names) => {
@@ -61,7 +61,7 @@ export function unseenFields(
     const field = latest.get(key)
     if (field?.added) return false
     const write: Timestamped = field?.assignment ?? lastAssignment(version, key)
-    if (isDeviceWrite(write) && devices.includes(deviceOf(write.author.origin))) return false
+    if (isDeviceWrite(write) && devices.has(deviceOf(write.author.origin))) return false
     // A renamed field takes the timestamp and author of its source, which the device has seen under the other name.
     const isRenamed =
       write.stamp <= base.stamp &&

@@ -133,6 +133,8 @@ export class ReadFilter {
     }
     const shown = this.#hooks.call('readList', this.#pattern, () => {
       const listed: unknown = filter.readList!(this.#pattern, values)
+      if (Array.isArray(listed) && (listed.includes(undefined) || listed.includes(null)))
+        throw new TypeError('its list must hold only entries')
       // `call` refuses a promise itself, and handles its rejection.
       if (Array.isArray(listed) || listed instanceof Promise) return listed as StateEntry[]
       throw new TypeError('it must return a list')
