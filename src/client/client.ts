@@ -459,7 +459,7 @@ export class Client {
     for (const shared of this.#watches.values()) shared.end()
     const erasing = this.#end({ unsent, allUsers })
     this.#placeholders.erasing = erasing?.catch(() => undefined)
-    if (this.sync.state.conflicts.length > 0) this.sync.change({ conflicts: [] })
+    if (this.sync.state.conflicts?.length) this.sync.change({ conflicts: [] })
     await erasing
   }
 

@@ -78,8 +78,11 @@ export interface SyncState {
   readonly refused: readonly RefusedWrite[]
   /** Writes that lost to newer ones, wholly or in part, oldest first. They stay on this device until dismissed. */
   readonly overruled: readonly OverruledWrite[]
-  /** Writes that replaced a value which this device had not seen, oldest first. The newest 500 stay until dismissed. */
-  readonly conflicts: readonly ConflictingWrite[]
+  /**
+   * Writes that replaced a value which this device had not seen, oldest first. The newest 500 stay until dismissed.
+   * A client always sets it; a state that a program builds itself may lack it.
+   */
+  readonly conflicts?: readonly ConflictingWrite[]
   /**
    * Unsent work that this client will not deliver, as after a change of address or user, or without the encryption key.
    * It is found soon after the start.

@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, expectTypeOf, test } from 'vitest'
+import type { SyncState } from '../../src/client.ts'
 import { skerryError } from '../../src/index.ts'
 import { connected } from '../client/connected.ts'
 import { lineTo } from '../client/offline/tablet.ts'
@@ -56,6 +57,13 @@ describe.each(['search', 'searchFields', 'typos'])('the parameter %s', (name) =>
     await expect(state.text.perform(deleteAll, options)).rejects.toMatchObject(refusal)
     expect(await state.keys()).toEqual(['notes/1'])
   })
+})
+
+test('a sync state with the fields of 0.5.0, such as a mock, compiles', () => {
+  type Connection = 'online' | 'principal' | 'rights' | 'leader' | 'lastError'
+  type Outbox = 'ready' | 'pending' | 'refused' | 'overruled' | 'stranded' | 'files'
+  type Copy = 'storage' | 'noRoomFor' | 'complete' | 'loading'
+  expectTypeOf<Pick<SyncState, Connection | Outbox | Copy>>().toExtend<SyncState>()
 })
 
 test('skerryError takes true for a conditional permission', () => {

@@ -52,7 +52,7 @@ class ConflictChecker {
     const values = expected.map((each) => each.values)
     this.#compare('the node', this.reportedAtNode.splice(0), values)
     for (const { client } of tabs) {
-      const { conflicts } = client.sync.state
+      const { conflicts = [] } = client.sync.state
       const paths = conflicts.map(({ path }) => `${name} ${path}`)
       this.#compare(
         name,
