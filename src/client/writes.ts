@@ -81,7 +81,7 @@ export interface PendingWrite {
   readonly checked?: true
   /** How far the node's time has moved towards the device's clock since the write; null if it has moved away. */
   readonly stepMs?: number | null
-  /** For each part of the write: the timestamp of the version that the device had, and a number that grows. */
+  /** Internal. For each part of the write: the timestamp of the version that the device had, and a number that grows. */
   readonly seen?: readonly (readonly [stamp: string, serial: number] | null)[]
   /** Internal. For each part of the write: the checksums of the values that it replaces. */
   readonly base?: readonly (string | null)[]

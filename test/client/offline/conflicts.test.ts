@@ -77,6 +77,18 @@ test('a device does not conflict with the writes that it made under the id of an
   expect(sync.state.conflicts).toEqual([])
 })
 
+test('a write with a condition is saved when it resolves, so that the next tab does not conflict with it', async () => {
+  const node = await runningNode()
+  await node.state.set(TASK, { note: 'Draft' })
+  const quota = new Quota(Infinity)
+  const client = await (await awayFrom(node, { storage: quota.storage })).visit(node)
+  await client.patch(TASK, { note: 'Guarded' }, { ifMatch: '*' })
+  expect(quota.rows.join()).toContain('Guarded')
+  await client.patch(TASK, { note: 'Plain' })
+  await client.sync.caughtUp()
+  expect(client.sync.state.conflicts).toEqual([])
+})
+
 test('a refused write shows no checksums, survives a dismissal of conflicts, and is checked when it is retried', async () => {
   const write = vi.fn()
   const node = await runningNode({ filters: { 'tasks/*': { write } } })
@@ -88,7 +100,7 @@ test('a refused write shows no checksums, survives a dismissal of conflicts, and
   const { sync } = await device.visit(node)
   await sync.dismiss('**', 'conflicts')
   await expect
-    .poll(() => sync.state.refused.map((each) => 'base' in each.write))
+    .poll(() => sync.state.refused.map((each) => 'base' in each.write || 'seen' in each.write))
     .toEqual([false, false])
   write.mockReset()
   expect((await device.visit(node)).sync.state.conflicts).toEqual([REPORT])

@@ -14,7 +14,7 @@ import type {
 } from '../../writes.ts'
 import { deviceError } from '../device-error.ts'
 import { storageError } from '../error.ts'
-import { byTimestamp, partsOf, type ShownChange, type ShownWrite, withoutBase } from '../parts.ts'
+import { byTimestamp, partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
 import type { ConflictRow } from '../storage/schema.ts'
 import { openChannel } from '../tabs.ts'
 import { Timer } from '../timer.ts'
@@ -418,9 +418,12 @@ export function tellTabs(platform: Platform, name: string): void {
   channel?.close()
 }
 
-/** Hides the checksums of a write from the app. They may be of another user's data. */
+/** Hides what a write records of the replaced versions from the app. They may be another user's data. */
 function listed<T extends { readonly write: PendingWrite }>(kept: T): T {
-  return { ...kept, write: withoutBase(kept.write) }
+  const write = { ...kept.write }
+  delete write.base
+  delete write.seen
+  return { ...kept, write }
 }
 
 function shownOf({ writes, refused }: Contents): ShownWrite[] {

@@ -266,6 +266,8 @@ export class Device implements Users {
     }
     const results = await (session?.files.writeThrough(drafts, sendNow) ?? sendNow())
     await session?.replica.reread(results).catch((error: unknown) => this.failed(error))
+    // The node does not record this device as the writer, so a tab that lacked the result would conflict with it.
+    await session?.replica.trySave()
     return results
   }
 
