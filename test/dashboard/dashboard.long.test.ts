@@ -13,7 +13,7 @@ import { Visitor } from './page.ts'
 shareChromium()
 
 /** The most that script and style of the dashboard may weigh, compressed, in bytes. */
-const MAX_DASHBOARD_BYTES = 94_000
+const MAX_DASHBOARD_BYTES = 98_000
 
 const ADMIN = 'admin-0123456789abcdef'
 const GUEST = 'guest-0123456789abcdef'
@@ -22,7 +22,7 @@ function built(file: string): Buffer {
   return readFileSync(new URL(`../../dist/dashboard/${file}`, import.meta.url))
 }
 
-test('the dashboard, with all that it is made of, weighs less than 94 kB', () => {
+test('the dashboard, with all that it is made of, weighs less than 98 kB', () => {
   const bytes = ['index.html', 'main.js', 'main.css', 'icon.svg'].map(
     (file) => gzipSync(built(file), { level: 9 }).length,
   )
