@@ -1,3 +1,4 @@
+import { STEP_CHECK_MS } from '../../core/clock-step.ts'
 import { timestampOf } from '../../core/entry.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import type { Cluster } from '../cluster.ts'
@@ -69,11 +70,15 @@ async function jump({ world, nodes }: Cluster, till: Device): Promise<void> {
 async function checkTime({ world, nodes }: Cluster, node: Node, till: Device): Promise<void> {
   for (const { plan } of nodes) plan.clock.step(2 * DEFAULT_MAX_CLOCK_DRIFT_MS)
   await till.deliver()
-  const before = node.store.time()
+  // A follower's time steps again when it measures its leader's, and the till can't know of that at once.
+  const times = [node.store.time()]
+  await world.run(2 * STEP_CHECK_MS)
+  times.push(node.store.time())
   await till.finish(till.client.set('sales/last', 0))
   await till.deliver()
+  times.push(node.store.time())
   const sale = node.disk.record('sales/last')?.entry
   const lagMs = (time: bigint) => Number(time - timestampOf(sale!)) / 1e6
-  if (!sale || Math.min(lagMs(before), lagMs(node.store.time())) > DEFAULT_MAX_CLOCK_DRIFT_MS)
+  if (!sale || Math.min(...times.map(lagMs)) > DEFAULT_MAX_CLOCK_DRIFT_MS)
     world.fail('later', `the till of ${node.name} dates its sales by an outdated time`)
 }
