@@ -30,6 +30,40 @@ test('a list that is kept offline syncs after a reload, until its name gets othe
   ])
 })
 
+test.each([
+  ['n', true],
+  ['n:asc', false],
+])(
+  'a list that was read by %s is complete only if it is after a reload',
+  async (orderBy, complete) => {
+    const [line, device] = [await lineTo(await runningNode()), tablet()]
+    let client = await device.start(line)
+    await client.list('dock/*', { orderBy })
+    line.cut()
+    await client.sync.keep('dock', ['dock/*'])
+    expect(client.sync.state.kept).toEqual({ dock: { complete } })
+    client = await device.start()
+    await expect.poll(() => client.sync.state.kept).toEqual({ dock: { complete } })
+  },
+)
+
+test('a release spares the lists of other names, and pending writes', async () => {
+  const [node, device] = [await runningNode(), tablet()]
+  await node.state.set('pier/1', { n: 1 })
+  let client = await device.start(node)
+  await client.sync.keep('both', ['dock/*', 'pier/*'])
+  await client.sync.keep('dock', ['dock/*'])
+  await client.sync.caughtUp()
+  client = await device.start()
+  await client.patch('pier/1', { m: 2 })
+  await client.sync.release('both')
+  expect(dataOf(await client.list('pier/*'))).toEqual({ 1: { n: 1, m: 2 } })
+  await node.state.set('dock/1', 1)
+  await device.visit(node)
+  expect((await node.state.get('pier/1'))?.data).toEqual({ n: 1, m: 2 })
+  expect(dataOf(await (await device.start()).list('dock/*'))).toEqual({ 1: 1 })
+})
+
 test('a watch goes on after another tab has released its list', async () => {
   const [node, browser] = [await runningNode(), browserOn(undefined, { keep: [] })]
   const [first, second] = [browser.open(node.url), browser.open(node.url)]

@@ -70,6 +70,20 @@ test('person change adds and removes single roles, and changes nothing after a m
   expect(await held()).toEqual(['viewer:blue'])
 })
 
+test('an old follower gets no part of a permission on a set', () => {
+  const plain = { verbs: ['read'], paths: ['tasks/*'], where: { open: true } }
+  const onSet = { 'teams:keys': { has: 'red' } }
+  const rights = [plain, { ...plain, where: onSet }, { ...plain, where: { n: 1, $or: [onSet] } }]
+  const tokens = [{ name: 'till', at: ['**'], roles: ['editor:red'], rights }]
+  const parts = new Parts({ roles: { 'editor:red': rights }, tokens }, machineEnv.hash)
+  const old = { place: 'north', lacksSets: true }
+  expect(JSON.parse(parts.textOf(old))).toMatchObject({
+    roles: { 'editor:red': [plain] },
+    tokens: [{ rights: [plain] }],
+  })
+  expect([parts.omitsSets(old), parts.omitsSets({ place: old.place })]).toEqual([true, false])
+})
+
 test('an old follower gets a valid list with all plain roles, also through a region', async () => {
   const teams = Array.from({ length: 1001 }, (_, n) => `editor:${n}`)
   const user = await account('clerk', '**', 'shop:clerk')

@@ -25,7 +25,7 @@ import { QuickStart } from './quick-start.ts'
 import { firstAccepted } from './search.ts'
 import { openSnapshot, type Snapshot } from './snapshot.ts'
 import { searchableFields } from './stored-search.ts'
-import { Selector } from './selector.ts'
+import { needsNewerTab, Selector } from './selector.ts'
 import type { NamedLists } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { TableStore } from './table-store.ts'
@@ -627,8 +627,12 @@ export class Replica {
     return { complete: !this.#lacksKept && isSaved && !error && this.#hasAll(group), error }
   }
 
+  /** Ignores the queries that are never saved, since a reload would not know of them. */
   #hasAll({ selectors }: Pick<KeptGroup, 'selectors'>): boolean {
-    return selectors.every((list) => (this.#start?.answers ?? this.#table).hasAll(list))
+    const isSavable = (target: string) => !needsNewerTab(target)
+    return selectors.every(
+      (list) => this.#start?.answers.hasAll(list) ?? this.#table.hasAll(list, isSavable),
+    )
   }
 
   /** Brings all watches up to date with the table and the outbox. */

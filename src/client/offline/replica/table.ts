@@ -44,11 +44,17 @@ export class EntryTable extends VersionSet {
     this.setCoverage(target, { target, globs, conditions, last, atMs: this.nowMs(), pinnedAtMs })
   }
 
-  /** True if the table has every entry that meets the conditions. */
-  hasAll({ globs, conditions }: Pick<Selector, 'globs' | 'conditions'>): boolean {
+  /**
+   * True if the table has every entry that meets the conditions.
+   * @param counts selects the coverages to rely on, by their targets; default all
+   */
+  hasAll(
+    { globs, conditions }: Pick<Selector, 'globs' | 'conditions'>,
+    counts?: (target: string) => boolean,
+  ): boolean {
     const wider = [...this.coverages.values()]
       .filter((each) => !each.last && each.conditions.every((one) => conditions.includes(one)))
-      .flatMap((each) => each.globs)
+      .flatMap((each) => (counts?.(each.target) === false ? [] : each.globs))
     return areCovered(globs, wider)
   }
 
