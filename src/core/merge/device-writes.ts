@@ -103,6 +103,21 @@ export function deviceResetsBetween(before: Entry, after: Entry): CounterWrite[]
   })
 }
 
+/** Lists the additions of `before` that a counter reset in `after` has erased. */
+export function erasedAdditions(before: Entry, after: Entry): (CounterWrite & Timestamped)[] {
+  const [old, next] = [versionIn(before), versionIn(after)]
+  const isReset = (key: string) => !isWrite(lastAssignment(old, key), lastAssignment(next, key))
+  if (!countedKeys(old).some(isReset)) return []
+  return ledgerIn(old.pages).rows.flatMap((row) =>
+    row.fields.split('\t').flatMap((key) => {
+      const competing = lastAssignment(next, key).stamp
+      return row.stamp > competing
+        ? []
+        : { key, stamp: row.stamp, competing, author: authorOf(row) }
+    }),
+  )
+}
+
 /** Lists the parts of an addition to an entry, given its amounts or the `fields` of its row. */
 export function additionsTo(entry: Entry, amounts: Edit | string, stamp: bigint): CounterWrite[] {
   const version = versionIn(entry)

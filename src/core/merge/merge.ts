@@ -66,6 +66,7 @@ export {
   correctedCopyIn,
   deviceAssignmentsIn,
   deviceResetsBetween,
+  erasedAdditions,
   foreignRowsIn,
   FRESH_NS,
   isDeviceWrite,

@@ -1,4 +1,4 @@
-import { pack, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readText, readTimestamp, readTuple, unpack } from '../../core/codec.ts'
 import type { Hash } from '../../core/entry.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import { metadataKey, recordsAt } from '../layout.ts'
@@ -7,7 +7,11 @@ import { RECORD } from '../records.ts'
 /** The number of corrected periods that a store remembers. */
 const MAX_PERIODS = 16
 
+/** The number of unconfirmed steps that a store remembers. A device reports one for all its waiting writes. */
+const MAX_STEPS = 64
+
 const PERIODS_KEY = metadataKey(RECORD.correctedPeriods)
+const STEPS_KEY = metadataKey(RECORD.unconfirmedSteps)
 
 /** A period in which this node's clock was off by one amount. */
 export interface WrongPeriod {
@@ -30,6 +34,15 @@ export interface EntryCorrection {
   readonly first: bigint
   readonly last: bigint
   readonly hasDeviceWrites: boolean
+}
+
+/** A device's report that its additions may be dated `step` nanoseconds too early. They have kept their timestamps. */
+export interface UnconfirmedStep {
+  readonly origin: string
+  readonly step: bigint
+  /** The timestamps of the first and the last addition. */
+  readonly from: bigint
+  readonly to: bigint
 }
 
 interface Commit {
@@ -81,6 +94,27 @@ export class Corrections {
     const { shift, since, first, last, hasDeviceWrites } = correction
     const value = pack([shift, since, first, last, Number(hasDeviceWrites)])
     commit.keep({ key: this.#keyOf(path), value })
+  }
+
+  unconfirmedSteps(commit: Commit): UnconfirmedStep[] {
+    const bytes = this.#read(commit, STEPS_KEY)
+    return (bytes ? readTuple(unpack(bytes), 'steps') : []).map((tuple) => {
+      const [origin, ...times] = readTuple(tuple, 'step')
+      const [step = 0n, from = 0n, to = 0n] = integersIn(times)
+      return { origin: readText(origin, 'origin'), step, from, to }
+    })
+  }
+
+  saveUnconfirmedStep(commit: Commit, origin: string, step: bigint, stamp: bigint): void {
+    const steps = this.unconfirmedSteps(commit)
+    const same = steps.find(
+      (each) => each.origin === origin && each.step === step && each.to <= stamp,
+    )
+    const tuples = steps
+      .filter((each) => each !== same)
+      .map((each) => [each.origin, each.step, each.from, each.to])
+    tuples.push([origin, step, same?.from ?? stamp, stamp])
+    commit.keep({ key: STEPS_KEY, value: pack(tuples.slice(-MAX_STEPS)) })
   }
 
   /** Lists the keys of the corrections whose writes are all from before `horizon`. */

@@ -19,7 +19,12 @@ import { foldOps, recountedEntry } from './folds.ts'
 import { formerCounterOps } from './former-counters.ts'
 import type { GroupContext } from './group-context.ts'
 import { IdempotencyKeys } from './idempotency.ts'
-import { deliveryTime, keepsTimestamp, withUncertainCounters } from './late-delivery.ts'
+import {
+  deliveryTime,
+  keepsTimestamp,
+  noteUnconfirmedStep,
+  withUncertainCounters,
+} from './late-delivery.ts'
 import { lostVersion } from './lost-write.ts'
 import { authorName, isRange } from '../entry-store.ts'
 import type { Delivered, Delivery, Write, Writer, Written } from '../entry-store.ts'
@@ -371,6 +376,7 @@ export class Group extends Staging {
       if (isOld || !corrections || keepsTimestamp(delivery, origin, stored?.entry))
         this.#pinTimestamp(path)
       if (correction) corrections?.saveEntry(this, path, correction)
+      if (stamp === delivery.stamp) noteUnconfirmedStep(delivery, origin, this, this.#context)
       this.#annotate(entry, stored?.entry)
     }
     if (stored && (outcome === 'overruled' || outcome === 'partly'))

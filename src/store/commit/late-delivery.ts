@@ -6,6 +6,7 @@ import {
   assignmentsIn,
   competingWrites,
   deviceResetsBetween,
+  erasedAdditions,
   foreignRowsIn,
   FRESH_NS,
   isDeviceWrite,
@@ -72,23 +73,67 @@ interface Change {
   readonly offered?: Entry
 }
 
-/**
- * Marks the counters as uncertain whose value depends on whether a device's write was dated by the wrong clock. Only
- * the node that has corrected the entry can tell, so it also checks the writes that other nodes have accepted.
- */
+/** Marks the counters as uncertain whose value depends on whether a device's write was dated by the wrong clock. */
 export function withUncertainCounters(
-  { before, after, delivery, offered }: Change,
+  change: Change,
   commit: Staging,
   context: GroupContext,
 ): Entry {
+  const { after } = change
+  const keys = [
+    ...uncertainByCorrection(change, commit, context),
+    ...uncertainByStep(change, commit, context),
+  ]
+  // A mark would make a deferred version visible.
+  if (keys.length === 0 || (!after.members && context.clock.isAhead(timestampOf(after))))
+    return after
+  return writerOf({ entry: after, seq: 0, from: '' }, context).markUncertain(keys)
+}
+
+/** Remembers an uncorrected addition that another node's slow clock may have dated. */
+export function noteUnconfirmedStep(
+  { amounts, stamp, step = 0n }: Delivery,
+  origin: string,
+  commit: Staging,
+  { clock, corrections }: GroupContext,
+): void {
+  // A step that would date the addition in the future is one of the device's own clock.
+  if (amounts && step > 0n && !clock.isAhead(stamp + step))
+    corrections?.saveUnconfirmedStep(commit, origin, step, stamp)
+}
+
+/** Finds the counters in which a peer's reset erases an addition that may be later. That peer may never see it. */
+function uncertainByStep(
+  { before, after, offered }: Change,
+  commit: Staging,
+  { corrections }: GroupContext,
+): string[] {
+  if (!offered || !before?.members || before === after) return []
+  const steps = corrections?.unconfirmedSteps(commit) ?? []
+  if (steps.length === 0) return []
+  return erasedAdditions(before, after)
+    .filter(({ author, stamp, competing }) =>
+      steps.some(
+        ({ origin, step, from, to }) =>
+          origin === author.origin && isWithin(stamp, from, to) && stamp + step > competing,
+      ),
+    )
+    .map(({ key }) => key)
+}
+
+/** Only the node that has corrected an entry knows by how much, so it also checks the writes that others have accepted. */
+function uncertainByCorrection(
+  { before, after, delivery, offered }: Change,
+  commit: Staging,
+  context: GroupContext,
+): string[] {
   const { clock, corrections } = context
-  if (!before || !(before.members ?? after.members ?? offered?.members)) return after
+  if (!before || !(before.members ?? after.members ?? offered?.members)) return []
   const isFresh =
     delivery && !delivery.setBack && !clock.isBeyondDrift(clock.time() - delivery.stamp)
-  if (isFresh || !corrections?.periods(commit).length) return after
+  if (isFresh || !corrections?.periods(commit).length) return []
   const saved = correctionOf(after.path, commit, context)
-  // A mark would make a deferred version visible.
-  if (!saved || (!after.members && clock.isAhead(timestampOf(after)))) return after
+  if (!saved) return []
   const { shift, since, first, last } = saved
   const resets = deviceResetsBetween(before, after).filter(({ stamp, competing }) => {
     // A write that its device has set back is dated at its delivery, which follows all corrected ones.
@@ -114,9 +159,7 @@ export function withUncertainCounters(
       stamp + shift >= since &&
       stamp > competing !== stamp + shift > competing,
   )
-  const keys = [...resets, ...misplaced].map(({ key }) => key)
-  if (keys.length === 0) return after
-  return writerOf({ entry: after, seq: 0, from: '' }, context).markUncertain(keys)
+  return [...resets, ...misplaced].map(({ key }) => key)
 }
 
 /** False for a device's addition that still has the timestamp from which its id was made, however long it has waited. */

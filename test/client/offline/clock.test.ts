@@ -4,7 +4,12 @@ import { SyncStatus } from '../../../src/client/status.ts'
 import { timestampOf } from '../../../src/core/entry.ts'
 import { fieldsIn } from '../../../src/core/json.ts'
 import { doubtfulCounts } from '../../../src/core/merge/merge.ts'
-import { readDelivery, resultsJson } from '../../../src/state/writes/client-write.ts'
+import { baseText } from '../../../src/core/write-base.ts'
+import {
+  type ClientWrite,
+  readDelivery,
+  resultsJson,
+} from '../../../src/state/writes/client-write.ts'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { system } from '../../../src/client/system.ts'
@@ -35,8 +40,9 @@ async function shop(isReleased = false) {
       async ask(fields) {
         const asked = fieldsIn(`{${fields}}`)
         const client = JSON.parse(asked.get('client')!) as string
-        const results = await at.state.text.deliver(client, readDelivery(asked.get('data')!))
-        if (line === 'works') return resultsJson(results)
+        const [items, reports] = [readDelivery(asked.get('data')!), new Map<ClientWrite, string>()]
+        const results = await at.state.text.deliver(client, items, undefined, reports)
+        if (line === 'works') return resultsJson(results, items, reports)
         throw new Error('the line is cut')
       },
     })
@@ -229,7 +235,7 @@ async function fleet(aheadNs: bigint, client: 'current' | '0.5.0' = 'current') {
     read: async () => [timestampOf((await node.store.read('stock'))!)],
     delivered: () => expect.poll(() => status.state.pending, { interval: 2 }).toBe(0),
     /** Delivers a write of another till, which is connected. */
-    other: (kind: 'patch' | 'add', left: number, reportsSteps = true) =>
+    other: (kind: 'set' | 'patch' | 'add', left: number, reportsSteps = true) =>
       node.state.text.deliver('c'.repeat(32), [
         {
           kind,
@@ -690,5 +696,116 @@ test.each([
     await delivered()
     await exchange()
     expect(await uncertain()).toEqual(counters)
+  },
+)
+
+test.each([
+  ['patch', 'after', ['left']],
+  ['set', 'after', ['left']],
+  ['patch', 'before', []],
+] as const)(
+  "a slow shop's corrected %s erases a sale at the office that was made %s it: uncertain are %j",
+  async (op, when, counters) => {
+    const { node, office, connect, pass, other, delivered, correct, exchange, uncertain } =
+      await fleet(-MINUTES_NS)
+    pass(900_000)
+    const till = await connect()
+    till.lost()
+    await till.write(stock('add', -1))
+    pass()
+    await other(op, 10)
+    pass()
+    if (when === 'after') await till.write(stock('add', -3))
+    await correct()
+    pass()
+    const moved = await connect('works', true, office)
+    await delivered()
+    await office.store.merge([(await node.store.newest('stock'))!], { peer: node.store.nodeId })
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 10 }, counters])
+    expect(doubtfulCounts((await node.store.newest('stock'))!)).toEqual(counters)
+    await moved.write(stock('patch', 7))
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 7 }, []])
+  },
+)
+
+test.each([
+  ['is right', 0n],
+  ['was a day fast', 24n * HOUR_NS],
+])(
+  'a stocktake replaces the earlier offline sale of a till whose clock %s, and is certain',
+  async (_, aheadNs) => {
+    const { office, connect, pass, delivered, exchange, uncertain, setTillClock } = await fleet(0n)
+    setTillClock(aheadNs)
+    const till = await connect()
+    till.lost()
+    await till.write(stock('add', -1))
+    pass()
+    await office.state.patch('stock', { left: 10 })
+    pass()
+    setTillClock(0n)
+    await connect()
+    await delivered()
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 10 }, []])
+  },
+)
+
+test.each(
+  (['set', 'patch'] as const).flatMap((op) =>
+    (
+      [
+        'the office after the merge',
+        'the office before the merge',
+        'the shop, with its own clock set back',
+      ] as const
+    ).map((to) => [op, to] as const),
+  ),
+)(
+  'a waiting %s that replaces a later, corrected value is a conflict, if a till sends it to %s',
+  async (op, to) => {
+    const {
+      node,
+      office,
+      status,
+      connect,
+      pass,
+      other,
+      read,
+      delivered,
+      correct,
+      exchange,
+      setTillClock,
+    } = await fleet(MINUTES_NS)
+    const staysAtShop = to.startsWith('the shop')
+    if (staysAtShop) setTillClock(MINUTES_NS)
+    const till = await connect()
+    till.lost()
+    const seen = await read()
+    const base = baseText(seen[0]!, { left: 0 }, op === 'patch' ? { left: 1 } : undefined, [])!
+    await till.write(stock(op, 1), undefined, seen, [base])
+    pass()
+    await other('patch', 2)
+    setTillClock(0n)
+    await correct()
+    if (to === 'the office after the merge') await exchange()
+    pass(900_000)
+    await connect('works', true, staysAtShop ? node : office)
+    await delivered()
+    if (to === 'the office before the merge') {
+      const [ofShop, ofOffice] = [
+        await node.store.newest('stock'),
+        await office.store.newest('stock'),
+      ]
+      const merges = [
+        await office.store.merge([ofShop!], { peer: node.store.nodeId }),
+        await node.store.merge([ofOffice!], { peer: 'office' }),
+      ]
+      for (const { contests } of merges)
+        expect(contests).toMatchObject([{ loser: { data: '{"left":2}' } }])
+    } else {
+      expect(status.state.conflicts).toEqual([
+        { path: 'stock', fields: ['left'], replaced: { left: 2 } },
+      ])
+    }
+    expect(await exchange()).toEqual({ left: 1 })
   },
 )
