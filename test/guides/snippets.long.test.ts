@@ -81,10 +81,14 @@ async function partsOf({ code, dir, node }: Scene) {
   const own = openers(dir)
   await node.state.set('settings/till', { printer: 'usb' })
   await node.state.set('stock/lamp', { left: 10 })
+  if (code.includes('tasks/7')) await node.state.set('tasks/7', { tags: { later: true } })
+  if (code.includes('checklists/7'))
+    for (const position of ['a0', 'a1', 'a2']) await node.state.push('checklists/7/*', { position })
+  const options = code.includes('sync.keep(') ? { offline: true } : {}
   if (code.includes('.consume(')) await node.events.put(events.generateKey(), 21)
   return {
     ...{ ...own, React, applySetting: client.applySetting },
-    ...{ url: node.url, client: own.connect(node.url) },
+    ...{ url: node.url, client: own.connect(node.url, options) },
     server: code.includes('server.use(') ? await own.createServer({}) : node,
     cluster: code.includes('.worker(') && (await withWork(own.createCluster(), node)),
   }
