@@ -36,7 +36,7 @@ export const RUN_ELSEWHERE = [
   ['docs/operate/deploy.md', 'npm run release', '.ci/smoke'],
   ['docs/coming-from/alldata.md', 'AlldataServer', 'test/guides/coming-from.long.test.ts'],
   ['docs/coming-from/pantheon.md', 'createCluster', 'test/guides/coming-from.long.test.ts'],
-  ['docs/coming-from/pivot.md', 'httpClient', 'test/guides/coming-from.long.test.ts'],
+  ['docs/coming-from/pivot.md', 'createServer', 'test/guides/coming-from.long.test.ts'],
   ['docs/features/postgres.md', 'SELECT store', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/postgres.md', '--postgres-replace', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/postgres.md', '--data ./office', 'test/features/postgres/moving.long.test.ts'],

@@ -6,17 +6,18 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
+import { transformSync } from 'esbuild'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { run } from '../cli/command.ts'
 import { freePort } from '../support/free-port.ts'
 import { root } from '../repo/sources.ts'
-import { blocks } from './blocks.ts'
+import { type Block, blocks } from './blocks.ts'
 
 const execute = promisify(execFile)
 const programs = blocks.filter(
-  ({ page, language }) => page.startsWith('docs/coming-from/') && /^[jt]s$/.test(language),
+  ({ page, code }) => page.startsWith('docs/coming-from/') && code.startsWith('import '),
 )
-const nameOf = (page: string) => basename(page, '.md')
+const nameOf = ({ page, language }: Block) => `${basename(page, '.md')}-${language}`
 
 /** A project that has the packed package, with the dependencies of this repository. */
 let dir: string
@@ -34,24 +35,35 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
-/** Saves the program of a page, with other addresses if need be, and returns the name of its file. */
-function saved(page: string, changes: Readonly<Record<string, string>> = {}): string {
-  let { code } = programs.find((program) => program.page === page)!
+/** Saves the first or `nth` program of a page, with other addresses if need be, and returns the name of its file. */
+function saved(page: string, changes: Readonly<Record<string, string>> = {}, nth = 0): string {
+  const program = programs.filter((each) => each.page === page)[nth]!
+  let { code } = program
   for (const [printed, used] of Object.entries(changes)) {
     expect(code).toContain(printed)
     code = code.replaceAll(printed, used)
   }
-  writeFileSync(join(dir, `${nameOf(page)}.mjs`), code)
-  return `${nameOf(page)}.mjs`
+  writeFileSync(
+    join(dir, `${nameOf(program)}.mjs`),
+    transformSync(code, { loader: program.language as 'js' | 'ts' }).code,
+  )
+  return `${nameOf(program)}.mjs`
 }
 
-async function outputOf(page: string): Promise<string> {
-  return (await execute(process.execPath, [saved(page)], { cwd: dir, timeout: 120_000 })).stdout
+async function outputOf(page: string, nth = 0): Promise<string> {
+  return (await execute(process.execPath, [saved(page, {}, nth)], { cwd: dir, timeout: 120_000 }))
+    .stdout
 }
 
 test('each program compiles under tsc --strict, and has a test below', async () => {
-  const files = programs.map(({ page }) => `${nameOf(page)}.mts`)
-  expect(files).toEqual(['alldata.mts', 'pantheon.mts', 'pivot.mts', 'pouchdb.mts'])
+  const files = programs.map((program) => `${nameOf(program)}.mts`)
+  expect(programs.map(nameOf)).toEqual([
+    'alldata-ts',
+    'pantheon-ts',
+    'pivot-ts',
+    'pivot-js',
+    'pouchdb-js',
+  ])
   for (const [at, { code }] of programs.entries()) writeFileSync(join(dir, files[at]!), code)
   const tsc = join(root, 'node_modules/typescript-7/bin/tsc')
   const flags = '--strict --noEmit --module nodenext --target es2023 --types node'.split(' ')
@@ -105,8 +117,12 @@ test('the program for pantheon deals out keys, and again after a death', async (
   expect(output).toMatch(/^node-2 died \[( 'feed-\d',?){4} \]$/m)
 })
 
+test('the usage of pivot writes at a node whose leader is gone', async () => {
+  expect(await outputOf('docs/coming-from/pivot.md')).toBe("[ 'settings', 'users/ada' ]\n")
+})
+
 test('the program for pivot fills an external store through its own HTTP client', async () => {
-  const output = await outputOf('docs/coming-from/pivot.md')
+  const output = await outputOf('docs/coming-from/pivot.md', 1)
   expect(output).toMatch(/^shop calls GET \/_pivot\/pivot\/users/m)
   expect(output).toMatch(/^the shop has \{"since":\d+\}$/m)
   expect(readdirSync(join(dir, 'shop-users'))).not.toEqual([])

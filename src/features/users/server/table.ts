@@ -6,7 +6,7 @@ const duration = whole('<ms>', 1000, 365 * 86_400_000)
 export const userOptions = group('Access', {
   peopleFromLeader: {
     kind: toggle,
-    text: 'Take [users and tokens](users.md) from the leader, and keep them for when it is unreachable. Callers then need a token.',
+    text: 'Take [users and tokens](operate/users.md) from the leader, and keep them for when it is unreachable. Callers then need a token.',
     default: false,
   },
   sessionMs: {
