@@ -2,7 +2,7 @@
  * Measures a till and a node where speed counts. The short set of all questions, in about 30 minutes: ours beside
  * another program or the bare limit, measured in turn in the same run. It is what `npm run bench` runs without a name.
  *
- * It prints the table, and writes the same to bench.json. `--write` puts it into docs/performance.md and README.md too,
+ * It prints the table, and writes the same to bench.json. `--write` puts it into docs/performance.md too,
  * `--entries 10000,100000` asks the questions with a size on other sizes, and `--only TEXT,TEXT` asks only those whose
  * name has one of the texts. Programs to compare with are found on the PATH.
  */

@@ -1,5 +1,4 @@
 import { inStep, type ServedNode, startNode, untilStatus } from '../lib/node.ts'
-import { figure } from './print.ts'
 import type { DataSet, Row } from './row.ts'
 
 /** Each status costs the node some of its time. */
@@ -8,10 +7,7 @@ const ASK_MS = 50
 /** Measures how fast a new node fetches all that its leader holds. */
 export async function* firstSync({ entries, node }: DataSet): AsyncGenerator<Row> {
   const ours = await syncRate(node, entries)
-  yield {
-    ...{ question: 'first sync of a new node', entries, ours, unit: 'entries/s' },
-    headline: `A new node fetches ${entries.toLocaleString('en')} entries in ${figure(entries / ours)} seconds.`,
-  }
+  yield { question: 'first sync of a new node', entries, ours, unit: 'entries/s' }
 }
 
 async function syncRate(leader: ServedNode, entries: number): Promise<number> {

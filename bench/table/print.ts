@@ -70,30 +70,17 @@ export function machine(): string {
   return `${cpus().length} × ${cpu!.model.trim()}, ${memory} GiB of memory, Node ${process.version}`
 }
 
-export function figure(value: number): string {
+function figure(value: number): string {
   if (Number.isNaN(value)) return ''
   return value >= 100 || value === 0 ? Math.round(value).toLocaleString('en') : value.toPrecision(3)
 }
 
-/** Puts a section into the manual. The README gets two of the comparisons too, and the headlines of the rest. */
-export async function writeSection(
-  { name, rows, table }: Section,
-  footnote: string,
-): Promise<void> {
-  const headlines = new Map(
-    rows.flatMap(({ question, headline }) => (headline ? [[question, `- ${headline}`]] : [])),
-  )
-  await place('docs/performance.md', name, `${table}\n\n${footnote}`)
-  if (name === 'till' || name === 'couchdb') await place('README.md', name, table)
-  if (headlines.size > 0) await place('README.md', 'figures', [...headlines.values()].join('\n'))
-}
-
-/** Puts a text between the two comments of that name. */
-async function place(page: string, name: string, text: string): Promise<void> {
-  const file = fileURLToPath(new URL(`../../${page}`, import.meta.url))
+/** Puts a section into the manual, between the two comments of its name. */
+export async function writeSection({ name, table }: Section, footnote: string): Promise<void> {
+  const file = fileURLToPath(new URL('../../docs/performance.md', import.meta.url))
   const [begin, end] = [`<!-- ${name} -->`, `<!-- end of ${name} -->`]
   const [before, after] = readFileSync(file, 'utf8').split(new RegExp(`${begin}[^]*${end}`))
-  const placed = [before, begin, '\n\n', text, '\n\n', end, after].join('')
+  const placed = [before, begin, '\n\n', table, '\n\n', footnote, '\n\n', end, after].join('')
   const options = await resolveConfig(file)
   writeFileSync(file, await format(placed, { ...options, filepath: file }))
 }

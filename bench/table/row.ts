@@ -27,8 +27,6 @@ export interface Row {
   /** Another section has Skerry's figure for this question, so the table shows only this row's ratios. */
   readonly ratiosOnly?: boolean
   readonly goal?: Goal
-  /** A sentence with the figure, for the README; of a question with several sizes the last one counts. */
-  readonly headline?: string
 }
 
 /** Data on which all questions with a size are asked, one after the other. */

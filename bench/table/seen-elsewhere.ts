@@ -6,7 +6,6 @@ import { NatsClient, startNats } from '../lib/nats.ts'
 import { inStep, startNode, untilStatus } from '../lib/node.ts'
 import { isInstalled } from '../lib/program.ts'
 import { builtClient } from '../lib/side.ts'
-import { figure } from './print.ts'
 import type { Row } from './row.ts'
 
 const NODES = 3
@@ -140,7 +139,6 @@ export async function* seenElsewhere(): AsyncGenerator<Row> {
   yield {
     question: 'write on one node → seen by a client of another, p50',
     ...{ ours: ours!.value, unit: 'ms', peers, bare: least! },
-    headline: `A client of another node sees a write after ${figure(ours!.value)} ms, on two disks by then.`,
     ...(isInstalled('etcd') && { goal: { bound: '≤', value: 0.8 } }),
   }
 }

@@ -8,7 +8,6 @@ import { clientOf, type ServedNode, startNode } from '../lib/node.ts'
 import { isInstalled } from '../lib/program.ts'
 import { type WriteOne, writeRates } from '../lib/rate.ts'
 import { startRedis } from '../lib/redis-watch.ts'
-import { figure } from './print.ts'
 import type { Row } from './row.ts'
 
 const BARE = 'bare Node: JSON over a WebSocket into a synced log'
@@ -102,7 +101,6 @@ export async function* socketWrites(): AsyncGenerator<Row> {
     question: 'durable writes of one client over its socket, 64 at once',
     ...{ ours, unit: 'writes/s', peers: [...rates].map(([name, value]) => ({ name, value })) },
     bare: { name: BARE, value: least },
-    headline: `One client gets ${figure(ours)} durable writes a second over its socket.`,
     ...(isInstalled('redis-server') && { goal: { bound: '≥', value: 0.5 } }),
   }
 }

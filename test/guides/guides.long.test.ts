@@ -29,7 +29,7 @@ test(
           expect(await run(`node ${name}`)).toBe(printed)
         }
       }
-      if (step !== 2) return
+      if (step !== 1) return
       said.push(await run('curl -s "$SKERRY_URL/users/*"'))
       const rows = String.raw`id;name;zip\r\nmia@example.org;Zoë;01067\r\n`
       await run(`printf '${rows}' > people.csv`)
