@@ -56,6 +56,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     { names: ['enroll'], load: async () => (await import('./admin/enroll.ts')).addEnroll },
     { names: ['person'], load: async () => (await import('./admin/person.ts')).addUserCommands },
     { names: ['leader'], load: async () => (await import('./admin/leader.ts')).addLeader },
+    { names: ['devices'], load: async () => (await import('./admin/devices.ts')).addDevices },
     { names: ['refused'], load: async () => (await import('./admin/refused.ts')).addRefused },
     { names: ['webhook'], load: async () => (await import('./admin/webhook.ts')).addWebhook },
     { names: ['retire'], load: async () => (await import('./admin/retire.ts')).addRetire },

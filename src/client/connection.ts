@@ -72,6 +72,8 @@ export interface Hello {
   readonly renames?: boolean
   /** True if the node accepts `seen`, `serial`, `stepMs` and `base` with a delivered write. */
   readonly causal?: boolean
+  /** True if the node keeps a list of devices. */
+  readonly devices?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }
@@ -93,6 +95,9 @@ export interface ConnectionHost {
 export interface Target extends DialTarget, TokenSource {
   /** True to have the node refuse this client's doubtful calls. */
   readonly strict?: boolean
+  readonly appVersion?: string | undefined
+  /** The name of the device's storage; undefined without offline mode. */
+  readonly name?: string | undefined
   /** True if the token identifies the device rather than a user. */
   readonly device?: boolean
 }
@@ -335,11 +340,14 @@ export class Connection {
     this.#retries = 0
     this.#listen(socket)
     this.#resetIdleTimer()
-    const { urls } = this.#target
+    const { urls, name, appVersion } = this.#target
     if (url !== urls[0]) this.#returnLater(urls.slice(0, urls.indexOf(url)), tokens)
     // A browser shows nothing of a message before its end, so a long one would look like a dead connection.
     if (hello.pieces) socket.send('{"id":0,"op":"ping","path":"pieces"}')
     if (this.#target.strict) socket.send('{"id":0,"op":"ping","path":"strict"}')
+    // Offline mode reports the version with the id of its storage.
+    if (hello.devices && appVersion && !name)
+      socket.send(`{"id":0,"op":"ping","path":"device","data":${JSON.stringify({ appVersion })}}`)
     this.#host.opened({ ...hello, time: BigInt(fields.get('time')!) })
   }
 

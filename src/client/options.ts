@@ -1,3 +1,4 @@
+import { isAppVersion } from '../core/devices.ts'
 import type { Migrations } from '../core/migration.ts'
 import { type Mistake, warningOnce } from '../core/strictness.ts'
 import type { Target } from './connection.ts'
@@ -58,14 +59,17 @@ export interface ClientOptions<Kept extends string | KeptList = string> {
   readonly migrations?: Migrations
   /** True refuses calls that are probably mistakes with SKERRY_CALL_DOUBTFUL. Default false: the console warns once. */
   readonly strict?: boolean
+  /**
+   * The version of your app, in up to 64 printable characters. The node shows it in its list of devices. Default none.
+   * @example '2.1'
+   */
+  readonly appVersion?: string
 }
 
 /** The options with each form of `keep`. */
 export type AnyClientOptions = ClientOptions<string | KeptList>
 
 interface ResolvedClientOptions extends Target {
-  /** The name of the device's storage; undefined without offline mode. */
-  readonly name: string | undefined
   readonly storage: OpenEngine | undefined
   readonly encryption: DeviceEncryption | undefined
   readonly keep: readonly KeptTarget[]
@@ -90,6 +94,7 @@ const NAMES: readonly string[] = [
   'encryption',
   'migrations',
   'strict',
+  'appVersion',
 ] satisfies (keyof ClientOptions)[]
 
 /** Validates a client's options, and fills in the defaults. Throws SKERRY_CLIENT_OPTION_INVALID. */
@@ -115,10 +120,13 @@ export function resolveClientOptions(
   const addresses = [url].flat()
   const urls = addresses.map((address) => liveUrl(address, platform.globals))
   if (urls.length === 0) throw clientError('CLIENT_OPTION_INVALID', 'url', 'the list is empty')
-  const { strict = false } = options
+  const { strict = false, appVersion } = options
+  if (appVersion !== undefined && !isAppVersion(appVersion))
+    refuse('appVersion', 'use 1 to 64 printable characters')
   const warn = warningOnce((message) => platform.globals.console?.warn(`Skerry: ${message}`))
   return Object.freeze({
     strict,
+    appVersion,
     warn,
     report: (mistake: Mistake | undefined) => {
       if (!mistake) return

@@ -19,6 +19,7 @@ import type { AccessControl } from './access-control.ts'
 import type { NodeStatus } from './health/health.ts'
 import type { Links } from './links/links.ts'
 import type { SocketOperation } from './sockets/live.ts'
+import type { DeviceList } from './sockets/device-list.ts'
 import type { RefusedWrites } from './sockets/refused.ts'
 import type { Operation } from './operation.ts'
 import type { Table } from './options/option.ts'
@@ -131,6 +132,7 @@ export interface NodeParts {
   readonly app: FastifyInstance
   readonly links: Links
   readonly refusedWrites: RefusedWrites
+  readonly devices: DeviceList
   readonly features: readonly BuiltInFeature[]
   /** All features of the node, both built-in and added by the application. More may be added until it listens. */
   readonly allFeatures: readonly Feature[]

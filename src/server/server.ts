@@ -53,6 +53,7 @@ import { METHODS, restRoutes } from './rest/rest.ts'
 import { retryAfterDamage, untilSalvaged } from './salvage.ts'
 import { stateOn } from './state.ts'
 import { syncOptions } from './sync-options.ts'
+import { DeviceList } from './sockets/device-list.ts'
 import { RefusedWrites } from './sockets/refused.ts'
 import { SocketTargets } from './sockets/targets.ts'
 import { Upgrades } from './sockets/upgrade.ts'
@@ -108,6 +109,7 @@ export class Server {
   readonly #protocol: PeerProtocol | undefined
   readonly #links: Links
   readonly #refusedWrites: RefusedWrites
+  readonly #devices: DeviceList
   readonly #live: LiveSockets
   readonly #upgrades: Upgrades
   readonly #lag: LagWatch
@@ -149,6 +151,9 @@ export class Server {
     this.#lag = this.#createLagWatch(log)
     this.#refusedWrites = new RefusedWrites(store, env, (error) =>
       this.#logger.warn({ err: error }, 'the reports of refused writes could not be read'),
+    )
+    this.#devices = new DeviceList(store, env, (error) =>
+      this.#logger.warn({ err: error }, 'the list of devices could not be saved'),
     )
     this.#live = this.#createLiveSockets()
     this.#upgrades = this.#createUpgrades()
@@ -362,7 +367,7 @@ export class Server {
     this.#text.close()
     await budget.within(CLOSE_MS, this.#upgrades.close())
     this.#upgrades.terminate()
-    await budget.within(CLOSE_MS, this.#refusedWrites.stop())
+    await budget.within(CLOSE_MS, Promise.all([this.#refusedWrites.stop(), this.#devices.stop()]))
     this.app.server.closeAllConnections()
     this.#inFlight.abort()
     await whole.within(CLOSE_MS, closed)
@@ -380,6 +385,7 @@ export class Server {
       features,
       allFeatures: this.#features,
       refusedWrites: this.#refusedWrites,
+      devices: this.#devices,
       fresh,
     }
     for (const feature of features) feature.attach?.(parts)
@@ -454,6 +460,7 @@ export class Server {
       logger: this.#logger,
       options: this.#options,
       refused: this.#refusedWrites,
+      devices: this.#devices,
       countRefusal: (code) => this.#refused(code),
       operation: (op) =>
         this.#builtIn.find((one) => one.socketOperations?.[op])?.socketOperations?.[op],

@@ -81,6 +81,8 @@ const BACKED_UP = {
 
   /** Each device's report of its refused writes. */
   refused: 'refused/',
+  /** Each device's user, app version and last connection, and the time up to which devices were dropped. */
+  device: 'device/',
   /** The last fetched keys of the identity provider. */
   jwks: 'jwks',
   /** The paths with uncertain counters, so that their finding outlasts a restart. */

@@ -55,6 +55,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['history', '--since', '1h'],
   ['forget', 'north'],
   ['refused'],
+  ['devices'],
   ['refused', '--dismiss', 'a'],
   ['webhook', 'list'],
   ['webhook', 'skip', 'a'],

@@ -18,6 +18,7 @@ export interface OfflineHost extends Requester {
   /** The base name of the offline storage. The device's first user gets this name; later users get it numbered. */
   readonly name: string
   readonly directory: string
+  readonly appVersion?: string | undefined
   readonly storage: OpenEngine | undefined
   readonly encryption: DeviceEncryption | undefined
   readonly migrations?: Migrations | undefined

@@ -1,3 +1,4 @@
+import type { DeviceReport } from '../../core/devices.ts'
 import type { BranchAnswer, Question } from '../../core/hash-tree.ts'
 import { elementsIn, fieldsIn } from '../../core/json.ts'
 import type { RefusalReport } from '../../core/refusal-report.ts'
@@ -22,6 +23,10 @@ export async function askTime(node: Requester): Promise<bigint | undefined> {
 
 export async function reportRefusals(node: Requester, report: RefusalReport): Promise<void> {
   await node.ask(`"op":"ping","data":${JSON.stringify(report)}`)
+}
+
+export async function reportDevice(node: Requester, report: DeviceReport): Promise<void> {
+  await node.ask(`"op":"ping","path":"device","data":${JSON.stringify(report)}`)
 }
 
 /** The position of a write in its outbox, by which a node recognises it under any client id. */

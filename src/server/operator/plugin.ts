@@ -38,6 +38,12 @@ export const operations: Record<string, Operation> = {
     errors: [408, 413, 415],
     body: JSON_BODY,
   },
+  'GET /_skerry/devices': {
+    summary:
+      'Lists a page of the devices, with totals by the version of their app, as `{"devices":[…],"total","versions":[…],"unidentified"}`.',
+    answers: { 200: ref('Any') },
+    query: ['page', 'limit', 'filter', 'appVersion'],
+  },
   'GET /_skerry/withheld': {
     summary:
       'Lists up to 1,000 withheld versions after the path `after`, as `{"count","withheld":[…]}`, with `next` if there are more.',
@@ -65,6 +71,7 @@ export const operator: Plugin = {
     const { auditRoute } = await import('./audit.ts')
     const { recoverRoute } = await import('./recover.ts')
     const { refusedRoute } = await import('./refused.ts')
+    const { devicesRoute } = await import('./devices.ts')
     let node: NodeParts
     return {
       name: 'operator',
@@ -78,6 +85,7 @@ export const operator: Plugin = {
         leaderRoute(app, links)
         auditRoute(app, node)
         refusedRoute(app, node.refusedWrites)
+        devicesRoute(app, node)
         recoverRoute(app, links)
       },
     }

@@ -20,6 +20,7 @@ import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
 import { clientOf, endConnection } from '../access/client.ts'
 import { redactedCommitment } from '../access/policy.ts'
 import { allowedRange } from '../access/readable.ts'
+import type { DeviceList } from './device-list.ts'
 import { greetedPermissions, keptIn } from './devices.ts'
 import type { LeaderStanding } from '../../core/fleet/report.ts'
 import { readTimeMistake } from '../../core/query/milliseconds.ts'
@@ -78,6 +79,7 @@ export interface LiveContext {
   readonly countRefusal: (code: string) => void
   readonly options: { readonly maxClockDriftMs: number; readonly bodyLimitBytes: number }
   readonly refused: RefusedWrites
+  readonly devices: DeviceList
   /** Returns the handler that an optional feature has registered for the WebSocket request type `op`, if any. */
   readonly operation: (op: string) => SocketOperation | undefined
   readonly leader: () => LeaderStanding | undefined
@@ -170,6 +172,7 @@ class LiveSocket {
       this.#applyBackpressure()
     })
     this.#greet()
+    context.devices.opened(this)
     this.#connection = { caller: clientOf(peer.principal, this.#remote), ended: new Set() }
     this.#inbox = new Inbox(context.capacity, this.#connection.caller, {
       joined: () => (this.#outbox.joins = true),
@@ -212,6 +215,7 @@ class LiveSocket {
       pieces: true,
       renames: true,
       causal: true,
+      devices: true,
       alone: this.#context.isAlone(),
       conditions: true,
       ...greetedPermissions(this.#peer.principal),
@@ -324,9 +328,13 @@ class LiveSocket {
     return this.#deviceClock
   }
 
-  /** Answers a client's ping, with the node's time if asked. A ping may also report the client's rejected writes. */
+  /** Answers a client's ping, with the node's time if asked. A ping may also report the device or its rejected writes. */
   #ping({ path, data, version }: LiveRequest): string | Promise<string> {
-    const { refused, store } = this.#context
+    const { refused, devices, store } = this.#context
+    if (path === 'device') {
+      devices.note(this, this.#peer.principal, data)
+      return 'null'
+    }
     if (path === 'strict') this.#isStrict = true
     if (path === 'pieces') this.#outbox.cuts = true
     if (path === 'time') this.#watchedClock().measured(version === 'steps')
@@ -426,6 +434,7 @@ class LiveSocket {
 
   #closed(): void {
     this.#context.refused.forget(this)
+    this.#context.devices.closed(this)
     this.#isClosed = true
     endConnection(this.#connection.ended)
     this.#applyBackpressure()

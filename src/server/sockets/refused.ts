@@ -88,8 +88,7 @@ export class RefusedWrites {
   async note(socket: object, principal: Principal, data: string): Promise<void> {
     const given = reportIn(data)
     const { count, path, code, deviceIds } = given
-    // An id lets its holder withdraw the report, so the status shows only a hash.
-    const devices = deviceIds.map((id) => this.#env.hash(id).slice(0, 16))
+    const devices = deviceIds.map((id) => publicIdOf(this.#env, id))
     const [device] = devices
     const client = principal.authenticated ? principal.name : ''
     const received: RefusedOnClient = {
@@ -132,6 +131,10 @@ export class RefusedWrites {
     return { count: all.reduce((sum, { count }) => sum + count, 0), named: all.slice(0, MAX_NAMED) }
   }
 
+  countsByDevice(): ReadonlyMap<string | undefined, number> {
+    return new Map(this.#all().map(({ device, count }) => [device, count]))
+  }
+
   #all(): RefusedOnClient[] {
     const all = new Map<string | object, RefusedOnClient>(this.#stored)
     for (const [socket, report] of this.#connected) all.set(report.device ?? socket, report)
@@ -165,8 +168,7 @@ export class RefusedWrites {
 
   #mayStore(principal: Principal, client: string, devices: readonly string[]): boolean {
     // The visitors of a public, read-only node must leave nothing on its disk.
-    if (!principal.authenticated && greetedPermissions(principal).rights.write.length === 0)
-      return false
+    if (isAnonymousReader(principal)) return false
     const others = [...this.#stored.values()].filter(({ device }) => !devices.includes(device!))
     const ofUser = others.filter((report) => report.client === client)
     return others.length < MAX_STORED && ofUser.length < MAX_STORED_OF_USER
@@ -186,6 +188,15 @@ export class RefusedWrites {
       throw error
     }
   }
+}
+
+/** A device's id lets its holder withdraw its reports, so operators see only a hash. */
+export function publicIdOf(env: Env, id: string): string {
+  return env.hash(id).slice(0, 16)
+}
+
+export function isAnonymousReader(principal: Principal): boolean {
+  return !principal.authenticated && greetedPermissions(principal).rights.write.length === 0
 }
 
 function reportIn(data: string): Required<RefusalReport> {
@@ -208,7 +219,7 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value.length <= MAX_REPORT_TEXT
 }
 
-function areIds(ids: unknown): boolean {
+export function areIds(ids: unknown): boolean {
   return (
     Array.isArray(ids) &&
     ids.length <= MAX_DEVICE_IDS &&

@@ -154,7 +154,8 @@ test('a device without room for the new layout evicts nothing for it', async () 
   quota.bytes = quota.used + 40
   const tab = open(current, node.url)
   await tab.sync.caughtUp()
-  expect([refusals, tab.sync.state.noRoomFor]).toEqual([1, []])
+  // The layout and the device's id are each tried once.
+  expect([refusals, tab.sync.state.noRoomFor]).toEqual([2, []])
   await tab.close()
   for (const build of [current, released])
     expect(await offline(build, 'articles/*', 'notes/*')).toEqual([ARTICLES, NOTES])

@@ -55,6 +55,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'POST /_skerry/people/:id/unlock': [OPERATORS],
   'GET /metrics': [MONITORS],
   'GET /_skerry/status': [MONITORS],
+  'GET /_skerry/devices': [MONITORS],
   'GET /*': [READERS],
   'POST /*': [WRITERS],
   'PATCH /*': [WRITERS],

@@ -6,6 +6,7 @@ import { partsOf, withoutBase } from '../parts.ts'
 import {
   CLIENT_KEY,
   type ClientRecord,
+  DEVICE_KEY,
   keyOf,
   type OutboxRow,
   outboxRowOf,
@@ -242,8 +243,10 @@ export class OutboxStore {
   /** Sets the id under which refused writes are reported, unless another tab was first. */
   assignDeviceId(id: string): Promise<void> {
     return this.storage.change(['record'], async (tables) => {
-      if ((await deviceIdsIn(tables)).length === 0)
-        tables.report.put({ key: REPORT_KEY, deviceIds: [id] })
+      if ((await deviceIdsIn(tables)).length > 0) return
+      const [listed = id] = await deviceIdsIn(tables, DEVICE_KEY)
+      tables.report.put({ key: REPORT_KEY, deviceIds: [listed] })
+      tables.report.delete(DEVICE_KEY)
     })
   }
 
@@ -337,8 +340,11 @@ export async function recordIn({ client }: Tables): Promise<ClientRecord> {
   return (await client.get(CLIENT_KEY))!
 }
 
-export async function deviceIdsIn({ report }: Tables): Promise<readonly string[]> {
-  return (await report.get(REPORT_KEY))?.deviceIds ?? []
+export async function deviceIdsIn(
+  { report }: Tables,
+  key: typeof REPORT_KEY | typeof DEVICE_KEY = REPORT_KEY,
+): Promise<readonly string[]> {
+  return (await report.get(key))?.deviceIds ?? []
 }
 
 export function putRecord({ client }: Tables, record: ClientRecord): void {

@@ -314,7 +314,7 @@ export class Device implements Users {
     })
   }
 
-  /** Withdraws the report of the refused writes that an erase is about to discard, while there is a connection. */
+  /** Withdraws the reports of the device and of the refused writes that an erase discards, while there is a connection. */
   reportErase(): void {
     if (this.#current === undefined) return
     const { stored, outbox } = this.#current
@@ -325,6 +325,7 @@ export class Device implements Users {
       refused: outbox.refused.filter(({ write }) => stays(write)),
       deviceIds: outbox.deviceIds,
     })
+    this.#sync?.reportDevice(true)
   }
 
   async close(erase?: EraseOptions): Promise<void> {

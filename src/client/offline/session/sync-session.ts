@@ -2,10 +2,11 @@ import { MAX_REPORT_TEXT, type RefusalReport } from '../../../core/refusal-repor
 import type { Hello } from '../../connection.ts'
 import { clientError } from '../../error.ts'
 import type { OfflineHost } from '../host.ts'
-import { askTime, reportRefusals } from '../node-requests.ts'
+import { askTime, reportDevice, reportRefusals } from '../node-requests.ts'
 import type { Outbox } from '../outbox/outbox.ts'
 import { withLiveClock } from '../outbox/timestamps.ts'
 import { partsOf } from '../parts.ts'
+import { listedIdsOf } from './device-ids.ts'
 import type { UserSession } from './user-session.ts'
 
 /** The part of a device that a connection uses. */
@@ -29,6 +30,8 @@ export class SyncSession {
   #requeued: Promise<void> | undefined
   /** The last report of refused writes, as JSON. A storage that never had any sends none. */
   #reported = JSON.stringify(reportOf([], []))
+  /** The ids that this connection has reported for the node's list of devices. */
+  #listedIds: readonly string[] | undefined
 
   constructor(host: OfflineHost, users: Users, greeting: Hello) {
     this.#host = host
@@ -65,7 +68,31 @@ export class SyncSession {
 
   /** Lets a session that has just become the current one sync over this connection. */
   attach(session: UserSession): void {
-    if (this.#hello) this.#requeued = session.connect(this.#hello)
+    const hello = this.#hello
+    if (!hello) return
+    const requeued = session.connect(hello)
+    this.#requeued = hello.devices
+      ? Promise.all([requeued, this.#identify(session, hello)]).then(() => undefined)
+      : requeued
+  }
+
+  async #identify(session: UserSession, { principal = '' }: Hello): Promise<void> {
+    if (this.#listedIds || this.#users.isDraining(principal)) return
+    // A storage that is full or fails has no id. Its version then counts only while it is connected.
+    const ids = await listedIdsOf(session, this.#host.platform).catch(() => [])
+    if (this.signal.aborted || session.isClosed) return
+    this.#listedIds = ids
+    this.reportDevice()
+  }
+
+  /** Puts the storage on the node's list of devices, or takes it off. */
+  reportDevice(erased = false): void {
+    const [deviceIds, { appVersion }] = [this.#listedIds, this.#host]
+    // It fails only with its connection, and the next one reports again.
+    if (deviceIds)
+      reportDevice(this.#host, { deviceIds, appVersion, ...(erased && { erased }) }).catch(
+        () => undefined,
+      )
   }
 
   /** Follows a change of the unsent writes or files. */

@@ -71,9 +71,12 @@ export interface RefusedRow extends RefusedWrite {
 
 export const REPORT_KEY = 'report'
 
-/** Names the nodes' records of this storage's refused writes. It exists from the first refusal on. */
+/** Holds the id until the first refusal moves it to {@link REPORT_KEY}, which costs a report at each connection. */
+export const DEVICE_KEY = 'device id'
+
+/** Names the nodes' records of this storage and its refused writes. */
 interface ReportRow {
-  readonly key: typeof REPORT_KEY
+  readonly key: typeof REPORT_KEY | typeof DEVICE_KEY
   /** The id under which they are reported, then the ids that a takeover has replaced. */
   readonly deviceIds: readonly string[]
 }

@@ -1,4 +1,5 @@
 import { skerryError } from '../../../../core/errors.ts'
+import { numberIn } from '../../../../server/http/page-number.ts'
 import type { Search } from './search.ts'
 
 const DEFAULT_PAGE_ROWS = 50
@@ -28,13 +29,6 @@ export function timeIn(query: URLSearchParams, name: string, fallback: number): 
   if (text === null || text === '') return fallback
   if (/^\d{1,15}$/.test(text)) return Number(text)
   throw skerryError('RANGE_INVALID', name, text, 'use milliseconds since 1970')
-}
-
-function numberIn(query: URLSearchParams, name: string, fallback: number): number {
-  const text = query.get(name)
-  if (text === null || text === '') return fallback
-  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text)
-  throw skerryError('RANGE_INVALID', name, text, 'use a whole number from 1 on')
 }
 
 /** True if the row with that index, counted from 0, is on the page. */

@@ -1,0 +1,151 @@
+import { pack, unpack } from '../../core/codec.ts'
+import { type ListedDevice, MAX_DEVICES } from '../../core/devices.ts'
+import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { serial } from '../../core/serial.ts'
+import { RECORD } from '../../store/records.ts'
+import type { Store } from '../../store/store.ts'
+
+const MAX_DEVICES_OF_USER = 1000
+const MAX_UNSEEN_MS = 90 * 86_400_000
+
+/** Limit on the rows that wait for a save, which may keep failing. */
+const MAX_UNSAVED = 2 * MAX_DEVICES
+
+/** A row in which only the time has changed is saved at most this often. */
+export const RESAVE_MS = 3_600_000
+
+/** How long the rows read from a shared store count as current. */
+const RELOAD_MS = 10_000
+
+/** The key of the record that holds `droppedUntilMs`. */
+const DROPPED = 'dropped'
+
+export type DeviceOwner = Pick<ListedDevice, 'user' | 'userName' | 'appVersion'>
+
+interface Row {
+  readonly owner: DeviceOwner
+  lastSeenMs: number
+  /** `lastSeenMs` as the store has it. */
+  savedMs: number
+}
+
+/** The devices that a node has seen. Changes take effect in memory, and are saved in batches. */
+export class DeviceRecords {
+  droppedUntilMs: number | undefined
+  readonly #store: Store
+  readonly #env: Env
+  readonly #inOrder = serial()
+  readonly #rows = new Map<string, Row>()
+  #unsaved = new Set<string>()
+  #loadedMs: number | undefined
+
+  constructor(store: Store, env: Env) {
+    this.#store = store
+    this.#env = env
+  }
+
+  get nowMs(): number {
+    return Number(this.#env.now() / NS_PER_MS)
+  }
+
+  get hasUnsaved(): boolean {
+    return this.#unsaved.size > 0
+  }
+
+  put(device: string, owner: DeviceOwner): void {
+    const known = this.#rows.get(device)
+    if (known && JSON.stringify(known.owner) === JSON.stringify(owner)) return this.touch(device)
+    if (!known && this.#unsaved.size >= MAX_UNSAVED) return this.#noteDropped(this.nowMs)
+    this.#rows.set(device, { owner, lastSeenMs: this.nowMs, savedMs: 0 })
+    this.#unsaved.add(device)
+  }
+
+  /** Updates only the time, since another connection of the device may have reported a newer version. */
+  touch(device: string): void {
+    const row = this.#rows.get(device)
+    if (row === undefined) return
+    row.lastSeenMs = this.nowMs
+    if (Math.abs(row.lastSeenMs - row.savedMs) >= RESAVE_MS) this.#unsaved.add(device)
+  }
+
+  remove(device: string): void {
+    const mayBeStored = this.#loadedMs === undefined || this.#store.lead !== undefined
+    if (this.#rows.delete(device) || (mayBeStored && this.#unsaved.size < MAX_UNSAVED))
+      this.#unsaved.add(device)
+  }
+
+  async read(): Promise<ReadonlyMap<string, Readonly<Row>>> {
+    await this.#inOrder(() => this.#refresh())
+    return this.#rows
+  }
+
+  /** Saves the changes in one commit. After a failure, the next call tries them again. */
+  save(): Promise<void> {
+    return this.#inOrder(async () => {
+      if (!this.hasUnsaved) return
+      await this.#refresh()
+      const keys = [...this.#unsaved]
+      this.#unsaved = new Set()
+      const records = keys.map((key) => {
+        const row = this.#rows.get(key)
+        if (row) row.savedMs = row.lastSeenMs
+        const lastSeenMs = key === DROPPED ? this.droppedUntilMs : row?.lastSeenMs
+        const name = RECORD.device + key
+        if (lastSeenMs === undefined) return { name }
+        return { name, value: pack(JSON.stringify({ ...row?.owner, lastSeenMs })) }
+      })
+      try {
+        await this.#store.saveNotes(records, 'any server')
+      } catch (error) {
+        for (const key of keys) this.#unsaved.add(key)
+        throw error
+      }
+    })
+  }
+
+  async #refresh(): Promise<void> {
+    const ageMs = this.#env.monotonicMs() - (this.#loadedMs ?? -Infinity)
+    if (ageMs >= (this.#store.lead ? RELOAD_MS : Infinity)) await this.#load()
+    this.#dropExcess()
+  }
+
+  async #load(): Promise<void> {
+    const records = await this.#store.notes(RECORD.device)
+    const stored = new Set<string>()
+    for (const { name, value } of records) {
+      const key = name.slice(RECORD.device.length)
+      const { lastSeenMs: savedMs, ...owner } = JSON.parse(unpack(value) as string) as ListedDevice
+      const own = this.#rows.get(key)
+      stored.add(key)
+      if (key === DROPPED) this.droppedUntilMs = Math.max(savedMs, this.droppedUntilMs ?? 0)
+      // A row that was only touched here takes the version that another server has saved.
+      else if (!this.#unsaved.has(key) || own?.savedMs)
+        this.#rows.set(key, { owner, savedMs, lastSeenMs: Math.max(savedMs, own?.lastSeenMs ?? 0) })
+    }
+    for (const key of this.#rows.keys())
+      if (!stored.has(key) && !this.#unsaved.has(key)) this.#rows.delete(key)
+    this.#loadedMs = this.#env.monotonicMs()
+  }
+
+  #dropExcess(): void {
+    const oldestMs = this.nowMs - MAX_UNSEEN_MS
+    const newestFirst = [...this.#rows].sort((a, b) => b[1].lastSeenMs - a[1].lastSeenMs)
+    const keptByUser = new Map<string, number>()
+    let kept = 0
+    for (const [device, { owner, lastSeenMs }] of newestFirst) {
+      const ofUser = keptByUser.get(owner.user) ?? 0
+      if (lastSeenMs >= oldestMs && kept < MAX_DEVICES && ofUser < MAX_DEVICES_OF_USER) {
+        keptByUser.set(owner.user, ofUser + 1)
+        kept++
+      } else {
+        this.remove(device)
+        this.#noteDropped(lastSeenMs)
+      }
+    }
+  }
+
+  #noteDropped(lastSeenMs: number): void {
+    this.droppedUntilMs = Math.max(lastSeenMs, this.droppedUntilMs ?? 0)
+    this.#unsaved.add(DROPPED)
+  }
+}
