@@ -26,7 +26,7 @@ import { type ClientError, clientError, errorIn } from './error.ts'
 import { type ClientFiles, clientFiles } from './files/files.ts'
 import type { Endpoint } from './files/transport.ts'
 import { answerIn, explained, readOf, targetFor } from './find.ts'
-import { Identity, NO_TOKEN, type UserChange, type UserScope } from './identity.ts'
+import { Identity, NO_TOKEN, type UserChange, type UserHandle, type UserScope } from './identity.ts'
 import {
   type Addresses,
   type AnyClientOptions,
@@ -80,6 +80,7 @@ export class Client {
   #lastId = 0
   #hello: Hello | undefined
   #hasTriedConnecting = false
+  #hasUserHandles = false
   #closed = false
 
   /**
@@ -187,6 +188,34 @@ export class Client {
     const scope = this.#identity.expectToken()
     await Promise.all([scope.identified, this.#connection.readTokens(scope)])
     await this.#switched()
+  }
+
+  /**
+   * Returns a handle on the present user, for work that is written later, such as an autosave. Write only while its
+   * `state` is `current`. The listeners of `sync.subscribe` are called when an undecided state is decided.
+   * @throws SKERRY_CLIENT_CLOSED
+   * @example
+   * const author = client.currentUser()
+   * setTimeout(() => author.state === 'current' && client.set('drafts/1', draft), 500)
+   */
+  currentUser(): UserHandle {
+    const scope = this.#scope()
+    const state = (): UserHandle['state'] => {
+      if (scope.state === 'ended') return 'ended'
+      if (this.#closed) return 'closed'
+      const isShown = this.#offline?.shows(scope) ?? !this.#identity.hasUndecided
+      const isCaller = scope.state === 'current' && scope.newest === this.#identity.scope
+      return isShown && isCaller ? 'current' : 'undecided'
+    }
+    this.#hasUserHandles = true
+    return {
+      get state() {
+        return state()
+      },
+      get principal() {
+        return scope.newest.principal
+      },
+    }
   }
 
   async #switched(): Promise<void> {
@@ -659,7 +688,7 @@ export class Client {
       for (const shared of this.#watches.values()) shared.notify()
     if (withdraws) this.sync.change({ ...(offline && unloaded()), ...userIn(this.#hello) })
     // Calls that wait for the sync state also wait for their scope.
-    else if (change || this.sync.state.online) this.sync.change({})
+    else if (change || this.sync.state.online || this.#hasUserHandles) this.sync.change({})
   }
 
   #lost(reason: ClientError | undefined): void {

@@ -37,6 +37,19 @@ export interface UserScope {
   readonly identified: Promise<void> | undefined
 }
 
+/** A live view of the user for whom `client.currentUser()` was called. */
+export interface UserHandle {
+  /**
+   * - `current`: the client's calls, watches and sync state are this user's
+   * - `undecided`: they may be another user's, as after a new opaque token that no node has seen
+   * - `ended`: the user has gone; a later sign-in needs a new handle
+   * - `closed`: the client is closed
+   */
+  readonly state: 'current' | 'undecided' | 'ended' | 'closed'
+  /** The user's id or the token's name; undefined until it is known. */
+  readonly principal: string | undefined
+}
+
 class Scope implements UserScope {
   readonly key: string
   /** The key of the first JWT, which need not be the first token. */
@@ -110,6 +123,10 @@ export class Identity {
   /** The scope of the newest token, and so of the connection. Undefined until the token function has answered. */
   get current(): UserScope | undefined {
     return this.#current
+  }
+
+  get hasUndecided(): boolean {
+    return this.#undecided.length > 0
   }
 
   /** Opens a pending scope, so that further calls wait for the next read of the token. */

@@ -66,6 +66,11 @@ export class Offline {
     return this.#device?.showsFormerUser ?? true
   }
 
+  /** True if the watches and the sync state show this user's storage. Undefined before there is any. */
+  shows(scope: UserScope): boolean | undefined {
+    return this.#device?.shows(scope)
+  }
+
   followUser(): void {
     this.#device?.followUser()
   }

@@ -130,6 +130,10 @@ export class Device implements Users {
     return this.#shown?.state === 'ended'
   }
 
+  shows(scope: UserScope): boolean {
+    return this.#shown?.newest === scope.newest
+  }
+
   session(): Promise<UserSession> {
     return this.#opening
   }
