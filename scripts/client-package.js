@@ -6,7 +6,7 @@ import { dirname, join, posix, relative } from 'node:path'
 const FOLDER = 'dist/client'
 
 /** The exports of the package, and their names in `src/`. */
-const ENTRIES = { '.': 'client', './react': 'react', './vue': 'vue' }
+const ENTRIES = { '.': 'client', './react': 'react', './vue': 'vue', './yjs': 'yjs' }
 
 /** The libraries that become part of the bundle. */
 const BUNDLED = ['@noble/ciphers', '@noble/hashes']
@@ -87,7 +87,9 @@ function manifest() {
     // These three are for tools that ignore `exports`, such as TypeScript with "module": "commonjs".
     main: './cjs/client.js',
     types: './cjs/client.d.ts',
-    typesVersions: { '*': { react: ['./cjs/react.d.ts'], vue: ['./cjs/vue.d.ts'] } },
+    typesVersions: {
+      '*': { react: ['./cjs/react.d.ts'], vue: ['./cjs/vue.d.ts'], yjs: ['./cjs/yjs.d.ts'] },
+    },
     exports: { ...Object.fromEntries(exports), './package.json': './package.json' },
     ...{ peerDependencies, peerDependenciesMeta },
   }

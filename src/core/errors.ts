@@ -3,6 +3,7 @@ import { clientErrors } from './errors/client.ts'
 import { clusterErrors } from './errors/cluster.ts'
 import { commandErrors } from './errors/commands.ts'
 import { deviceErrors } from './errors/device.ts'
+import { documentErrors } from './errors/documents.ts'
 import { encryptionErrors } from './errors/encryption.ts'
 import { eventErrors } from './errors/events.ts'
 import { limitErrors } from './errors/limits.ts'
@@ -27,6 +28,7 @@ const table = {
   ...commandErrors,
   ...clusterErrors,
   ...deviceErrors,
+  ...documentErrors,
   ...encryptionErrors,
   ...eventErrors,
   ...limitErrors,

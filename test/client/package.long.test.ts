@@ -9,6 +9,7 @@ import { scratchDir } from '../cli/command.ts'
 import { outcome } from '../features/files/scene.ts'
 import { root } from '../repo/sources.ts'
 import { runningNode } from '../server/running.ts'
+import { textAt } from './yjs/editor.ts'
 
 /** A project with the packages `skerry-client` and `skerry`, and these of ours. */
 function projectWith(...packages: string[]): string {
@@ -46,6 +47,44 @@ test.each([
     expect(JSON.parse(stdout)).toEqual([Object.keys(client).length, true])
     const sale = await node.state.get<client.FileReference>('sales/1')
     expect(await outcome(node, 'sales/1', sale!.data)).toBe('whole')
+  },
+)
+
+const EDIT = `
+  async function edit({ connect }, { SkerryProvider }, Y, { WebSocket }) {
+    const client = connect(process.argv[2], { WebSocket })
+    const provider = await new SkerryProvider(client, 'texts/1', new Y.Doc()).whenLoaded
+    provider.doc.getText('body').insert(0, 'soup')
+    await provider.destroy()
+    await client.close()
+  }
+  const names = [...process.argv.slice(3), 'yjs', 'ws']`
+
+test.each([
+  ['main.mjs', 'await edit(...(await Promise.all(names.map((name) => import(name)))))'],
+  ['main.cjs', 'edit(...names.map((name) => require(name)))'],
+])("%s edits a text through both packages, with the app's copy of Yjs", async (file, start) => {
+  const [node, cwd] = [await runningNode(), projectWith('yjs', 'ws')]
+  writeFileSync(join(cwd, file), `${EDIT}\n${start}`)
+  for (const names of [
+    ['skerry-client', 'skerry-client/yjs'],
+    ['skerry/client', 'skerry/yjs'],
+  ])
+    await promisify(execFile)(process.execPath, [file, node.url, ...names], { cwd })
+  expect(await textAt(node)).toBe('soupsoup')
+})
+
+test.each(['dist/src', 'dist/client/esm', 'dist/client/cjs'])(
+  'in %s, only the provider and its types import Yjs',
+  (folder) => {
+    const importers = readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
+      .filter((name) => /\.[jt]s$/.test(name) && !/^client.yjs\b/.test(name))
+      .filter((name) =>
+        /(from |import\(|require\()['"][\w./]*\byjs\b/.test(
+          readFileSync(join(root, folder, name), 'utf8'),
+        ),
+      )
+    expect(importers.sort()).toEqual(['yjs.d.ts', 'yjs.js'])
   },
 )
 

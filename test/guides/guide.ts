@@ -83,7 +83,7 @@ export function project(): string {
   const bin = join(dir, 'node_modules', '.bin')
   mkdirSync(bin, { recursive: true })
   symlinkSync(root, join(dir, 'node_modules', 'skerry'))
-  for (const name of ['ws', 'standardwebhooks'])
+  for (const name of ['ws', 'standardwebhooks', 'yjs'])
     symlinkSync(join(root, 'node_modules', name), join(dir, 'node_modules', name))
   symlinkSync(join(root, 'dist'), join(dir, 'dist'))
   symlinkSync(join(root, 'node_modules/.bin/esbuild'), join(bin, 'esbuild'))

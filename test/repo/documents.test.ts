@@ -49,8 +49,13 @@ test('every door is an export of the package, and every export a door', () => {
     const files = { types: `${built}.d.ts`, default: `${built}.js` }
     const cjs = { types: `./dist/client/cjs/${name}.d.ts`, default: `./dist/client/cjs/${name}.js` }
     // Metro and Jest need CommonJS. Node's `require` takes `module-sync`, and so the same classes as its `import`.
-    const others = { 'react-native': cjs, 'module-sync': files, require: cjs }
-    const isOfClient = ['client', 'react', 'vue'].includes(name)
+    // But a program that requires Yjs has its CommonJS build, and the provider must use the same.
+    const others = {
+      'react-native': cjs,
+      ...(name !== 'yjs' && { 'module-sync': files }),
+      require: cjs,
+    }
+    const isOfClient = ['client', 'react', 'vue', 'yjs'].includes(name)
     expected.set(name === 'index' ? '.' : `./${name}`, { ...(isOfClient && others), ...files })
   }
   expect(exports).toEqual(Object.fromEntries(expected))

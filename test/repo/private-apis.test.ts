@@ -32,6 +32,14 @@ const USES = [
     test: 'test/server/limits.test.ts',
   },
   {
+    // Tried with 13.6. A narrower range would fail the installation of apps that use Yjs without the provider.
+    dependency: 'yjs',
+    tried: '>=13',
+    file: 'src/client/yjs/updates.ts',
+    sign: /pendingStructs|pendingDs/,
+    test: 'test/client/yjs/provider.test.ts',
+  },
+  {
     // Tried with 20, 22, 24 and 26. The range stays open, since the code does without this API.
     dependency: 'node',
     tried: '>=20.19',
@@ -61,8 +69,8 @@ const NOT_PATCHES = [
 const shipped = sources().filter((path) => path.startsWith('src/'))
 
 test.each(USES)('the private API of $dependency has one place, and tried versions', (use) => {
-  const { dependencies, engines } = packageFile()
-  const ranges: Record<string, string> = { ...dependencies, ...engines }
+  const { dependencies, peerDependencies, engines } = packageFile()
+  const ranges: Record<string, string> = { ...dependencies, ...peerDependencies, ...engines }
   expect(ranges[use.dependency]).toBe(use.tried)
   expect(shipped.filter((path) => use.sign.test(read(path)))).toEqual([use.file])
   expect(read(use.file)).toContain(use.test.split('/').at(-1))

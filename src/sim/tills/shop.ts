@@ -125,7 +125,7 @@ export class ShopSession {
     const read = readableBy(user).concat(conditional ?? [])
     const hello = {
       ...{ node: store.nodeId, epoch: store.epoch, maxClockDriftMs: DEFAULT_MAX_CLOCK_DRIFT_MS },
-      ...{ principal: user, rights: { read, write: ['**'] }, conditional },
+      ...{ principal: user, rights: { read, write: ['**'], delete: ['**'] }, conditional },
       ...{ batches: true, renames: true, causal: true, keeps: true, conditions: true },
     }
     peer.send(`0\n{"hello":${JSON.stringify(hello)},"time":${store.time()}}`)

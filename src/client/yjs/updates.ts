@@ -1,0 +1,38 @@
+import * as Y from 'yjs'
+import { crc32 } from '../../core/crc32.ts'
+import { clientError } from '../error.ts'
+
+export function docOf(updates: readonly Uint8Array[], gc = true): Y.Doc {
+  const doc = new Y.Doc({ gc })
+  doc.transact(() => updates.forEach((update) => Y.applyUpdateV2(doc, update)))
+  return doc
+}
+
+/** Returns the changes that the document has and the updates lack, if any. */
+export function missingFrom(updates: readonly Uint8Array[], doc: Y.Doc): Uint8Array | undefined {
+  const known = docOf(updates)
+  const difference = Y.encodeStateAsUpdateV2(doc, Y.encodeStateVector(known))
+  // A difference always lists all deletions, so only applying it shows whether it has news.
+  let hasNews = false
+  known.on('update', () => (hasNews = true))
+  Y.applyUpdateV2(known, difference)
+  return hasNews ? difference : undefined
+}
+
+/** True if updates wait for earlier ones. Yjs has no documented way to ask; provider.test.ts checks this one. */
+export function hasGap({ store }: Y.Doc): boolean {
+  return Boolean(store.pendingStructs ?? store.pendingDs)
+}
+
+/** Makes the same update on every device. Its Yjs client id is a hash, since different content must not share one. */
+export function initialUpdate(fill: (doc: Y.Doc) => void): Uint8Array {
+  const madeBy = (clientID: number): Uint8Array => {
+    const doc = Object.assign(new Y.Doc(), { clientID })
+    doc.transact(() => fill(doc))
+    return Y.encodeStateAsUpdateV2(doc)
+  }
+  const id = crc32(madeBy(0))
+  const update = madeBy(id)
+  if (crc32(madeBy(0)) === id) return update
+  throw clientError('CLIENT_OPTION_INVALID', 'initial', 'it must make the same content each time')
+}

@@ -1,0 +1,162 @@
+import * as Y from 'yjs'
+import type { ClientError } from '../error.ts'
+import { documentError } from './error.ts'
+import { type Chunk, decode, encode, encodeCopy } from './format.ts'
+import type { ProviderHost } from './host.ts'
+import type { StoredChunks } from './stored.ts'
+import { missingFrom } from './updates.ts'
+
+/** Each save sends its whole entry, and each entry ends as a tombstone. This size keeps both costs low. */
+const SEAL_BYTES = 1024
+
+/** Yjs merges many updates at once in quadratic time, so the buffer is merged at this length. */
+const MAX_BUFFERED = 100
+
+/** The outbox keeps every version of an entry, and the whole app shares its 10,000 places. */
+const OUTBOX = { delayPerWriteMs: 2, slowFrom: 4000, slowDelayMs: 60_000, limit: 7000 }
+
+/** Turns edits into writes. It overwrites one entry of its own until that is sealed, and then begins the next. */
+export class Writer {
+  /** False for a reader, who must write nothing. */
+  hasEdited = false
+  readonly #host: ProviderHost
+  readonly #stored: StoredChunks
+  readonly #saved: () => void
+  /** The edits that no write carries. */
+  #buffer: Uint8Array[] = []
+  /** The writes under way, each with the edits that it is the first to carry. */
+  readonly #writes = new Map<Promise<void>, readonly Uint8Array[]>()
+  #open: (Chunk & { path: string; node: string | undefined }) | undefined
+  #hasCopied = false
+
+  constructor(host: ProviderHost, stored: StoredChunks, saved: () => void) {
+    this.#host = host
+    this.#stored = stored
+    this.#saved = saved
+  }
+
+  get unsaved(): boolean {
+    return this.#buffer.length > 0 || [...this.#writes.values()].some(({ length }) => length > 0)
+  }
+
+  get hasBuffered(): boolean {
+    return this.#buffer.length > 0
+  }
+
+  get hasRoom(): boolean {
+    return this.#unsent < OUTBOX.limit
+  }
+
+  /** The time by which to put off a save, so that the outbox fills ever more slowly. */
+  get delayMs(): number {
+    return this.#unsent < OUTBOX.slowFrom
+      ? this.#unsent * OUTBOX.delayPerWriteMs
+      : OUTBOX.slowDelayMs
+  }
+
+  get #unsent(): number {
+    const { pending, refused } = this.#host.client.sync.state
+    return pending + refused.length + this.#writes.size
+  }
+
+  add(update: Uint8Array): void {
+    this.hasEdited = true
+    if (this.#buffer.push(update) >= MAX_BUFFERED) this.#buffer = [Y.mergeUpdatesV2(this.#buffer)]
+  }
+
+  /** Drops the buffered edits if the entries have them, as when a Y.Doc is attached a second time. */
+  dropStoredEdits(): void {
+    if (!this.hasBuffered) return
+    this.#buffer = []
+    this.#addMissing()
+    if (!this.unsaved) this.#saved()
+  }
+
+  /** Leaves the open entry unsealed for good, since a further version might not be ordered after the last. */
+  abandonEntry(): void {
+    this.#open = undefined
+  }
+
+  connected(): void {
+    this.#hasCopied = false
+  }
+
+  /** Starts all writes before it returns, so they belong to the present user. Resolves once all edits are stored. */
+  async save(seal: boolean): Promise<void> {
+    const { client, report } = this.#host
+    const { online, storage } = client.sync.state
+    // Without an outbox, each node dates the writes by its own clock.
+    if (!storage && this.#open?.node !== client.node) this.abandonEntry()
+    // Only a new edit brings back a document whose entries are all gone.
+    if (this.#stored.hasVanished && !this.hasBuffered) this.abandonEntry()
+    else if (this.#stored.mayLack && this.hasEdited) this.#addMissing()
+
+    if (this.hasBuffered) {
+      if (!this.hasRoom) {
+        const error = documentError('DOCUMENT_UNSAVED', OUTBOX.limit)
+        report(error)
+        throw error
+      }
+      this.#writeEntry(seal)
+      if (!online && storage && this.hasRoom) this.#copyDocument()
+    } else if (seal && this.#open && this.hasRoom) this.#writeEntry(true)
+    await this.finished()
+  }
+
+  async finished(): Promise<void> {
+    await Promise.all(this.#writes.keys())
+  }
+
+  #addMissing(): void {
+    this.#stored.mayLack = false
+    const stored = this.#stored.all.map(({ update }) => update)
+    const missing = missingFrom(
+      stored.concat(...this.#writes.values(), this.#buffer),
+      this.#host.doc,
+    )
+    if (missing) this.add(missing)
+  }
+
+  #writeEntry(seal: boolean): void {
+    const [open, edits] = [this.#open, this.#buffer.splice(0)]
+    const path = open?.path ?? this.#host.newPath()
+    const update = Y.mergeUpdatesV2(open ? [open.update, ...edits] : edits)
+    const chunk = { update, n: (open?.n ?? 0) + 1, sealed: seal || update.length >= SEAL_BYTES }
+    this.#open = chunk.sealed ? undefined : { ...chunk, path, node: this.#host.client.node }
+    this.#write(path, encode(chunk), edits)
+  }
+
+  /** Offline edits are unreadable without the text under them, which the node may lose meanwhile by a restore. */
+  #copyDocument(): void {
+    if (this.#hasCopied) return
+    const chunks = this.#stored.all
+    const unsent = chunks.filter(({ isConfirmed }) => !isConfirmed)
+    if (unsent.length === chunks.length || unsent.some(({ copy }) => copy)) return
+    this.#hasCopied = true
+    this.#write(this.#host.newPath(), encodeCopy(Y.encodeStateAsUpdateV2(this.#host.doc)), [])
+  }
+
+  /** Does not wait for earlier writes, since each takes 5 s to resolve on a dead connection. */
+  #write(path: string, data: object, edits: readonly Uint8Array[]): void {
+    const { client, report } = this.#host
+    const settle = (error?: ClientError): void => {
+      this.#writes.delete(done)
+      // The outbox keeps and retries a refused write, and `StoredChunks` reports it.
+      if (error && !this.#isRefused(path, data)) {
+        this.#buffer.push(...edits)
+        report(error)
+      }
+      if (edits.length === 0) return
+      if (!this.unsaved) this.#saved()
+      if (error) throw error
+    }
+    const done: Promise<void> = client.set(path, data).then(() => settle(), settle)
+    this.#writes.set(done, edits)
+  }
+
+  #isRefused(path: string, data: object): boolean {
+    return this.#host.client.sync.state.refused.some(
+      ({ write }) => write.path === path && decode(write.data)?.n === decode(data)!.n,
+    )
+  }
+}

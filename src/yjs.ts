@@ -1,0 +1,3 @@
+/** The entry point of `skerry/yjs`; the application provides `yjs`. */
+export type { ProviderEvents } from './client/yjs/events.ts'
+export { deleteDocument, type ProviderOptions, SkerryProvider } from './client/yjs/provider.ts'

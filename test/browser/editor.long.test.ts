@@ -1,0 +1,61 @@
+import type { Page } from 'playwright-core'
+import { expect, test } from 'vitest'
+import { runningNode } from '../server/running.ts'
+import { PageServer } from './bundle.ts'
+import { Browser, shareChromium, whyNoChromium } from './chromium.ts'
+import { Cutter } from './cutter.ts'
+
+shareChromium()
+
+const until = (page: Page, condition: string) =>
+  expect.poll(() => page.evaluate(condition)).toBe(true)
+const shows = (page: Page, text: string) =>
+  expect.poll(() => page.textContent('.cm-content')).toBe(text)
+
+async function type(page: Page, at: 'Home' | 'End', words: string): Promise<void> {
+  await page.click('.cm-content')
+  await page.keyboard.press(at)
+  await page.keyboard.type(words)
+}
+
+test('in Chromium: CodeMirror in two profiles and a second tab keeps all offline edits across a reload', async (context) => {
+  const why = whyNoChromium()
+  if (why !== undefined) context.skip(why)
+  const pages = await PageServer.open('test/browser/pages/editor.ts')
+  const node = await runningNode({ allowedOrigins: [pages.origin] })
+  const cutter = await Cutter.open(Number(new URL(node.url).port))
+  const profiles = [await Browser.open(), await Browser.open()] as const
+  const visit = (profile: Browser, saveMs = 50) =>
+    profile.visit(`${pages.origin}/?node=${cutter.host}&saveMs=${saveMs}`)
+  const [ada, bob] = [await visit(profiles[0]), await visit(profiles[1])]
+  await type(ada, 'Home', 'fish ')
+  await shows(bob, 'fish soup')
+
+  cutter.cut()
+  for (const page of [ada, bob]) await until(page, '!client.sync.state.online')
+  await type(ada, 'Home', 'hot ')
+  await type(bob, 'End', ' with bread')
+  const second = await visit(profiles[0], 60_000)
+  await shows(second, 'hot fish soup')
+  await type(second, 'Home', 'Very ')
+  // This tab saves only when it is hidden.
+  await second.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+  await shows(ada, 'Very hot fish soup')
+  for (const page of [ada, bob]) {
+    await until(page, '!provider.unsaved')
+    await page.reload()
+  }
+  await shows(ada, 'Very hot fish soup')
+  await shows(bob, 'fish soup with bread')
+  await type(bob, 'End', '!')
+
+  cutter.mend()
+  for (const page of [ada, bob, second])
+    await page.evaluate("window.dispatchEvent(new Event('online'))")
+  for (const page of [ada, bob, second]) {
+    await shows(page, 'Very hot fish soup with bread!')
+    await until(page, 'provider.synced && provider.complete && client.sync.state.pending === 0')
+    expect(await page.evaluate('client.sync.state.conflicts')).toEqual([])
+  }
+  expect(profiles.flatMap(({ failures }) => failures)).toEqual([])
+})

@@ -1,0 +1,176 @@
+import { expect, test, vi } from 'vitest'
+import * as Y from 'yjs'
+import { encodeCopy } from '../../../src/client/yjs/format.ts'
+import { deleteDocument, SkerryProvider } from '../../../src/yjs.ts'
+import { runningNode } from '../../server/running.ts'
+import { connected } from '../connected.ts'
+import { NOWHERE, tablet } from '../offline/tablet.ts'
+import { append, attach, GLOB, open, PATH, textAt } from './editor.ts'
+
+const initial = (doc: Y.Doc) => doc.getText('body').insert(0, 'Menu:')
+
+test.each([true, false])(
+  'an edit is saved by itself and reaches a reader, with offline: %s',
+  async (offline) => {
+    const node = await runningNode()
+    const ada = attach(connected(node.url, { offline, strict: true }), { saveMs: 0 })
+    const [saved, synced, status, removed] = [vi.fn(), vi.fn(), vi.fn(), vi.fn()]
+    ada.provider.on('saved', saved)
+    ada.provider.once('synced', synced)
+    ada.provider.on('status', status)
+    ada.provider.on('saved', removed)
+    ada.provider.off('saved', removed)
+    await ada.provider.whenSynced
+    const bob = await open(connected(node.url, { offline }))
+    ada.type('soup')
+    expect(ada.provider.unsaved).toBe(true)
+    await expect.poll(() => [bob.read(), saved.mock.calls.length]).toEqual(['soup', 1])
+    expect(ada.provider).toMatchObject({ unsaved: false, synced: true, complete: true })
+    await Promise.all([ada.provider.destroy(), bob.provider.destroy()])
+    expect(await node.state.list(GLOB)).toMatchObject([{ data: { sealed: true } }])
+    expect([synced.mock.calls, removed.mock.calls]).toEqual([[[true]], []])
+    expect(status).toHaveBeenLastCalledWith({ status: 'connected' })
+    await expect(ada.save('late')).rejects.toMatchObject({ code: 'SKERRY_DOCUMENT_CLOSED' })
+  },
+)
+
+test('initial content appears once, and a reader does not store it', async () => {
+  const node = await runningNode()
+  const start = () => open(connected(node.url), { initial })
+  const [ada, bob, reader] = await Promise.all([start(), start(), start()])
+  await reader.provider.destroy()
+  expect([reader.read(), await node.state.keys(GLOB)]).toEqual(['Menu:', []])
+  await Promise.all([ada.save('a'), bob.save('b')])
+  expect(await textAt(node)).toMatch(/^Menu:(ab|ba)$/)
+})
+
+test('the content of an attached Y.Doc is stored once', async () => {
+  const [node, doc] = [await runningNode(), new Y.Doc()]
+  initial(doc)
+  await attach(connected(node.url), {}, doc).provider.destroy()
+  await (await open(connected(node.url), {}, doc)).provider.destroy()
+  expect([await textAt(node), (await node.state.keys(GLOB)).length]).toEqual(['Menu:', 1])
+})
+
+test('compaction keeps unsealed and unreadable entries', async () => {
+  const node = await runningNode()
+  const client = connected(node.url)
+  await (await open(client)).save('a')
+  await node.state.set(`${PATH}/null`, { v: 2 })
+  await node.state.set(`${PATH}/sum`, {
+    ...encodeCopy(Y.encodeStateAsUpdateV2(new Y.Doc())),
+    sum: 1,
+  })
+  await node.state.set(`${PATH}/bytes`, encodeCopy(new Uint8Array([0, 200])))
+  const kept = await node.state.keys(GLOB)
+  await append(client, 'b', 'c')
+  const { provider, errors } = await open(connected(node.url))
+  expect([await provider.compact(), provider.complete]).toEqual([true, false])
+  expect(errors).toEqual(Array(3).fill('SKERRY_DOCUMENT_DAMAGED'))
+  expect(await node.state.keys(GLOB)).toEqual(expect.arrayContaining(kept))
+  expect(await node.state.keys(GLOB)).toHaveLength(5)
+  expect([...(await textAt(node))].sort().join('')).toBe('abc')
+})
+
+test('a gap makes the text incomplete, and compaction keeps the updates behind it', async () => {
+  const node = await runningNode()
+  await append(connected(node.url, { offline: true }), 'a', 'b', 'c')
+  const first = (await node.state.list(GLOB)).at(-1)!
+  await node.state.delete(first.path)
+  const { provider, read } = await open(connected(node.url))
+  expect([read(), provider.complete, await provider.compact()]).toEqual(['', false, true])
+  await node.state.set(first.path, first.data)
+  await expect.poll(() => provider.complete).toBe(true)
+  expect(await textAt(node)).toBe('abc')
+})
+
+test('an editor compacts by itself at 50 entries', async () => {
+  const node = await runningNode()
+  const { save, provider } = await open(connected(node.url))
+  for (let n = 0; n < 55; n++) await save('x'.repeat(1024))
+  await provider.destroy()
+  expect((await node.state.keys(GLOB)).length).toBeLessThan(10)
+  expect(await textAt(node)).toHaveLength(55 * 1024)
+})
+
+test('offline edits stay readable when the node loses the text under them', async () => {
+  const [node, device] = [await runningNode(), tablet()]
+  await append(await device.visit(node), 'a')
+  await append(await device.start(), 'b', 'c')
+  await node.state.delete(GLOB)
+  await device.visit(node)
+  expect(await textAt(node)).toBe('abc')
+  expect(await node.state.list(GLOB, { where: { copy: true } })).toHaveLength(1)
+})
+
+test('an open editor resends an entry that the node has rolled back', async () => {
+  const node = await runningNode()
+  const { save } = await open(connected(node.url, { offline: true }))
+  await save('a')
+  const [old] = await node.state.list(GLOB)
+  await save('b')
+  await node.state.set(old!.path, old!.data)
+  await expect.poll(() => textAt(node)).toBe('ab')
+})
+
+test.each([true, false])(
+  'a refused edit is reported, and kept for a retry, with offline: %s',
+  async (offline) => {
+    let isLocked = false
+    const write = (_: string, data: unknown) => {
+      if (isLocked) throw new Error('locked')
+      return data
+    }
+    const node = await runningNode({ filters: { [GLOB]: { write } } })
+    const client = connected(node.url, { offline })
+    const { save, errors, provider } = await open(client)
+    await save('a')
+    isLocked = true
+    await expect(save('b')).rejects.toMatchObject({ code: 'SKERRY_FILTER_REFUSED' })
+    expect([errors, provider.unsaved]).toEqual([['SKERRY_FILTER_REFUSED'], !offline])
+    expect((await open(client)).read()).toBe(offline ? 'ab' : 'a')
+    isLocked = false
+    await client.sync.retry()
+    await expect.poll(() => textAt(node)).toBe('ab')
+  },
+)
+
+test('a deletion closes open editors and later ones', async () => {
+  const node = await runningNode()
+  const { save, closed } = await open(connected(node.url))
+  await save('a')
+  const client = connected(node.url, { offline: true, strict: true })
+  await deleteDocument(client, PATH)
+  await expect.poll(() => closed).toEqual(['SKERRY_DOCUMENT_DELETED'])
+  await expect(open(client, { initial })).rejects.toMatchObject({ code: closed[0] })
+  await deleteDocument(client, PATH)
+  expect(await node.state.keys(GLOB)).toEqual([`${PATH}/deleted`])
+})
+
+test('closing the client first makes destroy() report the unsaved edits', async () => {
+  const client = connected(NOWHERE, { offline: true })
+  const { type, provider, closed } = await open(client)
+  type('a')
+  await client.close()
+  expect(closed).toEqual(['SKERRY_CLIENT_CLOSED'])
+  await expect(provider.destroy()).rejects.toMatchObject({ code: closed[0] })
+})
+
+test('invalid arguments are refused', async () => {
+  const client = connected(NOWHERE)
+  let count = 0
+  const varying = (doc: Y.Doc) => doc.getText().insert(0, `${count++}`)
+  for (const options of [
+    { saveMs: NaN },
+    { saveMs: -1 },
+    { delay: 1 },
+    { initial: 'a' },
+    { initial: varying },
+  ])
+    expect(() => attach(client, options as object)).toThrow(`'${Object.keys(options)[0]}'`)
+  expect(() => new SkerryProvider(client, PATH, {} as Y.Doc)).toThrow('two copies of Yjs')
+  for (const path of ['texts/*', '', 'texts/', undefined as never]) {
+    expect(() => new SkerryProvider(client, path, new Y.Doc())).toThrow("'path'")
+    await expect(deleteDocument(client, path)).rejects.toThrow("'path'")
+  }
+})
