@@ -19,12 +19,7 @@ import { foldOps, recountedEntry } from './folds.ts'
 import { formerCounterOps } from './former-counters.ts'
 import type { GroupContext } from './group-context.ts'
 import { IdempotencyKeys } from './idempotency.ts'
-import {
-  deliveryTime,
-  keepsTimestamp,
-  noteUnconfirmedStep,
-  withUncertainCounters,
-} from './late-delivery.ts'
+import { deliveryTime, keepsTimestamp } from './late-delivery.ts'
 import { lostVersion } from './lost-write.ts'
 import { authorName, isRange } from '../entry-store.ts'
 import type { Delivered, Delivery, Write, Writer, Written } from '../entry-store.ts'
@@ -39,6 +34,7 @@ import type { StoreStep } from '../store-engine.ts'
 import { metadataKey } from '../layout.ts'
 import { PurgeLog } from './purge-log.ts'
 import { Staging } from './staging.ts'
+import { noteUnconfirmedStep, withUncertainCounters } from './uncertain-order.ts'
 import { decideInCommit, isFromDeviceOf, withholdingOps } from '../withheld/withholding.ts'
 
 /** Estimated memory of a record beyond its path and data, in characters. Doubled if the path keeps a history. */
