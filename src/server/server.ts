@@ -51,7 +51,7 @@ import { operations } from './openapi/operations.ts'
 import { refuseUnlistedNarrowings } from './rest/narrowing.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
 import { retryAfterDamage, untilSalvaged } from './salvage.ts'
-import { stateOn } from './state.ts'
+import { deviceConflictListener, stateOn } from './state.ts'
 import { syncOptions } from './sync-options.ts'
 import { DeviceList } from './sockets/device-list.ts'
 import { RefusedWrites } from './sockets/refused.ts'
@@ -138,8 +138,7 @@ export class Server {
     this.state = stateOn(store, env, options, {
       committer: { reserve: (asked) => this.#links.reserve(asked) },
       indexes: features.find((feature) => feature.indexes)?.indexes,
-      onDeviceConflict: (conflict) =>
-        this.#builtIn.forEach((feature) => feature.deviceConflict?.(conflict)),
+      onDeviceConflict: this.#deviceConflictListener(),
     })
     this.#text = this.state.text
     logDisk(this.#logger, store)
@@ -413,12 +412,18 @@ export class Server {
     })
     const adapted = this.#protocol?.adapt(own, () => this.#links.sync) ?? own
     const { diagnoseRegion } = this.#builtIn.find((feature) => feature.diagnoseRegion) ?? {}
-    const options = { ...adapted, diagnoseRegion }
+    const options = { ...adapted, diagnoseRegion, onDeviceConflict: this.#deviceConflictListener() }
     return new Links(
       this.store,
       () => new Sync(options),
       (error) => this.#logger.error({ err: error }, 'links were not closed cleanly'),
       this.store.lead && new LinkPacer(this.#env),
+    )
+  }
+
+  #deviceConflictListener() {
+    return deviceConflictListener(this.#options, (conflict) =>
+      this.#builtIn.forEach((feature) => feature.deviceConflict?.(conflict)),
     )
   }
 

@@ -5,6 +5,7 @@ import type { StateOptions } from '../state/options.ts'
 import { State } from '../state/state.ts'
 import { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
+import type { Conflict } from '../sync/options.ts'
 import { silent, warnOperator } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
@@ -38,15 +39,6 @@ export function stateOn(
     readOnly: pulledKeys(options.allKeys),
     checkPath: options.strict ? ownStoreRefusal(store, options) : undefined,
     evictAfterMs: options.evictAfterMs,
-    onDeviceConflict(conflict) {
-      const { path } = conflict.winner
-      for (const hook of [parts.onDeviceConflict, options.onDeviceConflict])
-        Promise.resolve({ ...conflict })
-          .then(hook)
-          .catch((error: unknown) =>
-            logger.warn({ err: error, path }, 'the onDeviceConflict hook failed'),
-          )
-    },
     hookFailed: ({ hook, path, error }) =>
       logger.warn({ err: error, hook, path }, 'a filter refused or failed'),
     scannedByRight: (glob, fields) =>
@@ -58,6 +50,22 @@ export function stateOn(
   return new ValueState(text, (path, error) =>
     logger.warn({ err: error, path }, 'a listener of a watch threw'),
   )
+}
+
+/** Returns a listener that tells the features and the application. Neither can delay or fail the write. */
+export function deviceConflictListener(
+  { onDeviceConflict, logger = silent }: ResolvedOptions,
+  notifyFeatures: (conflict: Conflict) => void,
+): (conflict: Conflict) => void {
+  return (conflict) => {
+    const { path } = conflict.winner
+    for (const hook of [notifyFeatures, onDeviceConflict])
+      Promise.resolve({ ...conflict })
+        .then(hook)
+        .catch((error: unknown) =>
+          logger.warn({ err: error, path }, 'the onDeviceConflict hook failed'),
+        )
+  }
 }
 
 /** Returns a check that refuses the patterns with a store of their own. Without `strict`, the feature pivot warns. */

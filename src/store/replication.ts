@@ -91,11 +91,13 @@ export interface StoredConflict {
   readonly loser: Entry
   /** The names of the JSON fields that lost the conflict. Absent if the whole version lost. */
   readonly members?: readonly string[]
-  /** True if the timestamps of single JSON fields prove that neither writer had seen the other's change. */
+  /** True if the timestamps show a conflict, even if the peer has acknowledged this node's version. */
   readonly isCertain?: true
   /** The change feed sequence number of this node's own version in the conflict. */
   readonly seq: number
 }
+
+export type ConflictVersions = Pick<StoredConflict, 'winner' | 'loser' | 'members'>
 
 /** The result of a merge. */
 export interface Merged {
@@ -105,6 +107,8 @@ export interface Merged {
   readonly aside: readonly string[]
   readonly contests: readonly StoredConflict[]
   readonly beaten: readonly Beaten[]
+  /** The writes of offline clients that a node had accepted, and that this merge has overruled. */
+  readonly deviceConflicts?: readonly ConflictVersions[]
 }
 
 /** An incoming version that lost, and the stored version that won. */

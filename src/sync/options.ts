@@ -87,6 +87,8 @@ export interface SyncOptions {
   readonly maxClockDriftMs?: number
   /** Called for each conflict between two concurrent versions of an entry, once the outcome is durable. */
   readonly onConflict?: (conflict: Conflict) => void
+  /** Called when a merge overrules an offline client's write, unless `onConflict` is called for that. */
+  readonly onDeviceConflict?: (conflict: Conflict) => void
   /** Supplies this node's health report for gossip. Default: no reports are sent or received. */
   readonly about?: () => OwnFacts
   /** Lets this node report to its leader for all nodes behind it. Default: it passes their reports on. */

@@ -161,6 +161,7 @@ export class Sync {
         this.#conflicts++
         options.onConflict?.({ winner, loser, ...(members && { members }) })
       },
+      deviceConflict: options.onDeviceConflict,
       withheldCounts: new WithheldCounts(store, env),
       opened: (link) => this.#opened(link),
       reports: options.about !== undefined,

@@ -126,7 +126,7 @@ export function ownLossOf(
   return outermost([...lost, ...miscounted])
 }
 
-function outermost(keys: readonly string[]): string[] {
+export function outermost(keys: readonly string[]): string[] {
   return [...new Set(keys.map((key) => namesOf(key)[0]!))]
 }
 

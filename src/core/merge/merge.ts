@@ -72,6 +72,7 @@ export {
   isDeviceWrite,
   timestampingNode,
 } from './device-writes.ts'
+export { overruledAdditions, overruledSet, replacedValues } from './device-losses.ts'
 export { type Replacement, unseenFields } from './unseen.ts'
 
 // Read JSON field by field.

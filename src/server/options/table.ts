@@ -183,7 +183,7 @@ const links = group('Replication', {
       'a function',
       (given) => typeof given === 'function',
     ),
-    text: 'Called when an offline client [replaces a value that it had not seen](offline.md#conflicting-writes). Its errors are logged.',
+    text: 'Called when an offline client [replaces a value that it had not seen](offline.md#conflicting-writes), or its accepted write loses in a sync. Its errors are logged.',
   },
 })
 

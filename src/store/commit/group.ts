@@ -27,14 +27,25 @@ import { evictionOf } from '../eviction.ts'
 import { type StoredVersion, JOINED, visible } from '../stored-version.ts'
 import { nameInKey, overruledKey } from '../layout.ts'
 import { coveredBy, deletedBy, type RangeDelete, rangeDeleteOp } from '../range-delete.ts'
-import type { Beaten, Merged, MergeSource, StoredConflict } from '../replication.ts'
+import type {
+  Beaten,
+  ConflictVersions,
+  Merged,
+  MergeSource,
+  StoredConflict,
+} from '../replication.ts'
 import { type Decided, left, mint, restamped, tombstoneOf, versionOf } from './outcome.ts'
 import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replaced.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { metadataKey } from '../layout.ts'
 import { PurgeLog } from './purge-log.ts'
 import { Staging } from './staging.ts'
-import { noteUnconfirmedStep, withUncertainCounters } from './uncertain-order.ts'
+import {
+  conflictWithCorrected,
+  noteUnconfirmedStep,
+  overruledDeliveries,
+  withUncertainCounters,
+} from './uncertain-order.ts'
 import { decideInCommit, isFromDeviceOf, withholdingOps } from '../withheld/withholding.ts'
 
 /** Estimated memory of a record beyond its path and data, in characters. Doubled if the path keeps a history. */
@@ -381,6 +392,14 @@ export class Group extends Staging {
     return outcome
   }
 
+  /** Finds the corrected values that a delivery has just replaced, and that may be the later ones. */
+  conflictWithCorrected(delivery: Delivery): ConflictVersions | undefined {
+    const change = this.changes.at(-1)
+    if (change?.entry.path !== delivery.path) return undefined
+    const { before, entry: after } = change
+    return conflictWithCorrected({ before, after, delivery }, this, this.#context)
+  }
+
   /** Recounts the counters that received a late reset, in the changes from index `first` on. */
   async recount(first: number): Promise<void> {
     const edits = this.changes.slice(first).filter(({ entry }) => entry.members)
@@ -419,6 +438,7 @@ export class Group extends Staging {
     this.by = source.by
     const aside: string[] = []
     const contests: StoredConflict[] = []
+    const deviceConflicts: ConflictVersions[] = []
     const beaten: Beaten[] = []
     let changed = 0
     let logged: PathHorizon | undefined
@@ -450,8 +470,11 @@ export class Group extends Staging {
         this,
         this.#context,
       )
-      if (stored) contests.push(...conflictsOf(entry, stored, winner, this.#context.nodeId))
-      if (stored) this.#logOverwrites(entry, stored, winner, source)
+      if (stored) {
+        contests.push(...this.#conflictsOf(entry, stored, winner))
+        deviceConflicts.push(...overruledDeliveries(stored.entry, entry, winner, this.#context))
+        this.#logOverwrites(entry, stored, winner, source)
+      }
       if (winner !== stored?.entry) {
         const taken = this.#migrated(winner)
         // A join that makes a plain tombstone has repeated an automatic delete, which is a local change.
@@ -470,7 +493,21 @@ export class Group extends Staging {
       }
       if (this.held(path)!.visibleEntry !== undefined) aside.push(path)
     }
-    return { changed, aside, contests, beaten }
+    return {
+      changed,
+      aside,
+      contests,
+      beaten,
+      ...(deviceConflicts.length > 0 && { deviceConflicts }),
+    }
+  }
+
+  #conflictsOf(offered: Entry, stored: StoredVersion, after: Entry): StoredConflict[] {
+    const { entry: before, seq } = stored
+    const found = conflictsOf(offered, stored, after, this.#context.nodeId)
+    const doubted = conflictWithCorrected({ before, after }, this, this.#context)
+    if (!doubted || found.some(({ isCertain }) => isCertain)) return found
+    return [{ ...doubted, seq, isCertain: true }, ...found.filter(({ loser }) => loser !== before)]
   }
 
   /** Logs the writes that a merge keeps from reaching the peer, and those of the peer that get no further. */

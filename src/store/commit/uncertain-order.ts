@@ -6,8 +6,14 @@ import {
   erasedAdditions,
   foreignRowsIn,
   isDeviceWrite,
+  overruledAdditions,
+  overruledSet,
+  replacedValues,
+  wholeTimestamp,
 } from '../../core/merge/merge.ts'
+import type { ConflictVersions } from '../replication.ts'
 import type { Delivery } from '../store.ts'
+import type { EntryCorrection } from './corrections.ts'
 import { writerOf } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
 import { correctionOf, isMoved, isWithin } from './late-delivery.ts'
@@ -38,6 +44,49 @@ export function withUncertainCounters(
   if (keys.length === 0 || (!after.members && context.clock.isAhead(timestampOf(after))))
     return after
   return writerOf({ entry: after, seq: 0, from: '' }, context).markUncertain(keys)
+}
+
+/** Finds the corrected values that a device's write has replaced, though by the fast clock it would be the earlier one. */
+export function conflictWithCorrected(
+  change: Change,
+  commit: Staging,
+  context: GroupContext,
+): ConflictVersions | undefined {
+  const { before, after, delivery } = change
+  if (!before || before === after) return undefined
+  const saved = relevantCorrection(change, commit, context)
+  if (!saved || saved.shift > 0n) return undefined
+  const loss = replacedValues(
+    before,
+    after,
+    (loser, winner) =>
+      isDeviceWrite(winner) &&
+      (!delivery || winner.stamp === delivery.stamp) &&
+      mayBeUncorrected(winner.stamp, saved) &&
+      isWithin(loser.stamp, saved.first, saved.last) &&
+      winner.stamp + saved.shift < loser.stamp,
+  )
+  return loss && { winner: after, loser: before, ...loss }
+}
+
+/**
+ * Finds the writes that a merge overrules after their devices were told that they took effect. A slow clock may have
+ * dated them, which this node can't know, and the node that does know may never see them.
+ */
+export function overruledDeliveries(
+  before: Entry,
+  offered: Entry,
+  winner: Entry,
+  context: GroupContext,
+): ConflictVersions[] {
+  if (winner === before) return []
+  // A `set` that has already been replaced here is left to its sender to report.
+  const isNewSet = winner.members && wholeTimestamp(offered) > wholeTimestamp(before)
+  const losses = [
+    [before, overruledAdditions(before, winner, context) ?? overruledSet(before, offered, winner)],
+    [offered, isNewSet && overruledSet(offered, before, winner)],
+  ] as const
+  return losses.flatMap(([loser, loss]) => (loss ? { winner, loser, ...loss } : []))
 }
 
 /** Remembers an uncorrected addition that another node's slow clock may have dated. */
@@ -72,24 +121,15 @@ function uncertainByStep(
 }
 
 /** Only the node that has corrected an entry knows by how much, so it also checks the writes that others have accepted. */
-function uncertainByCorrection(
-  { before, after, delivery, offered }: Change,
-  commit: Staging,
-  context: GroupContext,
-): string[] {
-  const { clock, corrections } = context
+function uncertainByCorrection(change: Change, commit: Staging, context: GroupContext): string[] {
+  const { before, after, delivery, offered } = change
   if (!before || !(before.members ?? after.members ?? offered?.members)) return []
-  const isFresh =
-    delivery && !delivery.setBack && !clock.isBeyondDrift(clock.time() - delivery.stamp)
-  if (isFresh || !corrections?.periods(commit).length) return []
-  const saved = correctionOf(after.path, commit, context)
+  const saved = relevantCorrection(change, commit, context)
   if (!saved) return []
   const { shift, since, first, last } = saved
   const resets = deviceResetsBetween(before, after).filter(({ stamp, competing }) => {
-    // A write that its device has set back is dated at its delivery, which follows all corrected ones.
-    const mayBeWrong = stamp + shift >= since || stamp > last
     const [low, high] = shift < 0n ? [stamp + shift, stamp] : [stamp, stamp + shift]
-    return mayBeWrong && competing >= first && low <= last && high >= first
+    return mayBeUncorrected(stamp, saved) && competing >= first && low <= last && high >= first
   })
   const additions = delivery?.amounts ? additionsTo(after, delivery.amounts, delivery.stamp) : []
   if (offered && assignmentsIn(after).some(({ stamp }) => isWithin(stamp, first, last))) {
@@ -99,7 +139,7 @@ function uncertainByCorrection(
         !isWithin(row.stamp + shift, since, shift < 0n ? last : last + shift)
       )
         continue
-      if (clock.isBeyondDrift(row.serial - row.stamp) || isMoved(row, context))
+      if (context.clock.isBeyondDrift(row.serial - row.stamp) || isMoved(row, context))
         additions.push(...additionsTo(after, row.fields, row.stamp))
     }
   }
@@ -110,4 +150,22 @@ function uncertainByCorrection(
       stamp > competing !== stamp + shift > competing,
   )
   return [...resets, ...misplaced].map(({ key }) => key)
+}
+
+/** Returns the entry's correction, unless the change is the write of a connected device. */
+function relevantCorrection(
+  { after, delivery }: Change,
+  commit: Staging,
+  context: GroupContext,
+): EntryCorrection | undefined {
+  const { clock, corrections } = context
+  const isFresh =
+    delivery && !delivery.setBack && !clock.isBeyondDrift(clock.time() - delivery.stamp)
+  if (isFresh || !corrections?.periods(commit).length) return undefined
+  return correctionOf(after.path, commit, context)
+}
+
+/** A write that its device has set back is dated at its delivery, which follows all corrected ones. */
+function mayBeUncorrected(stamp: bigint, { shift, since, last }: EntryCorrection): boolean {
+  return stamp + shift >= since || stamp > last
 }

@@ -87,8 +87,10 @@ export async function deliver(
     }
     if (place !== undefined && setBack > 0n && minted === BigInt.asIntN(64, minted))
       addSpan(restampedKey(place.outbox), firstTimestamps, [minted - 1n, minted])
-    if (!replaced || (outcome !== 'written' && outcome !== 'partly')) return { path, outcome }
-    return { path, outcome, ...conflicts.check(delivery, replaced) }
+    if (outcome !== 'written' && outcome !== 'partly') return { path, outcome }
+    if (replaced) return { path, outcome, ...conflicts.check(delivery, replaced) }
+    const versions = group.conflictWithCorrected(delivery)
+    return versions ? { path, outcome, conflict: { versions } } : { path, outcome }
   }
   const delivered: Delivered[] = []
   const first = group.changes.length

@@ -45,5 +45,8 @@ export const joinMerged = (all: Merged, part: Merged): Merged => ({
   changed: all.changed + part.changed,
   aside: all.aside.concat(part.aside),
   contests: all.contests.concat(part.contests),
+  ...((all.deviceConflicts ?? part.deviceConflicts) && {
+    deviceConflicts: [...(all.deviceConflicts ?? []), ...(part.deviceConflicts ?? [])],
+  }),
   beaten: all.beaten.concat(part.beaten),
 })

@@ -383,8 +383,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
    * other frames of the merge, since `known` applies only to this one.
    */
   #afterMerge(merged: Merged, known: HasSeen, offered: readonly Entry[]): string[] {
-    const { aside, contests, beaten } = merged
-    if (aside.length + contests.length + beaten.length === 0) return []
+    const { aside, contests, beaten, deviceConflicts } = merged
+    if (aside.length + contests.length + beaten.length === 0 && !deviceConflicts) return []
     const [mine, paths] = [new Set(offered), new Set(offered.map(({ path }) => path))]
     this.intake.reportConflicts(merged, known, paths)
     // Resend a version if the peer offers an older one. The peer may have purged the tombstone, for example.

@@ -4,6 +4,7 @@ import { skerryError } from '../../core/errors.ts'
 import { mayBeBackfilled, mergeMetadataFault, wholeOrigin } from '../../core/merge/merge.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, StoredConflict } from '../../store/store.ts'
+import type { ConflictVersions } from '../../store/replication.ts'
 import {
   decide,
   SENDER_RULES,
@@ -32,6 +33,7 @@ export interface IntakeHost {
   isKnownPeer(nodeId: string): boolean
   /** Called when a merge finds concurrent writes to a path. */
   conflict(conflict: StoredConflict): void
+  readonly deviceConflict?: ((conflict: ConflictVersions) => void) | undefined
 }
 
 export interface IntakeLink extends Peering {
@@ -56,7 +58,7 @@ export class Intake {
   /** The unfinished merges of entries from anti-entropy repair. A failed merge counts as unfinished. */
   readonly #merges = new Set<Promise<unknown>>()
   /** The write conflicts already reported, kept to avoid reporting one twice. */
-  readonly #reported = new WeakSet<StoredConflict>()
+  readonly #reported = new WeakSet<ConflictVersions>()
 
   constructor(link: IntakeLink) {
     this.#link = link
@@ -164,6 +166,13 @@ export class Intake {
       if (paths !== undefined && !paths.has(winner.path)) continue
       this.#reported.add(conflict)
       this.#link.host.conflict(conflict)
+    }
+    for (const conflict of merged?.deviceConflicts ?? []) {
+      if (paths?.has(conflict.winner.path) === false) continue
+      const sameLoss = merged!.contests.filter(({ loser }) => loser === conflict.loser)
+      if ([conflict, ...sameLoss].some((each) => this.#reported.has(each))) continue
+      this.#reported.add(conflict)
+      this.#link.host.deviceConflict?.(conflict)
     }
   }
 
