@@ -5,8 +5,8 @@ import { SkerryProvider } from '../src/yjs.ts'
 import { median, printRatio } from './lib/figures.ts'
 import { clientOf, startNode } from './lib/node.ts'
 
-/** A typist makes about three edits in the 500 ms between two saves. */
-const EDITS_PER_SAVE = 3
+/** More frequent saves would only add versions that the next save overwrites. */
+const EDITS_PER_SAVE = 20
 const LOADS = 15
 const LETTERS = 'etaoin shrdlu '
 
@@ -62,7 +62,11 @@ async function measure(what: string, path: string, written: Y.Doc): Promise<void
 
 for (const edits of [10_000, 100_000]) {
   const path = `texts/${edits}`
+  const before = process.cpuUsage()
   const doc = await write(path, edits)
+  console.log(
+    `${edits} edits: ${Math.round(process.cpuUsage(before).user / edits)} µs of the editor's processor time each`,
+  )
   await measure(`${edits} edits`, path, doc)
   const provider = await new SkerryProvider(client, path, new Y.Doc()).whenSynced
   await provider.compact()

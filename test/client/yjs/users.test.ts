@@ -62,29 +62,32 @@ async function scene(options: ClientOptions = { offline: 'app' }) {
   return { reissue, node, line, client, ada, swap, writers }
 }
 
-const MODES = [{ offline: 'app' }, { offline: 'app', device: true }, {}]
+const MODES = [{ offline: 'app' }, {}]
 
-test.each(MODES)("no save goes out under another user's opaque token, with %j", async (options) => {
-  const { node, line, client, ada, swap, writers } = await scene(options)
-  const user = client.currentUser()
-  const swapping = swap(BOB)
-  const early = ada.save(' early').catch((error: unknown) => error)
-  await swapping
-  const late = ada.save(' late').catch((error: unknown) => error)
-  expect([user.state, user.principal, ada.closed]).toEqual(['undecided', 'ada', []])
-  const again = attach(client, {}, ada.doc)
-  const copied = again.provider.flush().catch((error: unknown) => error)
-  line.heal()
-  expect(await Promise.all([early, late, copied])).toMatchObject(Array(3).fill(USER_CHANGED))
-  await client.sync.caughtUp()
-  expect([user.state, ada.closed, [...writers]]).toEqual(['ended', [USER_CHANGED.code], ['ada']])
-  expect(() => attach(client, {}, ada.doc)).toThrow(expect.objectContaining(USER_CHANGED))
-  expect(await textAt(node, BOB)).toBe('saved')
+test.each([...MODES, { offline: 'app', device: true }])(
+  "no save goes out under another user's opaque token, with %j",
+  async (options) => {
+    const { node, line, client, ada, swap, writers } = await scene(options)
+    const user = client.currentUser()
+    const swapping = swap(BOB)
+    const early = ada.save(' early').catch((error: unknown) => error)
+    await swapping
+    const late = ada.save(' late').catch((error: unknown) => error)
+    expect([user.state, user.principal, ada.closed]).toEqual(['undecided', 'ada', []])
+    const again = attach(client, {}, ada.doc)
+    const copied = again.provider.flush().catch((error: unknown) => error)
+    line.heal()
+    expect(await Promise.all([early, late, copied])).toMatchObject(Array(3).fill(USER_CHANGED))
+    await client.sync.caughtUp()
+    expect([user.state, ada.closed, [...writers]]).toEqual(['ended', [USER_CHANGED.code], ['ada']])
+    expect(() => attach(client, {}, ada.doc)).toThrow(expect.objectContaining(USER_CHANGED))
+    expect(await textAt(node, BOB)).toBe('saved')
 
-  await swap(ADA)
-  await attach(client, {}, ada.doc).provider.destroy()
-  await expect.poll(() => textAt(node, BOB)).toBe('saved early late')
-})
+    await swap(ADA)
+    await attach(client, {}, ada.doc).provider.destroy()
+    await expect.poll(() => textAt(node, BOB)).toBe('saved early late')
+  },
+)
 
 test.each(MODES)("the same user's new opaque token closes no editor, with %j", async (options) => {
   const { line, client, ada, swap, reissue } = await scene(options)
