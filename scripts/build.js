@@ -120,6 +120,8 @@ function bundlePage(build) {
     outdir: 'dist/dashboard',
     bundle: true,
     minify: true,
+    // Chunks lie beside the script, since the page derives the node's address from their own.
+    splitting: true,
     format: 'esm',
     target: 'es2022',
     platform: 'browser',

@@ -8,17 +8,16 @@ import { CutOff } from './fleet/cut-off.tsx'
 import { Fleet } from './fleet/fleet.tsx'
 import { Marks } from './fleet/marks.tsx'
 import { useKeptFocus } from './focus.ts'
+import { shortIds } from './ids.ts'
+import { OnDemand } from './on-demand.tsx'
+import { Overview } from './overview/overview.tsx'
 import { type PolledStatus, useStatusLoader, useVerdict } from './look.ts'
 import { type Route, useRoute } from './route.ts'
 import { type Loaded, useLoaded, usePolled } from './poll.ts'
 import { CallerPermissions, PermissionsContext, permissionsOf } from './permissions.ts'
-import { Rules } from './rules.tsx'
 import { keptToken, NODE_URL, Session } from './session.ts'
 import type { Status } from './status.ts'
-import { Sync } from './sync.tsx'
-import { ThisNode } from './node.tsx'
 import { clockTime, shortMoment } from './time.ts'
-import { Users } from './users/users.tsx'
 import { views } from './views.ts'
 import { reasonIn } from '../core/error-reasons.ts'
 
@@ -54,21 +53,25 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
     () => (verdict ? fleetViewOf(status!, verdict.overview) : NO_FLEET),
     [verdict],
   )
-  useTitle(verdict)
+  const isAlone = fleet.nodes.length === 1
+  const short = status && shortIds(status.id)
+  // A generated id only serves to tell nodes apart.
+  const name = isAlone && short !== status?.id ? undefined : short
+  useTitle(verdict, name)
   const main = useKeptFocus()
-  const tabs = tabsOf(status, rights)
+  const tabs = tabsOf(status, rights, isAlone)
   const tab = tabs.includes(place.tab) ? place.tab : tabs[0]!
   return (
     <PermissionsContext.Provider value={rights}>
       <FleetContext.Provider value={fleet}>
         <Marks />
         <header class="top">
-          <Title name={status?.id} />
+          <Title name={name} isAlone={isAlone} />
           <Freshness loaded={loaded} />
           <Access held={session.token !== undefined} refusal={refusal} changed={changed} />
         </header>
         {refusal === undefined && <Tabs tabs={tabs} tab={tab} verdict={verdict} />}
-        <Unreached loaded={loaded} name={status?.id} />
+        <Unreached loaded={loaded} name={name} />
         {loaded.error === undefined && <CutOff />}
         <main ref={main}>
           {refusal === undefined ? (
@@ -105,27 +108,31 @@ function useRecovery(failing: boolean): void {
   }, [failing])
 }
 
-function useTitle(verdict: Verdict | undefined): void {
+function useTitle(verdict: Verdict | undefined, name: string | undefined): void {
   const count = verdict?.items.length ?? 0
-  const name = verdict?.overview.nodes[0]!.id
   useEffect(() => {
     document.title = `${count > 0 ? `(${count}) ` : ''}${name === undefined ? '' : `${name} · `}Skerry`
   }, [count, name])
 }
 
 /** Lists the tabs for the visitor's permissions. A visitor without access to the status gets only the data tab. */
-function tabsOf(status: Status | undefined, permissions: CallerPermissions): string[] {
+function tabsOf(
+  status: Status | undefined,
+  permissions: CallerPermissions,
+  isAlone: boolean,
+): string[] {
   if (status === undefined) return ['data']
-  const own = ['fleet']
+  const own = [isAlone ? 'overview' : 'fleet']
   if (permissions.mayAny('read')) own.push('data')
-  own.push('sync')
+  own.push('devices', 'sync')
   if (permissions.may('admin')) own.push('rules')
   if (permissions.may('admin') && status.people?.managed) own.push('users')
-  return [...new Set([...own, ...viewsOf(status).map(({ tab }) => tab)])]
+  const allowed = viewsOf(status).filter(({ needs }) => !needs || permissions.may(needs))
+  return [...new Set([...own, ...allowed.map(({ tab }) => tab)])]
 }
 
 function viewsOf(status: Status) {
-  return views.filter(({ isShown }) => isShown(status))
+  return views.filter(({ field }) => !field || status[field] !== undefined)
 }
 
 interface TabsProps {
@@ -147,7 +154,7 @@ function Tabs({ tabs, tab, verdict }: TabsProps) {
         {tabs.map((name) => (
           <a key={name} href={`#${name}`} aria-current={name === tab ? 'page' : undefined}>
             {name[0]!.toUpperCase() + name.slice(1)}
-            {name === 'fleet' && <Badge verdict={verdict} />}
+            {name === tabs[0] && <Badge verdict={verdict} />}
           </a>
         ))}
       </nav>
@@ -169,7 +176,7 @@ function Badge({ verdict }: { verdict: Verdict | undefined }) {
   )
 }
 
-function Title({ name }: { name: string | undefined }) {
+function Title({ name, isAlone }: { name: string | undefined; isAlone: boolean }) {
   return (
     <>
       <h1>
@@ -177,7 +184,7 @@ function Title({ name }: { name: string | undefined }) {
       </h1>
       {name !== undefined && (
         <p>
-          <span class="from">seen from </span>
+          {!isAlone && <span class="from">seen from </span>}
           <strong>{name}</strong>
         </p>
       )}
@@ -233,21 +240,25 @@ function Tab({ tab, session, place, look, verdict }: TabProps) {
     const withheld = status?.sync.withheld ?? 0
     return <Data {...{ session, place, change, withheld }} />
   }
+  const shared = { session, status, place, tick: turn, verdict: verdict! }
+  if (tab === 'overview') return <Overview {...shared} />
+  if (tab === 'fleet') return <Fleet {...shared} />
   return (
-    <>
-      {tab === 'fleet' && <Fleet session={session} place={place} verdict={verdict!} />}
-      {tab === 'rules' && <Rules session={session} tick={turn} />}
-      {tab === 'users' && <Users session={session} tick={turn} verdict={verdict!} />}
-      {tab === 'sync' && (
+    <OnDemand key={tab}>
+      {(rare) => (
         <>
-          <ThisNode status={status} />
-          <Sync status={status} />
+          {tab === 'devices' && <rare.Devices {...shared} />}
+          {tab === 'rules' && <rare.Roles {...shared} change={turn} />}
+          {tab === 'rules' && <rare.Rules {...shared} />}
+          {tab === 'users' && <rare.Users {...shared} />}
+          {tab === 'sync' && <rare.ThisNode status={status} />}
+          {tab === 'sync' && <rare.Sync status={status} />}
+          {viewsOf(status).map(({ tab: own, name }) => {
+            const Content = rare[name]
+            return own === tab && <Content key={name} {...shared} />
+          })}
         </>
       )}
-      {viewsOf(status).map(
-        ({ tab: own, Content }, at) =>
-          own === tab && <Content key={at} {...{ session, status }} tick={turn} />,
-      )}
-    </>
+    </OnDemand>
   )
 }

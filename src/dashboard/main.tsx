@@ -1,13 +1,18 @@
 /*! With Preact: MIT License, Copyright (c) 2015-present Jason Miller */
 import { render } from 'preact'
 import { App } from './app.tsx'
-import { PasswordPage } from './users/password.tsx'
+import { OnDemand } from './on-demand.tsx'
 import './style.css'
 import './fleet/fleet.css'
 import './past/past.css'
 import './data/data.css'
 import './users/users.css'
+import './overview/overview.css'
 
-const Page = location.pathname.endsWith('/_skerry/password') ? PasswordPage : App
+const page = location.pathname.endsWith('/_skerry/password') ? (
+  <OnDemand>{({ PasswordPage }) => <PasswordPage />}</OnDemand>
+) : (
+  <App />
+)
 
-render(<Page />, document.getElementById('root')!)
+render(page, document.getElementById('root')!)

@@ -20,9 +20,30 @@ export function Pill({ tone = 'neutral', children }: { tone?: Tone; children: Co
   return <span class={`pill ${tone}`}>{children}</span>
 }
 
-export function Panel({ title, children }: { title: string; children: ComponentChildren }) {
+/** A bar that illustrates a number given beside it. */
+export function Meter({ share, isHigh }: { share: number; isHigh?: boolean }) {
+  return (
+    <span class={isHigh ? 'meter high' : 'meter'}>
+      <span style={{ width: `${share * 100}%` }} />
+    </span>
+  )
+}
+
+interface PanelProps {
+  readonly title: string
+  /** A link beside the title. */
+  readonly more?: readonly [text: string, href: string] | false
+  readonly children: ComponentChildren
+}
+
+export function Panel({ title, more, children }: PanelProps) {
   return (
     <section class="panel">
+      {more && (
+        <a class="panel-link" href={more[1]}>
+          {more[0]}
+        </a>
+      )}
       <h2>{title}</h2>
       {children}
     </section>

@@ -6,7 +6,9 @@ export interface Route {
   /** The list on the data tab: `deleted`, `conflicts`, `differences` or `withheld`; empty for the entries. */
   readonly show: string
   readonly node: string
-  /** The first segment of the paths that are listed; empty for all. */
+  /** The app version whose devices are listed, if `show` is `version`. */
+  readonly version: string
+  /** The folder whose entries are listed, such as `teams/acme`; empty for all. */
   readonly group: string
   readonly filter: string
   /** The sort column of the entry list: `path`, `changed` or `data.FIELD`. A leading `-` reverses the order. */
@@ -21,7 +23,18 @@ export interface Route {
   readonly until: string
 }
 
-const TEXTS = ['show', 'node', 'group', 'filter', 'sort', 'jump', 'open', 'at', 'until'] as const
+const TEXTS = [
+  'show',
+  'node',
+  'version',
+  'group',
+  'filter',
+  'sort',
+  'jump',
+  'open',
+  'at',
+  'until',
+] as const
 
 export function placeOf(hash: string): Route {
   const [tab = '', query = ''] = hash.replace(/^#/, '').split('?', 2)

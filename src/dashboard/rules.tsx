@@ -2,6 +2,7 @@ import { Facts, Failure, Panel, Pill, Table } from './parts.tsx'
 import { useLoaded } from './poll.ts'
 import type { Session } from './session.ts'
 import { counted, spanOf } from '../features/status/format.ts'
+import { PathText } from './data/controls.tsx'
 import { Value } from './data/value.tsx'
 
 interface Limit {
@@ -52,7 +53,7 @@ export function Rules({ session, tick }: { session: Session; tick: unknown }) {
             {state.value.map(({ pattern, subscribers }) => (
               <tr key={pattern}>
                 <th scope="row">
-                  <code>{pattern}</code>
+                  <PathText path={pattern} />
                 </th>
                 <td>{subscribers}</td>
               </tr>

@@ -1,4 +1,5 @@
 import { type Client, connect } from '../client.ts'
+import { DASHBOARD_VERSION as appVersion } from '../core/devices.ts'
 import { sessionToken } from '../core/session.ts'
 import { watchIdle } from './idle.ts'
 import { reasonIn, withReason } from '../core/error-reasons.ts'
@@ -65,8 +66,9 @@ export class Session {
   }
 
   #connect(): Client {
-    if (this.token === undefined) return connect(NODE_URL)
+    if (this.token === undefined) return connect(NODE_URL, { appVersion })
     return connect(NODE_URL, {
+      appVersion,
       token: this.token,
       onToken: ({ token }) => {
         // A sign-out removes the token a moment before it closes the session.

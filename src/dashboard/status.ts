@@ -1,7 +1,6 @@
 // The fields of GET /_skerry/status that the dashboard reads. A node may be older or newer than its page, so
 // fields of later versions are optional.
 
-import type { ComponentType } from 'preact'
 import type { FleetStatus } from '../features/status/overview.ts'
 import type { Session } from './session.ts'
 
@@ -104,6 +103,8 @@ export interface Status extends FleetStatus {
     readonly awaited: number
     readonly refusal?: string
   }
+  readonly space?: { readonly usedBytes: number; readonly freeBytes: number }
+  readonly webhookCount?: number
   readonly sockets: number
   readonly watched: number
   readonly accessErrors?: readonly string[]
@@ -132,13 +133,4 @@ export interface ViewProps {
   readonly status: Status
   /** A counter that rises with each poll of the status; a view reloads its own data when it changes. */
   readonly tick: number
-}
-
-/** A feature's part of the dashboard. */
-export interface FeatureView {
-  /** The name of the view's tab. If the dashboard has that tab already, the view is appended to it. */
-  readonly tab: string
-  /** True if the feature is enabled on the node. */
-  readonly isShown: (status: Status) => boolean
-  readonly Content: ComponentType<ViewProps>
 }

@@ -1,3 +1,5 @@
+import { spanOf } from '../core/fleet/format.ts'
+
 export function momentMs(milliseconds: number): string {
   const date = new Date(milliseconds)
   if (Number.isNaN(date.getTime())) return `${milliseconds} ms`
@@ -30,6 +32,10 @@ export function timeOfDay(milliseconds: number): string {
 /** Formats a time as `13:52:07`. */
 export function clockTime(milliseconds: number): string {
   return new Date(milliseconds).toLocaleTimeString('en-GB')
+}
+
+export function ago(ms: number): string {
+  return ms < 60_000 ? 'just now' : `${spanOf(ms, 1)} ago`
 }
 
 export function bytes(count: number): string {

@@ -1,9 +1,23 @@
-import { cluster } from './cluster/view.tsx'
-import { events } from './events/view.tsx'
-import { migrations } from './migrations/view.tsx'
-import { pivot } from './pivot/view.tsx'
-import { rollouts } from './rollouts/view.tsx'
-import type { FeatureView } from './status.ts'
+import type { Verb } from './permissions.ts'
+import type { Status } from './status.ts'
+
+/** A feature's part of the dashboard. */
+interface FeatureView {
+  /** The name of the view's tab. If the dashboard has that tab already, the view is appended to it. */
+  readonly tab: string
+  /** Its export in `rare-views.ts`. */
+  readonly name: 'Migrations' | 'Rollouts' | 'Pivot' | 'Webhooks' | 'Work' | 'Events'
+  /** The field that the status has if the feature is enabled. */
+  readonly field?: keyof Status
+  readonly needs?: Verb
+}
 
 /** The views of the built-in features, in the order of their tabs. */
-export const views: readonly FeatureView[] = [migrations, rollouts, pivot, cluster, events]
+export const views: readonly FeatureView[] = [
+  { tab: 'sync', name: 'Migrations' },
+  { tab: 'sync', name: 'Rollouts' },
+  { tab: 'sync', name: 'Pivot', field: 'pivot' },
+  { tab: 'webhooks', name: 'Webhooks', field: 'webhookCount', needs: 'admin' },
+  { tab: 'work', name: 'Work', field: 'cluster' },
+  { tab: 'events', name: 'Events', field: 'events' },
+]

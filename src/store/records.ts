@@ -83,6 +83,8 @@ const BACKED_UP = {
   refused: 'refused/',
   /** Each device's user, app version and last connection, and the time up to which devices were dropped. */
   device: 'device/',
+  /** The time at which a whole backup was last read from the running node. */
+  lastBackup: 'last backup',
   /** The last fetched keys of the identity provider. */
   jwks: 'jwks',
   /** The paths with uncertain counters, so that their finding outlasts a restart. */

@@ -12,8 +12,8 @@ import { Visitor } from './page.ts'
 
 shareChromium()
 
-/** The most that script and style of the dashboard may weigh, compressed, in bytes. */
-const MAX_DASHBOARD_BYTES = 98_000
+/** The most that the files of the first screen may weigh, compressed, in bytes. */
+const MAX_DASHBOARD_BYTES = 90_000
 
 const ADMIN = 'admin-0123456789abcdef'
 const GUEST = 'guest-0123456789abcdef'
@@ -22,10 +22,15 @@ function built(file: string): Buffer {
   return readFileSync(new URL(`../../dist/dashboard/${file}`, import.meta.url))
 }
 
-test('the dashboard, with all that it is made of, weighs less than 98 kB', () => {
-  const bytes = ['index.html', 'main.js', 'main.css', 'icon.svg'].map(
-    (file) => gzipSync(built(file), { level: 9 }).length,
-  )
+test('the dashboard loads less than 90 kB for its first screen', () => {
+  const files = new Set(['index.html', 'main.js', 'main.css', 'icon.svg'])
+  for (const file of files)
+    for (const [, chunk] of built(file)
+      .toString()
+      .matchAll(/(?:from|import)"\.\/([^"]+)"/g))
+      files.add(chunk!)
+  expect(files.size).toBeGreaterThan(4)
+  const bytes = [...files].map((file) => gzipSync(built(file), { level: 9 }).length)
   const sum = bytes.reduce((all, one) => all + one)
   expect(sum).toBeLessThanOrEqual(MAX_DASHBOARD_BYTES)
 })

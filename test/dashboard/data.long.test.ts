@@ -50,7 +50,7 @@ test('in Chromium: what may undo deletes is decided on the page', async (context
   await dashboard.button('Delete all').click()
   await dashboard.shows('Nothing waits for a decision.')
   expect(await node.state.text.keys()).toEqual(['users/7'])
-  await dashboard.tab('Fleet').click()
+  await dashboard.tab('Overview').click()
   await dashboard.shows('All is well')
   expect(visitor.complaints).toEqual([])
 })
@@ -102,7 +102,7 @@ test('in Chromium: two edits at once can both be kept, and typed text is never l
   await page.evaluate('location.reload()')
   await expect.poll(() => asked).toEqual(['beforeunload'])
   await page.locator('.groups').getByRole('link', { name: 'prices/tea' }).click()
-  await dashboard.shows(`${id} changed this`)
+  await dashboard.shows(`node ${id.slice(0, 8)} changed this`)
   await page.getByRole('row', { name: 'price 4.95 5.250 4.95' }).waitFor()
   await dashboard.button('Keep both changes').click()
   await expect.poll(() => dashboard.value.innerText()).toContain('"2 for 9"')
@@ -143,13 +143,15 @@ test('in Chromium: on a slow link nothing is pushed twice, and a search never sh
 
 test('in Chromium: on a phone the names of nodes have room, and what is not saved is said to be so', async (context) => {
   const visitor = await Visitor.open(context)
-  const { url, id } = await builtNode({})
+  const { url, id } = await builtNode({ id: 'n'.repeat(32) })
+  await builtNode({ leader: url })
   await write(url, 'prices/tea', '1')
   const dashboard = await visitor.visit(url)
   const { page } = dashboard
   await page.setViewportSize({ width: 320, height: 640 })
   expect(id).toHaveLength(32)
-  const [name, state] = [page.getByRole('button', { name: id }), page.getByRole('cell').first()]
+  const row = page.getByRole('row', { name: id })
+  const [name, state] = [row.getByRole('button', { name: id }), row.getByRole('cell').first()]
   const { x, width } = (await name.boundingBox())!
   expect(x + width).toBeLessThan((await state.boundingBox())!.x)
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(320)

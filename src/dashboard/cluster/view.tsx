@@ -1,19 +1,13 @@
 import { countOf, counted, listed } from '../../features/status/format.ts'
 import { Failure } from '../parts.tsx'
 import { RequestError } from '../session.ts'
-import type { FeatureView, ViewProps } from '../status.ts'
+import type { ViewProps } from '../status.ts'
 import { Jobs } from './jobs.tsx'
 import { Members, workforceOf } from './members.tsx'
 import { Owner } from './owner.tsx'
 import type { Member } from './status.ts'
 
-export const cluster: FeatureView = {
-  tab: 'work',
-  isShown: (status) => status.cluster !== undefined,
-  Content: Work,
-}
-
-function Work({ session, status }: ViewProps) {
+export function Work({ session, status }: ViewProps) {
   const { name, state, leader, recovering, members = [], lastError, jobs } = status.cluster!
   return (
     <>

@@ -2,6 +2,7 @@ import { useMemo, useState } from 'preact/hooks'
 import { cut, visible } from '../json.ts'
 import { dayAndTime } from '../time.ts'
 import { compare } from './merge.ts'
+import { shortIds } from '../ids.ts'
 
 /** The number of changed JSON fields shown until the user clicks "more". */
 const FIRST_CHANGES = 6
@@ -29,7 +30,8 @@ export interface Side extends Written {
 
 /** Formats the author of a write, such as `ada on shop3` or `shop3`. */
 export function authorOf({ origin, by, via }: Written): string {
-  const node = via ?? (origin || 'a pivot peer')
+  const id = via ?? (origin || 'a pivot peer')
+  const node = shortIds(id) === id ? id : `node ${shortIds(id)}`
   const user = by ?? (via && 'a client')
   return user ? `${visible(user)} on ${node}` : node
 }

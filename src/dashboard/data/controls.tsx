@@ -1,3 +1,4 @@
+import { Fragment } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { go, hashOf, type Route, placeOf } from '../route.ts'
 import { PAGE_ROWS } from './listing.ts'
@@ -5,6 +6,12 @@ import { Marked } from './preview.tsx'
 
 /** Debounce delay of the search box. */
 const TYPING_MS = 250
+
+/** Matches each segment of a path, with the slash after it. */
+const SEGMENTS = /[^/]*\/|[^/]+/g
+
+/** The length of the longest segment that is kept on one line. */
+const MAX_UNBROKEN = 24
 
 const PLAIN_INPUT = { autocapitalize: 'off', autocomplete: 'off', spellcheck: false } as const
 
@@ -93,8 +100,8 @@ export function PathLink({
   place: Route
   words: readonly string[]
 }) {
-  // Keep the path in one piece if a search word contains a slash, so that the match can be highlighted.
-  const slash = words.some((word) => word.includes('/')) ? 0 : path.indexOf('/') + 1
+  // The breadcrumbs show a nested folder, so its rows need not repeat it.
+  const isBelow = place.group.includes('/') && path.startsWith(`${place.group}/`)
   return (
     <a
       class="path"
@@ -102,12 +109,28 @@ export function PathLink({
       aria-current={path === place.open ? 'true' : undefined}
       data-path={path}
     >
-      <code>
-        <span class="quiet">
-          <Marked text={path.slice(0, slash)} words={words} />
-        </span>
-        <Marked text={path.slice(slash)} words={words} />
-      </code>
+      <PathText path={isBelow ? path.slice(place.group.length + 1) : path} words={words} />
     </a>
+  )
+}
+
+/** Shows a path that wraps only after its slashes, unless a segment is too long for a phone. */
+export function PathText({ path, words = [] }: { path: string; words?: readonly string[] }) {
+  const segments = path.match(SEGMENTS) ?? []
+  // A search word with a slash is highlighted in each segment that it spans.
+  const parts = words.flatMap((word) => word.match(SEGMENTS) ?? [])
+  return (
+    <code>
+      {segments.map((text, at) => (
+        <Fragment key={at}>
+          <span
+            class={`${text.length > MAX_UNBROKEN ? '' : 'segment'} ${text.endsWith('/') ? 'quiet' : ''}`}
+          >
+            <Marked text={text} words={parts} />
+          </span>
+          <wbr />
+        </Fragment>
+      ))}
+    </code>
   )
 }

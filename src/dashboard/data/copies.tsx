@@ -5,6 +5,7 @@ import { useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
 import { Changes, type Side } from './changes.tsx'
 import type { VersionedEntry } from './watched.ts'
+import { shortIds } from '../ids.ts'
 
 /** The most peers to list as possibly having a different value of an entry. Further peers are only counted. */
 const MAX_LINES = 4
@@ -64,9 +65,9 @@ function Line({ peer, copy: { state, there }, path, data }: LineProps) {
   const href = pageOf(peer, { tab: 'data', open: path })
   return (
     <p class={state === 'lacks' ? 'notice' : 'quiet'}>
-      <strong>{id}</strong> {peer.state === 'linked' ? 'is catching up' : awayWords(peer)}{' '}
+      <strong>{shortIds(id)}</strong> {peer.state === 'linked' ? 'is catching up' : awayWords(peer)}{' '}
       {state === 'lacks' ? 'and lacks this change.' : 'and may have changed this.'}{' '}
-      {href && <a href={href}>Open it on {id}</a>}
+      {href && <a href={href}>Open it on {shortIds(id)}</a>}
       {there?.text && data !== undefined && <Changes before={there.text} after={data} />}
     </p>
   )

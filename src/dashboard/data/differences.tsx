@@ -8,6 +8,7 @@ import { Changes, type Side, signatureOf } from './changes.tsx'
 import { Pager, PathLink, Search } from './controls.tsx'
 import { type ListProps, useListing } from './listing.ts'
 import { Preview } from './preview.tsx'
+import { shortIds } from '../ids.ts'
 
 interface Difference {
   readonly path: string
@@ -44,7 +45,9 @@ export function Differences({ session, place, change }: ListProps) {
           onChange={({ currentTarget }) => go({ ...place, node: currentTarget.value, page: 1 })}
         >
           {peers.map(({ id }) => (
-            <option key={id}>{id}</option>
+            <option key={id} value={id}>
+              {shortIds(id)}
+            </option>
           ))}
         </select>
       </h2>
@@ -80,8 +83,8 @@ function PeerSideLink({ peer, filter }: { peer: FleetNode; filter: string }) {
   })
   return (
     <p class="notice">
-      <strong>{id}</strong> {awayWords(peer)}. Changes made there since are not known here.{' '}
-      {href && <a href={href}>See them on {id}</a>}
+      <strong>{shortIds(id)}</strong> {awayWords(peer)}. Changes made there since are not known
+      here. {href && <a href={href}>See them on {shortIds(id)}</a>}
     </p>
   )
 }

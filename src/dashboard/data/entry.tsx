@@ -19,6 +19,7 @@ import { bytes, dayAndTime, momentMs } from '../time.ts'
 import { countsSetBack, restoreVersion, undoVersion } from './restore.tsx'
 import { Value } from './value.tsx'
 import { type Version, versionsOf } from './versions.ts'
+import { PathText } from './controls.tsx'
 
 export interface EntryProps {
   readonly session: Session
@@ -41,7 +42,7 @@ export function EntryPane({ session, path, close }: EntryProps) {
           ←
         </button>
         <h2>
-          <code>{visible(path)}</code>
+          <PathText path={path} />
         </h2>
         <Live held={stored} />
       </header>

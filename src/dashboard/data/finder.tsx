@@ -7,6 +7,7 @@ import { usePermissions } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { Pager, Search } from './controls.tsx'
 import { Download } from './download.tsx'
+import { Breadcrumbs, Folders } from './folders.tsx'
 import { List } from './list.tsx'
 import { type Browsed, type Listing, useListing } from './listing.ts'
 
@@ -28,6 +29,7 @@ export function Finder({ session, found, place, compose }: FinderProps) {
   }, [place.jump, result])
   return (
     <section class="panel finder" aria-label="Entries">
+      {place.group !== '' && <Breadcrumbs group={place.group} />}
       <div class="find">
         <Search place={place} label="Search entries" hint="Words, users/* or price<5" />
         {mayWrite && (
@@ -36,6 +38,9 @@ export function Finder({ session, found, place, compose }: FinderProps) {
           </button>
         )}
       </div>
+      {result && place.filter === '' && (
+        <Folders key={place.group} group={place.group} browsed={result} />
+      )}
       <div class="tally">
         <p class="quiet summary" aria-live="polite">
           {result ? summaryOf(result, place) : '…'}
@@ -58,16 +63,15 @@ export function Finder({ session, found, place, compose }: FinderProps) {
 }
 
 function summaryOf(
-  { total, held, groups, partlySearched }: Browsed,
-  { filter, group }: Route,
+  { total, held, inGroup = held, partlySearched }: Browsed,
+  { filter }: Route,
 ): string {
   if (held === 0) return 'Nothing is stored yet.'
   if (filter === '') return counted(total, 'entry', 'entries')
-  const all = group === '' ? held : (groups.find(({ name }) => name === group)?.count ?? total)
   const rest = partlySearched
     ? `; ${counted(partlySearched, 'large value')} searched only in part`
     : ''
-  return `${countOf(total)} of ${counted(all, 'entry', 'entries')} found${rest}`
+  return `${countOf(total)} of ${counted(inGroup, 'entry', 'entries')} found${rest}`
 }
 
 /** Shows a link to the deleted entries that match the search. Used when no existing entry matches. */

@@ -22,7 +22,7 @@ export function Groups({ browsed, place, withheld, compose }: GroupsProps) {
       <ul>
         <Group title="All" count={held} place={{}} isHere={isAll} />
         {groups.map(({ name, count }) => {
-          const isHere = place.show === '' && place.group === name
+          const isHere = place.show === '' && place.group.split('/')[0] === name
           return (
             <Group key={name} title={name} count={count} place={{ group: name }} isHere={isHere} />
           )

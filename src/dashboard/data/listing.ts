@@ -27,6 +27,10 @@ export interface Browsed {
   /** The total number of distinct first path segments. `groups` may list fewer. */
   readonly groupCount: number
   readonly held: number
+  /** With a `group`: its first folders, the number of all its folders, and the number of its entries. */
+  readonly folders?: Browsed['groups']
+  readonly folderCount?: number
+  readonly inGroup?: number
   readonly entries: readonly Line[]
   readonly total: number
   /** The number of values that were too long to be searched to their end. */

@@ -6,7 +6,7 @@ import { Facts, Failure, Panel, Table } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
 import { usePermissions } from '../permissions.ts'
 import { bodyOf, type Session } from '../session.ts'
-import type { FeatureView, ViewProps } from '../status.ts'
+import type { ViewProps } from '../status.ts'
 import { momentMs, shortMoment } from '../time.ts'
 import { EventCurve, LatestEvents } from './latest.tsx'
 
@@ -46,13 +46,7 @@ declare module '../status.ts' {
   }
 }
 
-export const events: FeatureView = {
-  tab: 'events',
-  isShown: (status) => status.events !== undefined,
-  Content: Events,
-}
-
-function Events(props: ViewProps) {
+export function Events(props: ViewProps) {
   const { session, status, tick } = props
   const events = status.events!
   const isAdmin = usePermissions().may('admin')

@@ -3,6 +3,7 @@ import { hashOf } from '../route.ts'
 import { usePermissions } from '../permissions.ts'
 import { dayAndTime } from '../time.ts'
 import { useFleet } from '../fleet-view.ts'
+import { shortIds } from '../ids.ts'
 
 /** A banner that warns when this node is disconnected, so its data may differ from that of the others. */
 export function CutOff() {
@@ -15,7 +16,7 @@ export function CutOff() {
   return (
     <div class="banner warn" role="status">
       <strong>
-        Disconnected from {listed(cutOffFrom.map((node) => node.id))}
+        Disconnected from {listed(cutOffFrom.map((node) => shortIds(node.id)))}
         {sinceMs !== undefined && ` since ${dayAndTime(sinceMs)}`}
       </strong>
       {missing > 0 &&

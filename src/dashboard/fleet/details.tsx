@@ -9,6 +9,7 @@ import { usePermissions } from '../permissions.ts'
 import type { Session } from '../session.ts'
 import { momentMs, dayAndTime } from '../time.ts'
 import { unbrokenUnits } from './items.tsx'
+import { shortIds } from '../ids.ts'
 
 export interface DetailsProps {
   readonly node: FleetNode
@@ -29,7 +30,8 @@ export function Details({ node, verdict: { items, overview }, session }: Details
   const list = isSelf ? people?.list : people?.followers.find((one) => one.node === id)
   const facts: readonly (readonly [string, string | undefined, string?])[] = [
     ['Last heard', state !== 'away' || sinceMs === undefined ? undefined : dayAndTime(sinceMs)],
-    ['Linked with', via],
+    ['Id', shortIds(id) === id ? undefined : id],
+    ['Linked with', via && shortIds(via)],
     ['Only there', listed(node.onlyHere?.map(({ what }) => what) ?? []) || undefined],
     ['Running for', running(node, overview.nowMs)],
     [

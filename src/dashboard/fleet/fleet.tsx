@@ -12,6 +12,7 @@ import { Items } from './items.tsx'
 import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
 import { Nodes } from './nodes.tsx'
+import { shortIds } from '../ids.ts'
 
 /** The list of recent incidents is shown beside the current problems only if there are at most this many problems. */
 const MAX_ITEMS_BESIDE = 3
@@ -52,7 +53,7 @@ export function Fleet({ session, place, verdict }: FleetProps) {
           <div role="status">
             <h2 class="verdict" id="verdict">
               {verdict.isWell && <Icon mark="well" />}
-              {verdict.headline}
+              {shortIds(verdict.headline)}
             </h2>
             <p class="quiet">{tallyOf(verdict.overview.nodes, 'in sync')}</p>
           </div>

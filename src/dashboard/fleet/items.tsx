@@ -4,13 +4,16 @@ import { counted } from '../../features/status/format.ts'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { Icon } from './marks.tsx'
+import { useFleet } from '../fleet-view.ts'
+import { shortIds } from '../ids.ts'
 
 const MAX_SHOWN = 8
 
 export interface ItemsProps {
   readonly items: readonly Item[]
   readonly session: Session
-  readonly show: (node: string) => void
+  /** Opens the details of a node. Absent if there is only this one. */
+  readonly show?: ((node: string) => void) | undefined
 }
 
 export function Items(props: ItemsProps) {
@@ -29,6 +32,7 @@ interface ListedProps extends ItemsProps {
 
 function Listed({ title, urgency, items, session, show }: ListedProps) {
   const [all, setAll] = useState(false)
+  const [self] = useFleet().nodes
   const mine = items.filter((item) => item.urgency === urgency)
   if (mine.length === 0) return null
   const shown = all ? mine : mine.slice(0, MAX_SHOWN)
@@ -43,8 +47,12 @@ function Listed({ title, urgency, items, session, show }: ListedProps) {
               item={item}
             />
             <p>
-              {item.node !== undefined && <strong>{item.node} </strong>}
-              {unbrokenUnits(item.says)}
+              {item.node !== undefined && (
+                <strong>
+                  {!show && item.node === self?.id ? 'This node' : shortIds(item.node)}{' '}
+                </strong>
+              )}
+              {unbrokenUnits(shortIds(item.says))}
             </p>
             <Action item={item} session={session} show={show} />
           </li>
@@ -67,7 +75,7 @@ export function unbrokenUnits(text: string): string {
 interface ActionProps {
   readonly item: Item
   readonly session: Session
-  readonly show: (node: string) => void
+  readonly show: ItemsProps['show']
 }
 
 function Action({ item, session, show }: ActionProps) {
@@ -82,11 +90,11 @@ function Action({ item, session, show }: ActionProps) {
       </a>
     )
   }
-  if (node === undefined) {
+  if (node === undefined || show === undefined) {
     return (
       <details>
         <summary>{action}</summary>
-        {unbrokenUnits(item.advice)}
+        {unbrokenUnits(item.advice)} {item.command && <code>{item.command}</code>}
       </details>
     )
   }

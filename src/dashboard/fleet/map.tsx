@@ -4,6 +4,7 @@ import type { Item } from '../../features/status/verdict.ts'
 import { isFlat, type Spot, spotsOf } from './layout.ts'
 import { Icon, MARK_WORDS, markClass, markOf } from './marks.tsx'
 import { type Shape, shapeOf } from './shape.ts'
+import { shortIds } from '../ids.ts'
 
 /** The most nodes for which the topology drawing shows every name and every link. */
 const MAX_NAMED = 12
@@ -28,7 +29,7 @@ export function FleetMap({ overview, items, open }: MapProps) {
   return (
     <section class="panel map" aria-labelledby="map-title">
       <h2 id="map-title">Links</h2>
-      <p class="quiet">{shape.says}</p>
+      <p class="quiet">{shortIds(shape.says)}</p>
       {nodes.length > 1 && (
         <svg
           ref={box}
@@ -166,7 +167,7 @@ function Names({ spots, shape: { parents, isMesh }, isNamed, size }: NamesProps)
             <path class="lead" d={`M${spot.x + side * 8} ${spot.y}L${x - side * 3} ${y}`} />
           )}
           <text x={x} y={y + 4} text-anchor={side < 0 ? 'end' : 'start'}>
-            {spot.id}
+            {shortIds(spot.id)}
           </text>
         </g>
       ))}
@@ -179,7 +180,7 @@ function Names({ spots, shape: { parents, isMesh }, isNamed, size }: NamesProps)
           y={spot.y + (flat && spots.length > 5 && at % 2 === 1 ? -12 : 20)}
           text-anchor="middle"
         >
-          {spot.id}
+          {shortIds(spot.id)}
         </text>
       ))}
     </>

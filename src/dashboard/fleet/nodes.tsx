@@ -15,6 +15,7 @@ import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
 import { Details } from './details.tsx'
 import { Icon, markOf } from './marks.tsx'
+import { shortIds } from '../ids.ts'
 
 export interface NodesProps {
   readonly session: Session
@@ -203,7 +204,7 @@ function Row({ node, item, isOpen, verdict, toggle }: RowProps) {
           onClick={() => toggle(id)}
         >
           <Icon mark={markOf(node, item)} item={item} />
-          <b>{id}</b>
+          <b>{shortIds(id)}</b>
         </button>
         {role !== '' && <span class="role">{role}</span>}
       </th>
@@ -234,8 +235,8 @@ function missingWords({ missing, more }: FleetNode): string {
 }
 
 function roleOf({ id, isLeader, replacedBy, state, via }: FleetNode, self: FleetNode): string {
-  if (state === 'far') return `behind ${via}`
-  if (state === 'away' && replacedBy !== undefined) return `replaced by ${replacedBy}`
+  if (state === 'far') return shortIds(`behind ${via}`)
+  if (state === 'away' && replacedBy !== undefined) return `replaced by ${shortIds(replacedBy)}`
   const roles = [id === self.id && 'this node', isLeader && 'leader'].filter(Boolean)
   return roles.join(', ')
 }

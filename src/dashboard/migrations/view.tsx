@@ -1,17 +1,12 @@
 import { migrationRows } from '../../core/fleet/migrations.ts'
 import { visible } from '../json.ts'
 import { Panel, Pill, Table } from '../parts.tsx'
-import type { FeatureView, ViewProps } from '../status.ts'
+import type { ViewProps } from '../status.ts'
 
 const HEADS = ['Node', 'Pattern', 'Steps', 'Entries left', 'Unconverted', 'Old fields']
 
-export const migrations: FeatureView = {
-  tab: 'sync',
-  isShown: ({ fleet }) => migrationRows(fleet).length > 0,
-  Content: Migrations,
-}
-
-function Migrations({ status }: ViewProps) {
+export function Migrations({ status }: ViewProps) {
+  if (migrationRows(status.fleet).length === 0) return null
   return (
     <Panel title="Migrations">
       <Table label="Migrations" heads={HEADS}>

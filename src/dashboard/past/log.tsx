@@ -5,6 +5,7 @@ import { hashOf } from '../route.ts'
 import { usePermissions } from '../permissions.ts'
 import { dayAndTime } from '../time.ts'
 import type { LogLine } from './log-lines.ts'
+import { shortIds } from '../ids.ts'
 
 const MORE_LINES = 50
 
@@ -25,7 +26,7 @@ export function Log({ logLines, lines }: { logLines: readonly LogLine[]; lines: 
                 {kind === 'conflicts' && mayRead ? (
                   <a href="#data?show=conflicts">{subject}</a>
                 ) : (
-                  subject
+                  shortIds(subject)
                 )}
               </strong>{' '}
               {visible(says)}

@@ -6,6 +6,7 @@ import { counted, countOf } from '../../features/status/format.ts'
 import { useFleet } from '../fleet-view.ts'
 import { Axis, Bar, Curve, type Point } from './charts.tsx'
 import type { LogLine } from './log-lines.ts'
+import { shortIds } from '../ids.ts'
 
 /** Number of rows shown until the user asks for all. */
 const MAX_ROWS = 8
@@ -58,7 +59,7 @@ export function Timeline({
         </div>
         {rows.slice(0, showsAll ? undefined : MAX_ROWS).map((node) => (
           <div key={node.id} data-node={node.id}>
-            <b title={node.id}>{node.id}</b>
+            <b title={node.id}>{shortIds(node.id)}</b>
             <Bar
               period={journal}
               sinceMs={since.get(node.id)!}

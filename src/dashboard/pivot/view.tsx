@@ -1,6 +1,6 @@
 import { visible } from '../json.ts'
 import { Panel, Pill, Table } from '../parts.tsx'
-import type { FeatureView, KeyLag, ViewProps } from '../status.ts'
+import type { KeyLag, ViewProps } from '../status.ts'
 import { Lags } from '../sync.tsx'
 
 interface PivotNode {
@@ -42,14 +42,8 @@ declare module '../status.ts' {
   }
 }
 
-export const pivot: FeatureView = {
-  tab: 'sync',
-  isShown: (status) => status.pivot !== undefined,
-  Content: Pivot,
-}
-
 /** Shows the followers and leaders that replicate by the pivot HTTP protocol, if there are any. */
-function Pivot({ status }: ViewProps) {
+export function Pivot({ status }: ViewProps) {
   const { nodes, leaders, ignoredNodes } = status.pivot!
   return (
     <>

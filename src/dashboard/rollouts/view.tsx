@@ -3,15 +3,13 @@ import { hasApplied, type Rollout, type RolloutNode } from '../../features/rollo
 import { visible } from '../json.ts'
 import { Failure, Panel, Pill, Table } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
-import type { FeatureView, ViewProps } from '../status.ts'
+import type { ViewProps } from '../status.ts'
 import { shortMoment } from '../time.ts'
 
 const HEADS = ['Node', 'Has applied', 'Since', 'Present version']
 
-export const rollouts: FeatureView = { tab: 'sync', isShown: () => true, Content: Rollouts }
-
 /** Shows the rollouts of settings, each with the nodes that have or have not applied it. */
-function Rollouts({ session, tick }: ViewProps) {
+export function Rollouts({ session, tick }: ViewProps) {
   const { value = [], error } = useLoaded(() => session.json<Rollout[]>('_skerry/rollout'), [tick])
   if (value.length === 0) return null
   return (

@@ -12,6 +12,13 @@ export const webhooks: Plugin = {
   open: async (context) => (await import('./server/feature.ts')).webhooksFeature(context),
 }
 
+declare module '../../server/health/health.ts' {
+  interface NodeStatus {
+    /** The number of webhooks; absent without any. */
+    readonly webhookCount?: number
+  }
+}
+
 declare module '../../server/options/resolve.ts' {
   interface OptionTable extends Readonly<typeof webhookOptions> {}
 }

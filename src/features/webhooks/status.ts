@@ -21,6 +21,12 @@ export interface WebhookStatus {
   readonly needsReset: boolean
 }
 
+/** The changes that a webhook has yet to send. With `more`, the count is a lower bound. */
+export interface Backlog {
+  readonly count: number
+  readonly more: boolean
+}
+
 /** The reasons why a receiver may differ from the node. */
 export const GAP_CAUSES = {
   purged: 'deletes were purged before they could be sent',

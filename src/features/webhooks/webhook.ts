@@ -14,7 +14,7 @@ import type { ChangeFeed, PageRequest, TextChange } from '../../state/feed/feed.
 import type { WebhookMemory } from './memory.ts'
 import { messageFor, ResponseError, type Send, writtenMs } from './message.ts'
 import type { Position, StoredPosition } from './position.ts'
-import type { WebhookStatus } from './status.ts'
+import type { Backlog, WebhookStatus } from './status.ts'
 
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 60_000
@@ -28,6 +28,9 @@ const IDLE_MS = 60_000
 
 /** How often a server that does not send checks that another one does. */
 const STANDBY_MS = 60_000
+
+/** Limit on the pages of the feed that are read to count a backlog. */
+const MAX_COUNTED_PAGES = 2
 
 export interface WebhookParts {
   readonly name: string
@@ -79,9 +82,11 @@ export class Webhook {
   }
 
   /** Like {@link status}, but asks the store what is left to send. Any server of a shared store can tell. */
-  async inspect(): Promise<WebhookStatus> {
+  async inspect(withBacklog = false): Promise<WebhookStatus & { backlog?: Backlog }> {
     try {
-      return this.#statusWith(await this.#firstPending())
+      const oldest = await this.#firstPending()
+      const backlog = withBacklog && (await this.#backlogFrom(oldest))
+      return { ...this.#statusWith(oldest), ...(backlog && { backlog }) }
     } catch (error) {
       const { failure = { cause: reasonOf(error), durationMs: 0 }, ...status } = this.status
       return { ...status, failure }
@@ -278,6 +283,19 @@ export class Webhook {
       const { changes, cursor, more } = await this.#wantedChanges({ after, signal })
       if (changes[0]) return pendingOf(changes[0])
       if (!more || signal?.aborted) return undefined
+      after = cursor
+      if (slice.isOver) await slice.next()
+    }
+  }
+
+  async #backlogFrom(oldest: Pending | undefined): Promise<Backlog> {
+    if (oldest === undefined) return { count: 0, more: false }
+    const slice = new TimeSlice(this.#parts.env)
+    let [after, count] = [oldest.cursor, 1]
+    for (let pages = 1; ; pages++) {
+      const { changes, cursor, more } = await this.#wantedChanges({ after })
+      count += changes.length
+      if (!more || pages === MAX_COUNTED_PAGES) return { count, more }
       after = cursor
       if (slice.isOver) await slice.next()
     }

@@ -7,6 +7,7 @@ import type { BuiltInFeature, Plugin } from '../feature.ts'
 import { sendAll } from '../http/ending.ts'
 import type { Operation } from '../operation.ts'
 import type { BackupManifest, BackupProgress } from './backup.ts'
+import { recordBackup } from './last.ts'
 
 interface BackupRoute {
   Querystring: { data?: string }
@@ -42,7 +43,8 @@ declare module '../feature.ts' {
 
 /** Adds the route and the method for a backup of the running node: its store, and the databases of its features. */
 export const backup: Plugin = {
-  open({ store, options }) {
+  open(context) {
+    const { store, options } = context
     let features: readonly BuiltInFeature[] = []
     async function* bytes(): AsyncGenerator<Uint8Array> {
       const { joinedBackup } = await import('../../store/backup/joined.ts')
@@ -50,13 +52,19 @@ export const backup: Plugin = {
       const parts = features.toReversed().flatMap((feature) => feature.backup?.() ?? [])
       yield* joinedBackup([...parts, ['store', store.backup!()]])
     }
+    async function* download(): AsyncGenerator<Uint8Array> {
+      yield* bytes()
+      recordBackup(context)
+    }
     return {
       name: 'backup',
       diagnose: nothingToReport,
       members: {
         async backupTo(dir, progress) {
           if (store.backup === undefined) throw skerryError('BACKUP_UNAVAILABLE')
-          return (await import('./backup.ts')).writeBackup(dir, bytes(), progress)
+          const manifest = await (await import('./backup.ts')).writeBackup(dir, bytes(), progress)
+          recordBackup(context)
+          return manifest
         },
       },
       operations,
@@ -67,7 +75,7 @@ export const backup: Plugin = {
           await assertSameData(request.query.data, options.data)
           if (store.backup === undefined) throw skerryError('BACKUP_UNAVAILABLE')
           return app.capacity.scan(reply, () =>
-            sendAll(request, reply.type('application/octet-stream'), bytes()),
+            sendAll(request, reply.type('application/octet-stream'), download()),
           )
         })
       },

@@ -82,6 +82,8 @@ export const schemas = {
     page: whole,
     limit: whole,
   }),
+  Overview: having({ writes: listOf(having({ path: text, atMs: whole })) }),
+  Roles: having({ roles: listOf(having({ name: text })), total: whole }),
   Found: having({ found: listOf(having({ path: text, text })) }),
   EntryMembers: having({
     counts: listOf(having({ names: listOf(text), isBelowZero: flag, isInDoubt: flag })),

@@ -37,8 +37,16 @@ export interface TokenSource {
    */
   signed(token: string): Principal | Promise<Principal> | undefined
   userIdOf(name: string): string | undefined
+  /** The list from the leader, if there is one. */
+  received(): TokenFile | undefined
   /** Called after the token file was read again. */
   reloaded(): void
+}
+
+/** A node's own token file, and the list from its leader. */
+export interface TokenFiles {
+  readonly own?: TokenFile | undefined
+  readonly received?: TokenFile | undefined
 }
 
 /** Authenticates requests by their bearer token. */
@@ -69,6 +77,10 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   /** The tokens and users of the token file; undefined without one. */
   get file(): Tokens | undefined {
     return this.#tokens
+  }
+
+  get tokenFiles(): TokenFiles {
+    return { own: this.#tokens?.file, received: this.#more?.received() }
   }
 
   /** Sets a check for changes of the token file. If it throws, the earlier tokens stay in use. */

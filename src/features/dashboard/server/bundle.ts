@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
+import { extname } from 'node:path'
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { skerryError } from '../../../core/errors.ts'
 import { sendText } from '../../../server/rest/compression.ts'
@@ -11,9 +12,9 @@ const PARTS_PATH = '/_skerry/dashboard'
 const PAGE_FILE = 'index.html'
 
 const TYPES: Readonly<Record<string, string>> = {
-  'main.js': 'text/javascript; charset=utf-8',
-  'main.css': 'text/css; charset=utf-8',
-  'icon.svg': 'image/svg+xml',
+  '.js': 'text/javascript; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.svg': 'image/svg+xml',
 }
 
 /** The Content Security Policy: own assets only, connections to this node only, no framing. */
@@ -59,7 +60,8 @@ export class Dashboard {
   static built(bundle: URL): Dashboard | undefined {
     const read = (file: string): Buffer => readFileSync(new URL(file, bundle))
     try {
-      const files = new Map(Object.keys(TYPES).map((file) => [file, read(file)]))
+      const names = readdirSync(bundle).filter((file) => extname(file) in TYPES)
+      const files = new Map(names.map((file) => [file, read(file)]))
       return new Dashboard(read(PAGE_FILE).toString(), files)
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
@@ -83,7 +85,7 @@ export class Dashboard {
   part(file: string): Part {
     const bytes = this.#files.get(file)
     if (bytes === undefined) throw skerryError('NOT_FOUND', file)
-    const found = this.#parts.get(file) ?? part(TYPES[file]!, bytes.toString())
+    const found = this.#parts.get(file) ?? part(TYPES[extname(file)]!, bytes.toString())
     this.#parts.set(file, found)
     return found
   }

@@ -1,6 +1,7 @@
 import { nothingToReport } from '../../../core/fleet/findings.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
+import type { Authentication } from '../../../server/tokens/authentication.ts'
 import { Dashboard } from './bundle.ts'
 import { frontRoute } from './front.ts'
 import { Inspector } from './inspector.ts'
@@ -37,6 +38,7 @@ export function dashboardFeature(
         inspector,
         journal,
         status,
+        tokenFiles: () => (accessControl.tokens as Authentication | undefined)?.tokenFiles ?? {},
         positions: () => links.sync.fleet.positions.all,
       }
       state.paths = () => inspector.paths()

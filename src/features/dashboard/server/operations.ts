@@ -15,6 +15,8 @@ export const operations: Record<string, Operation> = {
             ref('EntryMembers'),
             ref('Deletes'),
             ...(['Deleted', 'Conflicts', 'Differences', 'Copies', 'Journal'] as const).map(ref),
+            ref('Overview'),
+            ref('Roles'),
             ref('Rights'),
             ref('Info'),
             ref('Watched'),

@@ -35,6 +35,10 @@ export class SortedPaths {
     return this.#groups
   }
 
+  has(path: string): boolean {
+    return this.#atOrAfter(path) === path
+  }
+
   add(path: string): void {
     const at = this.#isInChunk(this.#latest, path) ? this.#latest : this.#chunkOf(path)
     const chunk = this.#chunks[at] ?? (this.#chunks[at] = [])
@@ -153,7 +157,8 @@ export class SortedPaths {
   }
 }
 
-function isIn(group: string, path: string): boolean {
+/** True if the path is `group` or lies below it. */
+export function isIn(group: string, path: string): boolean {
   return path.startsWith(group) && (path.length === group.length || path[group.length] === '/')
 }
 

@@ -39,6 +39,7 @@ export async function usersFeature(context: NodeContext): Promise<BuiltInFeature
     listed: (token) => people.principalOf(token),
     signed: (token) => signer.principalOf(token),
     userIdOf: (name) => people.named(name)?.id,
+    received: () => people.receivedFile,
     reloaded() {
       lists.fileChanged()
       void lists.checkRemovals()

@@ -33,6 +33,10 @@ export class UserDirectory {
     this.#isFollower = isFollower
   }
 
+  get receivedFile(): Tokens['file'] | undefined {
+    return this.#received?.file
+  }
+
   get count(): number {
     const [own, received] = [this.#own?.people, this.#received]
     if (received === undefined) return own?.size ?? 0

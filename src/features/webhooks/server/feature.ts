@@ -28,6 +28,7 @@ export async function webhooksFeature(context: NodeContext): Promise<BuiltInFeat
     operations,
     routes: (app) => webhookRoutes(app, hooks, options.logger ?? silent),
     diagnose: () => ({ findings: each((hook) => findingsOf(store.nodeId, hook.status)).flat() }),
+    statusFields: () => (hooks.size > 0 ? { webhookCount: hooks.size } : {}),
     audit: async () => (await Promise.all(each((hook) => hook.inspect()))).flatMap(undelivered),
     setup({ state }) {
       const memory = new WebhookMemory(context.accessControl.capacity.answers)

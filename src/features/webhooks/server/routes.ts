@@ -1,5 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../../core/errors.ts'
+import { targetQuery } from '../../../server/http/address.ts'
 import type { Logger } from '../../../server/log.ts'
 import { JSON_BODY, type Operation, ref } from '../../../server/operation.ts'
 import { bodyFields } from '../../../server/operator/body.ts'
@@ -9,7 +10,8 @@ import type { Webhook } from '../webhook.ts'
 export const operations: Record<string, Operation> = {
   'GET /_skerry/webhooks': {
     summary:
-      'Lists the webhooks, each with its next change and its failure, as `{"webhooks":[…]}`.',
+      'Lists the webhooks, each with its next change and its failure, as `{"webhooks":[…]}`. With `backlog`, it also counts the changes that wait.',
+    query: ['backlog'],
     answers: { 200: ref('Any') },
   },
   'POST /_skerry/webhooks': {
@@ -28,8 +30,10 @@ export function webhookRoutes(
   logger: Logger,
 ): void {
   readBodiesAsJson(app)
-  app.get('/_skerry/webhooks', async () => ({
-    webhooks: await Promise.all(Array.from(hooks.values(), (hook) => hook.inspect())),
+  app.get('/_skerry/webhooks', async ({ raw }) => ({
+    webhooks: await Promise.all(
+      Array.from(hooks.values(), (hook) => hook.inspect(targetQuery(raw.url!).has('backlog'))),
+    ),
   }))
   app.post<{ Body: Buffer | undefined }>('/_skerry/webhooks', async ({ body, principal }) => {
     const { name, action, from } = bodyFields(body, ['name', 'action', 'from'])

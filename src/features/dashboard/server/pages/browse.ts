@@ -9,6 +9,7 @@ import type { Inspector } from '../inspector.ts'
 import { msOf, previewOf } from './preview.ts'
 import { Matcher, MAX_SEARCHED_CHARACTERS } from './matcher.ts'
 import { countsIn } from './fields.ts'
+import { foldersIn } from './folders.ts'
 import { searchIn } from './query.ts'
 import { Ranking } from './ranking.ts'
 import { searchPaths } from './search.ts'
@@ -43,7 +44,17 @@ export async function browsePage(
   if (principal.anonymous && all.size === 0) assertMay(principal, 'read', EVERYTHING)
   const groups = all.firstGroups(MAX_GROUPS).map((name) => ({ name, count: all.groups.get(name)! }))
   const entries = await linesOf(source, keys, matcher)
-  return { groups, groupCount: all.groups.size, held: all.size, entries, ...counts, page, limit }
+  const folders = search.group === '' ? {} : await foldersIn(all, search.group, source.env)
+  return {
+    groups,
+    groupCount: all.groups.size,
+    held: all.size,
+    ...folders,
+    entries,
+    ...counts,
+    page,
+    limit,
+  }
 }
 
 /** Searches all entries that the user may read. Also counts the long values that were only partly searched. */

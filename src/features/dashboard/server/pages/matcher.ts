@@ -9,7 +9,7 @@ import { folded } from '../../../../core/query/texts.ts'
 import { wordsOf } from '../../../../core/query/tokenizer.ts'
 import { invalidRange, whereOf } from '../../../../core/query/words.ts'
 import { type SearchTerms, termsOf } from '../../search-terms.ts'
-import { groupOf } from '../sorted-paths.ts'
+import { isIn } from '../sorted-paths.ts'
 import type { Search } from './search.ts'
 
 /** Only this many leading characters of a value are searched, so that a large one does not block the event loop. */
@@ -64,11 +64,10 @@ export class Matcher {
   }
 
   /**
-   * True if `path` matches all globs of the search. If the search is limited to one first path segment, that must match
-   * too.
+   * True if `path` matches all globs of the search. If the search is limited to a folder, the path must be in it.
    */
   covers(path: string): boolean {
-    if (this.#group !== '' && groupOf(path) !== this.#group) return false
+    if (this.#group !== '' && !isIn(this.#group, path)) return false
     return this.#terms.globs.every((glob) => matches(glob, path))
   }
 

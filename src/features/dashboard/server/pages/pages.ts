@@ -8,6 +8,8 @@ import { copiesPage, differencesPage } from './differences.ts'
 import { foundPage } from './found.ts'
 import { keyPage } from './key-page.ts'
 import { fieldsPage } from './fields.ts'
+import { overviewPage } from './overview.ts'
+import { rolesPage } from './roles.ts'
 import { conflictsPage, journalPage } from './past.ts'
 import { searchIn } from './query.ts'
 import { finds, searchPaths } from './search.ts'
@@ -33,6 +35,8 @@ const pages: Readonly<Record<string, Page>> = {
   differences: differencesPage,
   copies: copiesPage,
   journal: journalPage,
+  overview: overviewPage,
+  roles: rolesPage,
   rights: permissionsPage,
   info: (source, _query, principal) => {
     assertMay(principal, 'monitor', EVERYTHING)

@@ -1,6 +1,6 @@
 import { isGlob, literalPrefix, matches } from '../../../../core/path.ts'
 import { turnEnd } from '../../../../runtime/event-loop.ts'
-import { groupOf, type SortedPaths } from '../sorted-paths.ts'
+import { isIn, type SortedPaths } from '../sorted-paths.ts'
 
 /** The number of chunks of paths searched before yielding to the event loop. */
 const CHUNKS_PER_TURN = 32
@@ -9,7 +9,7 @@ const CHUNKS_PER_TURN = 32
 export interface Search {
   /** The search term: a glob that paths must match, or a substring that they must contain. */
   readonly filter: string
-  /** Restricts the search to paths with this first segment; empty for no restriction. */
+  /** Restricts the search to this path and those below it; empty for no restriction. */
   readonly group: string
   /** The page number, counted from 1. */
   readonly page: number
@@ -17,10 +17,10 @@ export interface Search {
 }
 
 /**
- * True if `path` matches `filter` as a glob or substring. If `group` is set, it must also be the path's first segment.
+ * True if `path` matches `filter` as a glob or substring. If `group` is set, the path must also be in it.
  */
 export function finds({ filter, group }: Search, path: string): boolean {
-  if (group !== '' && groupOf(path) !== group) return false
+  if (group !== '' && !isIn(group, path)) return false
   return isGlob(filter) ? matches(filter, path) : path.includes(filter)
 }
 

@@ -1,0 +1,15 @@
+// These views are loaded on demand. They share one file, which compresses better than one for each.
+
+export { Work } from './cluster/view.tsx'
+export { Devices } from './devices.tsx'
+export { Events } from './events/view.tsx'
+export { Migrations } from './migrations/view.tsx'
+export { ThisNode } from './node.tsx'
+export { Pivot } from './pivot/view.tsx'
+export { Roles } from './roles.tsx'
+export { Rollouts } from './rollouts/view.tsx'
+export { Rules } from './rules.tsx'
+export { Sync } from './sync.tsx'
+export { PasswordPage } from './users/password.tsx'
+export { Users } from './users/users.tsx'
+export { Webhooks } from './webhooks.tsx'
