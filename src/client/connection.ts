@@ -1,4 +1,5 @@
 import { backoffSpanMs } from '../core/backoff.ts'
+import type { NodePosition } from '../core/device-copies.ts'
 import { Joining, separated } from '../core/joined.ts'
 import { fieldsIn } from '../core/json.ts'
 import { dial, type Dialed, type DialTarget, type Tokens } from './dial.ts'
@@ -66,6 +67,10 @@ export interface Hello {
   readonly conditional?: readonly string[]
   /** True if the node knows no other node, from which entries could yet arrive. */
   readonly alone?: boolean
+  /** True if the node serves `recover`, and keeps its data through a restart. */
+  readonly recovers?: boolean
+  /** The position of such a node, if it is alone. */
+  readonly position?: NodePosition
   /** True if the node can send long messages in pieces. */
   readonly pieces?: boolean
   /** True if the node accepts restamped writes under a new client id, even below timestamps that it already has. */

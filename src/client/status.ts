@@ -84,6 +84,11 @@ export interface SyncState {
    */
   readonly conflicts?: readonly ConflictingWrite[]
   /**
+   * The number of entries that the node has lost, as by a restore, and that this device keeps for
+   * `skerry recover --devices`. No read shows them, and `erase()` discards them. Absent until the storage is open.
+   */
+  readonly setAside?: number | undefined
+  /**
    * Unsent work that this client will not deliver, as after a change of address or user, or without the encryption key.
    * It is found soon after the start.
    */
@@ -120,7 +125,14 @@ export const UNCONNECTED: SyncState = Object.freeze({
 /** Returns the fields of the sync state that describe a user's storage, as they are before it is open. */
 export function unloaded(): Partial<SyncState> {
   const unsent = { pending: 0, refused: [], overruled: [], conflicts: [], files: NO_FILES }
-  return { ...unsent, ready: false, complete: false, loading: undefined, kept: undefined }
+  return {
+    ...unsent,
+    ready: false,
+    complete: false,
+    loading: undefined,
+    kept: undefined,
+    setAside: undefined,
+  }
 }
 
 /** The fields of the sync state whose items can be dismissed. */

@@ -13,7 +13,7 @@ const OPS: readonly Draft['op'][] = ['set', 'push', 'patch', 'add', 'delete']
 const CONDITIONS = ['ifMatch', 'ifNoneMatch', 'where'] as const satisfies (keyof Conditions)[]
 
 /** Size limit of a write in bytes: a node's limit for one message, minus 1 KiB for the request's other fields. */
-const MAX_WRITE_BYTES = 16 * 1024 * 1024 - 1024
+export const MAX_WRITE_BYTES = 16 * 1024 * 1024 - 1024
 
 /** The conditions of a write. The node checks them, so such a write needs a connection in offline mode too. */
 export interface Conditions {

@@ -20,6 +20,7 @@ import type { NodeStatus } from './health/health.ts'
 import type { Links } from './links/links.ts'
 import type { SocketOperation } from './sockets/live.ts'
 import type { DeviceList } from './sockets/device-list.ts'
+import type { DeviceRecovery } from './recovery/recovery.ts'
 import type { RefusedWrites } from './sockets/refused.ts'
 import type { Operation } from './operation.ts'
 import type { Table } from './options/option.ts'
@@ -133,6 +134,7 @@ export interface NodeParts {
   readonly links: Links
   readonly refusedWrites: RefusedWrites
   readonly devices: DeviceList
+  readonly deviceRecovery: DeviceRecovery
   readonly features: readonly BuiltInFeature[]
   /** All features of the node, both built-in and added by the application. More may be added until it listens. */
   readonly allFeatures: readonly Feature[]

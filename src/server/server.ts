@@ -48,6 +48,7 @@ import type { ResolvedOptions } from './options/resolve.ts'
 import type { AccessControl } from './access-control.ts'
 import { warnOfUnguardedRoutes } from './exposure.ts'
 import { operations } from './openapi/operations.ts'
+import { DeviceRecovery } from './recovery/recovery.ts'
 import { refuseUnlistedNarrowings } from './rest/narrowing.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
 import { retryAfterDamage, untilSalvaged } from './salvage.ts'
@@ -110,6 +111,7 @@ export class Server {
   readonly #links: Links
   readonly #refusedWrites: RefusedWrites
   readonly #devices: DeviceList
+  readonly #deviceRecovery: DeviceRecovery
   readonly #live: LiveSockets
   readonly #upgrades: Upgrades
   readonly #lag: LagWatch
@@ -154,6 +156,7 @@ export class Server {
     this.#devices = new DeviceList(store, env, (error) =>
       this.#logger.warn({ err: error }, 'the list of devices could not be saved'),
     )
+    this.#deviceRecovery = this.#createDeviceRecovery()
     this.#live = this.#createLiveSockets()
     this.#upgrades = this.#createUpgrades()
     this.#inFlight = this.#createInFlight()
@@ -244,6 +247,7 @@ export class Server {
       { name: 'readers', diagnose: () => diagnoseReaders(this.id, this.store.disk) },
       { name: 'clock', diagnose: () => diagnoseTimestamps(this.id, this.store.stampsAheadMs) },
       { name: 'keep', diagnose: () => diagnoseKept(this.id, this.#text.keptFailures) },
+      { name: 'set-aside', diagnose: () => this.#deviceRecovery.diagnose() },
       { name: 'links', diagnose: () => this.#links.diagnose() },
       ...this.#features,
     ])
@@ -273,6 +277,9 @@ export class Server {
    */
   async listen(): Promise<void> {
     if (this.#phase === 'stopping') throw skerryError('NOT_READY')
+    // The first greeting needs the earlier starts.
+    if (this.store.durable) await this.#deviceRecovery.refresh()
+    if (this.#closed) return
     const { host, port } = this.#options
     try {
       await this.app.listen({ host, port })
@@ -352,6 +359,7 @@ export class Server {
     this.#endDrain()
     this.#lag.stop()
     this.#space.stop()
+    this.#deviceRecovery.stop()
     const budget = new TimeBudget(this.#env, STOP_MS)
     const whole = new TimeBudget(this.#env, STOP_WITH_STORE_MS)
     await this.#closeHooks.run('stopping', budget, this.#logger)
@@ -385,6 +393,7 @@ export class Server {
       allFeatures: this.#features,
       refusedWrites: this.#refusedWrites,
       devices: this.#devices,
+      deviceRecovery: this.#deviceRecovery,
       fresh,
     }
     for (const feature of features) feature.attach?.(parts)
@@ -457,6 +466,15 @@ export class Server {
     })
   }
 
+  #createDeviceRecovery(): DeviceRecovery {
+    const failed = (error: unknown) =>
+      this.#logger.warn({ err: error }, 'the records for a recovery from devices are unavailable')
+    return new DeviceRecovery(
+      { state: this.#text, store: this.store, env: this.#env, failed },
+      () => isAlone(this.#links.sync.status()),
+    )
+  }
+
   #createLiveSockets(): LiveSockets {
     return new LiveSockets({
       state: this.#text,
@@ -466,6 +484,7 @@ export class Server {
       options: this.#options,
       refused: this.#refusedWrites,
       devices: this.#devices,
+      recovery: this.#deviceRecovery,
       countRefusal: (code) => this.#refused(code),
       operation: (op) =>
         this.#builtIn.find((one) => one.socketOperations?.[op])?.socketOperations?.[op],
@@ -547,6 +566,7 @@ export class Server {
           this.#links.inquire(),
           this.#protocol?.inquire(),
           new TimeBudget(this.#env, REPORTS_MS).within(REPORTS_MS, this.#refusedWrites.refresh()),
+          new TimeBudget(this.#env, REPORTS_MS).within(REPORTS_MS, this.#deviceRecovery.refresh()),
           ...this.#builtIn.map(async (feature) => feature.inquire?.()),
         ])
         return () => [...linked(), ...others]

@@ -154,6 +154,10 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare' | 'caller' | 'e
   readonly isFiltered?: boolean | undefined
   /** True if entries at this path are evicted, so that only a limited number of additions can wait here. */
   readonly mayBeEvicted?: boolean | undefined
+  /** The creation time of a whole write's entry. Default: that of the stored entry, or the write's timestamp. */
+  readonly created?: bigint | undefined
+  /** The id of the node's start, if the write is older than that and is to be recorded as late. */
+  readonly lateIn?: string | undefined
   /** The write's position in the client's queue of offline writes, used to detect duplicates. Old clients omit it. */
   readonly place?: OutboxPlace | undefined
   /** Checks whether the write has replaced a value that its device had not seen. A repeated commit calls it again. */

@@ -85,6 +85,14 @@ const BACKED_UP = {
   device: 'device/',
   /** The time at which a whole backup was last read from the running node. */
   lastBackup: 'last backup',
+  /** Each device's report of the entries that it has set aside, since this node has lost them. */
+  deviceCopies: 'set aside/',
+  /** The lost runs whose entries devices are to discard. */
+  droppedRuns: 'dropped runs',
+  /** The last starts of a lone node that has devices. */
+  starts: 'starts',
+  /** The lowest timestamp of the writes that a lone node took from before each start, by hash slot. */
+  lateWrites: 'late writes ',
   /** The last fetched keys of the identity provider. */
   jwks: 'jwks',
   /** The paths with uncertain counters, so that their finding outlasts a restart. */

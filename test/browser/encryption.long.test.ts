@@ -4,6 +4,7 @@ import { scratchDir } from '../cli/command.ts'
 import { NOWHERE } from '../client/offline/tablet.ts'
 import { arrives } from '../features/files/scene.ts'
 import { markersIn } from '../support/markers.ts'
+import { LoneNode } from '../server/recovery/scene.ts'
 import { runningNode } from '../server/running.ts'
 import { PageServer } from './bundle.ts'
 import { launchOnDisk, whyNoChromium } from './chromium.ts'
@@ -51,6 +52,7 @@ async function lostPhone(context: TestContext, isEncrypted: boolean) {
   return {
     node,
     launch,
+    origin: pages.origin,
     profile,
     path,
     photo,
@@ -89,4 +91,24 @@ test('without the option it shows them all, and a passphrase converts it', async
   await call('open', node.url, 'cafe\u0301')
   await call('caughtUp')
   await arrives(node, path, photo)
+})
+
+test('an encrypted phone gives a node that has lost its disk an entry back, with its photo', async (context) => {
+  const { launch, origin, profile, path, photo, markers } = await lostPhone(context, true)
+  const node = await LoneNode.open({ allowedOrigins: [origin] })
+  const visit = async () => {
+    const { browser, call } = await launch()
+    await call('open', node.url, true)
+    await call('caughtUp')
+    await expect.poll(() => call('unsentFiles')).toBe(0)
+    return browser
+  }
+  await (await visit()).close()
+  await node.startEmpty()
+  await (await visit()).close()
+  expect(await node.status()).toContain('1 copy is set aside')
+  expect(markersIn(profile, markers)).toEqual([])
+  await visit()
+  expect((await node.recover()).stdout).toContain(`added\t${path}`)
+  await arrives(node.server, path, photo)
 })

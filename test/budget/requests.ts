@@ -230,6 +230,11 @@ export class Requests {
     'watch, entry': () => message('watch', this.#path()),
     keep: () => message('keep', this.#pick(GLOBS)),
     compare: () => message('compare', this.#pick(GLOBS), JSON.stringify(Array(256).fill(['', 0]))),
+    recover: () => {
+      const copy = `{"path":"${this.#path()}","created":1,"stamp":1,"data":${this.#data()}}`
+      const run = `e ${'0'.repeat(32)} 000000.0.0`
+      return message('recover', 'offer', `{"run":"${run}","copies":[${copy}]}`)
+    },
     set: () => message('set', this.#path(), this.#data()),
     push: () => message('push', this.#pick(GLOBS.slice(0, 4)), this.#data()),
     patch: () => message('patch', this.#path(), this.#patch()),

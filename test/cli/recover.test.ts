@@ -71,7 +71,9 @@ test('an office on an empty directory is not well until the operator accepts its
   await office.saysSoon(ALL_IS_WELL)
   await office.start(scratchDir())
   await office.saysSoon(/shop7 keeps 1 change/)
-  for (const [, command] of read('docs/operate/backup.md').matchAll(/^skerry (recover .*)$/gm))
+  for (const [, command] of read('docs/operate/backup.md').matchAll(
+    /^skerry (recover --from .*)$/gm,
+  ))
     expect(await office.ask(...command!.split(' '))).toMatchObject({ code: 0 })
   await office.saysSoon(
     /^1 thing needs you now.*office started on an empty data directory.*skerry recover --done/s,

@@ -98,7 +98,9 @@ test('no way in ignores what narrows a write', async () => {
   const tried = [...WRITES.map(({ op }) => op), 'batch', 'deliver']
   expect(
     OPERATIONS.filter(
-      (op) => !tried.includes(op) && !/^(ping|(un)?watch|get|list|keep|compare|applied)$/.test(op),
+      (op) =>
+        !tried.includes(op) &&
+        !/^(ping|(un)?watch|get|list|keep|compare|applied|recover)$/.test(op),
     ),
   ).toEqual([])
   const node = await runningNode()

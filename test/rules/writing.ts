@@ -77,6 +77,8 @@ export const WAYS: Readonly<Record<string, Way>> = {
 /** Reads, sign-in, reports on settings, uploads of files, and routes of operators and peers. */
 export const OTHERS = [
   /^GET |^(ping|watch|unwatch|get|list|keep|compare)$/,
+  // It writes only at an operator's request; see test/server/recovery.
+  /^recover$/,
   /^POST \/_skerry\/(files|sign-in|refresh|compare|validate)$/,
   /^applied$| \/_skerry\/(applied|rollout)\//,
   / \/_skerry\/(people|invitation|password)/,

@@ -2,29 +2,49 @@ import { type Command, Option } from 'commander'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { RECOVERY_OUTCOMES, type RecoveryReport } from '../../core/fleet/recovery.ts'
 import { counted, countOf, listed } from '../../core/fleet/format.ts'
+import { YES_FLAG } from '../confirm.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { writeErr, writeOut } from '../output.ts'
+import { type DeviceFlags, recoverFromDevices } from './recover-devices.ts'
 
 const ROUTE = '/_skerry/recover'
 
-interface RecoverFlags extends RemoteFlags {
+interface RecoverFlags extends RemoteFlags, DeviceFlags {
   readonly from?: string
-  readonly dryRun?: true
-  readonly drop?: true
+  readonly devices?: true
   readonly done?: true
   readonly acceptLoss?: true
-  readonly json?: true
 }
 
 export function addRecover(program: Command): void {
   const done = new Option('--done', 'accept the data as it is, after began-empty or lacks-evicted')
   addRemoteFlags(program.command('recover'))
     .description(
-      'after a restore, recover the pulled entries that a follower has kept; ask its leader',
+      'after a restore, recover the entries that devices or a follower have kept; ask the restored node',
+    )
+    .addOption(
+      new Option('--devices', 'recover from the devices of a node without peers').conflicts([
+        'from',
+        'done',
+      ]),
     )
     .option('--from <node>', 'the follower, as skerry status names it')
     .option('--dry-run', 'list the changes, and write nothing')
-    .option('--drop', "discard the follower's versions instead, and give it the leader's")
+    .option('--drop', "discard the kept versions instead, and keep the node's")
+    .addOption(
+      new Option('--overwrite', 'with --devices: also take the copies in conflict').conflicts(
+        'drop',
+      ),
+    )
+    .option(
+      '--trust <user>',
+      'with --devices: take copies that this user may not write; can be repeated',
+      (user, users: string[] = []) => [...users, user],
+    )
+    .addOption(
+      new Option('--wait', 'with --devices: wait for the absent devices').conflicts('drop'),
+    )
+    .option(...YES_FLAG)
     .addOption(done.conflicts(['from', 'dryRun']))
     .option('--accept-loss', 'with --done: accept that missing evicted entries are lost')
     .option('--json', 'print the JSON response of the node')
@@ -36,9 +56,16 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const { from, dryRun, drop, done, acceptLoss, json } = flags
   if (acceptLoss && !done)
     throw skerryError('OPTION_INVALID', '--accept-loss', true, 'it goes with --done')
+  if (flags.devices) return recoverFromDevices(flags, (fields) => post(flags, fields))
+  for (const name of ['overwrite', 'trust', 'wait'] as const)
+    if (flags[name])
+      throw skerryError('OPTION_INVALID', `--${name}`, flags[name], 'it goes with --devices')
   if (done && drop) writeErr('--drop with --done is deprecated; use --accept-loss.\n')
   if (from === undefined && !done)
-    throw skerryError('REQUEST_INVALID', 'give --from NODE or --done; skerry status says which')
+    throw skerryError(
+      'REQUEST_INVALID',
+      'give --devices, --from NODE or --done; skerry status says which',
+    )
   const text = await post(flags, { from, dryRun, drop: drop ?? acceptLoss, done })
   if (done) {
     const { wasReported, sampled } = JSON.parse(text) as {

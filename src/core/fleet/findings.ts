@@ -20,6 +20,7 @@ export const FINDINGS = {
   'began-empty': row('has started without its data'),
   'lacks-evicted': row('lacks entries that a follower has evicted'),
   'leader-lacks': row('keeps pulled entries that its leader lacks'),
+  'devices-ahead': row('has lost entries that its devices keep'),
   'no-rights': row('lacks a permission at a peer', 'SkerryNoRights'),
   'not-shared': row('has a pattern that its leader does not share'),
   cloned: row('knows of a node that runs twice'),

@@ -85,6 +85,12 @@ export function foreignRowsIn(entry: Entry, nodeId: string): (AdditionRow & Time
   )
 }
 
+/** True if an addition is dated up to `stamp`, but was accepted later. A version of that time may lack it. */
+export function hasAdditionAcceptedAfter(entry: Entry, stamp: bigint): boolean {
+  const { rows } = ledgerIn(versionIn(entry).pages)
+  return rows.some((row) => row.stamp <= stamp && row.serial > stamp)
+}
+
 /** A device's write to a counter, whose effect depends on its order with other writes. */
 export interface CounterWrite {
   readonly key: string

@@ -69,10 +69,12 @@ export {
   erasedAdditions,
   foreignRowsIn,
   FRESH_NS,
+  hasAdditionAcceptedAfter,
   isDeviceWrite,
   timestampingNode,
 } from './device-writes.ts'
 export { overruledAdditions, overruledSet, replacedValues } from './device-losses.ts'
+export { recoveredIn, recoveringClient, START_ID_DIGITS } from './recovered.ts'
 export { type Replacement, unseenFields } from './unseen.ts'
 
 // Read JSON field by field.

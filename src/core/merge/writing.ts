@@ -8,6 +8,7 @@ import { idRangesIn, ledgerIn, rowWith, talliesIn } from './encoding/pages.ts'
 import { joinEntries, mergedEntry, versionIn } from './entries.ts'
 import { MAX_CHANGED_FIELDS } from './limits.ts'
 import { inexactAfter } from './loss.ts'
+import { recoveredIn } from './recovered.ts'
 import { type Restoration, restored, wholeVersion } from './restoration.ts'
 import type { Edit } from './rule/addition.ts'
 import { boundedAmountOf } from './rule/amount.ts'
@@ -183,7 +184,12 @@ export class EntryWriter {
     const now = clock.time()
     const least = amounts ? additionTimestamp(version, amounts, write.stamp, clock) : write.stamp
     const stamp = least > write.stamp ? this.#raisedTo(least) : least
-    if (whole.stamp > stamp) return ['overruled']
+    if (whole.stamp > stamp) {
+      // Unlike a stocktake, a recovered copy has not seen the effect of an addition that was still unsent.
+      const keys = amounts && recoveredIn(whole) ? addedBy(amounts).map(([key]) => key) : []
+      const marked = keys.length > 0 ? this.markUncertain(keys) : this.#entry
+      return marked === this.#entry ? ['overruled'] : ['overruled', marked]
+    }
     const editor = this.#editor({ stamp, author }, id, now)
     const names = [author.origin, write.outbox]
     const folded = amounts ? idRangesAround(idRangesIn(version.pages), names, write.stamp) : []

@@ -1,21 +1,31 @@
 import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
+import { EVERYTHING } from '../../core/path.ts'
 import type { UnrecoveredEntry } from '../../sync/retention/status.ts'
 import { assertMay } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
 import type { Links } from '../links/links.ts'
+import type { DeviceRecovery } from '../recovery/recovery.ts'
 import { bodyFields } from './body.ts'
 
+const DEVICE_FIELDS = ['devices', 'overwrite', 'trust', 'except']
+
 /** Adds `POST /_skerry/recover`, which `skerry recover` calls. */
-export function recoverRoute(app: FastifyInstance, links: Links): void {
+export function recoverRoute(app: FastifyInstance, links: Links, devices: DeviceRecovery): void {
   app.post<{ Body: Buffer | undefined }>(
     '/_skerry/recover',
     { config: { access: OPERATORS } },
     async ({ body, principal }) => {
-      const fields = bodyFields(body, ['from', 'dryRun', 'drop', 'done'])
+      const fields = bodyFields(body, ['from', 'dryRun', 'drop', 'done', ...DEVICE_FIELDS])
       const { from, dryRun = false, drop = false, done } = fields
       if (typeof dryRun !== 'boolean' || typeof drop !== 'boolean')
         throw skerryError('REQUEST_INVALID', "'dryRun' and 'drop' must be true or false")
+      const verbs = dryRun ? (['read'] as const) : (['read', 'write', 'delete'] as const)
+      const authorize = (key: string) => verbs.forEach((verb) => assertMay(principal, verb, key))
+      if (DEVICE_FIELDS.some((name) => name in fields)) {
+        authorize(EVERYTHING)
+        return devices.recover({ ...deviceOptionsIn(fields), dryRun, drop, by: principal })
+      }
       if (done !== undefined) {
         if (done !== true || from !== undefined || dryRun)
           throw skerryError('REQUEST_INVALID', "'done' must be true, and goes only with 'drop'")
@@ -26,11 +36,30 @@ export function recoverRoute(app: FastifyInstance, links: Links): void {
         return { wasReported: await links.recovery.acceptLosses(), sampled }
       }
       if (typeof from !== 'string') throw skerryError('REQUEST_INVALID', "'from' must be an id")
-      const verbs = dryRun ? (['read'] as const) : (['read', 'write', 'delete'] as const)
-      const authorize = (key: string) => verbs.forEach((verb) => assertMay(principal, verb, key))
       return links.recovery.recover({ from, dryRun, drop, authorize, by: principal })
     },
   )
+}
+
+function deviceOptionsIn(fields: Record<string, unknown>) {
+  const { devices, from, done, drop, overwrite = false, trust = [], except = [] } = fields
+  if (devices !== true || from !== undefined || done !== undefined)
+    throw skerryError(
+      'REQUEST_INVALID',
+      "'devices' must be true, and goes without 'from' and 'done'",
+    )
+  if (typeof overwrite !== 'boolean' || (overwrite && drop))
+    throw skerryError(
+      'REQUEST_INVALID',
+      "'overwrite' must be true or false, and goes without 'drop'",
+    )
+  if (!areTexts(trust) || !areTexts(except))
+    throw skerryError('REQUEST_INVALID', "'trust' and 'except' must be lists of texts")
+  return { overwrite, trust, except }
+}
+
+function areTexts(given: unknown): given is string[] {
+  return Array.isArray(given) && given.every((each) => typeof each === 'string')
 }
 
 function refusalOf({ peer, path, lacks }: UnrecoveredEntry, showsPath: boolean): Error {

@@ -3,6 +3,7 @@ import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
 import { DeviceClock, STEP_CHECK_MS } from '../../core/clock-step.ts'
 import type { Connection } from '../../core/commitment.ts'
+import type { NodePosition } from '../../core/device-copies.ts'
 import type { Env } from '../../core/env.ts'
 import { messageOf, type SkerryError, skerryError } from '../../core/errors.ts'
 import { turnEnd } from '../../runtime/event-loop.ts'
@@ -28,6 +29,8 @@ import { type Doubt, report } from '../../core/strictness.ts'
 import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat, Ticker, whileReceiving } from './heartbeat.ts'
 import type { Logger } from '../log.ts'
+import type { DeviceChannel } from '../recovery/channel.ts'
+import type { DeviceRecovery } from '../recovery/recovery.ts'
 import { perform, type LiveRequest } from './operations.ts'
 import { Inbox } from './inbox.ts'
 import { Outbox } from './outbox.ts'
@@ -66,6 +69,7 @@ const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
 
 const CLOSED_FOR_NONSENSE = 1008
 const CLOSED_FOR_CLOCK = 1012
+const CLOSED_FOR_LOSS = 1012
 const CLOSED_FOR_SLOWNESS = 1013
 
 /** Handles one kind of request on a client's WebSocket, and returns the result as JSON text. */
@@ -80,6 +84,7 @@ export interface LiveContext {
   readonly options: { readonly maxClockDriftMs: number; readonly bodyLimitBytes: number }
   readonly refused: RefusedWrites
   readonly devices: DeviceList
+  readonly recovery: DeviceRecovery
   /** Returns the handler that an optional feature has registered for the WebSocket request type `op`, if any. */
   readonly operation: (op: string) => SocketOperation | undefined
   readonly leader: () => LeaderStanding | undefined
@@ -147,6 +152,9 @@ class LiveSocket {
   readonly #deviceClock: DeviceClock
   /** True once the client is known to date its writes by this node's time. */
   #isDevice = false
+  /** The position in the greeting; undefined unless the node is durable and alone. */
+  #position: NodePosition | undefined
+  #recovery: DeviceChannel | undefined
   #isClosed = false
   /** True if the client has the option `strict`. */
   #isStrict = false
@@ -202,6 +210,8 @@ class LiveSocket {
     const { store, options } = this.#context
     const { nodeId: node, epoch } = store
     const { name, authenticated, roles } = this.#peer.principal
+    const alone = this.#context.isAlone()
+    if (alone && store.durable) this.#position = this.#context.recovery.position
     const hello = {
       ...{ node, epoch, maxClockDriftMs: options.maxClockDriftMs },
       // Clients partition their local storage by principal.
@@ -216,7 +226,8 @@ class LiveSocket {
       renames: true,
       causal: true,
       devices: true,
-      alone: this.#context.isAlone(),
+      alone,
+      ...(store.durable && { recovers: true, position: this.#position }),
       conditions: true,
       ...greetedPermissions(this.#peer.principal),
       leader: this.#context.leader(),
@@ -306,12 +317,25 @@ class LiveSocket {
     if (op === 'ping') return this.#ping(request)
     if (op === 'watch' || op === 'keep') return this.#watch(request, doubt)
     if (op === 'unwatch') return this.#unwatch(request.id)
-    const { state, store, capacity } = this.#context
+    if (op === 'recover') return this.#recover(request)
+    const { state, store, capacity, recovery } = this.#context
     const { principal } = this.#peer
     const ofFeature = this.#context.operation(op)
     if (ofFeature !== undefined) return ofFeature(request, principal)
     const connection = this.#connection
-    return perform(request, { state, store, principal, capacity, room, connection, doubt })
+    const protect = this.#position && recovery.protect
+    return perform(request, { state, store, principal, capacity, room, connection, doubt, protect })
+  }
+
+  #recover(request: LiveRequest): Promise<string> | undefined {
+    if (this.#isClosed) return undefined
+    const { principal, socket } = this.#peer
+    this.#recovery ??= this.#context.recovery.open({
+      ...{ principal, position: this.#position },
+      send: (id, text) => this.#outbox.answer(id, text),
+      restart: () => socket.close(CLOSED_FOR_LOSS, 'the node has lost writes; connect again'),
+    })
+    return this.#recovery.handle(request)
   }
 
   async #deliver<T>(run: () => T | Promise<T>): Promise<T | undefined> {
@@ -379,7 +403,10 @@ class LiveSocket {
     const outbox = this.#outbox
     return {
       caller: this.#connection.caller,
-      frame: (frame) => outbox.sendAs(id, frame),
+      frame: (frame) => {
+        this.#recovery?.sendPosition()
+        outbox.sendAs(id, frame)
+      },
       get bufferedBytes() {
         return outbox.bufferedBytes
       },
@@ -402,6 +429,7 @@ class LiveSocket {
   }
 
   #send(id: number, text: string): void {
+    this.#recovery?.sendPosition()
     this.#outbox.answer(id, text)
   }
 
@@ -435,6 +463,7 @@ class LiveSocket {
   #closed(): void {
     this.#context.refused.forget(this)
     this.#context.devices.closed(this)
+    this.#recovery?.close()
     this.#isClosed = true
     endConnection(this.#connection.ended)
     this.#applyBackpressure()

@@ -40,6 +40,7 @@ export const OPERATIONS = [
   'applied',
   'keep',
   'compare',
+  'recover',
 ] as const
 
 /** A request that a client sends over its WebSocket. */
@@ -152,6 +153,8 @@ export interface Performer {
   readonly capacity: Capacity
   readonly connection: Connection
   readonly doubt: Doubt
+  /** Called with the writes of a delivery before they are applied. */
+  readonly protect?: ((writes: readonly ClientWrite[]) => void) | undefined
   /** Reserves memory for a response of this size. */
   readonly room: (characters: number) => Promise<void>
 }
@@ -276,6 +279,7 @@ async function deliver(
   if (items.flat().some(({ path }) => isGlob(path))) assertNoSearch(names)
   const refusals = items.map((item) => refusalOf(principal, [item].flat()))
   const allowed = items.filter((_item, at) => refusals[at] === undefined)
+  performer.protect?.(allowed.flat())
   const conflicts = new Map<ClientWrite, string>()
   const delivered = await state.deliver(client, allowed, performer.connection, conflicts)
   const results = items.map((item, at) => {

@@ -1,4 +1,5 @@
 import { CLIENT_ORIGIN } from '../../core/author.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
@@ -231,10 +232,12 @@ function deliveriesOf(
   planned: readonly Write[],
   guard: (decide: Decide) => Decide,
 ): Delivery[] {
-  const { stamp, setBack, step, seen, place } = write
+  const { stamp, setBack, step, seen, place, lateIn, recovered } = write
   const { isVoid, authorize, admit, amounts, isFiltered, mayBeEvicted } = planner.delivering(
     requestOf(write),
   )
+  const hasChanged =
+    recovered && ((stored?: Entry) => (stored && timestampOf(stored)) !== recovered.over)
   return planned.map(({ path, by, caller, edit, expansion, decide }) => ({
     path: path as string,
     by,
@@ -248,9 +251,11 @@ function deliveriesOf(
     seen,
     place,
     amounts,
-    isFiltered,
+    lateIn,
+    created: recovered?.created,
+    isFiltered: isFiltered || write.needsEntry,
     mayBeEvicted,
-    isVoid: write.ifExists ? isVoid : undefined,
+    isVoid: write.ifExists ? isVoid : hasChanged,
     decide: guard(decide),
     authorize: authorize && guard(authorize),
     admit: admit && guard(admit),
@@ -264,11 +269,12 @@ function assertClient(client: string, writes: readonly ClientWrite[]): void {
     throw skerryError('REQUEST_INVALID', 'a client is named by 32 hex digits')
   }
   let last = 0n
-  for (const { stamp } of writes) {
+  for (const { stamp, recovered } of writes) {
     if (stamp <= last || stamp > MAX_TIMESTAMP) {
       throw skerryError('REQUEST_INVALID', 'the timestamps of a delivery must grow, within 63 bits')
     }
-    last = stamp
+    // Recovered copies may share a timestamp, as those of a deleted glob do.
+    if (!recovered) last = stamp
   }
 }
 

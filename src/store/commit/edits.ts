@@ -184,10 +184,11 @@ function mergedAt(
   delivery: Delivery,
   { hand, context }: { hand: Hand; context: GroupContext },
 ): Outcome {
-  const { path, place, amounts, decide } = delivery
+  const { path, place, amounts, decide, created } = delivery
   const [seen, edit] = [visible(stored), stored && editOf(delivery, stored)]
   const outbox = place?.outbox ?? hand.origin
   const minted = mintedTimestamp(delivery)
+  const first = created === undefined ? seen : created < stamp ? { created } : undefined
   return writerOf(stored ?? { entry: tombstone(path, 0n, ''), seq: 0, from: '' }, context).deliver({
     stamp,
     author: hand,
@@ -199,7 +200,7 @@ function mergedAt(
     isFiltered: delivery.isFiltered === true,
     mayBeEvicted: delivery.mayBeEvicted === true,
     decide: (data) => decide(data === undefined ? seen : { ...seen!, data }),
-    wholeEntry: (data) => versionOf(path, seen, data, { ...hand, stamp }),
+    wholeEntry: (data) => versionOf(path, first, data, { ...hand, stamp }),
   })
 }
 

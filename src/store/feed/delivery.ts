@@ -3,11 +3,13 @@ import { timestampOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { Engine } from '../engine.ts'
 import type { Group } from '../commit/group.ts'
+import { isRange } from '../entry-store.ts'
 import { metadataKey } from '../layout.ts'
 import { RECORD } from '../records.ts'
 import type { Delivered, Delivery } from '../store.ts'
 import { visible } from '../stored-version.ts'
 import { conflictsKey, DeliveryConflicts } from './conflicts.ts'
+import { lateWritesName, withLateWrite } from './late-writes.ts'
 import { lastTimestampOf, Losses, lossesKey } from './losses.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
@@ -60,6 +62,13 @@ export async function deliver(
     const stored = setBack ? group.held(path) : undefined
     return stored !== undefined && timestampOf(stored.entry) === stamp
   }
+  function noteLate(delivery: Delivery): void {
+    const { path, stamp, lateIn } = delivery
+    // A new entry needs no record, since its creation time differs from that of any copy.
+    if (isRange(delivery) || group.held(path)?.entry.created === stamp) return
+    const key = metadataKey(lateWritesName(path))
+    group.keep({ key, value: withLateWrite(read(key), lateIn!, stamp) })
+  }
   function apply(delivery: Delivery): Delivered {
     const { path, place } = delivery
     const timestamp = lastTimestampOf(delivery)
@@ -79,6 +88,7 @@ export async function deliver(
     const replaced = delivery.findConflict && visible(group.held(path))
     const outcome = group.deliver(delivery, origin)
     if (outcome === 'left') return { path, outcome }
+    if (delivery.lateIn && (outcome === 'written' || outcome === 'partly')) noteLate(delivery)
     if (timestamp > mark) mark = timestamp
     // All deletes of one glob share their position in the client's queue, so it is added once.
     if (place !== undefined && place !== joinedPlace) {
@@ -108,6 +118,7 @@ export function metadataKeysOf(origin: string, deliveries: readonly Delivery[]):
   const outboxes = outboxesOf(deliveries)
   return [
     markKey(origin),
+    ...deliveries.flatMap(({ path, lateIn }) => (lateIn ? metadataKey(lateWritesName(path)) : [])),
     ...outboxes.map(spansKey),
     ...outboxes.map(restampedKey),
     ...[origin, ...outboxes].map(lossesKey),

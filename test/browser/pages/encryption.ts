@@ -18,6 +18,7 @@ const driver = {
     return photo
   },
   sell: (length: number) => Promise.all(Array.from({ length }, () => client!.push('sales/*', 1))),
+  unsentFiles: async () => client!.sync.state.files.unsent,
   close: () => client!.close(),
   find: async (text: string) => (await client!.list('visits/*', { where: { text } })).length,
   async conformance(): Promise<number> {

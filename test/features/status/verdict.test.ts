@@ -452,6 +452,7 @@ test('the table covers each kind of finding, except those tested on real nodes',
   // Real nodes show these, in findings.test.ts and in the tests of their features.
   expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual([
     'lacks-evicted',
+    'devices-ahead',
     'jobs',
     'jobs-waiting',
     'keep',

@@ -163,6 +163,7 @@ const MESSAGES: Record<(typeof OPERATIONS)[number], string> = {
   applied: READERS,
   keep: READERS,
   compare: READERS,
+  recover: KNOWN,
 }
 
 async function start(): Promise<Server> {

@@ -505,7 +505,7 @@ export class DeviceFiles implements LocalFiles {
   /** Compares the stored files with those that are needed, and returns the needless ones. */
   async #survey(): Promise<FileRow[]> {
     await this.#noted
-    const [rows, claims] = await this.store.rowsAndClaims()
+    const [rows, claims, pinned] = await this.store.rowsAndClaims()
     this.#claims = claims
     const keys = new Set(claims.map(({ key }) => key))
     for (const key of this.#unattached) if (!keys.has(key)) this.#unattached.delete(key)
@@ -523,7 +523,7 @@ export class DeviceFiles implements LocalFiles {
       .filter((row) => {
         const isOld = nowMs - row.atMs > OWN_MS
         if (isDraft(row)) return isOld
-        if (isToSend(row) || awaitsWrite(row, nowMs)) return false
+        if (isToSend(row) || pinned.has(row) || awaitsWrite(row, nowMs)) return false
         // Only a client that knows all synced entries can determine that a fetched file is unused.
         if (row.atMs === 0)
           return knowsAll && !ofOthers.has(row.file.$file) && !this.#removed.has(row.file.$file)

@@ -1,10 +1,10 @@
-import type { FileReference } from '../../../core/file.ts'
+import { type FileReference, filesIn } from '../../../core/file.ts'
 import { clientError } from '../../error.ts'
 import { transferError } from '../../transfer-error.ts'
 import { fromBase64, toBase64 } from '../../files/base64.ts'
 import { bytesOf, type Content, contentOf, hasBlobs } from '../../files/content.ts'
 import type { Platform } from '../../platform.ts'
-import type { ChunkRow, ClaimRow, FileRow, Tables } from '../storage/schema.ts'
+import type { ChunkRow, ClaimRow, FileRow, SetAsideRow, Tables } from '../storage/schema.ts'
 import { pendingIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { type IsKnown, noteReferences, queuedClaims } from '../outbox/references.ts'
 import { isFull } from '../error.ts'
@@ -66,6 +66,8 @@ function mayBeGrowing(row: FileRow, nowMs: number): boolean {
  * delay no write and no start.
  */
 export class FileStore {
+  /** The set-aside entries that are only in memory. */
+  unsavedCopies: ReadonlyMap<string, SetAsideRow> = new Map()
   readonly #platform: Platform
   readonly #storage: Storage
   readonly #bytes: ByteStorages
@@ -102,12 +104,19 @@ export class FileStore {
     return this.#storage.change(RECORD, (tables) => noteReferences(tables, written, isKnown))
   }
 
-  /** Lists both kinds in one pass over their table. */
-  async rowsAndClaims(): Promise<[FileRow[], ClaimRow[]]> {
+  /** Lists both kinds in one pass over their table, and the files of set-aside entries, which the node may lack. */
+  async rowsAndClaims(): Promise<[FileRow[], ClaimRow[], pinned: Set<FileRow>]> {
     const all = await this.#storage.read(RECORD, ({ records }) => records.all())
+    const rows = all.filter((row): row is FileRow => 'file' in row)
+    const copies = [
+      ...all.filter((row): row is SetAsideRow => 'lost' in row),
+      ...this.unsavedCopies.values(),
+    ]
+    const hashes = new Set(copies.flatMap(({ lost }) => filesIn(lost)))
     return [
-      all.filter((row): row is FileRow => 'file' in row),
+      rows,
       all.filter((row): row is ClaimRow => 'reference' in row),
+      new Set(rows.filter((row) => !isDraft(row) && hashes.has(row.file.$file))),
     ]
   }
 
@@ -265,8 +274,11 @@ export class FileStore {
         // A full storage may not open before the eviction.
         .then(Boolean, () => true)
     const rows: FileRow[] = []
-    for (const row of await this.rows())
-      if (!row.isCached || !mayBeGrowing(row, nowMs) || (await hasBegun(row))) rows.push(row)
+    const [all, , pinned] = await this.rowsAndClaims()
+    for (const row of all)
+      // No eviction may take the file of a set-aside entry.
+      if (pinned.has(row)) rows.push({ ...row, isUnsent: true })
+      else if (!row.isCached || !mayBeGrowing(row, nowMs) || (await hasBegun(row))) rows.push(row)
     return rows
   }
 

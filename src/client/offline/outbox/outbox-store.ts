@@ -15,6 +15,7 @@ import {
   type Tables,
   withoutRowFields,
 } from '../storage/schema.ts'
+import type { Positions } from '../storage/positions.ts'
 import type { Storage } from '../storage/storage.ts'
 import { ConflictStore } from './conflict-store.ts'
 import { readReceipts, receiptKeys, saveReceipts } from './receipts.ts'
@@ -53,6 +54,8 @@ export class OutboxStore {
   readonly conflicts: ConflictStore
   /** Set while the user's entries are loaded. */
   isKnown: IsKnown | undefined
+  /** The positions of the open session. A crash may leave an acknowledged write that the saved entries lack. */
+  positions: Positions | undefined
   readonly #inOrder = serial()
   /**
    * The keys of a backlog's acknowledged writes whose rows still say pending. Most rows are deleted by a save of the
@@ -150,13 +153,15 @@ export class OutboxStore {
     const isPlain = !mustSync && refused.length + overruled.length + receipts.length === 0
     const marks = !(settlement.isBacklog && isPlain)
     const [earlier, keys] = [this.#unmarked, [...written].map(keyOf)]
+    const position = this.positions?.current
+    const landed = { landed: true, ...(position && { position }) } as const
     const step = async (tables: Tables): Promise<void> => {
       await advanceDelivered(tables, settlement)
       if (!marks) return
       // Never mark a write before the earlier ones, or other tabs would hide their additions.
       for (const row of earlier.size > 0 ? await pendingIn(tables) : [])
-        if (earlier.has(row.key)) tables.outbox.put({ ...row, landed: true })
-      await apply(tables, settlement)
+        if (earlier.has(row.key)) tables.outbox.put({ ...row, ...landed })
+      await apply(tables, settlement, landed)
     }
     try {
       // Safe to lose in a crash, since nodes recognise redelivered writes. They remember only the latest losses.
@@ -273,6 +278,7 @@ export class OutboxStore {
           deviceIdsIn(tables),
         ]),
     )
+    this.positions?.adopt(rows.flatMap(({ position }) => position ?? []))
     const isAcknowledged = ({ key, landed }: OutboxRow) =>
       landed ?? (unmarked.has(key) || this.#unmarked.has(key))
     const writes = rows.filter((row) => !isAcknowledged(row)).map(withoutRowFields)
@@ -307,7 +313,11 @@ async function advanceDelivered(tables: Tables, { settled, refused }: Settlement
   putRecord(tables, last > record.delivered ? { ...record, delivered: last } : record)
 }
 
-async function apply(tables: Tables, settlement: StoredSettlement): Promise<void> {
+async function apply(
+  tables: Tables,
+  settlement: StoredSettlement,
+  landed: Pick<OutboxRow, 'landed' | 'position'> = { landed: true },
+): Promise<void> {
   const { settled, written, refused, overruled, receipts = [] } = settlement
   const stored = await Promise.all(
     refused.map(({ write, batch = write }) => tables.outbox.get(keyOf(batch))),
@@ -319,7 +329,7 @@ async function apply(tables: Tables, settlement: StoredSettlement): Promise<void
   for (const lost of overruled)
     tables.overruled.put({ key: `overruled ${keyOf(lost.write)}`, ...lost })
   for (const write of settled) {
-    if (written.has(write)) tables.outbox.put({ ...outboxRowOf(write), landed: true })
+    if (written.has(write)) tables.outbox.put({ ...outboxRowOf(write), ...landed })
     else tables.outbox.delete(keyOf(write))
   }
   for (const [at, { write, error }] of refused.entries()) {

@@ -20,7 +20,14 @@ const BATCH_BLOCKS = 32
 
 const MAX_EARLIER_GLOBS = 16
 
-export type Line = [...Packed, node: string, atMs: number, isUnlisted?: 0 | 1, own?: Version['own']]
+export type Line = [
+  ...Packed,
+  node: string,
+  atMs: number,
+  isUnlisted?: 0 | 1,
+  own?: Version['own'] | null,
+  mark?: Version['mark'],
+]
 
 /** The blocks that one transaction reads and changes. */
 export class Blocks {
@@ -183,14 +190,16 @@ export function lineAt(row: CopyRow | undefined, path: string): Line | undefined
 
 export function lineOf(version: Version): Line {
   const line: Line = [...packed(version), version.node, version.atMs]
-  if (version.isUnlisted || version.own) line[6] = version.isUnlisted ? 1 : 0
-  if (version.own) line[7] = version.own
+  if (version.isUnlisted || version.own || version.mark) line[6] = version.isUnlisted ? 1 : 0
+  if (version.own || version.mark) line[7] = version.own ?? null
+  if (version.mark) line[8] = version.mark
   return line
 }
 
 export function versionOf(line: Line): Version {
   const version = unpacked(line, line[4], line[5])
   if (line[7]) version.own = line[7]
+  if (line[8]) version.mark = line[8]
   return line[6] ? Object.assign(version, { isUnlisted: true }) : version
 }
 

@@ -200,7 +200,8 @@ export class Intake {
   #versionIn(path: string, { entry, deleted }: CheckAnswer): Version {
     const { node } = this.hello
     if (entry) return versionIn(entry, node, this.#table.nowMs())
-    return deletion(path, deleted, node, this.#table.nowMs())
+    const gone = deletion(path, deleted, node, this.#table.nowMs())
+    return deleted > 0n && this.hello.position ? { ...gone, mark: 'deleted' } : gone
   }
 
   #takeChecks(checks: readonly Check[]): void {
@@ -274,8 +275,12 @@ export class Intake {
     const stored = this.#table.get(path)
     if (stored === version || rankOf(version) < rankOf(stored)) return
     this.#host.observe(timestampOf(version))
-    if (stored && isSame(stored, version, isRounded)) stored.atMs = version.atMs
-    else this.#table.set(path, stored?.own ? Object.assign(version, { own: stored.own }) : version)
+    if (stored && isSame(stored, version, isRounded)) {
+      stored.atMs = version.atMs
+      if (stored.mark === 'computed')
+        this.#table.set(path, Object.assign(stored, { mark: undefined }))
+    } else
+      this.#table.set(path, stored?.own ? Object.assign(version, { own: stored.own }) : version)
     if (this.#ahead.delete(path)) this.#host.arrived(path)
     if (this.#evicted.delete(path))
       this.check([path]).catch((error: unknown) => this.#host.failed(error))

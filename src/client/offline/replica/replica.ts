@@ -19,6 +19,7 @@ import { KeptTrees } from './kept-trees.ts'
 import { Overlay, written } from './overlay.ts'
 import { ownAfter } from './own-writes.ts'
 import { partsOf, type ShownChange } from '../parts.ts'
+import type { Positions } from '../storage/positions.ts'
 import type { Quota } from '../storage/quota.ts'
 import { timeSlice } from '../slices.ts'
 import { QuickStart } from './quick-start.ts'
@@ -33,7 +34,10 @@ import { areCovered, EntryTable } from './table.ts'
 import { entryOf, type Version, versionIn, versionsOf } from './version.ts'
 
 type ReplicaHost = OfflineHost &
-  Pick<IntakeHost, 'observe' | 'arrived' | 'failed'> & { readonly quota: Quota }
+  Pick<IntakeHost, 'observe' | 'arrived' | 'failed'> & {
+    readonly quota: Quota
+    readonly positions: Positions
+  }
 
 /** The state of an open watch. */
 interface View {
@@ -81,6 +85,7 @@ export class Replica {
     const eviction = new Eviction(this.#table)
     this.#store = new TableStore(storage, this.#table, {
       platform: host.platform,
+      positions: host.positions,
       get keep() {
         return lists.globs
       },
@@ -130,6 +135,7 @@ export class Replica {
             (error: unknown) => void host.failed(error),
           )
         : undefined
+    host.positions.adopt(snapshot?.positions)
     const start = snapshot && new QuickStart(snapshot, host)
     if (start && this.#lists.selectors.every((list) => start.answers.hasAll(list)))
       this.#start = start
@@ -386,11 +392,14 @@ export class Replica {
     for (const write of writes) this.#start?.answers.acknowledged.set(write.stamp, write)
     if (writes.length === 0 || this.#start) return
     const table = this.#table
+    const isOfLoneNode = this.#host.positions.all.length > 0
     const [guessed, listed] = [[] as string[], [] as string[]]
     for (const write of writes.flatMap(partsOf)) {
       for (const { path } of isGlob(write.path) ? table.matching(write.path) : [write]) {
         const [stored, node] = [table.get(path), this.#intake?.hello.node ?? '']
         const version = written(stored, { ...write, path }, node, table.nowMs())
+        if (version && write.kind !== 'set' && isOfLoneNode)
+          version.mark = write.kind === 'delete' ? 'deleted' : 'computed'
         const own = this.#host.roams ? ownAfter(stored, write, node) : undefined
         if (version === undefined && own === stored?.own) continue
         // Keep the object if the node's version has come first, so that no watch is called again.

@@ -1,3 +1,4 @@
+import type { NodePosition } from '../../../core/device-copies.ts'
 import {
   type CopyRow,
   type Coverage,
@@ -14,6 +15,7 @@ import type { Version } from './version.ts'
 /** The saved entries as a tab has found them at its start. After any later save, each read resolves to undefined. */
 export interface Snapshot {
   readonly rights: readonly string[]
+  readonly positions: readonly NodePosition[] | undefined
   readonly directory: DirectoryRow
   /** The records of those kept lists that are complete. */
   readonly coverages: readonly Coverage[]
@@ -62,6 +64,7 @@ export async function openSnapshot(
 
   return {
     rights: head.rights,
+    positions: head.positions,
     directory,
     coverages: lists.flatMap((row) => row?.coverage ?? []),
     async versions(paths) {

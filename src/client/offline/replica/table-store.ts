@@ -1,3 +1,4 @@
+import type { NodePosition } from '../../../core/device-copies.ts'
 import { EVERYTHING, matches } from '../../../core/path.ts'
 import { serial } from '../../../core/serial.ts'
 import type { Broadcast, Platform } from '../../platform.ts'
@@ -20,6 +21,7 @@ import {
   LAYOUT_KEY,
   type Tables,
 } from '../storage/schema.ts'
+import { Positions } from '../storage/positions.ts'
 import type { Storage } from '../storage/storage.ts'
 import { openChannel } from '../tabs.ts'
 import { areCovered, type EntryTable } from './table.ts'
@@ -44,10 +46,13 @@ interface Saved {
   readonly generation: string
   readonly lines: Line[]
   readonly coverages: Coverage[]
+  readonly positions?: readonly NodePosition[]
 }
 
 interface StoreHost {
   readonly platform: Platform
+  /** The positions that are saved with the entries. Default none. */
+  readonly positions?: Positions
   /** The paths and globs that are kept at present. Default none. */
   readonly keep?: readonly string[]
   /** Called before each save. */
@@ -70,6 +75,7 @@ export class TableStore {
   readonly #saved: SavedEntries
   readonly #table: EntryTable
   readonly #host: StoreHost
+  readonly #positions: Positions
   readonly #inOrder = serial()
   /** The unsaved paths, each with the highest rank that this tab has replaced there. */
   #paths = new Map<string, bigint>()
@@ -92,6 +98,7 @@ export class TableStore {
     this.#saved = new SavedEntries(storage)
     this.#table = table
     this.#host = host
+    this.#positions = host.positions ?? new Positions()
     this.indexer = new Indexer(host.platform, storage, (error) => host.failed(error))
     table.listeners.push({
       version: (path, before) => this.#isAdopting || this.#note(path, rankOf(before)),
@@ -128,10 +135,11 @@ export class TableStore {
     }
   }
 
-  #receive({ storage, generation, lines, coverages }: Saved): void {
+  #receive({ storage, generation, lines, coverages, positions }: Saved): void {
     // A storage of the same name may be another user's: in the memory of another tab, or in another directory.
     if (storage !== undefined && storage !== this.#storage.id) return
     this.#generation ??= generation
+    this.#positions.adopt(positions)
     const adopted = this.#adopt(lines, generation === this.#generation ? coverages : [])
     this.#host.adopted?.(adopted)
     this.#host.changed()
@@ -140,6 +148,7 @@ export class TableStore {
   async #adoptStored(stored: readonly CopyRow[], pause: () => Promise<void>): Promise<void> {
     const rows = trustedRows(stored)
     const head = rows.find((row) => 'generation' in row)
+    this.#positions.adopt(head?.positions)
     for (const row of rows.filter((each) => 'lines' in each)) {
       this.#adopt(linesIn(row), [], [EVERYTHING])
       await pause()
@@ -209,7 +218,8 @@ export class TableStore {
     this.#host.saving()
     const acknowledged = this.#acknowledged
     let [paths, targets] = [this.#paths, this.#targets]
-    if (paths.size + targets.size + acknowledged.length === 0) return
+    if (paths.size + targets.size + acknowledged.length === 0 && !this.#positions.isUnsaved) return
+    this.#positions.isUnsaved = false
     this.#acknowledged = []
     this.#savingTargets = targets
     const noteAgain = (): void => {
@@ -344,6 +354,9 @@ export class TableStore {
       .filter(([path]) => this.#hasRoomFor([path]))
       .map(([path, replaced]) => ({ path, replaced, version: table.get(path) }))
     const { rights } = table
+    this.#positions.adopt(head?.positions)
+    const { all } = this.#positions
+    const positions = all.length > 0 && { positions: all }
     const forgets = hasDropped || changes.some(({ version }) => version === undefined)
     // The record of a list with a limit has a copy of its last entry, which must leave the disk with that entry.
     const hasLostLast = ({ last }: Coverage) => last && !table.get(last.path)?.data
@@ -389,9 +402,16 @@ export class TableStore {
       (await updateDirectory(platform, tables, before, { blocks: blocks.written, lists, replaced }))
     const generation = head && !forgets ? head.generation : platform.randomHex(16)
     const revision = directory && { revision: platform.randomHex(16) }
-    tables.head.put({ pattern: HEAD_KEY, generation, rights, followsLayout: true, ...revision })
+    tables.head.put({
+      pattern: HEAD_KEY,
+      generation,
+      rights,
+      followsLayout: true,
+      ...revision,
+      ...positions,
+    })
     if (kept) tables.layout.put({ pattern: LAYOUT_KEY, kept, savedIn: generation })
-    return { storage: this.#storage.id, generation, lines, coverages, directory }
+    return { storage: this.#storage.id, generation, lines, coverages, directory, ...positions }
   }
 
   /** Chooses the layout of a save. Regroups the blocks if that is new, or if a tab of 0.3.0 has saved since. */

@@ -16,6 +16,11 @@ export interface Version extends Visible, Pick<Entry, 'pending' | 'refused'> {
   readonly isUnlisted?: boolean
   /** The last writes of this device that `data` includes, oldest first. */
   own?: readonly OwnWrite[] | undefined
+  /**
+   * `deleted`: a node has reported or acknowledged this delete, whereas other tombstones only hide a missing entry.
+   * `computed`: the device has applied its patch or addition to a version that may have been outdated.
+   */
+  mark?: 'deleted' | 'computed' | undefined
 }
 
 /** Orders the versions of a path: by their timestamps, and a delete after a write with the same timestamp. */

@@ -211,6 +211,12 @@ export class Device implements Users {
   /** Handles a new connection. Resolves once the storage of its user is open, or has failed to open. */
   connect(greeting: Hello): Promise<void> {
     this.#sync = new SyncSession(this.#host, this, greeting)
+    const { signal } = this.#sync
+    // The switch to the connection's user reports a storage that has failed to open.
+    this.#opening.then(
+      ({ setAside }) => signal.aborted || setAside.greeted(greeting),
+      () => undefined,
+    )
     // A new connection has cleared the last error.
     void this.#sync.started.then(() => this.#reportStranded())
     return this.#sync.started
@@ -231,6 +237,7 @@ export class Device implements Users {
   async switchTo(holder: string | undefined): Promise<void> {
     await this.#switch(choiceFor(holder))
     await this.#latest?.loaded
+    await this.#latest?.checked
     if ((this.#host.device || holder) && !this.#isClosed)
       await this.#takeOverOthers(holder).catch((error: unknown) => this.failed(error))
   }
@@ -318,10 +325,11 @@ export class Device implements Users {
     })
   }
 
-  /** Withdraws the reports of the device and of the refused writes that an erase discards, while there is a connection. */
+  /** Withdraws the reports of the device, and of the refused writes and copies that an erase discards, if connected. */
   reportErase(): void {
     if (this.#current === undefined) return
-    const { stored, outbox } = this.#current
+    const { stored, outbox, setAside } = this.#current
+    setAside.reportErase()
     const stays = ({ author }: PendingWrite) =>
       author && !this.#mayErase(this.#storages.map, stored, author)
     this.#sync?.report({
@@ -463,7 +471,13 @@ export class Device implements Users {
       shared.clear()
       shared.notify()
     }
-    this.#host.status.change({ refused: [], overruled: [], conflicts: [], kept: undefined })
+    this.#host.status.change({
+      refused: [],
+      overruled: [],
+      conflicts: [],
+      kept: undefined,
+      setAside: undefined,
+    })
   }
 
   /** Makes a session the current one once it is open, unless another switch has begun. Tries again after a failure. */

@@ -177,18 +177,29 @@ async function copy(
     takesAll: true,
     keepsRefused: true,
   }
-  const { work, record, entries, landed, overruled, conflicts, report, roles, spareFiles } =
-    await from.storage.change(ALL_TABLES, async (tables) => ({
-      record: await recordIn(tables),
-      entries: await tables.copies.all(),
-      landed: (await tables.outbox.all()).filter((row) => row.landed),
-      overruled: await tables.overruled.all(),
-      conflicts: await tables.conflicts.all(),
-      report: await tables.report.all(),
-      roles: await tables.roles.all(),
-      spareFiles: (await tables.files.all()).filter((row) => !row.isUnsent && !isDraft(row)),
-      work: await release(tables, takeover),
-    }))
+  const {
+    work,
+    record,
+    entries,
+    landed,
+    overruled,
+    conflicts,
+    report,
+    roles,
+    spareFiles,
+    setAside,
+  } = await from.storage.change(ALL_TABLES, async (tables) => ({
+    record: await recordIn(tables),
+    entries: await tables.copies.all(),
+    landed: (await tables.outbox.all()).filter((row) => row.landed),
+    overruled: await tables.overruled.all(),
+    conflicts: await tables.conflicts.all(),
+    setAside: await tables.setAside.all(),
+    report: await tables.report.all(),
+    roles: await tables.roles.all(),
+    spareFiles: (await tables.files.all()).filter((row) => !row.isUnsent && !isDraft(row)),
+    work: await release(tables, takeover),
+  }))
   for (const row of [...(work?.files ?? []), ...spareFiles])
     await copyFile(row, from.files, into.files)
   await into.storage.change(ALL_TABLES, async (tables) => {
@@ -196,6 +207,7 @@ async function copy(
     const [mark, delivered] = [max(own.mark, record.mark), max(own.delivered, record.delivered)]
     putRecord(tables, { ...own, mark, delivered, offset: record.offset || own.offset })
     for (const row of overruled) tables.overruled.put(row)
+    for (const row of setAside) tables.setAside.put(row)
     for (const row of conflicts) tables.conflicts.put(row)
     for (const row of report) if (!(await tables.report.get(row.key))) tables.report.put(row)
     // Two sets of saved entries can't be mixed. The node has whatever the encrypted one lacks.

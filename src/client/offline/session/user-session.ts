@@ -12,14 +12,19 @@ import { isSuspect } from '../outbox/draft.ts'
 import { Outbox } from '../outbox/outbox.ts'
 import { claimsOf } from '../outbox/references.ts'
 import { partsOf, type ShownChange } from '../parts.ts'
+import { SetAside } from '../recovery/set-aside.ts'
 import type { EntryTable } from '../replica/table.ts'
 import { Replica } from '../replica/replica.ts'
 import { lifetimeOf, warnIfTemporary } from '../storage/open.ts'
+import { Positions } from '../storage/positions.ts'
 import type { Quota } from '../storage/quota.ts'
 import type { ConflictRow, KeptTarget } from '../storage/schema.ts'
 import { removeHiddenConflicts } from './hidden-conflicts.ts'
 import type { UserStorage } from './user-storage.ts'
 import { basesOf } from './write-bases.ts'
+
+/** The pause before a new connection, after the entries could not be checked with a node that has gone back. */
+const RECHECK_MS = 5000
 
 export interface SessionHost extends OfflineHost {
   readonly quota: Quota
@@ -36,6 +41,10 @@ export class UserSession {
   readonly outbox: Outbox
   readonly replica: Replica
   readonly files: DeviceFiles
+  readonly setAside: SetAside
+  readonly positions = new Positions()
+  /** Defined while a connection waits for the entries that its node has lost to be set aside. */
+  checked: Promise<void> | undefined
   /** Resolves once the entries are in memory. Nothing is synced before that. */
   loaded = Promise.resolve()
   readonly #host: SessionHost
@@ -49,6 +58,7 @@ export class UserSession {
   /** The greeting of a connection that waits for the load. */
   #hello: Hello | undefined
   #savingRoles: Promise<void> | undefined
+  #endPause: (() => void) | undefined
   #isErased = false
   #closing: Promise<void> | undefined
 
@@ -59,6 +69,7 @@ export class UserSession {
     const named = { ...host, name: stored.name }
     this.replica = new Replica(stored.storage, {
       ...host,
+      positions: this.positions,
       arrived: (path) => void this.outbox.arrived(path).catch(failed),
     })
     this.files = new DeviceFiles(stored.files, this.replica.table, {
@@ -83,6 +94,8 @@ export class UserSession {
         host.changed()
       },
     })
+    stored.writes.positions = this.positions
+    this.setAside = new SetAside(this, host)
     const { table } = this.replica
     table.listeners.push({
       coverage: () => undefined,
@@ -99,7 +112,7 @@ export class UserSession {
 
   /** Reads what the user has stored, but may leave the entries to the background. If that fails, the session is closed. */
   async load(): Promise<void> {
-    const { stored, replica, files } = this
+    const { stored, replica, files, setAside } = this
     const { platform, status, quota, failed } = this.#host
     quota.activeUser = undefined
     const storage = lifetimeOf(platform, await stored.storage.open())
@@ -111,9 +124,13 @@ export class UserSession {
         .then((named) => replica.lists.setNamed(named))
         .catch(failed)
       await replica.open(stored.name)
-      const active = { stored, files, entries: replica.store, loaded: this.loaded }
+      const active = { stored, files, setAside, entries: replica.store, loaded: this.loaded }
       if (!replica.isLoading) quota.activeUser = active
-      await Promise.all([files.load().catch(failed), stored.roles.load(status).catch(failed)])
+      await Promise.all([
+        files.load().catch(failed),
+        stored.roles.load(status).catch(failed),
+        setAside.load(),
+      ])
       await this.outbox.load()
       if (replica.isLoading) {
         this.loaded = replica.loadRest(stored.name).then(() => {
@@ -227,9 +244,25 @@ export class UserSession {
       await this.loaded
       if (this.#hello !== hello) return
     }
-    this.replica.opened(hello)
+    const checking = this.checked ? undefined : this.setAside.open(hello)
+    if (checking) this.checked = checking.catch((error: unknown) => this.#checkFailed(hello, error))
+    if (this.checked) {
+      await this.checked
+      if (this.#hello !== hello) return
+      this.checked = undefined
+    }
     this.files.opened(hello)
     return this.outbox.opened(hello)
+  }
+
+  /** Ends the connection after a pause, since syncing could replace the last copy of an entry. */
+  async #checkFailed(hello: Hello, error: unknown): Promise<void> {
+    if (this.#hello !== hello) return
+    this.#host.failed(error)
+    await new Promise<void>((resolve) => {
+      const cancel = this.#host.platform.after(RECHECK_MS, () => this.#host.reconnect())
+      this.#endPause = () => resolve(cancel())
+    })
   }
 
   #checkReadable(reports: readonly ConflictRow[]): void {
@@ -242,7 +275,9 @@ export class UserSession {
   }
 
   disconnect(): void {
-    this.#hello = undefined
+    this.#hello = this.checked = undefined
+    this.#endPause?.()
+    this.setAside.lost()
     this.replica.lost()
     this.files.lost()
     this.outbox.lost()
@@ -283,6 +318,8 @@ export class UserSession {
 
   async #close(): Promise<void> {
     this.#hello = undefined
+    this.#endPause?.()
+    this.setAside.close()
     this.files.close()
     this.outbox.close()
     await this.replica.close()

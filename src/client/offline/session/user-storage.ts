@@ -4,6 +4,7 @@ import { type ByteStorages, FileStore, isDraft } from '../files/file-store.ts'
 import { OutboxStore, pendingIn, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { receiptKeys } from '../outbox/receipts.ts'
 import { queuedClaims } from '../outbox/references.ts'
+import { CopyStore } from '../recovery/copy-store.ts'
 import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
 import { type FileRow, REPORT_KEY, type Tables } from '../storage/schema.ts'
@@ -27,6 +28,7 @@ export class UserStorage implements Evictable {
   readonly writes: OutboxStore
   readonly entries: SavedEntries
   readonly files: FileStore
+  readonly copies: CopyStore
   readonly roles: SavedRoles
   readonly lists: SavedLists
 
@@ -36,6 +38,8 @@ export class UserStorage implements Evictable {
     this.writes = new OutboxStore(storage)
     this.entries = new SavedEntries(storage)
     this.files = new FileStore(platform, storage, bytes)
+    this.copies = new CopyStore(storage)
+    this.files.unsavedCopies = this.copies.unsaved
     this.lists = new SavedLists(storage)
     this.roles = new SavedRoles(storage)
   }
@@ -62,6 +66,7 @@ export class UserStorage implements Evictable {
       await this.writes.dismiss((kept) => 'partly' in kept)
       await this.writes.conflicts.remove(() => true)
       await this.entries.clear()
+      await this.copies.remove(await this.copies.all())
       await this.roles.clear()
       await this.lists.clear()
     }
@@ -97,6 +102,7 @@ export class UserStorage implements Evictable {
       late = (await tables.files.all()).filter(({ key, id }) => !spared.has(key) && !erased.has(id))
       return new Set([...spared, ...late.map(({ key }) => key)])
     })
+    this.copies.unsaved.clear()
     if (late.length > 0) await this.files.purge(late)
     return isComplete
   }

@@ -29,12 +29,13 @@ export interface ActiveUser {
   readonly loaded: Promise<void>
   readonly files: { settled(): Promise<unknown>; evicted(): Promise<void>; restore(): void }
   readonly entries: { evict(): Promise<boolean>; restore(): void }
+  readonly setAside?: { evict(): Promise<boolean> }
 }
 
 /**
  * Decides what to keep when the storage of a device is full. Unsent writes and files are always kept. The rest is
  * evicted in this order: stored indexes, files that a node has, the entries of other users, conflict reports, entries
- * that were only read, and synced entries.
+ * that were only read, synced entries, and the signed-in user's copies of entries that the node has lost.
  */
 export class Quota {
   activeUser: ActiveUser | undefined
@@ -121,6 +122,7 @@ export class Quota {
       ...others.map((other) => () => other.evictEntries()),
       ...this.#allUsers().map((user) => () => user.evictConflicts()),
       async () => active?.entries.evict(),
+      async () => active?.setAside?.evict(),
     ]
     for (const step of steps) {
       // If a step fails, the next may still help. The write reports its own error in the end.

@@ -1,3 +1,4 @@
+import type { NodePosition } from '../../../core/device-copies.ts'
 import type { FileReference } from '../../../core/file.ts'
 import type { Visible } from '../../../core/hash-tree.ts'
 import type { Value } from '../../../core/value.ts'
@@ -62,6 +63,8 @@ export interface OutboxRow extends QueuedWrite {
   readonly key: string
   /** True once a node has acknowledged this write. It stays in the outbox until the saved entries have it. */
   readonly landed?: true
+  /** The position of a lone node that has acknowledged it. */
+  readonly position?: NodePosition
 }
 
 export interface RefusedRow extends RefusedWrite {
@@ -122,6 +125,25 @@ export interface ConflictRow {
   readonly isDelete: boolean
 }
 
+/** A version that a lone node has lost. */
+export interface SetAsideRow {
+  /** `aside STAMP PATH RUN`, with the end of `run`. */
+  readonly key: string
+  readonly path: string
+  readonly created: string
+  readonly stamp: string
+  /** The data as JSON text; null for a delete. */
+  readonly lost: string | null
+  /** The run of the lost position. */
+  readonly run: string
+  /** The id under which it is reported. It stays when the storage is encrypted, and so gets a new client id. */
+  readonly device: string
+  /** True if no kept list had the entry. */
+  readonly isCached: boolean
+  /** True if the node may never have had exactly this data. */
+  readonly isUnverified: boolean
+}
+
 /** An older node's confirmations of one client's additions at a path, by field. */
 export interface Receipt {
   readonly client: string
@@ -178,6 +200,8 @@ interface HeadRow {
   readonly followsLayout?: true
   /** A random id, renewed by each save that updates the directory. Tabs of 0.3.0 and 0.4.0 drop it. */
   readonly revision?: string
+  /** The positions of a lone node that include the saved entries. Tabs up to 0.5.0 drop them. */
+  readonly positions?: readonly NodePosition[]
 }
 
 // Earlier releases recognise a row by a field `value`, `lines`, `generation`, `kept` or `coverage`. New kinds have none.
@@ -306,6 +330,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     storageMap: new Rows<StorageMapRow>(record, 'places'),
     overruled: new Rows<OverruledRow>(record, 'partly'),
     conflicts: new Rows<ConflictRow>(record, 'conflict'),
+    setAside: new Rows<SetAsideRow>(record, 'lost'),
     report: new Rows<ReportRow>(record, 'deviceIds'),
     roles: new Rows<RolesRow>(record, 'roles'),
     keep: new Rows<KeepRow>(record, 'named'),

@@ -1,0 +1,97 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { COPY_OUTCOMES, type DeviceRecoveryReport } from '../../core/device-copies.ts'
+import { counted, countOf } from '../../core/fleet/format.ts'
+import { canAsk, confirm } from '../confirm.ts'
+import { escapeLine, writeErr, writeOut } from '../output.ts'
+
+const POLL_MS = 1000
+
+export interface DeviceFlags {
+  readonly dryRun?: true
+  readonly drop?: true
+  readonly overwrite?: true
+  readonly trust?: string[]
+  readonly wait?: true
+  readonly yes?: true
+  readonly json?: true
+}
+
+/** Runs `skerry recover --devices`. */
+export async function recoverFromDevices(
+  flags: DeviceFlags,
+  post: (fields: object) => Promise<string>,
+): Promise<void> {
+  const { dryRun, drop, overwrite, trust, wait, json } = flags
+  const except: string[] = []
+  const ask = async (isDryRun: true | undefined) =>
+    JSON.parse(
+      await post({ devices: true, dryRun: isDryRun, drop, overwrite, trust, except }),
+    ) as DeviceRecoveryReport
+  if (!dryRun && canAsk(flags)) {
+    const preview = await ask(true)
+    if (totalOf(preview) + preview.absent.length > 0) {
+      writeErr(textOf(preview, flags, 'Planned'))
+      await confirm(drop ? 'Discard these copies for good?' : 'Recover these entries?')
+    }
+  }
+  for (let isFirst = true; ; isFirst = false) {
+    const report = await ask(dryRun)
+    const { counts, absent, asked } = report
+    const heading = dryRun ? 'Nothing was written. Without --dry-run' : 'Done'
+    if (isFirst || totalOf(report) > 0)
+      writeOut(json ? `${JSON.stringify(report)}\n` : textOf(report, flags, heading), json)
+    const left =
+      counts.conflict + counts.skipped + counts['no file'] + (wait || drop ? 0 : absent.length)
+    if (left > 0 && !dryRun) process.exitCode = 1
+    if (!wait || absent.length === 0) return
+    except.push(...asked)
+    await sleep(POLL_MS)
+  }
+}
+
+function totalOf({ counts }: DeviceRecoveryReport): number {
+  return COPY_OUTCOMES.reduce((sum, outcome) => sum + counts[outcome], 0)
+}
+
+function textOf(
+  report: DeviceRecoveryReport,
+  { drop, wait }: DeviceFlags,
+  heading: string,
+): string {
+  const { counts, changes, absent } = report
+  const row = (...cells: (string | undefined)[]) =>
+    cells
+      .map((cell = '') => escapeLine(cell))
+      .join('\t')
+      .trimEnd()
+  const unlisted = totalOf(report) - changes.length
+  const parts = COPY_OUTCOMES.filter((each) => counts[each] > 0).map(
+    (each) => `${countOf(counts[each])} ${each}`,
+  )
+  const lines = [
+    ...changes.flatMap(({ outcome, path, user, why, values }) => [
+      row(outcome, path, user, why),
+      ...Object.entries(values ?? {}).map(([side, value]) =>
+        row('', `${side}: ${value ?? 'no entry'}`),
+      ),
+    ]),
+    unlisted > 0 && `and ${countOf(unlisted)} more`,
+    ...absent.map(({ user, count }) =>
+      row('absent', 'a device', user, counted(count, 'copy', 'copies')),
+    ),
+    parts.length > 0
+      ? `${heading}: ${parts.join(', ')}.`
+      : 'No connected device has a copy that this node lacks.',
+    counts.conflict > 0 &&
+      'The devices keep the copies in conflict. Take them with --overwrite, or discard them with --drop.',
+    counts.skipped > 0 &&
+      'The devices keep the skipped copies. Remove the cause and try again; --trust USER takes those of a user who may not write them.',
+    counts['no file'] > 0 &&
+      'Some files are not on the device that had their entry. Unless another device sends them, put them again.',
+    absent.length > 0 &&
+      (drop
+        ? 'After a drop, absent devices discard their copies when they connect.'
+        : `Have the app opened on the absent devices${wait ? '; this command waits for them' : ', and try again or add --wait'}.`),
+  ]
+  return `${lines.filter((line) => line !== false).join('\n')}\n`
+}

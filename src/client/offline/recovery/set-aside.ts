@@ -1,0 +1,281 @@
+import { MAX_POSITIONS, type NodePosition } from '../../../core/device-copies.ts'
+import { filesIn } from '../../../core/file.ts'
+import { EVERYTHING } from '../../../core/path.ts'
+import { serial } from '../../../core/serial.ts'
+import type { Hello } from '../../connection.ts'
+import { timestampOf } from '../../entry.ts'
+import { clientError } from '../../error.ts'
+import type { DeviceFiles } from '../files/device-files.ts'
+import type { OfflineHost } from '../host.ts'
+import type { Outbox } from '../outbox/outbox.ts'
+import { claimsOf } from '../outbox/references.ts'
+import type { Replica } from '../replica/replica.ts'
+import { areCovered } from '../replica/table.ts'
+import type { Version } from '../replica/version.ts'
+import type { Positions } from '../storage/positions.ts'
+import type { SetAsideRow } from '../storage/schema.ts'
+import type { Storage } from '../storage/storage.ts'
+import { Timer } from '../timer.ts'
+import type { CopyStore } from './copy-store.ts'
+import { RecoveryRequests } from './requests.ts'
+
+/** The pause between two offers of the copies, and the pause while some are only in memory. */
+const OFFER_MS = 30 * 60_000
+const UNSAVED_MS = 60_000
+
+/** The time that the write for which copies were evicted has to take their room. */
+const EVICTED_MS = 2000
+
+/** Matches JSON with a number that parsing may have rounded. */
+const LONG_NUMBER = /(?:^|[:,[])-?(?:[\d.]{16}|[\d.]+e)/
+
+interface Parts {
+  readonly stored: { readonly storage: Storage; readonly copies: CopyStore }
+  readonly positions: Positions
+  readonly replica: Replica
+  readonly files: DeviceFiles
+  readonly outbox: Outbox
+}
+
+type Host = OfflineHost & { readonly failed: (error: unknown) => void }
+
+interface Link {
+  readonly hello: Hello
+  readonly requests: RecoveryRequests
+  /** True once the device's entries may include those of this connection. */
+  isSyncing?: boolean
+  /** The ticket of a prompt that came before that. */
+  prompt?: string
+}
+
+/** Sets aside one user's entries that a lone node has lost, and offers them until the node no longer needs them. */
+export class SetAside {
+  readonly #parts: Parts
+  readonly #host: Host
+  readonly #timer: Timer
+  readonly #inOrder = serial()
+  #device = ''
+  #count = 0
+  #link: Link | undefined
+  #isClosed = false
+
+  constructor(parts: Parts, host: Host) {
+    this.#parts = parts
+    this.#host = host
+    this.#timer = new Timer(host.platform)
+  }
+
+  async load(): Promise<void> {
+    const { storage } = this.#parts.stored
+    const record = await storage.read(['record'], (tables) => storage.clientIn(tables))
+    this.#device = record.firstClient ?? record.client
+    await this.#read()
+  }
+
+  /** Asks about the saved positions while the node's clock is measured, which saves a round trip. */
+  greeted(hello: Hello): void {
+    if (this.#link || this.#isClosed) return
+    const { positions } = this.#parts
+    const requests: RecoveryRequests = new RecoveryRequests(this.#host, hello.position, {
+      moved: (before) => link.isSyncing && positions.advance(requests.position, [before]),
+      prompted: (ticket) => (link.isSyncing ? this.#offerLater(ticket) : (link.prompt = ticket)),
+    })
+    const link: Link = (this.#link = { hello, requests })
+    if (hello.position || (hello.recovers && this.#count > 0))
+      void requests.subscribe(this.#device, positions.all)
+  }
+
+  /**
+   * Opens the replica for a connection, once all that the node has lost is set aside. No write may be delivered before
+   * that has ended. Returns undefined if it already has.
+   */
+  open(hello: Hello): Promise<void> | undefined {
+    this.greeted(hello)
+    const link = this.#link
+    if (!link || link.isSyncing) return undefined
+    const [saved, { position }] = [this.#parts.positions.all, link.requests]
+    if (position && saved.some(({ run, seq }) => run !== position.run || seq > position.seq))
+      return this.#inOrder(() => this.#check(link, hello))
+    this.#startSync(link, hello, saved)
+    return undefined
+  }
+
+  lost(): void {
+    this.#link?.requests.end()
+    this.#link = undefined
+  }
+
+  /** Makes room for unsent work. Resolves to false if no copy was stored. */
+  async evict(): Promise<boolean> {
+    if (!(await this.#parts.stored.copies.evict())) return false
+    this.#timer.cancel()
+    this.#timer.set(EVICTED_MS, () => this.#offerLater())
+    return true
+  }
+
+  /** Withdraws the report of the copies that an erase is about to discard. */
+  reportErase(): void {
+    if (this.#count === 0 || !this.#link?.hello.recovers) return
+    // The socket closes before the answer comes.
+    this.#link.requests
+      .report({ device: this.#device, count: 0, unsaved: 0, runs: [] })
+      .catch(() => undefined)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer.cancel()
+    this.lost()
+  }
+
+  #startSync(link: Link, hello: Hello, checked: readonly NodePosition[]): void {
+    link.isSyncing = true
+    this.#parts.positions.advance(link.requests.position, checked)
+    this.#parts.replica.opened(hello)
+    if (this.#count > 0 || link.prompt !== undefined) this.#offerLater(link.prompt)
+  }
+
+  async #check(link: Link, hello: Hello): Promise<void> {
+    const [{ stored, positions, replica }, { requests }] = [this.#parts, link]
+    const saved = positions.all
+    requests.assertOpen()
+    const known = await requests.subscribe(this.#device, saved)
+    if (!Array.isArray(known)) throw known
+    requests.assertOpen()
+    const lost = saved.filter((_, at) => !known[at])
+    if (lost.length === 0) return this.#startSync(link, hello, saved)
+
+    const confirmed = replica.table
+      .matching(EVERYTHING)
+      .filter(
+        (version) =>
+          (version.data !== null || version.mark === 'deleted') && timestampOf(version) > 0n,
+      )
+      // The device does not give up what another of its nodes has sent.
+      .filter(({ node }) => !this.#host.roams || node === hello.node || node === '')
+      .map((version) => this.#rowOf(version, lost))
+    const [doubtful, kept, changed]: [SetAsideRow[], SetAsideRow[], SetAsideRow[]] = [[], [], []]
+    for await (const page of requests.offer(confirmed, { isBrief: true })) {
+      doubtful.push(...page.keep)
+      changed.push(...page.reread)
+    }
+    for await (const page of requests.offer(doubtful, {})) {
+      kept.push(...page.keep)
+      changed.push(...page.reread)
+    }
+    await stored.copies.add(kept)
+    await this.#report(link)
+    // The lost positions stay until the table has gone back, so that an interrupted check is repeated.
+    this.#startSync(link, hello, [])
+    await replica.reread(kept)
+    await this.#reread(link, changed)
+    positions.advance(requests.position, saved)
+    await replica.trySave()
+  }
+
+  #rowOf(version: Version, lost: readonly NodePosition[]): SetAsideRow {
+    const { path, created, data, mark } = version
+    const [{ run }, stamp] = [lost.at(-1)!, timestampOf(version)]
+    const isCached = data !== null && !this.#parts.replica.lists.accept(version)
+    return {
+      key: `aside ${stamp} ${path} ${run.slice(-16)}`,
+      ...{
+        path,
+        created: `${created}`,
+        stamp: `${stamp}`,
+        lost: data,
+        run,
+        device: this.#device,
+        isCached,
+      },
+      isUnverified: mark === 'computed' || lost.length > 1 || (isCached && LONG_NUMBER.test(data)),
+    }
+  }
+
+  #offerLater(ticket = ''): void {
+    const link = this.#link
+    this.#inOrder(() => this.#offer(link, ticket)).catch((error: unknown) => {
+      if (this.#link === link) this.#host.failed(error)
+    })
+  }
+
+  async #offer(link: Link | undefined, ticket: string): Promise<void> {
+    const { stored, replica, files } = this.#parts
+    if (this.#isClosed) return
+    await stored.copies.add()
+    const all = await this.#read()
+    if (!link?.isSyncing || link !== this.#link) return
+    const { rights, recovers } = link.hello
+    const isReadable = ({ path }: SetAsideRow) => areCovered([path], rights?.read ?? [EVERYTHING])
+    const released = all.filter((row) => !isReadable(row))
+    const options = { ticket, files: await this.#fileHashes() }
+    for await (const page of link.requests.offer(recovers ? all.filter(isReadable) : [], options)) {
+      // The table gets these entries back first, in case the node loses them again.
+      await this.#reread(link, [...page.release, ...page.reread])
+      released.push(...page.release, ...page.reread)
+    }
+    if (released.length > 0) {
+      await replica.trySave()
+      link.requests.assertOpen()
+      await stored.copies.remove(released)
+      await files.load()
+    }
+    await (recovers ? this.#report(link, ticket) : this.#read())
+  }
+
+  /** Fetches the node's entries, and sends what they may still lack: files, and the writes that waited for them. */
+  async #reread({ hello, requests }: Link, rows: readonly SetAsideRow[]): Promise<void> {
+    const { replica, files, outbox } = this.#parts
+    await replica.reread(rows)
+    requests.assertOpen()
+    const referring = rows
+      .filter(
+        ({ path, lost }) =>
+          filesIn(lost).length > 0 && areCovered([path], hello.rights?.write ?? [EVERYTHING]),
+      )
+      .map(({ path, lost }) => ({ path, data: JSON.parse(lost!) as unknown }))
+    if (referring.length > 0) {
+      const hashes = await this.#fileHashes()
+      const claims = claimsOf(referring).filter(
+        (claim) => hashes.has(claim.reference.$file) && files.isKnown(claim),
+      )
+      await files.store.note(claims, () => false)
+      await files.load()
+    }
+    for (const { path } of rows) await outbox.arrived(path)
+  }
+
+  async #fileHashes(): Promise<Set<string>> {
+    return new Set((await this.#parts.files.store.rows()).map(({ file }) => file.$file))
+  }
+
+  async #report({ requests }: Link, ticket?: string): Promise<void> {
+    const rows = await this.#read()
+    const runs = [...new Set(rows.map(({ run }) => run))].slice(0, MAX_POSITIONS)
+    const unsaved = this.#parts.stored.copies.unsaved.size
+    await requests.report({ device: this.#device, count: rows.length, unsaved, runs }, ticket)
+  }
+
+  /** Reads the copies, which other tabs share, and shows their number. */
+  async #read(): Promise<SetAsideRow[]> {
+    const [{ copies }, { status, failed }] = [this.#parts.stored, this.#host]
+    const rows = await copies.all()
+    if (this.#isClosed) return rows
+    this.#count = rows.length
+    this.#device = rows[0]?.device ?? this.#device
+    if (rows.length !== status.state.setAside) status.change({ setAside: rows.length })
+    const isUnsaved = copies.unsaved.size > 0
+    if (isUnsaved)
+      failed(
+        clientError(
+          'STORAGE_FAILED',
+          'it has no room for the entries that the node has lost',
+          true,
+        ),
+      )
+    this.#timer.cancel()
+    if (rows.length > 0)
+      this.#timer.set(isUnsaved ? UNSAVED_MS : OFFER_MS, () => this.#offerLater())
+    return rows
+  }
+}

@@ -1,0 +1,205 @@
+import type { CopyAnswer, CopyChange } from '../../core/device-copies.ts'
+import { compare, type Entry, timestampOf } from '../../core/entry.ts'
+import { type Env, randomId } from '../../core/env.ts'
+import { SkerryError } from '../../core/errors.ts'
+import { filesIn } from '../../core/file.ts'
+import { recoveringClient } from '../../core/merge/merge.ts'
+import { detached } from '../../core/text.ts'
+import { TimeSlice } from '../../core/time-slice.ts'
+import type { State } from '../../state/state.ts'
+import type { ClientWrite } from '../../state/writes/client-write.ts'
+import { mayRead, WriteGuard } from '../../state/writes/guard.ts'
+import type { Store } from '../../store/store.ts'
+import { assertMayTry, mayConditionally, type Principal } from '../access/access.ts'
+import { writerIn } from '../access/policy.ts'
+import { allowedScopes } from '../access/readable.ts'
+import { type Lack, lackOf } from './comparison.ts'
+import type { Copy } from './messages.ts'
+import type { Fork, Starts } from './starts.ts'
+
+/** The most tries to write a copy whose entry changes between its comparison and its commit. */
+const MAX_TRIES = 5
+
+const MAX_SHOWN_CHARACTERS = 1000
+
+export interface OfferParts {
+  readonly state: State
+  readonly store: Store
+  readonly env: Env
+  readonly starts: Starts
+}
+
+/** What an operator has asked of one device's copies. */
+export interface Decision {
+  readonly dryRun: boolean
+  readonly drop: boolean
+  readonly overwrite: boolean
+  /** The operator, if they trust the device's user. Their permissions then apply to the writes. */
+  readonly trustedBy: Principal | undefined
+  list(change: Omit<CopyChange, 'user'>): void
+}
+
+interface Needed extends Lack {
+  readonly copy: Copy
+  /** The node's entry, unless it is deleted. */
+  readonly entry?: Entry | undefined
+  /** The reason why the copy can't be written. */
+  readonly obstacle?: string | undefined
+}
+
+/** Answers one page of a device's copies, and writes them if an operator has asked for that. */
+export class Offer {
+  /** The number of kept copies that only `--overwrite` would write. */
+  conflicts = 0
+  readonly #parts: OfferParts
+  readonly #user: Principal
+  readonly #fork: Fork
+  readonly #decision: Decision | undefined
+  readonly #answers = new Map<Copy, CopyAnswer>()
+
+  constructor(parts: OfferParts, user: Principal, run: string, decision?: Decision) {
+    this.#parts = parts
+    this.#user = user
+    this.#fork = parts.starts.forkOf(run)
+    this.#decision = decision
+  }
+
+  async answer(copies: readonly Copy[]): Promise<CopyAnswer[]> {
+    const slice = new TimeSlice(this.#parts.env)
+    let open = copies
+    for (let tries = 0; open.length > 0 && tries < MAX_TRIES; tries++) {
+      const due: Needed[] = []
+      for (const copy of open) {
+        if (slice.isOver) await slice.next()
+        const found = await this.#compare(copy).catch((error: unknown) => ({
+          copy,
+          obstacle: refusalOf(error),
+        }))
+        if (typeof found === 'string') this.#answers.set(copy, found)
+        else if (this.#decide(found)) due.push(found)
+      }
+      open = [...(await this.#write(due, false)), ...(await this.#write(due, true))]
+    }
+    for (const { path } of open)
+      this.#decision!.list({ outcome: 'skipped', path, why: 'the entry keeps changing; try again' })
+    return copies.map((copy) => this.#answers.get(copy) ?? 'keep')
+  }
+
+  /** The answer must reveal no more than a read by the device's user would. */
+  async #compare(copy: Copy): Promise<CopyAnswer | Needed> {
+    const [{ state, store, env }, user, decision] = [this.#parts, this.#user, this.#decision]
+    const { path, created, stamp, data } = copy
+    const isReadable = data
+      ? mayRead(user, path, { path, created, updated: stamp, origin: '', data })
+      : user.may('read', path) || mayConditionally(user, 'read', path)
+    if (!isReadable || !state.isOpen(path, 'read')) return 'reread'
+    const isShown = (await state.read(path, allowedScopes(user, path))) !== undefined
+    const isFiltered = state.parts.rules.reader(path) !== undefined
+    const mayBeHidden = !isShown && (isFiltered || !user.may('read', path))
+    if (mayBeHidden && data === null) return 'release'
+    if (mayBeHidden && !decision) return { copy }
+
+    const stored = await store.placed(path)
+    const entry = stored?.entry.data ? stored.entry : undefined
+    const refusal = this.#refusalOf(copy, entry)
+    // Made-up data would reveal hidden values, or how a counter has changed.
+    const comparesData = !isFiltered && !mayBeHidden && (!refusal || decision)
+    const compared = comparesData || data === null ? copy : { ...copy, data: undefined }
+    const lack = await lackOf(compared, stored, this.#fork, { store, hash: env.hash })
+    if (!lack) return stored && stored.seq > this.#fork.seq ? 'reread' : 'release'
+    const obstacle = [
+      isFiltered && 'a read filter may have changed the copy',
+      data === undefined && 'the copy is too large to send',
+      refusal,
+      // Additions that arrive until then would be dated after it, though it may include them.
+      stamp > store.time() && "the copy is dated after the node's time; try again later",
+    ].find((each) => typeof each === 'string')
+    return { ...lack, copy, entry, obstacle }
+  }
+
+  #refusalOf({ path, data }: Copy, entry: Entry | undefined): string | undefined {
+    const by = this.#writer
+    try {
+      assertMayTry(by, data === null ? 'delete' : 'write', path)
+      this.#parts.state.assertOpen(path, data === null ? 'delete' : 'write')
+      const guard = WriteGuard.of({ op: data === null ? 'delete' : 'set', path, by })
+      guard?.assertStored(entry)
+      if (data) guard?.assertResult(path, data)
+      return undefined
+    } catch (error) {
+      return refusalOf(error)
+    }
+  }
+
+  get #writer(): Principal {
+    return this.#decision?.trustedBy ?? this.#user
+  }
+
+  /** Returns true if the copy is to be written now. */
+  #decide(needed: Needed): boolean {
+    const { copy, conflict, obstacle } = needed
+    const { drop, overwrite, dryRun = true } = this.#decision ?? {}
+    if (conflict && !obstacle && (dryRun || !overwrite)) this.conflicts++
+    if (!this.#decision) return false
+    if (drop || (overwrite && needed.overwrite === 'drop')) {
+      this.#list('dropped', needed)
+      if (!dryRun) this.#answers.set(copy, 'reread')
+    } else if (obstacle) this.#list('skipped', { copy, obstacle })
+    else if (conflict && !overwrite) this.#list('conflict', needed)
+    else if (dryRun) this.#listWritten(needed)
+    else return true
+    return false
+  }
+
+  /** Writes the copies that get the present time, or the others. Resolves to those that must be compared again. */
+  async #write(all: readonly Needed[], isRedated: boolean): Promise<Copy[]> {
+    const { state, store, env, starts } = this.#parts
+    const due = all.filter(({ overwrite }) => (overwrite === 'redate') === isRedated)
+    if (due.length === 0) return []
+    due.sort((a, b) => compare(a.copy.stamp, b.copy.stamp))
+    const writes = due.map(({ copy: { path, data, created, stamp }, entry }): ClientWrite => {
+      const over = entry && timestampOf(entry)
+      return {
+        ...{ kind: data === null ? 'delete' : 'set', path, data: data ?? '', step: 0n },
+        stamp: isRedated ? (store.time() > over! ? store.time() : over! + 1n) : stamp,
+        by: writerIn({ principal: this.#writer }),
+        recovered: { created: isRedated ? stamp : created, over },
+      }
+    })
+    const source = { isRedated, from: this.#fork.from, into: starts.current.id }
+    const results = await state.deliver(recoveringClient(source, randomId(env)), writes)
+    return due.flatMap((needed, at) => {
+      const [{ copy }, result] = [needed, results[at]]
+      if (result instanceof SkerryError) this.#list('skipped', { copy, obstacle: result.message })
+      else if (result === 'written' || result === 'partly') {
+        this.#answers.set(copy, 'reread')
+        this.#listWritten(needed)
+      } else return copy
+      return []
+    })
+  }
+
+  #listWritten(needed: Needed): void {
+    const { copy, entry } = needed
+    this.#list(copy.data === null ? 'deleted' : entry ? 'changed' : 'added', needed)
+    const isMissing = (file: string) => copy.lacks.includes(file) && !entry?.data!.includes(file)
+    if (filesIn(copy.data).some(isMissing)) this.#list('no file', { copy })
+  }
+
+  #list(outcome: CopyChange['outcome'], { copy, entry, conflict, obstacle }: Needed): void {
+    const values = conflict ? { node: shown(entry?.data), device: shown(copy.data) } : undefined
+    this.#decision!.list({ outcome, path: copy.path, why: obstacle ?? conflict, values })
+  }
+}
+
+function shown(data: Copy['data']): string | null {
+  if (!data) return null
+  return detached(
+    data.length > MAX_SHOWN_CHARACTERS ? `${data.slice(0, MAX_SHOWN_CHARACTERS)}…` : data,
+  )
+}
+
+function refusalOf(error: unknown): string {
+  if (error instanceof SkerryError) return error.message
+  throw error
+}

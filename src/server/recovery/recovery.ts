@@ -1,0 +1,152 @@
+import {
+  COPY_OUTCOMES,
+  type CopyChange,
+  type DeviceRecoveryReport,
+  type NodePosition,
+} from '../../core/device-copies.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import type { Diagnosis } from '../../core/fleet/findings.ts'
+import { MAX_RECOVERY_PATHS } from '../../core/fleet/recovery.ts'
+import { PeriodicTask } from '../../core/periodic-task.ts'
+import { serial } from '../../core/serial.ts'
+import type { ClientWrite } from '../../state/writes/client-write.ts'
+import type { Principal } from '../access/access.ts'
+import { type ChannelParts, DeviceChannel, type DeviceSocket } from './channel.ts'
+import type { Decision } from './offer.ts'
+import { type DeviceReport, DeviceReports } from './reports.ts'
+import { Starts } from './starts.ts'
+
+/** The interval at which a server reads the reports that other servers of its store have saved. */
+const REFRESH_MS = 10_000
+
+export interface DeviceRecoveryRequest extends Pick<Decision, 'dryRun' | 'drop' | 'overwrite'> {
+  readonly by: Principal
+  /** The users whose copies are written with the operator's permissions. */
+  readonly trust: readonly string[]
+  /** The devices to leave out. */
+  readonly except: readonly string[]
+}
+
+/** Gets the entries that a lone node has lost back from its devices. `README.md` has the rules. */
+export class DeviceRecovery {
+  readonly #parts: ChannelParts
+  readonly #isAlone: () => boolean
+  readonly #loading: PeriodicTask
+  readonly #inOrder = serial()
+
+  constructor(
+    parts: Pick<ChannelParts, 'state' | 'store' | 'env' | 'failed'>,
+    isAlone: () => boolean,
+  ) {
+    const { store, env, failed } = parts
+    const [starts, reports] = [new Starts(store, failed), new DeviceReports(store)]
+    this.#parts = { ...parts, starts, reports, channels: new Set() }
+    this.#isAlone = isAlone
+    let hasStarts = false
+    this.#loading = new PeriodicTask(env, REFRESH_MS, async () => {
+      if (store.available === false) return
+      try {
+        if (!hasStarts) await starts.load()
+        hasStarts = true
+        await reports.load()
+        // Only a shared store has other writers.
+        if (store.lead === undefined) void this.#loading.stop()
+      } catch (error) {
+        failed(error)
+      }
+    })
+  }
+
+  /** Reads the stored reports, unless this server knows them all. */
+  refresh(): Promise<void> {
+    return this.#loading.wake()
+  }
+
+  stop(): void {
+    void this.#loading.stop()
+  }
+
+  get position(): NodePosition {
+    return this.#parts.starts.position
+  }
+
+  open(socket: DeviceSocket): DeviceChannel {
+    return new DeviceChannel(this.#parts, socket)
+  }
+
+  /** Marks the delivered writes that a later recovery could replace. Only for a node that is durable and alone. */
+  readonly protect = (writes: readonly ClientWrite[]): void => {
+    const { starts, reports } = this.#parts
+    const { id, atMs } = starts.current
+    for (const write of writes) {
+      if (write.kind === 'add') write.needsEntry = reports.byDevice.size > 0
+      else if (write.stamp / NS_PER_MS <= atMs) write.lateIn = id
+    }
+  }
+
+  diagnose(): Diagnosis {
+    return this.#parts.reports.diagnose(this.#isAlone)
+  }
+
+  /** @throws SKERRY_RECOVERY_UNAVAILABLE if the node has peers, unless the copies are dropped */
+  recover(request: DeviceRecoveryRequest): Promise<DeviceRecoveryReport> {
+    return this.#inOrder(() => this.#recover(request))
+  }
+
+  async #recover(request: DeviceRecoveryRequest): Promise<DeviceRecoveryReport> {
+    const { store, reports, channels } = this.#parts
+    const { dryRun, drop, except } = request
+    if (!drop && !this.#isAlone()) {
+      const why =
+        'has peers, whose additions a copy of a device would erase; recover from the peers, as skerry status advises'
+      throw skerryError('RECOVERY_UNAVAILABLE', store.nodeId, why)
+    }
+    await this.refresh()
+    const counts = Object.fromEntries(COPY_OUTCOMES.map((outcome) => [outcome, 0]))
+    const result = { counts, changes: [], asked: [], absent: [] } as unknown as DeviceRecoveryReport
+    const list = (change: CopyChange): void => {
+      result.counts[change.outcome]++
+      if (result.changes.length < MAX_RECOVERY_PATHS) result.changes.push(change)
+    }
+    const reported = () =>
+      [...reports.byDevice.values()].filter(({ device }) => !except.includes(device))
+    const silent = new Set<string>()
+    // One device's copy may settle another's conflict, so only a second round lists what is left.
+    for (const report of dryRun || drop ? [] : reported()) {
+      const isComplete = await this.#ask(report, request, (change) => {
+        if (change.outcome !== 'conflict' && change.outcome !== 'skipped') list(change)
+      })
+      if (!isComplete) silent.add(report.device)
+    }
+    const left = reported()
+    for (const report of left) {
+      const { device, user, count } = report
+      if (!silent.has(device) && (await this.#ask(report, request, list))) result.asked.push(device)
+      else result.absent.push({ device, user, count })
+    }
+    if (drop && !dryRun && left.length > 0) await reports.drop(left)
+    // Other tabs of these devices still count the copies.
+    if (!dryRun && (drop || result.changes.length > 0))
+      for (const channel of channels) if (!reports.byDevice.has(channel.device!)) channel.prompt()
+    return result
+  }
+
+  /** Asks the tabs of a device, newest first, until one has answered. */
+  async #ask(
+    { device, user }: DeviceReport,
+    request: DeviceRecoveryRequest,
+    list: (change: CopyChange) => void,
+  ): Promise<boolean> {
+    const { channels } = this.#parts
+    const decision: Decision = {
+      ...request,
+      trustedBy: request.trust.includes(user) ? request.by : undefined,
+      list: (change) => list({ ...change, user }),
+    }
+    for (const channel of [...channels].reverse())
+      if (channel.device === device && channels.has(channel) && (await channel.ask(decision)))
+        return true
+    return false
+  }
+}

@@ -1,0 +1,121 @@
+import { pack, unpack } from '../../core/codec.ts'
+import type { Diagnosis } from '../../core/fleet/findings.ts'
+import { counted, countOf, listed } from '../../core/fleet/format.ts'
+import { serial } from '../../core/serial.ts'
+import { readMetadata } from '../../store/reading.ts'
+import { RECORD } from '../../store/records.ts'
+import type { Store } from '../../store/store.ts'
+
+/** A device beyond these limits keeps its copies, and reports again after each recovery. */
+const MAX_REPORTS_OF_USER = 1000
+const MAX_REPORTS = 10_000
+
+const MAX_DROPPED_RUNS = 1000
+
+export interface DeviceReport {
+  readonly device: string
+  /** Empty on a node without tokens. */
+  readonly user: string
+  readonly count: number
+  readonly conflicts: number
+  readonly unsaved: number
+  /** The ids of the lost runs in which the device had its copies. */
+  readonly runs: readonly string[]
+}
+
+/** Stores which devices have set entries aside, and the runs whose copies an operator has dropped. */
+export class DeviceReports {
+  byDevice = new Map<string, DeviceReport>()
+  readonly #store: Store
+  readonly #inOrder = serial()
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  load(): Promise<void> {
+    return this.#inOrder(async () => {
+      const reports = (await this.#store.notes(RECORD.deviceCopies)).map(
+        ({ value }) => JSON.parse(unpack(value) as string) as DeviceReport,
+      )
+      this.byDevice = new Map(reports.map((report) => [report.device, report]))
+    })
+  }
+
+  /** Replaces a device's report. If the store fails, it holds in memory. */
+  note(report: DeviceReport): Promise<void> {
+    return this.#inOrder(async () => {
+      const { device, user, count } = report
+      if (count === 0) this.byDevice.delete(device)
+      else if (this.byDevice.has(device) || this.#hasRoomFor(user))
+        this.byDevice.set(device, report)
+      else return
+      const [name, json] = [
+        RECORD.deviceCopies + device,
+        count > 0 ? JSON.stringify(report) : undefined,
+      ]
+      const before = await readMetadata(this.#store, name)
+      if (json !== (before && unpack(before)))
+        await this.#store.saveNotes([{ name, ...(json && { value: pack(json) }) }], 'any server')
+    })
+  }
+
+  async droppedRuns(): Promise<string[]> {
+    const bytes = await readMetadata(this.#store, RECORD.droppedRuns)
+    return bytes ? (unpack(bytes) as string[]) : []
+  }
+
+  /** Removes these reports, and has all devices discard their copies of the reported runs. */
+  drop(reports: readonly DeviceReport[]): Promise<void> {
+    return this.#inOrder(async () => {
+      // The current run may yet be lost, whatever a device says of it.
+      const runs = reports.flatMap((report) => report.runs).filter((run) => run !== this.#store.run)
+      const all = [...new Set([...(await this.droppedRuns()), ...runs])].slice(-MAX_DROPPED_RUNS)
+      const removed = reports.map(({ device }) => ({ name: RECORD.deviceCopies + device }))
+      await this.#store.saveNotes(
+        [{ name: RECORD.droppedRuns, value: pack(all) }, ...removed],
+        'any server',
+      )
+      for (const { device } of reports) this.byDevice.delete(device)
+    })
+  }
+
+  diagnose(isAlone: () => boolean): Diagnosis {
+    const all = [...this.byDevice.values()]
+    if (all.length === 0) return {}
+    const sum = (name: 'count' | 'conflicts' | 'unsaved') =>
+      all.reduce((total, report) => total + report[name], 0)
+    const users = [...new Set(all.map(({ user }) => user).filter(Boolean))]
+    const holders = counted(all.length, 'device') + (users.length > 0 ? ` of ${listed(users)}` : '')
+    const unsaved =
+      sum('unsaved') > 0
+        ? ` Full devices have ${countOf(sum('unsaved'))} only in memory, until their app closes.`
+        : ''
+    const [advice, flag] = !isAlone()
+      ? [
+          'A node with peers can’t recover from devices. Once it has its data back from the peers, discard the copies that are left.',
+          ' --drop',
+        ]
+      : sum('conflicts') >= sum('count')
+        ? [
+            'Only conflicts are left. Compare their values; then take those of the devices with --overwrite, or keep those of the node with --drop.',
+            ' --overwrite',
+          ]
+        : [
+            'First check that the node runs on the right disk, or from the newest backup. Then look at the copies, and recover them without --dry-run. If you went back on purpose, discard them with --drop.',
+            '',
+          ]
+    const says = `has lost entries: ${counted(sum('count'), 'copy is', 'copies are')} set aside on ${holders}.${unsaved}`
+    const command = `skerry recover --devices${flag} --dry-run`
+    return {
+      findings: [
+        { kind: 'devices-ahead', urgency: 'now', node: this.#store.nodeId, says, advice, command },
+      ],
+    }
+  }
+
+  #hasRoomFor(user: string): boolean {
+    const ofUser = [...this.byDevice.values()].filter((report) => report.user === user)
+    return this.byDevice.size < MAX_REPORTS && ofUser.length < MAX_REPORTS_OF_USER
+  }
+}

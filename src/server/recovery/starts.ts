@@ -1,0 +1,129 @@
+import { pack, unpack } from '../../core/codec.ts'
+import type { NodePosition } from '../../core/device-copies.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import { START_ID_DIGITS } from '../../core/merge/merge.ts'
+import { STARTS_KEPT } from '../../store/feed/late-writes.ts'
+import { readMetadata } from '../../store/reading.ts'
+import { RECORD } from '../../store/records.ts'
+import type { Store } from '../../store/store.ts'
+
+interface Start {
+  readonly id: string
+  /** The store's sequence number, time and highest timestamp at the start. */
+  readonly seq: number
+  readonly atMs: number
+  readonly lastWriteMs: number
+}
+
+/** Where the data that a device has seen parts from the data of this node. */
+export interface Fork extends Omit<Start, 'id'> {
+  /** The id of the start in which the device had its copy. */
+  readonly from: string
+  /** The ids of the starts that led there. */
+  readonly seen: readonly string[]
+  /** True if this node has earlier writes that the device can't have seen, as when its real disk has returned. */
+  readonly hasDiverged: boolean
+}
+
+/** Matches {@link NodePosition.run}: an epoch, a run, and the id, sequence number and time of each start. */
+export const RUN = new RegExp(
+  `^\\w{1,64} [0-9a-f]{32}( [0-9a-f]{${START_ID_DIGITS}}(\\.[0-9a-z]{1,11}){2}){1,${STARTS_KEPT}}$`,
+)
+
+/** Returns the store's id of the run in a position. */
+export function runIdOf(run: string): string {
+  return run.split(' ')[1]!
+}
+
+/** The last starts of a node's data. Unlike the store's own list of runs, this one outlasts a restore. */
+export class Starts {
+  readonly #store: Store
+  readonly #failed: (error: unknown) => void
+  #starts: Start[]
+  #run: string | undefined
+  /** False until a device has had a position, so that other nodes store nothing. */
+  #isUsed = false
+  #saving: Promise<void> | undefined
+
+  constructor(store: Store, failed: (error: unknown) => void) {
+    this.#store = store
+    this.#failed = failed
+    this.#starts = [this.#startNow(store.lastStampAtStart)]
+  }
+
+  async load(): Promise<void> {
+    const bytes = await readMetadata(this.#store, RECORD.starts)
+    if (bytes === undefined) return
+    const stored = JSON.parse(unpack(bytes) as string) as Start[]
+    const added = this.#starts.filter(({ id }) => stored.every((start) => start.id !== id))
+    this.#isUsed = true
+    this.#replace([...stored, ...added])
+  }
+
+  /** A shared store begins a run without a restart, as at a failover. */
+  get current(): Start {
+    if (!this.#store.run.startsWith(this.#starts.at(-1)!.id))
+      this.#replace([...this.#starts, this.#startNow()])
+    return this.#starts.at(-1)!
+  }
+
+  get position(): NodePosition {
+    const { epoch, run, seq } = this.#store
+    void this.current
+    this.#run ??= [
+      ...[epoch, run],
+      ...this.#starts.map(
+        (each) => `${each.id}.${each.seq.toString(36)}.${each.atMs.toString(36)}`,
+      ),
+    ].join(' ')
+    return { run: this.#run, seq }
+  }
+
+  /** Stores the starts, now and from now on. */
+  save(): void {
+    this.#isUsed = true
+    this.#saving ??= this.#store
+      .saveNotes([{ name: RECORD.starts, value: pack(JSON.stringify(this.#starts)) }], 'any server')
+      .catch((error: unknown) => {
+        this.#saving = undefined
+        this.#failed(error)
+      })
+  }
+
+  knows({ run, seq }: NodePosition): boolean {
+    return this.#store.knows({ epoch: run.split(' ')[0]!, run: runIdOf(run), seq })
+  }
+
+  forkOf(run: string): Fork {
+    const { current } = this
+    const theirs = run
+      .split(' ')
+      .slice(2)
+      .map((text) => text.split('.') as [string, string, string])
+      .map(([id, seq, at]) => ({ id, seq: parseInt(seq, 36), atMs: parseInt(at, 36) }))
+    const seen = theirs.map(({ id }) => id)
+    const shared = this.#starts.findLastIndex(({ id }) => seen.includes(id))
+    const own = this.#starts[shared + 1] ?? current
+    const next = shared < 0 ? undefined : theirs[seen.indexOf(this.#starts[shared]!.id) + 1]
+    const isForgotten = shared < 0 && this.#starts.length === STARTS_KEPT
+    const hasDiverged =
+      isForgotten || (next?.seq ?? Infinity) < own.seq || own.atMs < theirs.at(-1)!.atMs
+    return { ...own, from: seen.at(-1)!, seen, hasDiverged }
+  }
+
+  #replace(starts: readonly Start[]): void {
+    this.#starts = starts.slice(-STARTS_KEPT)
+    this.#run = this.#saving = undefined
+    if (this.#isUsed) this.save()
+  }
+
+  #startNow(lastWrite = this.#store.time()): Start {
+    const store = this.#store
+    return {
+      id: store.run.slice(0, START_ID_DIGITS),
+      seq: store.seq,
+      atMs: Number(store.time() / NS_PER_MS),
+      lastWriteMs: Number(lastWrite / NS_PER_MS),
+    }
+  }
+}

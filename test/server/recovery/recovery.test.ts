@@ -1,0 +1,307 @@
+import { writeFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { run } from '../../cli/in-process.ts'
+import { Quota } from '../../client/offline/quota.ts'
+import { KEY } from '../../client/offline/sealed.ts'
+import { dataOf, tablet } from '../../client/offline/tablet.ts'
+import { arrives, stored, tokenOf } from '../../features/files/scene.ts'
+import { read } from '../../repo/sources.ts'
+import { Caller, tokenFileOf } from '../../rules/caller.ts'
+import { markersIn } from '../../support/markers.ts'
+import { runningNode } from '../running.ts'
+import { later, LoneNode } from './scene.ts'
+
+const keep = ['notes/*']
+const VERBS = ['read', 'write', 'delete']
+const boss = [{ verbs: ['admin'] }, { verbs: VERBS, paths: ['**'] }]
+const said = (code: number, text: RegExp) => ({
+  code,
+  stdout: expect.stringMatching(text) as string,
+})
+
+/** A node that has started without the one note that its device has. */
+async function emptied(
+  options: Parameters<typeof tablet>[0] = {},
+  note: unknown = 'a day of work',
+) {
+  const [node, device] = [await LoneNode.open(), tablet({ keep, ...options })]
+  await node.state.set('notes/1', note)
+  await device.visit(node)
+  await node.startEmpty()
+  return { node, device }
+}
+
+test('a restored node gets sets, patches, additions and deletes back, and keeps its later writes', async () => {
+  const [node, device] = [await LoneNode.open(), tablet({ keep })]
+  for (const name of ['same', 'gone', 'stock']) await node.state.set(`notes/${name}`, { n: 10 })
+  let client = await device.visit(node)
+  const restore = await node.backup()
+  await client.set('notes/new', { n: 1 })
+  await client.patch('notes/new', { done: true })
+  await client.add('notes/stock', { n: -3 })
+  await node.state.delete('notes/gone')
+  await node.start()
+  expect((await device.visit(node)).sync.state.setAside).toBe(0)
+  const before = await node.state.get('notes/new')
+
+  await restore()
+  await node.state.add('notes/stock', { n: -1 })
+  client = await device.visit(node)
+  expect(dataOf(await client.list('notes/*'))).toEqual({
+    same: { n: 10 },
+    gone: { n: 10 },
+    stock: { n: 9 },
+  })
+  expect(await node.status()).toMatch(/3 copies are set aside on 1 device.*--devices --dry-run/)
+  const { seq } = node.server.store
+  expect(await node.recover('--dry-run')).toMatchObject(said(0, /1 added, 1 changed, 1 deleted/))
+  expect([node.server.store.seq, client.sync.state.setAside]).toEqual([seq, 3])
+
+  expect(await node.recover()).toMatchObject(said(0, /^added\tnotes\/new$/m))
+  expect(dataOf(await client.list('notes/*'))).toEqual({
+    same: { n: 10 },
+    new: { n: 1, done: true },
+    stock: { n: 6 },
+  })
+  expect(await node.state.get('notes/new')).toMatchObject({
+    created: before!.created,
+    updated: before!.updated,
+  })
+  expect(client.sync.state.setAside).toBe(0)
+  expect(await node.status()).toContain('All is well')
+})
+
+test('unsent writes that a copy lacks make it a conflict, or its counter uncertain', async () => {
+  const node = await LoneNode.open()
+  const [ada, bob, eve] = [tablet({ keep }), tablet({ keep }), tablet({ keep })]
+  for (const id of [1, 2]) await node.state.set(`notes/${id}`, { n: 10 })
+  const restore = await node.backup()
+  for (const device of [bob, eve]) {
+    await device.visit(node)
+    const client = await device.start()
+    await client.add('notes/1', { n: -1 })
+    await client.patch('notes/2', { unsent: true })
+  }
+  await later()
+  for (const id of [1, 2]) await node.state.add(`notes/${id}`, { n: -2 })
+  await ada.visit(node)
+  await restore()
+  for (const device of [bob, ada]) await device.visit(node)
+  expect(await node.recover()).toMatchObject(
+    said(1, /node: {"n":9}\n\tdevice: {"n":8}.*2 conflict/s),
+  )
+  expect(await node.status()).toContain('--devices --overwrite')
+  expect(await node.recover('--overwrite')).toMatchObject(said(0, /2 changed/))
+  expect((await eve.visit(node)).sync.state.overruled).toHaveLength(2)
+  await expect.poll(() => node.status()).toContain('uncertain')
+})
+
+test('an entry that was created anew needs --overwrite', async () => {
+  const { node, device } = await emptied()
+  await node.state.set('notes/1', 'a default')
+  await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(1, /created anew/))
+  expect(await node.dataAt('notes/1')).toBe('a default')
+  expect(await node.recover('--overwrite')).toMatchObject({ code: 0 })
+  expect(await node.dataAt('notes/1')).toBe('a day of work')
+})
+
+test('a patch of an outdated cached entry does not replace what the backup has', async () => {
+  const [node, device] = [await LoneNode.open(), tablet()]
+  const client = await device.visit(node)
+  await client.set('notes/1', { a: 1 })
+  await node.state.patch('notes/1', { b: 1 })
+  const restore = await node.backup()
+  await later()
+  await client.patch('notes/1', { c: 1 })
+  await restore()
+  await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(1, /not confirmed this exact value/))
+})
+
+test('when the real disk returns, interim work is set aside, and replaces nothing unasked', async () => {
+  const [node, device] = [await LoneNode.open(), tablet({ keep })]
+  await node.state.set('notes/stock', { n: 10 })
+  await device.visit(node)
+  const [restore, real] = [await node.backup(), node.data]
+  await node.state.set('notes/real', 1)
+  await node.state.add('notes/stock', { n: -5 })
+  await device.visit(node)
+  await restore()
+  await node.state.set('notes/interim', 1)
+  await node.state.add('notes/stock', { n: -1 })
+  await device.visit(node)
+  await node.start(real)
+  const client = await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(1, /1 added, 1 conflict/))
+  expect(dataOf(await client.list('notes/*'))).toEqual({ real: 1, interim: 1, stock: { n: 5 } })
+})
+
+test('an addition waits on its device for the lost entry, and --wait for the device', async () => {
+  const { node, device } = await emptied({}, { n: 10 })
+  await (await device.start()).add('notes/1', { n: -1 })
+  expect((await device.visit(node)).sync.state.refused).toHaveLength(1)
+  await device.start()
+  await node.start()
+  expect(await node.recover()).toMatchObject(said(1, /^absent\ta device\t\t1 copy/))
+  const waiting = node.recover('--wait')
+  await device.visit(node)
+  expect(await waiting).toMatchObject({ code: 0 })
+  await expect.poll(() => node.dataAt('notes/1')).toEqual({ n: 9 })
+})
+
+test('a node with peers only drops, and an absent device follows', async () => {
+  const { node, device } = await emptied()
+  await device.visit(node)
+  await device.start()
+  await runningNode({ leader: node.url })
+  await expect.poll(async () => (await node.recover()).stderr).toContain('has peers')
+  await node.recover('--drop', '--dry-run')
+  expect(await node.status()).toContain('set aside')
+  expect(await node.recover('--drop')).toMatchObject({ code: 0 })
+  const client = await device.visit(node)
+  await expect.poll(() => client.sync.state.setAside).toBe(0)
+  expect(markersIn(device.directory, ['a day of work'])).toEqual([])
+  expect(await node.status()).not.toContain('set aside')
+})
+
+test('copies outlast a node in memory and the start of encryption, and go with erase()', async () => {
+  const { node, device } = await emptied()
+  await device.visit(node)
+  await device.visit(await runningNode())
+  const client = await device.visit(node, { encryption: KEY })
+  expect(client.sync.state.setAside).toBe(1)
+  expect(markersIn(device.directory, ['a day of work', 'notes/1'])).toEqual([])
+  await client.erase()
+  await expect.poll(() => node.status()).toContain('All is well')
+  expect((await device.visit(node, { encryption: KEY })).sync.state.setAside).toBe(0)
+})
+
+test('a fetched file stays with its copy, and a full device gives up copies last', async () => {
+  const [node, quota] = [await LoneNode.open(), new Quota(Infinity)]
+  const device = tablet({ keep, storage: quota.storage })
+  const photo = await stored(node.server, 'notes/photo')
+  await node.state.set('notes/long', 'x'.repeat(20_000))
+  let client = await device.visit(node)
+  await expect.poll(() => quota.rows.join()).toContain(`file ${photo.$file}`)
+  await node.startEmpty()
+  client = await device.visit(node)
+  quota.bytes = quota.used
+  await client.set('sales/1', 'y'.repeat(10_000))
+  expect(quota.rows.join()).not.toContain('xxxx')
+  quota.bytes = 15_000
+  await node.recover('--dry-run')
+  expect(await node.status()).toContain('only in memory')
+  quota.bytes = Infinity
+  expect(await node.recover()).toMatchObject(said(0, /2 added\./))
+  await arrives(node.server, 'notes/photo', photo)
+})
+
+test('copies need the present permissions of their user, and no other user has them', async () => {
+  const reader = [{ verbs: ['read'], paths: ['notes/*'] }]
+  const operator = [{ verbs: ['admin'] }]
+  const node = await LoneNode.open({
+    tokenFile: await tokenFileOf({ boss, ada: reader, bob: reader, operator }),
+  })
+  const device = tablet({ keep, token: tokenOf('ada') })
+  await node.state.set('notes/1', 'for all')
+  await node.state.set('notes/2', 'confidential')
+  await device.visit(node)
+  await node.startEmpty()
+  expect((await device.visit(node)).sync.state.setAside).toBe(2)
+  expect(await node.recover('--overwrite')).toMatchObject(said(1, /2 skipped/))
+  const asked = await run(['recover', '--devices', '--dry-run', '--url', node.url], {
+    SKERRY_TOKEN: tokenOf('operator'),
+  })
+  expect(asked.stderr).toContain('lacks the permission')
+  expect((await device.visit(node, { token: tokenOf('bob') })).sync.state.setAside).toBe(0)
+  expect(await node.recover('--trust', 'ada')).toMatchObject(said(1, /^absent/))
+
+  await node.start(node.data, {
+    tokenFile: await tokenFileOf({ boss, ada: [{ verbs: ['read'], paths: ['notes/1'] }] }),
+  })
+  const client = await device.visit(node, { keep: [] })
+  await expect.poll(() => client.sync.state.setAside).toBe(1)
+  expect(markersIn(device.directory, ['confidential'])).toEqual([])
+  expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, /1 added/))
+})
+
+test('an offer writes nothing, and does not tell a hidden entry from a missing one', async () => {
+  const ada = [{ verbs: VERBS, paths: ['notes/*'], where: { owner: '{sub}' } }]
+  const node = await LoneNode.open({ tokenFile: await tokenFileOf({ boss, ada }) })
+  for (const path of ['notes/hidden', 'notes/deleted', 'wages/1'])
+    await node.state.set(path, { owner: 'bob' })
+  await node.state.delete('notes/deleted')
+  const caller = new Caller(node.server, 'ada')
+  const offer = (paths: string[], fields: object) => {
+    const copies = paths.map((path) => ({ path, created: 1, stamp: 1, ...fields }))
+    return caller.tell(
+      'recover',
+      'offer',
+      JSON.stringify({ run: `e ${'0'.repeat(32)} 000000.0.0`, copies }),
+    )
+  }
+  const notes = ['notes/hidden', 'notes/deleted', 'notes/missing']
+  expect(await offer(notes, { data: { owner: 'ada' } })).toContain('["keep","keep","keep"]')
+  expect(await offer(notes, { data: { owner: 'bob' } })).toContain('["reread","reread","reread"]')
+  expect(await offer(notes, { deleted: true })).toContain('["release","release","release"]')
+  expect(await offer(['wages/1', 'wages/2'], {})).toContain('["reread","reread"]')
+  expect(await node.dataAt('notes/missing')).toBeNull()
+  expect(await offer(['notes/*'], { deleted: true })).toContain('MESSAGE_INVALID')
+  expect(await offer(Array<string>(501).fill('notes/1'), {})).toContain('MESSAGE_INVALID')
+  for (const step of ['position', 'offer', 'report', 'other'])
+    expect(await caller.tell('recover', step, '[null]')).toContain('MESSAGE_INVALID')
+})
+
+test('the commands of the manual recover an entry', async () => {
+  const { node, device } = await emptied()
+  const client = await device.visit(node)
+  for (const [, command] of read('docs/operate/backup.md').matchAll(
+    /^skerry (recover --devices.*)$/gm,
+  ))
+    expect(await node.ask(...command!.split(' '))).toMatchObject(said(0, /1 added/))
+  expect((await client.get('notes/1'))?.data).toBe('a day of work')
+})
+
+test('filters apply to copies', async () => {
+  const { node, device } = await emptied()
+  const refuse = () => {
+    throw new Error('no notes today')
+  }
+  await node.start(node.data, { filters: { 'notes/*': { write: refuse } } })
+  await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(1, /^skipped.*no notes today/))
+  await node.start(node.data, { filters: { 'notes/*': { read: (_, entry) => entry } } })
+  await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(1, /^skipped.*read filter/))
+})
+
+test('the device of an anonymous visitor raises no finding', async () => {
+  const { node, device } = await emptied()
+  const tokenFile = await tokenFileOf({})
+  const tokens = [{ name: 'boss', token: tokenOf('boss'), rights: boss }]
+  writeFileSync(tokenFile, JSON.stringify({ tokens, anonymous: [{ verbs: VERBS, paths: keep }] }))
+  await node.start(node.data, { tokenFile })
+  expect((await device.visit(node)).sync.state.setAside).toBe(1)
+  expect(await node.status()).not.toContain('set aside')
+})
+
+test('after a restart, the only further request goes out before the time is answered', async () => {
+  const events: string[] = []
+  class Observed extends WebSocket {
+    #held: (() => void) | undefined
+    override send(text: string): void {
+      events.push(...(text.match(/"op":"recover","path":"\w+"/g) ?? []))
+      // A client that waited for the time would never get it.
+      if (text.includes('"path":"time"') && events.length === 0) this.#held = () => super.send(text)
+      else super.send(text)
+      if (text.includes('"op":"recover"')) this.#held?.()
+    }
+  }
+  const [node, device] = [await LoneNode.open(), tablet({ keep })]
+  await (await device.visit(node)).set('notes/1', 1)
+  await node.start()
+  await device.visit(node, { WebSocket: Observed })
+  expect(events).toEqual(['"op":"recover","path":"position"'])
+})

@@ -1,0 +1,88 @@
+import { cpSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'vitest'
+import { restoreBackup, type Server, type ServerOptions } from '../../../src/index.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { run } from '../../cli/in-process.ts'
+import { tokenOf } from '../../features/files/scene.ts'
+import { runningNode } from '../running.ts'
+
+/** One node on SQLite, and its operator. With tokens, the operator is `boss`. */
+export class LoneNode {
+  server!: Server
+  data = scratchDir()
+  #options: ServerOptions = {}
+
+  static async open(options: ServerOptions = {}): Promise<LoneNode> {
+    const node = new LoneNode()
+    await node.start(node.data, options)
+    return node
+  }
+
+  get url(): string {
+    return this.server.url
+  }
+
+  get state(): Server['state'] {
+    return this.server.state
+  }
+
+  async start(data = this.data, options = this.#options): Promise<void> {
+    await (this.server as Server | undefined)?.close()
+    this.data = data
+    this.#options = options
+    this.server = await runningNode({ memory: false, data, ...options })
+  }
+
+  startEmpty(options?: ServerOptions): Promise<void> {
+    return this.start(scratchDir(), options)
+  }
+
+  /** Takes a backup, and returns a function that restores it. */
+  async backup(): Promise<() => Promise<void>> {
+    const backup = join(scratchDir(), 'backup')
+    expect(await this.ask('backup', backup)).toMatchObject({ code: 0 })
+    return async () => {
+      const data = scratchDir()
+      await restoreBackup(backup, data)
+      await this.start(data)
+    }
+  }
+
+  /** Like {@link backup}, but copies the directory of the stopped node. */
+  async snapshot(): Promise<() => Promise<void>> {
+    const copyOf = (from: string, to = scratchDir()) => {
+      cpSync(from, to, { recursive: true })
+      return to
+    }
+    await this.server.close()
+    const snapshot = copyOf(this.data)
+    await this.start()
+    return () => this.start(copyOf(snapshot))
+  }
+
+  ask(...words: string[]) {
+    return run(
+      [...words, '--url', this.url],
+      this.#options.tokenFile ? { SKERRY_TOKEN: tokenOf('boss') } : {},
+    )
+  }
+
+  recover(...flags: string[]) {
+    return this.ask('recover', '--devices', ...flags)
+  }
+
+  async status(): Promise<string> {
+    return (await this.ask('status')).stdout.replace(/\s+/g, ' ')
+  }
+
+  async dataAt(path: string): Promise<unknown> {
+    return JSON.parse((await this.server.store.read(path))?.data ?? 'null')
+  }
+}
+
+/** Waits until the next write is later than all so far, although each device measures the node's clock by itself. */
+export async function later(): Promise<void> {
+  const nowMs = Date.now()
+  await expect.poll(() => Date.now()).toBeGreaterThan(nowMs + 40)
+}
