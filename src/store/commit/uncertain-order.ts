@@ -81,7 +81,8 @@ export function overruledDeliveries(
 ): ConflictVersions[] {
   if (winner === before) return []
   // A `set` that has already been replaced here is left to its sender to report.
-  const isNewSet = winner.members && wholeTimestamp(offered) > wholeTimestamp(before)
+  const isNewSet =
+    winner !== offered && winner.members && wholeTimestamp(offered) > wholeTimestamp(before)
   const losses = [
     [before, overruledAdditions(before, winner, context) ?? overruledSet(before, offered, winner)],
     [offered, isNewSet && overruledSet(offered, before, winner)],
