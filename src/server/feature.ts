@@ -100,7 +100,7 @@ export interface BuiltInFeature extends Feature {
   refused?(code: string, request?: FastifyRequest): void
   /** Runs for each version that lost to a concurrent write. */
   conflict?(conflict: Conflict): void
-  /** Runs for each version in which a device's write has replaced a value unseen. */
+  /** Runs for each version in which a device's write has replaced a value unseen, or has lost in a sync. */
   deviceConflict?(conflict: Conflict): void
   /** Returns the feature's top-level fields of the node status. `caller` is undefined for an in-process call. */
   statusFields?(caller?: Principal): Partial<NodeStatus>

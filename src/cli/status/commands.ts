@@ -79,11 +79,8 @@ function statusLines(status: NodeStatus): string[] {
       ),
       ...(status.fileTransfers ? [['files', fileWords(status.fileTransfers)]] : []),
       ...decisionRows(sync),
-      // Older nodes lack this field.
-      ...(status.overruled ?? []).slice(0, MAX_OVERRULED).map(({ path, writtenMs, members }) => {
-        const part = members === undefined ? '' : ` ${JSON.stringify(members)}`
-        return ['overruled', `${path}${part}, written ${new Date(writtenMs).toISOString()}`]
-      }),
+      ...conflictRows('overruled', status.overruled),
+      ...conflictRows('device conflict', status.deviceConflicts),
       ...(status.belowZero ?? []).map(({ path, member, value }) => {
         return ['below 0', `${path}: ${JSON.stringify(member)} is ${value}`]
       }),
@@ -127,6 +124,14 @@ function decisionRows({ withheld, conflicts, links, clones }: SyncStatus): strin
   if (withheld > 0) rows.push(['withheld', `${count(withheld, 'version')}; see skerry withheld`])
   if (conflicts > 0) rows.push(['conflicts', `${count(conflicts, 'version')} overruled unseen`])
   return rows
+}
+
+/** @param losers undefined for an older node */
+function conflictRows(label: string, losers: NodeStatus['overruled'] = []): string[][] {
+  return losers.slice(0, MAX_OVERRULED).map(({ path, writtenMs, members }) => {
+    const part = members === undefined ? '' : ` ${JSON.stringify(members)}`
+    return [label, `${path}${part}, written ${new Date(writtenMs).toISOString()}`]
+  })
 }
 
 function cloneFact(peer: string, holders: SyncStatus['clones'][number]['holders']): string {

@@ -51,6 +51,7 @@ describe('status', () => {
           lostWrites: 'l',
         },
         overruled: [{ path: 'o', writtenMs: 1000, members: ['m'] }],
+        deviceConflicts: [{ path: 'd', writtenMs: 1000 }],
       },
       [
         'shares | a b',
@@ -58,6 +59,7 @@ describe('status', () => {
         'withheld | 1 version; see skerry withheld',
         'conflicts | 2 versions overruled unseen',
         `overruled | o ["m"], written ${at(1)}`,
+        `device conflict | d, written ${at(1)}`,
         'not read | e',
         'deferred | 1 version stamped ahead',
         'disk | d',

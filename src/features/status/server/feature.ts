@@ -18,6 +18,7 @@ import { Unshared } from './unshared.ts'
 export async function statusFeature({ store, options }: NodeContext): Promise<BuiltInFeature> {
   const { keys, logger = silent } = options
   const overruled = new Overruled()
+  const deviceConflicts = new Overruled()
   const unshared = new Unshared(store, keys)
   const belowZero = new BelowZero(logger)
   const doubts = new UncertainCounters(store, logger)
@@ -39,6 +40,7 @@ export async function statusFeature({ store, options }: NodeContext): Promise<Bu
       status = () => node.status()
     },
     conflict: (conflict) => overruled.note(conflict),
+    deviceConflict: (conflict) => deviceConflicts.note(conflict),
     diagnose: () => diagnoseData(doubts.named, unshared.status()),
     diagnoseRegion: (own, others) =>
       diagnoseAll(own.id, [
@@ -46,6 +48,7 @@ export async function statusFeature({ store, options }: NodeContext): Promise<Bu
       ]),
     statusFields: (caller) => ({
       overruled: overruled.named,
+      deviceConflicts: deviceConflicts.named.filter(({ path }) => !caller || mayRead(caller, path)),
       // Counters are data, so permissions and read filters apply to them.
       belowZero: belowZero.named.filter(({ path }) => !caller || mayRead(caller, path)),
       inDoubt: doubts.named.filter(({ path }) => !caller || mayRead(caller, path)),
