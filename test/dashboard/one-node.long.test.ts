@@ -23,6 +23,7 @@ const panel = ({ page }: DashboardPage, name: string) =>
 test('an empty node shows first steps that work, then its app, and the fleet once it has a peer', async (context) => {
   const visitor = await Visitor.open(context)
   const node = await builtNode({ memory: false, data: scratchDir() })
+  await fetch(`${node.url}/_skerry/backup`, { method: 'HEAD' })
   const dashboard = await visitor.visit(node.url)
   const text = () => dashboard.page.locator('body').innerText()
   await panel(dashboard, '2. Connect your app').toContain(`connect('${node.url}'`)

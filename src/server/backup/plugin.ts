@@ -52,9 +52,10 @@ export const backup: Plugin = {
       const parts = features.toReversed().flatMap((feature) => feature.backup?.() ?? [])
       yield* joinedBackup([...parts, ['store', store.backup!()]])
     }
-    async function* download(): AsyncGenerator<Uint8Array> {
+    async function* download(method: string): AsyncGenerator<Uint8Array> {
       yield* bytes()
-      recordBackup(context)
+      // A HEAD request reads the stream too, but gets none of it.
+      if (method === 'GET') recordBackup(context)
     }
     return {
       name: 'backup',
@@ -75,7 +76,7 @@ export const backup: Plugin = {
           await assertSameData(request.query.data, options.data)
           if (store.backup === undefined) throw skerryError('BACKUP_UNAVAILABLE')
           return app.capacity.scan(reply, () =>
-            sendAll(request, reply.type('application/octet-stream'), download()),
+            sendAll(request, reply.type('application/octet-stream'), download(request.method)),
           )
         })
       },
