@@ -10,7 +10,7 @@ import { checkCommitOptions, DOUBT } from './writes/checks.ts'
 import type { Change } from '../store/entry-store.ts'
 import {
   type CommitOptions,
-  LoneCommitter,
+  SingleNodeCommitter,
   type Performed,
   type WriteOptions,
 } from './writes/commitment.ts'
@@ -123,7 +123,7 @@ export class State extends Queries {
       checkPath: options.checkPath,
     })
     const history = new HistoryReader(options, rules, parts.versions)
-    const { committer = new LoneCommitter(store), onDeviceConflict } = options
+    const { committer = new SingleNodeCommitter(store), onDeviceConflict } = options
     this.#writer = new Writer({ ...parts, planner, committer, onDeviceConflict })
     const reverter = new Reverter({
       ...parts,

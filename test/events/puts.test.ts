@@ -251,7 +251,7 @@ describe('a batch', () => {
     expect(coordinator.status()).toMatchObject({ inFlight: 0, puts: { acknowledged: 2 } })
   })
 
-  test('is retried at once, and once, if its requests fail', async () => {
+  test('is retried once, without delay, if its requests fail', async () => {
     const { coordinator, transport, key } = await trio()
     transport.putMany.mockRejectedValue(new Error('busy'))
     await coordinator.putMany(twoEvents(key), 'ALL').then(() => coordinator.settled())

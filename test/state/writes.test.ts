@@ -4,7 +4,7 @@ import { readDelivery } from '../../src/state/writes/client-write.ts'
 import {
   commitAsked,
   type CommitOptions,
-  LoneCommitter,
+  SingleNodeCommitter,
 } from '../../src/state/writes/commitment.ts'
 import { PatchEdit } from '../../src/state/writes/patch-edit.ts'
 import type { WriteRequest } from '../../src/state/writes/writing.ts'
@@ -321,6 +321,6 @@ test('a merging patch turns non-object data into an object', async () => {
 })
 
 test('a lone node with a disk reaches every commit level by itself', async () => {
-  const place = await new LoneCommitter({ nodeId: 'own', durable: true }).reserve()
+  const place = await new SingleNodeCommitter({ nodeId: 'own', durable: true }).reserve()
   expect(await place.wait(new Map())).toEqual({ reached: true, committed: ['own'], missing: [] })
 })

@@ -1,5 +1,5 @@
 import type { Plugin } from '../../server/feature.ts'
-import type { NegativeCount } from './server/below-zero.ts'
+import type { NegativeCount } from './server/negative-counters.ts'
 import type { UncertainCounter } from './server/uncertain-counters.ts'
 import type { OverruledVersion } from './server/overruled.ts'
 import type { UnsharedEntries } from './server/unshared.ts'

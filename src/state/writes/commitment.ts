@@ -106,7 +106,7 @@ export function changesOf(written: readonly Written[]): Map<string, number> {
 }
 
 /** Checks commit levels on a node without replication: only the local write counts. */
-export class LoneCommitter implements Committer {
+export class SingleNodeCommitter implements Committer {
   readonly #store: Pick<EntryStore, 'nodeId' | 'durable'>
 
   constructor(store: Pick<EntryStore, 'nodeId' | 'durable'>) {

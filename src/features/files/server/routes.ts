@@ -37,7 +37,7 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/** @param files throws on a node that keeps none */
+/** @param files throws if file storage is off */
 export function fileRoutes(app: FastifyInstance, state: State, files: () => Files): void {
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', (_request, payload, done) => done(null, payload))

@@ -4,7 +4,7 @@ import { diagnoseAll } from '../../../server/health/findings.ts'
 import type { NodeStatus } from '../../../server/health/health.ts'
 import { silent } from '../../../server/log.ts'
 import type { State } from '../../../state/state.ts'
-import { BelowZero } from './below-zero.ts'
+import { NegativeCounters } from './negative-counters.ts'
 import { UncertainCounters } from './uncertain-counters.ts'
 import { diagnoseData } from './findings.ts'
 import { Overruled } from './overruled.ts'
@@ -20,7 +20,7 @@ export async function statusFeature({ store, options }: NodeContext): Promise<Bu
   const overruled = new Overruled()
   const deviceConflicts = new Overruled()
   const unshared = new Unshared(store, keys)
-  const belowZero = new BelowZero(logger)
+  const belowZero = new NegativeCounters(logger)
   const doubts = new UncertainCounters(store, logger)
   await doubts
     .load()

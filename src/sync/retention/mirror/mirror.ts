@@ -29,7 +29,7 @@ export interface MirrorLink extends Peering {
 }
 
 /** The paths under one pulled pattern at which this node has a version that the leader lacks. */
-class Surplus {
+class VersionsLeaderLacks {
   readonly paths = new Set<string>()
   #unnamed = 0
 
@@ -46,7 +46,7 @@ class Surplus {
 /** The results so far of the running repair of one pattern. */
 interface Comparison {
   readonly key: string
-  readonly surplus: Surplus
+  readonly surplus: VersionsLeaderLacks
   /** The paths that the stream has brought meanwhile. The repair's answers about them may be out of date. */
   readonly streamed: Set<string>
   /** True if a missing entry does not prove a delete, because the leader runs an older release or has lost data. */
@@ -68,7 +68,7 @@ export class Mirror {
   readonly due = new Set<string>()
   readonly #link: MirrorLink
   readonly #mirrored = new Set<string>()
-  readonly #surplus = new Map<string, Surplus>()
+  readonly #surplus = new Map<string, VersionsLeaderLacks>()
   #comparison: Comparison | undefined
   #seqAtStart = 0
 
@@ -111,7 +111,7 @@ export class Mirror {
   /** Runs a repair of all or part of a pattern. For a pulled pattern, also records the results. */
   async during(key: string, isWhole: boolean, repair: () => Promise<void>): Promise<void> {
     if (!this.#link.sharing.follows(key)) return repair()
-    const [surplus, streamed] = [new Surplus(), new Set<string>()]
+    const [surplus, streamed] = [new VersionsLeaderLacks(), new Set<string>()]
     const found = { key, surplus, streamed, isInconclusive: false, isOutdated: false }
     this.#comparison = found
     await repair()
@@ -220,7 +220,7 @@ export class Mirror {
 
   async #keep(path: string): Promise<void> {
     const key = this.#keyOf(path)
-    const surplus = this.#surplus.get(key) ?? new Surplus()
+    const surplus = this.#surplus.get(key) ?? new VersionsLeaderLacks()
     this.#surplus.set(key, surplus)
     // Beyond the remembered paths, this one may have been counted already.
     if (surplus.paths.size < MAX_REMEMBERED) surplus.add(path)

@@ -17,7 +17,7 @@ export interface NegativeCount {
  * Reports counters that have dropped below 0. That can't be prevented while nodes are disconnected: two nodes may each
  * subtract the last unit.
  */
-export class BelowZero {
+export class NegativeCounters {
   readonly #logger: Logger
   readonly #named = new Map<string, readonly NegativeCount[]>()
 
