@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { messageOf, SkerryError, skerryError } from '../core/errors.ts'
-import { isObject } from '../server/options/kinds.ts'
+import { isRecord } from '../core/value.ts'
 import {
   assertOneStorage,
   checkOptions,
@@ -102,7 +102,7 @@ function fromFile(file: string): Source {
     const why = `it must be a readable JSON file: ${messageOf(error)}`
     throw skerryError('OPTION_INVALID', '--config', file, why)
   }
-  if (!isObject(values))
+  if (!isRecord(values))
     throw skerryError('OPTION_INVALID', '--config', file, 'it must hold a JSON object')
   // The schema is named for editors only.
   delete values['$schema']

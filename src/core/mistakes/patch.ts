@@ -1,7 +1,7 @@
 import { excerpt } from '../errors/excerpt.ts'
 import { jsonKind } from '../json.ts'
 import type { Mistake } from '../strictness.ts'
-import { isObject } from '../value.ts'
+import { isObject, isRecord } from '../value.ts'
 
 const INDEX = /^\d+$/
 
@@ -95,8 +95,4 @@ export function losesField(before: unknown, after: unknown): boolean {
 
 function fieldAt(value: unknown, name: string): unknown {
   return isObject(value) && Object.hasOwn(value, name) ? value[name] : undefined
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return isObject(value) && !Array.isArray(value)
 }

@@ -1,5 +1,6 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { assertKey } from '../../core/path.ts'
+import { isRecord } from '../../core/value.ts'
 
 /** The type of a configuration option. It validates the user's value (`In`) and converts it to `Out`. */
 export interface Kind<In = never, Out = unknown> {
@@ -29,11 +30,7 @@ export function invalid(name: string, value: unknown, why: string): never {
 function describeValue(value: unknown): unknown {
   if (typeof value === 'string') return `'${value}'`
   if (Array.isArray(value)) return 'this list'
-  return isObject(value) ? 'this object' : value
-}
-
-export function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
+  return isRecord(value) ? 'this object' : value
 }
 
 /** Defines an option type that can be set only in code, such as a function. `holds` validates the value. */
@@ -121,7 +118,7 @@ export function byPath<In, Out>(
     schema: { anyOf: [pairs.schema, { type: 'object', additionalProperties: each.schema }] },
     read(name, given) {
       const isList = Array.isArray(given)
-      if (!isList && !isObject(given)) invalid(name, given, 'use an object with values by path')
+      if (!isList && !isRecord(given)) invalid(name, given, 'use an object with values by path')
       const entries = isList ? parsePairs(pairs.read(name, given), each) : Object.entries(given)
       if (entries.length > MAX_ELEMENTS) invalid(name, given, `use at most ${MAX_ELEMENTS} paths`)
       const checked = entries.map(([path, one]): [string, Out] => {
@@ -162,7 +159,7 @@ export function object<T extends object>(
     schema: { type: 'object', properties, required, additionalProperties: false },
     read(name, given) {
       const expected = `use an object with ${Object.keys(fields).join(', ')}`
-      if (!isObject(given)) invalid(name, given, expected)
+      if (!isRecord(given)) invalid(name, given, expected)
       const unknown = Object.keys(given).find((field) => !Object.hasOwn(fields, field))
       if (unknown !== undefined) throw skerryError('OPTION_UNKNOWN', `${name}.${unknown}`)
       for (const [field, kind] of kinds) {
@@ -176,7 +173,7 @@ export function object<T extends object>(
 
 /** The option type for an object of nested options. The feature that owns the option validates the contents. */
 export function nested<T>(): Kind<T, T> {
-  return { ...value<T>('an object with options', isObject), schema: { type: 'object' } }
+  return { ...value<T>('an object with options', isRecord), schema: { type: 'object' } }
 }
 
 /** Makes a parser for an object option that also accepts a string. A string `s` stands for `{ [field]: s }`. */

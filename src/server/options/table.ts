@@ -1,4 +1,5 @@
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
+import { isRecord } from '../../core/value.ts'
 import type { Filters } from '../../state/rules/filters.ts'
 import { MAX_HISTORY_VERSIONS } from '../../store/history/policy.ts'
 import type { StoreOpener } from '../../store/opener.ts'
@@ -14,18 +15,7 @@ import { access, https, limits } from './access.ts'
 import { hostAndPort, keyLeaderUrl, nodeUrl } from './addresses.ts'
 import { ages } from './evict.ts'
 import { key } from './keys.ts'
-import {
-  byPath,
-  directory,
-  isObject,
-  list,
-  oneOf,
-  pattern,
-  text,
-  toggle,
-  value,
-  whole,
-} from './kinds.ts'
+import { byPath, directory, list, oneOf, pattern, text, toggle, value, whole } from './kinds.ts'
 import { group } from './option.ts'
 
 const basics = group('General', {
@@ -75,7 +65,7 @@ const basics = group('General', {
     default: false,
   },
   logger: {
-    kind: value<Logger>('a logger such as pino', isObject),
+    kind: value<Logger>('a logger such as pino', isRecord),
     text: 'Takes the log; pino fits.',
   },
 })
@@ -205,7 +195,7 @@ const data = group('Data', {
     unset: 'a day',
   },
   filters: {
-    kind: value<Filters>('filters by path or glob', isObject),
+    kind: value<Filters>('filters by path or glob', isRecord),
     text: '[Filters and hooks](features/filters.md) by path or glob.',
     default: {},
   },

@@ -1,6 +1,7 @@
 import { compare } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertKey, EVERYTHING, isGlob, matches } from '../../core/path.ts'
+import { isRecord } from '../../core/value.ts'
 import type { Filter, Filters } from './filters.ts'
 import type { Limit } from './limit.ts'
 import { isStandardSchema } from './standard-schema.ts'
@@ -95,7 +96,7 @@ const limitChecks: Record<keyof Limit, Check> = {
 }
 
 function assertLimit(name: string, limit: unknown): void {
-  if (!isObject(limit)) throw skerryError('OPTION_INVALID', name, limit, 'it must be an object')
+  if (!isRecord(limit)) throw skerryError('OPTION_INVALID', name, limit, 'it must be an object')
   assertParts(name, limit, limitChecks)
   const { count, countOf, maxAgeMs } = limit
   if (count === undefined && countOf === undefined && maxAgeMs === undefined) {
@@ -115,14 +116,14 @@ const checks: Record<keyof Filter, Check> = {
   onSubscribe: isFunction,
   onUnsubscribe: isFunction,
   schema: (value) =>
-    isObject(value) || isStandardSchema(value) ? undefined : 'it must be an object',
+    isRecord(value) || isStandardSchema(value) ? undefined : 'it must be an object',
   limit: () => undefined,
   ttlMs: isWhole,
 }
 
 function assertFilter(pattern: string, filter: unknown): void {
   const name = `filters['${pattern}']`
-  if (!isObject(filter)) throw skerryError('OPTION_INVALID', name, filter, 'it must be an object')
+  if (!isRecord(filter)) throw skerryError('OPTION_INVALID', name, filter, 'it must be an object')
   assertParts(name, filter, checks)
   if (filter['limit'] !== undefined) assertLimit(`${name}.limit`, filter['limit'])
 }
@@ -134,8 +135,4 @@ function assertParts(name: string, parts: object, known: Readonly<Record<string,
     const fault = value === undefined ? undefined : check(value)
     if (fault !== undefined) throw skerryError('OPTION_INVALID', `${name}.${part}`, value, fault)
   }
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -3,11 +3,12 @@ import { fieldsOf } from '../../../core/query/fields.ts'
 import { Hints } from '../../../core/query/hints.ts'
 import { compareKeys, type Key } from '../../../core/query/key.ts'
 import { patternOf } from '../../../core/query/target.ts'
+import { isRecord } from '../../../core/value.ts'
 import type { OfflineHost } from '../host.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
 import { Answers } from './answers.ts'
-import { isObject, Overlay, written } from './overlay.ts'
+import { Overlay, written } from './overlay.ts'
 import type { Selector } from './selector.ts'
 import type { Snapshot } from './snapshot.ts'
 import { candidatesIn, MAX_CANDIDATES, openIndex, searchableFields } from './stored-search.ts'
@@ -142,5 +143,5 @@ export class EarlyAnswers {
 /** False if the write can't give its entry a value of the field that the stored index lacks. */
 function maySet({ kind, data }: PendingWrite, field: string): boolean {
   if (kind === 'delete') return false
-  return kind === 'set' || !isObject(data) || !/^\w+$/.test(field) || field in data
+  return kind === 'set' || !isRecord(data) || !/^\w+$/.test(field) || field in data
 }

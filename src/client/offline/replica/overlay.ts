@@ -5,6 +5,7 @@ import type { EntryTable } from './table.ts'
 import { VersionSet } from './version-set.ts'
 import { deletion, type Version } from './version.ts'
 import type { Translator } from '../../../core/merge/migration/translation.ts'
+import { isRecord } from '../../../core/value.ts'
 
 /** A device's table as the app sees it: with the writes of the outbox on top. */
 export class Overlay {
@@ -211,15 +212,11 @@ export function written(
 /** Applies a merge patch (RFC 7396). If `adds` is true, numbers are added instead of replaced. */
 function mergePatched(target: unknown, patch: unknown, adds: boolean): unknown {
   if (adds && typeof target === 'number') return +(target + Number(patch)).toFixed(9)
-  if (!isObject(patch)) return patch
-  const merged = new Map(Object.entries(isObject(target) ? target : {}))
+  if (!isRecord(patch)) return patch
+  const merged = new Map(Object.entries(isRecord(target) ? target : {}))
   for (const [name, value] of Object.entries(patch)) {
     if (value === null) merged.delete(name)
     else merged.set(name, mergePatched(merged.get(name), value, adds))
   }
   return Object.fromEntries(merged)
-}
-
-export function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -7,7 +7,7 @@ import {
 } from '../../migration.ts'
 import { intersect, matches } from '../../path.ts'
 import { isField, namesOf } from '../../query/field-name.ts'
-import { isObject } from '../../value.ts'
+import { isObject, isRecord } from '../../value.ts'
 import { MAX_FIELD_DEPTH } from '../rule/addition.ts'
 import { keyOf, wayTo } from '../rule/tree.ts'
 
@@ -104,10 +104,6 @@ function isJson(value: unknown): boolean {
   if (Array.isArray(value)) return value.every(isJson)
   if (isObject(value)) return !('toJSON' in value) && Object.values(value).every(isJson)
   return value === null || /^(string|boolean)$/.test(typeof value) || Number.isFinite(value)
-}
-
-export function isRecord(value: unknown): value is Record<string, unknown> {
-  return isObject(value) && !Array.isArray(value)
 }
 
 /**

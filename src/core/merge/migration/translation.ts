@@ -1,8 +1,9 @@
 import type { Migrations } from '../../migration.ts'
 import { intersect } from '../../path.ts'
+import { isRecord } from '../../value.ts'
 import { FieldTree, isObject, keyOf } from '../rule/tree.ts'
 import { Conversion } from './conversion.ts'
-import { fieldKey, isRecord, parseMigrations, type Step, stepsAt, touches } from './steps.ts'
+import { fieldKey, parseMigrations, type Step, stepsAt, touches } from './steps.ts'
 
 // Applies the rule to data without merge metadata. The client loads this file on demand.
 

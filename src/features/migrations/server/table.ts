@@ -1,6 +1,7 @@
 import type { Migrations } from '../../../core/migration.ts'
 import { intersect } from '../../../core/path.ts'
-import { invalid, isObject, pattern as pathOrGlob, value } from '../../../server/options/kinds.ts'
+import { isRecord } from '../../../core/value.ts'
+import { invalid, pattern as pathOrGlob, value } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
 import type { AllOptions } from '../../../server/options/resolve.ts'
 
@@ -23,7 +24,7 @@ export const migrationOptions = group('Data', {
     kind: {
       ...value<Migrations>(
         'an object with a list of steps for each path or glob',
-        (given) => isObject(given) && Object.values(given).every(Array.isArray),
+        (given) => isRecord(given) && Object.values(given).every(Array.isArray),
       ),
       schema: { type: 'object', additionalProperties: { type: 'array', items: stepSchema } },
     },

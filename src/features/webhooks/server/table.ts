@@ -1,14 +1,7 @@
 import { skerryError } from '../../../core/errors.ts'
 import type { Where } from '../../../core/query/options.ts'
-import {
-  file,
-  isObject,
-  type Kind,
-  nested,
-  object,
-  oneOf,
-  text,
-} from '../../../server/options/kinds.ts'
+import { isRecord } from '../../../core/value.ts'
+import { file, type Kind, nested, object, oneOf, text } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
 
 const MAX_WEBHOOKS = 100
@@ -53,7 +46,7 @@ const hooksByName: Kind<Webhooks, Webhooks> = {
   read(option, given) {
     // A misplaced value may be the URL, which can hold a secret. So these errors repeat none.
     const refusal = (why: string) => skerryError('OPTION_INVALID', option, 'used', why)
-    if (!isObject(given) || !Object.values(given).every(isObject))
+    if (!isRecord(given) || !Object.values(given).every(isRecord))
       throw refusal('use { NAME: { path, url, secretFile } }')
     const hooks = Object.entries(given)
     if (hooks.length > MAX_WEBHOOKS) throw refusal(`use at most ${MAX_WEBHOOKS}`)
