@@ -38,6 +38,8 @@ export class ClientError extends Error {
   readonly status: number
   /** The full error response; with SKERRY_COMMIT_UNREACHED it lists the nodes that have the write. */
   readonly refusal: Refusal
+  /** Set if the write of the failed call stays in `sync.state.refused`. Repeating the call could apply it twice. */
+  declare readonly kept?: true
 
   constructor(refusal: Refusal, cause?: unknown) {
     const { code, status, message } = refusal

@@ -37,9 +37,6 @@ export async function sell(shop: Shop, cashier: string, lines: Line[]): Promise<
     await shop.batch([{ op: 'push', path: 'sales/*', data: sale }, ...moves])
   } catch (error) {
     // A refused sale stays on the device, so ringing it up again would book it twice.
-    const { refused } = shop.sync.state
-    const isKept =
-      error instanceof ClientError && refused.some((kept) => kept.error.code === error.code)
-    if (!isKept) throw error
+    if (!(error instanceof ClientError && error.kept)) throw error
   }
 }

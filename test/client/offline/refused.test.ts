@@ -146,6 +146,17 @@ test('a write whose refusal was lost arrives once the filter is fixed, though a 
   await expect.poll(sales).toEqual([2, 1])
 })
 
+test('an error tells whether its write is kept, also beside a kept write with the same code', async () => {
+  const filters = { 'sales/*': { schema: { type: 'number' } } }
+  const client = connected((await runningNode({ filters })).url, { offline: true })
+  await untilOnline(client)
+  await expect(client.set('sales/1', 'one')).rejects.toMatchObject({ kept: true })
+  const conditional = client.set('sales/2', 'two', { ifNoneMatch: '*' })
+  await expect(conditional).rejects.toHaveProperty('code', client.sync.state.refused[0]!.error.code)
+  await expect(conditional).rejects.not.toHaveProperty('kept')
+  expect(client.sync.state.refused).toMatchObject([{ write: { path: 'sales/1' } }])
+})
+
 test('a refused file can be dismissed without the refused writes', async () => {
   const tokenFile = `${await directory()}/tokens.json`
   await tokensFor(tokenFile, 'sales/*')

@@ -20,7 +20,7 @@ import { openChannel } from '../tabs.ts'
 import { Timer } from '../timer.ts'
 import { assertDrafts, timestamped, withSeen } from './draft.ts'
 import type { Dismissal, OutboxStore } from './outbox-store.ts'
-import { Outcomes } from './outcomes.ts'
+import { Outcomes, refusedOutcome } from './outcomes.ts'
 import { Sender, type SenderHost } from './sender.ts'
 import type { Settlement } from './settlement.ts'
 import { Timestamps } from './timestamps.ts'
@@ -222,7 +222,7 @@ export class Outbox {
       const outcome = hasLost ? 'overruled' : 'written'
       this.#outcomes.resolve(
         timestamp,
-        failed === undefined ? outcome : new ClientError(failed.error),
+        failed === undefined ? outcome : refusedOutcome(failed.error),
       )
     }
   }
@@ -344,7 +344,7 @@ export class Outbox {
       // Refresh first, so that callers find their write in the sync state.
       await this.refresh()
       for (const { write, error } of refused)
-        this.#outcomes.resolve(write.stamp, new ClientError(error))
+        this.#outcomes.resolve(write.stamp, refusedOutcome(error))
       for (const { write, partly } of overruled)
         this.#outcomes.resolve(write.stamp, partly ? 'written' : 'overruled')
     }

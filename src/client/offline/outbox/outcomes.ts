@@ -1,4 +1,4 @@
-import type { ClientError } from '../../error.ts'
+import { ClientError, type Refusal } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import type { WriteOutcome } from '../../writes.ts'
 
@@ -9,6 +9,11 @@ import type { WriteOutcome } from '../../writes.ts'
 const ANSWER_TIMEOUT_MS = 5000
 
 export type Outcome = WriteOutcome | ClientError
+
+/** Returns the outcome of a write that stays on the device as refused. */
+export function refusedOutcome(refusal: Refusal): Outcome {
+  return Object.assign(new ClientError(refusal), { kept: true as const })
+}
 
 /** Passes the outcome of each write to the caller who waits for it. Writes are named by their timestamps. */
 export class Outcomes {
