@@ -9,8 +9,8 @@ import { writeOut } from './output.ts'
 export function addNew(program: Command): void {
   program
     .command('new')
-    .description('start a project: a till in React, with an office and a shop to run it against')
-    .addArgument(new Argument('<starter>', 'the kind of project').choices(['till']))
+    .description('start a React project: a task board on one node, or a till with two')
+    .addArgument(new Argument('<starter>', 'the kind of project').choices(['board', 'till']))
     .argument('<dir>', 'a new or empty folder')
     .action(async (starter: string, dir: string) => {
       await create(starter, dir).catch((error: unknown) => {

@@ -33,6 +33,8 @@ export const blocks = PAGES.flatMap((page) => {
 export const RUN_ELSEWHERE = [
   ['README.md', 'npm ci && npm test', '.ci/run'],
   ['README.md', 'npm install ./skerry-', '.ci/smoke'],
+  ['docs/start.md', '--add-role', 'test/starters/board.long.test.ts'],
+  ['docs/start.md', 'owner', 'test/starters/board.long.test.ts'],
   ['docs/operate/deploy.md', 'npm run release', '.ci/smoke'],
   ['docs/coming-from/alldata.md', 'AlldataServer', 'test/guides/coming-from.long.test.ts'],
   ['docs/coming-from/pantheon.md', 'createCluster', 'test/guides/coming-from.long.test.ts'],
@@ -59,13 +61,14 @@ export const NOT_RUN = [
   ['README.md', 'npm run demo', 'installs packages; test/cli/demo.long.test.ts runs the demo'],
   ['docs/performance.md', 'npm run bench', 'measures for minutes'],
   ['docs/start.md', 'npm init', 'installs packages; .ci/smoke takes the same steps'],
+  ['docs/start.md', 'new board', 'installs packages; .ci/smoke takes the same steps'],
   [
-    'docs/start.md',
+    'docs/guides/till.md',
     'new till',
     'installs packages; test/starters/till.long.test.ts starts the till',
   ],
   [
-    'docs/start.md',
+    'docs/guides/till.md',
     'skerry person',
     'asks for a password; test/starters/till.long.test.ts adds one',
   ],

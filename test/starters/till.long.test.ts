@@ -1,13 +1,9 @@
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { promisify } from 'node:util'
 import type { Page } from 'playwright-core'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { addArticles, article } from '../../bench/lib/articles.ts'
-import { run, scratchDir, SkerryCommand } from '../cli/command.ts'
+import { run, SkerryCommand } from '../cli/command.ts'
 import {
   bearer,
   linkToken,
@@ -21,51 +17,14 @@ import {
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { runningNode } from '../server/running.ts'
 import { freePort } from '../support/free-port.ts'
-import { root } from '../repo/sources.ts'
 import { folderWith } from '../server/app-folder.ts'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { checkTypes, newProject, signIn, start } from './project.ts'
 
 shareChromium()
 
 const TIMEOUT = { timeout: 300_000 }
 const PATIENCE = { timeout: 90_000 }
-
-/** A new till with the packages of this repository. `.ci/smoke` installs one by npm, and runs its own test. */
-async function newTill(): Promise<string> {
-  const dir = scratchDir()
-  expect((await run(['new', 'till', dir])).stdout).toContain('npm start')
-  mkdirSync(join(dir, 'node_modules'))
-  for (const name of readdirSync(join(root, 'node_modules'))) {
-    symlinkSync(join(root, 'node_modules', name), join(dir, 'node_modules', name))
-  }
-  symlinkSync(join(dir, 'vendor/skerry'), join(dir, 'node_modules/skerry'))
-  return dir
-}
-
-async function start(cwd: string, ports: Record<string, string>) {
-  const child = spawn(process.execPath, ['--import', 'tsx', 'start.ts'], {
-    cwd,
-    // In a group of its own, so that the bundler's process dies with it.
-    detached: true,
-    env: { ...process.env, ...ports },
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
-  const ended = once(child, 'exit')
-  const kill = async (): Promise<void> => {
-    if ((child.exitCode ?? child.signalCode) === null) process.kill(-child.pid!, 'SIGKILL')
-    await ended
-  }
-  onTestFinished(kill)
-  for await (const line of createInterface(child.stdout))
-    return { link: line.split(/ +/)[1]!, kill }
-  throw new Error('the nodes did not start')
-}
-
-async function signIn(page: Page, name: string, password = passwordOf(name)): Promise<void> {
-  await page.getByLabel('Your name').fill(name)
-  await page.getByLabel('Password').fill(password)
-  await page.getByRole('button', { name: 'Sign in' }).click()
-}
 
 /** Counts the complete files in IndexedDB, since the till does not show `sync.state.files`. */
 function countStoredFiles(page: Page): Promise<number> {
@@ -88,7 +47,7 @@ function countStoredFiles(page: Page): Promise<number> {
 
 /** Lets the starter build its page, for tests with nodes of their own. */
 async function builtPage(): Promise<string> {
-  const dir = await newTill()
+  const dir = await newProject('till')
   await (await start(dir, { SHOP_PORT: '0', OFFICE_PORT: '0' })).kill()
   return join(dir, 'dist')
 }
@@ -143,8 +102,8 @@ test(
   async (context) => {
     const why = whyNoChromium()
     if (why !== undefined) context.skip(why)
-    const dir = await newTill()
-    await promisify(execFile)(process.execPath, ['node_modules/typescript-7/bin/tsc'], { cwd: dir })
+    const dir = await newProject('till')
+    await checkTypes(dir)
     const ports = { SHOP_PORT: String(await freePort()), OFFICE_PORT: String(await freePort()) }
     const { link, kill } = await start(dir, ports)
     const browser = await Browser.open()

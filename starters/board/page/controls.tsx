@@ -1,0 +1,57 @@
+import { type CSSProperties, type KeyboardEvent, useState } from 'react'
+import { report } from './session.ts'
+
+const isEnter = (event: KeyboardEvent) => event.key === 'Enter' && !event.nativeEvent.isComposing
+
+interface FieldProps {
+  label: string
+  value: string | undefined
+  type?: string
+  required?: boolean
+  save(value: string): Promise<unknown>
+}
+
+/** Shows the live value until the user types, and saves when they leave the input. */
+export function Field({ label, value = '', save, ...input }: FieldProps) {
+  const [draft, setDraft] = useState<string>()
+  async function finish(isValid: boolean) {
+    if (isValid && draft !== undefined && draft !== value) await save(draft)
+    setDraft((latest) => (latest === draft ? undefined : latest))
+  }
+  return (
+    <label>
+      <span>{label}</span>
+      <input
+        {...input}
+        value={draft ?? value}
+        onChange={({ target }) => setDraft(target.value)}
+        onBlur={({ target }) => finish(target.validity.valid)}
+        onKeyDown={(event) => isEnter(event) && event.currentTarget.blur()}
+      />
+    </label>
+  )
+}
+
+export function AddInput({ label, add }: { label: string; add(text: string): Promise<unknown> }) {
+  function submit(form: FormData) {
+    const text = String(form.get('text')).trim()
+    if (text) add(text).catch(report)
+  }
+  return (
+    <form className="add" action={submit}>
+      <input name="text" aria-label={label} placeholder={`+ ${label}`} autoComplete="off" />
+    </form>
+  )
+}
+
+type TagProps = { name: string; removes?: boolean; onClick?(): void }
+
+export function Tag({ name, removes, onClick }: TagProps) {
+  const hue = [...name].reduce((sum, letter) => (sum * 101 + letter.charCodeAt(0)) % 360, 0)
+  const Element = onClick ? 'button' : 'span'
+  return (
+    <Element className="tag" style={{ '--hue': hue } as CSSProperties} onClick={onClick}>
+      {removes ? `${name} ×` : name}
+    </Element>
+  )
+}

@@ -1,0 +1,93 @@
+import { generateKeyBetween } from 'fractional-indexing'
+import { useWatch } from 'skerry/react'
+import { AddInput, Field, Tag } from './controls.tsx'
+import { Description } from './description.tsx'
+import { client, report } from './session.ts'
+import { COLUMNS, deleteTask, PRIORITIES, type Status, type Task } from './tasks.ts'
+
+const showModal = (dialog: HTMLDialogElement | null) => dialog?.showModal()
+
+/** Escape must save the field that is being edited. */
+const blur = () => document.querySelector<HTMLElement>(':focus')?.blur()
+
+export function Details({ team, id, onClose }: { team: string; id: string; onClose(): void }) {
+  const { value: entry } = useWatch(client, `teams/${team}/tasks/${id}`)
+  if (!entry) return null
+  const { path, data: task } = entry
+  // A patch names only what has changed, so that it merges with the edits of others.
+  const edit = (changes: Partial<Task>) => client.patch(path, changes).catch(report)
+  const setTag = (name: string, value: true | null) =>
+    client.patch(path, { tags: { [name]: value } }).catch(report)
+  const remove = () => confirm('Delete this task?') && deleteTask(client, team, id).catch(report)
+  return (
+    <dialog ref={showModal} onCancel={blur} onClose={onClose} closedby="any" aria-label="Task">
+      <form method="dialog">
+        <button aria-label="Close">✕</button>
+      </form>
+      <Field label="Title" value={task.title} save={(title) => edit({ title })} required />
+      <div className="fields">
+        <label>
+          Status
+          <select value={task.status} onChange={(e) => edit({ status: e.target.value as Status })}>
+            {Object.entries(COLUMNS).map(([status, name]) => (
+              <option key={status} value={status} label={name} />
+            ))}
+          </select>
+        </label>
+        <label>
+          Priority
+          <select value={task.priority} onChange={(e) => edit({ priority: +e.target.value })}>
+            {PRIORITIES.map((name, priority) => (
+              <option key={name} value={priority} label={name} />
+            ))}
+          </select>
+        </label>
+        <Field label="Due" type="date" value={task.due} save={(due) => edit({ due })} required />
+      </div>
+      <h3>Tags</h3>
+      <div className="row">
+        {Object.keys(task.tags ?? {}).map((name) => (
+          <Tag key={name} name={name} removes onClick={() => setTag(name, null)} />
+        ))}
+        <AddInput label="Add a tag" add={(name) => setTag(name.toLowerCase(), true)} />
+      </div>
+      <h3>Description</h3>
+      <Description path={`teams/${team}/texts/${id}`} />
+      <h3>Checklist</h3>
+      <Checklist team={team} id={id} />
+      <button className="danger" onClick={remove}>
+        Delete task
+      </button>
+    </dialog>
+  )
+}
+
+/** Each item is an entry of its own, so that several users can add and tick items offline. */
+function Checklist({ team, id }: { team: string; id: string }) {
+  const glob = `teams/${team}/checklists/${id}/*` as const
+  const { value: items = [] } = useWatch(client, glob, { orderBy: 'position' })
+  const position = generateKeyBetween(items.at(-1)?.data.position, null)
+  return (
+    <>
+      {items.map(({ path, data: { text, done } }) => (
+        <div key={path} className="item">
+          <label>
+            <input
+              type="checkbox"
+              checked={done}
+              onChange={() => client.patch(path, { done: !done }).catch(report)}
+            />
+            {text}
+          </label>
+          <button aria-label={`Remove ${text}`} onClick={() => client.delete(path).catch(report)}>
+            ×
+          </button>
+        </div>
+      ))}
+      <AddInput
+        label="Add an item"
+        add={(text) => client.push(glob, { text, done: false, position })}
+      />
+    </>
+  )
+}

@@ -1,0 +1,90 @@
+import { useEffect, useState } from 'react'
+import type { RefusedWrite } from 'skerry/client'
+import { useSync, useWatch } from 'skerry/react'
+import { client, report } from './session.ts'
+
+const { sync } = client
+
+/** Returns the path of the task that an entry belongs to. */
+function taskOf(path: string) {
+  const [, team, , id] = path.split('/')
+  return `teams/${team}/tasks/${id}` as const
+}
+
+/** Tells the user of writes that went wrong, which may be hours after they were made. */
+export function Notices() {
+  const { refused, overruled, conflicts = [], storage = 'lasting' } = useSync(client)
+  const [hasUpdate, setHasUpdate] = useState(false)
+  useEffect(() => {
+    const updated = () => setHasUpdate(true)
+    addEventListener('skerry:update', updated)
+    return () => removeEventListener('skerry:update', updated)
+  }, [])
+  const refusedTasks = new Set(refused.map(({ write }) => taskOf(write.path)))
+  const mine = overruled.map(({ write }) => write)
+  const theirs = conflicts.map(({ path, replaced }) => ({ path, data: replaced }))
+  return (
+    <>
+      {[...refusedTasks].map((task) => (
+        <Refused key={task} writes={refused.filter(({ write }) => taskOf(write.path) === task)} />
+      ))}
+      <LostEdits list="overruled" edits={mine} text="A newer edit has replaced yours" />
+      <LostEdits list="conflicts" edits={theirs} text="You have replaced somebody else's edit" />
+      {storage !== 'lasting' && <p role="alert">This browser may delete unsent changes.</p>}
+      {hasUpdate && (
+        <p role="alert">
+          <span>A new version is ready.</span>
+          <button onClick={() => location.reload()}>Reload</button>
+        </p>
+      )}
+    </>
+  )
+}
+
+/** The refused writes of a task build on each other, so they are discarded together. */
+function Refused({ writes }: { writes: RefusedWrite[] }) {
+  const [{ write, error }] = writes
+  const reason = error.status === 403 ? 'you have no access to its team' : error.message
+  const discard = () => Promise.all(writes.map((each) => sync.dismiss(each.write.path, 'refused')))
+  return (
+    <p role="alert">
+      <span>
+        Your change to <Title path={write.path} /> was refused: {reason}.
+      </span>
+      <button onClick={() => sync.retry().catch(report)}>Try again</button>
+      <button onClick={() => discard().catch(report)}>Discard</button>
+    </p>
+  )
+}
+
+interface LostEditsProps {
+  list: 'overruled' | 'conflicts'
+  edits: { path: string; data?: unknown }[]
+  text: string
+}
+
+/** When two users change the same field, the later edit wins. This shows the values that lost. */
+function LostEdits({ list, edits, text }: LostEditsProps) {
+  // The provider of a description recovers its lost edits, so those must not be dismissed.
+  const paths = new Set(edits.map(({ path }) => path).filter((path) => !path.includes('/texts/')))
+  return [...paths].map((path) => {
+    const values = edits
+      // The data of a batch is its list of writes.
+      .filter((edit) => edit.path === path && !Array.isArray(edit.data))
+      .flatMap(({ data }) => Object.entries(data ?? {}))
+      .map(([field, value]) => ` The replaced value of ${field} was ${JSON.stringify(value)}.`)
+    return (
+      <p role="alert" key={path}>
+        <span>
+          {text} in <Title path={path} />.{values}
+        </span>
+        <button onClick={() => sync.dismiss(path, list).catch(report)}>OK</button>
+      </p>
+    )
+  })
+}
+
+function Title({ path }: { path: string }) {
+  const { value } = useWatch(client, taskOf(path))
+  return <b>{value?.data.title ?? `a task of ${path.split('/')[1]}`}</b>
+}

@@ -1,0 +1,48 @@
+import { ClientError, connect } from 'skerry/client'
+import type { SkerryProvider } from 'skerry/yjs'
+import type { Paths } from './tasks.ts'
+
+export const client = connect<Paths>(location.origin, {
+  strict: true,
+  offline: 'board',
+  // The saved token lets the app start offline. The client renews it.
+  token: () => localStorage.token ?? '',
+  onToken: ({ token }) => (localStorage.token = token),
+})
+
+/** Tells the user of a failed call. A refused write is kept on the device, and has a notice instead. */
+export function report(error: Error) {
+  if (!(error instanceof ClientError && error.kept)) alert(error.message)
+}
+
+/** Descriptions must be saved before the user changes. */
+export const openTexts = new Set<SkerryProvider>()
+
+export async function closeText(provider: SkerryProvider) {
+  await provider.destroy().catch(report)
+  openTexts.delete(provider)
+}
+
+export async function signIn(name: string, password: string) {
+  await Promise.all([...openTexts].map(closeText))
+  await client.signIn({ name, password })
+}
+
+export async function signOut() {
+  await Promise.all([...openTexts].map(closeText))
+  // Let writes that are on their way arrive. The user decides on the rest.
+  const timeout = new Promise((resolve) => setTimeout(resolve, 5000))
+  if (client.sync.state.online) await Promise.any([client.sync.caughtUp(), timeout])
+  const { pending, refused } = client.sync.state
+  const unsent = pending + refused.length > 0
+  if (unsent && !confirm('Some changes exist only on this device. Discard them?')) return
+  await client.erase({ unsent })
+  delete localStorage.token
+  location.reload()
+}
+
+// A sign-out in another tab has closed this client too.
+addEventListener(
+  'storage',
+  ({ key, newValue }) => key === 'token' && !newValue && location.reload(),
+)

@@ -1,0 +1,41 @@
+// Builds the page whenever it changes, and runs the node that serves it.
+import { context } from 'esbuild'
+import { existsSync } from 'node:fs'
+import { createServer } from 'skerry'
+import { writeAccessFiles } from './access.ts'
+import { addSamples } from './samples.ts'
+
+const page = await context({
+  entryPoints: ['index.html', 'main.tsx', 'style.css', 'icon.svg'].map((name) => `page/${name}`),
+  loader: { '.html': 'copy', '.svg': 'copy' },
+  outdir: 'dist',
+  bundle: true,
+  minify: true,
+  format: 'esm',
+})
+await page.rebuild()
+await page.watch()
+
+const tokenFile = 'data/tokens.json'
+if (!existsSync(tokenFile)) await writeAccessFiles('data')
+
+const isFirstStart = !existsSync('data/node')
+const node = await createServer({
+  strict: true,
+  id: 'board',
+  data: 'data/node',
+  port: Number(process.env.PORT ?? 8800),
+  tokenFile,
+  managePeople: true,
+  app: 'dist',
+})
+if (isFirstStart) await addSamples(node)
+await node.listen()
+
+console.log(`Board:     ${node.url} (sign in as ada or bob)
+Dashboard: ${node.url}/_skerry/dashboard/ (sign in as manager)
+The passwords are in data/passwords.txt.`)
+
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.on(signal, () => node.close().then(() => process.exit()))
+}

@@ -1,0 +1,179 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeEach, expect, test } from 'vitest'
+import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
+import { run } from '../cli/command.ts'
+import { read } from '../repo/sources.ts'
+import { freePort } from '../support/free-port.ts'
+import { checkTypes, newProject, signIn, start } from './project.ts'
+
+shareChromium()
+
+beforeEach((context) => {
+  const why = whyNoChromium()
+  if (why !== undefined) context.skip(why)
+})
+
+const TIMEOUT = { timeout: 300_000 }
+const PATIENCE = { timeout: 90_000 }
+
+async function skerry(dir: string, words: string): Promise<void> {
+  const args = words.split(' ').map((word) => (word.startsWith('data/') ? join(dir, word) : word))
+  expect(await run(args)).toMatchObject({ code: 0 })
+}
+
+function passwordIn(dir: string, name: string): string {
+  const words = readFileSync(join(dir, 'data/passwords.txt'), 'utf8').split(/\s/)
+  return words[words.indexOf(name) + 1]!
+}
+
+async function signedIn(dir: string, link: string, user: string) {
+  const browser = await Browser.open()
+  browser.context.setDefaultTimeout(PATIENCE.timeout)
+  const page = await browser.visit(link)
+  page.on('dialog', (dialog) => {
+    if (dialog.message() !== 'Delete this task?') browser.failures.push(dialog.message())
+    void dialog.accept()
+  })
+  await signIn(page, user, passwordIn(dir, user))
+  return {
+    browser,
+    page,
+    press: (name: string) => page.getByRole('button', { name }).first().click(),
+    shows: (text: string | RegExp) => page.getByText(text).first().waitFor(),
+    texts: (selector: string) =>
+      expect.poll(() => page.locator(selector).allTextContents(), PATIENCE),
+    enter: async (label: string, text: string, key = 'Enter') => {
+      await page.getByLabel(label).first().fill(text)
+      await page.keyboard.press(key)
+    },
+  }
+}
+
+test(
+  'in Chromium: two users edit a task in an outage, and learn what lost or was refused',
+  TIMEOUT,
+  async () => {
+    const dir = await newProject('board')
+    const env = { PORT: String(await freePort()) }
+    const { link, kill } = await start(dir, env)
+    const [ada, bob] = [await signedIn(dir, link, 'ada'), await signedIn(dir, link, 'bob')]
+    await bob.texts('nav button').toEqual(['design'])
+    await ada.page.getByText('Fix the contrast').dragTo(ada.page.locator('#doing'))
+    await bob
+      .texts('#doing strong')
+      .toEqual([
+        'Redesign the checkout',
+        'Fix the contrast of error messages',
+        'Interview five customers',
+      ])
+    for (const { page, shows } of [ada, bob]) {
+      await page.getByRole('switch').click()
+      await shows(/^Available offline/)
+      await page.waitForFunction('navigator.serviceWorker.controller')
+    }
+
+    await kill()
+    for (const [name, { page, press, enter, shows, texts }] of Object.entries({ ada, bob })) {
+      await page.reload()
+      await press('mobile')
+      await texts('.card strong').toEqual(['Draw the empty states', 'Redesign the checkout'])
+      await page.getByRole('searchbox').fill('chekout')
+      await texts('.card strong').toEqual(['Redesign the checkout'])
+      await press('Redesign')
+      await enter('Add a tag', name)
+      await enter('Add an item', `Ask ${name}`)
+      await page.getByLabel('Description').pressSequentially(`By ${name}\n`)
+      await enter('Title', `Checkout of ${name}`, 'Escape')
+      await shows(`Checkout of ${name}`)
+    }
+    for (const [day, { press, enter, texts }] of [bob, ada].entries()) {
+      await press('Checkout of')
+      await enter('Due', `2099-01-2${day}`, 'Escape')
+      await texts('time').toEqual([`Jan 2${day}`])
+    }
+    await ada.press('support')
+    await ada.shows('This device may lack')
+    await ada.enter('Add a task', 'Too late')
+    await ada.press('Too late')
+    await ada.enter('Description', 'Never sent')
+    await ada.press('Delete task')
+    await ada.texts('.card').toEqual([])
+    await ada.press('design')
+    for (const name of ['Pick a typeface', 'Delete task']) await ada.press(name)
+    await ada.texts('#done strong').toEqual([])
+    await skerry(
+      dir,
+      'person change ada --remove-role member:support --token-file data/tokens.json',
+    )
+
+    // Bob delivers second, so that his device reports both his later title and his earlier date.
+    await bob.page.goto('about:blank')
+    await start(dir, env)
+    await ada.page.reload()
+    await ada.shows('was refused: you have no access')
+    await ada.shows(/^Online$/)
+    await ada.texts('nav button').toEqual(['design'])
+    await bob.page.goto(link)
+    await bob.shows(/You have replaced.*"Checkout of ada"/)
+    await ada.press('Discard')
+    await bob.page
+      .getByRole('alert')
+      .filter({ hasText: /A newer edit.*2099-01-20/ })
+      .getByText('OK', { exact: true })
+      .click()
+    await bob.texts('[role=alert]').toHaveLength(1)
+    await bob.press('OK')
+    for (const { browser, press, shows, texts } of [ada, bob]) {
+      await texts('[role=alert], #done strong').toEqual([])
+      await press('Checkout of bob')
+      for (const name of ['ada', 'bob'])
+        for (const text of [`${name} ×`, `Ask ${name}`, new RegExp(`^By ${name}$`)])
+          await shows(text)
+      expect(browser.failures).toEqual([])
+    }
+  },
+)
+
+test(
+  'in Chromium: the steps of the manual add a team and a field, and the next user sees no such team',
+  TIMEOUT,
+  async () => {
+    const guide = read('docs/start.md')
+    const dir = await newProject('board')
+    const edits = [...guide.matchAll(/In \[(\S+)\]\S+ add this below `(.+?)`.*\n\n```\w+\n(.+)/g)]
+    expect(edits).toHaveLength(3)
+    for (const [, file = '', anchor = '', line] of edits) {
+      const path = join(dir, file)
+      writeFileSync(path, readFileSync(path, 'utf8').replace(anchor, `${anchor}\n${line}`))
+    }
+    await checkTypes(dir)
+    const { link } = await start(dir, { PORT: '0' })
+    const { browser, page, press, enter, shows, texts } = await signedIn(dir, link, 'ada')
+    await texts('nav button').toEqual(['design', 'support'])
+    await skerry(dir, /^npx skerry (.+)/m.exec(guide)![1]!)
+    await press('sales')
+    await enter('Add a task', 'Call back')
+    await press('Call back')
+    await enter('Owner', 'Cy', 'Escape')
+    await texts('.card:not(.pending) b').toEqual(['Cy'])
+
+    // The last words before a sign-out must reach the node.
+    const second = await browser.visit(link)
+    await second.getByText('Online').waitFor()
+    for (const name of ['design', 'Redesign']) await press(name)
+    await enter('Description', 'Back on Monday', 'Escape')
+    await press('Sign out')
+    await second.getByLabel('Password').waitFor()
+    await signIn(page, 'bob', passwordIn(dir, 'bob'))
+    await texts('nav button').toEqual(['design'])
+    await press('Redesign')
+    await shows('Back on Monday')
+
+    await skerry(dir, 'person remove bob --token-file data/tokens.json')
+    await shows('Your sign-in has ended')
+    await signIn(page, 'ada', passwordIn(dir, 'ada'))
+    await texts('nav button').toHaveLength(3)
+    expect(browser.failures).toEqual([])
+  },
+)
