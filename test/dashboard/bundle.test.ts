@@ -50,3 +50,12 @@ test('a missing dashboard is not an error, but an unreadable one is', () => {
   expect(builtIn(folder)).toBeUndefined()
   expect(() => builtIn(join(folder, 'file'))).toThrow(/ENOTDIR/)
 })
+
+test('the folder `dashboard` near a bundled program is not published', () => {
+  const files = { 'index.html': '', 'config.js': 'secret' }
+  expect(builtIn(folderWith(files))).toBeUndefined()
+  const parts = { 'main.js': '', 'main.css': '', 'icon.svg': '', 'chunk-6PKBBHHL.js': '' }
+  const dashboard = builtIn(folderWith({ ...files, ...parts }))!
+  expect(dashboard.part('chunk-6PKBBHHL.js')).toBeDefined()
+  expect(() => dashboard.part('config.js')).toThrow('config.js')
+})

@@ -11,6 +11,10 @@ const PARTS_PATH = '/_skerry/dashboard'
 
 const PAGE_FILE = 'index.html'
 
+// Only these are served, since a bundled program may find an unrelated folder in place of the built dashboard.
+const MAIN_FILES = ['main.js', 'main.css', 'icon.svg']
+const CHUNK = /^[a-z-]+-[A-Z\d]{8}\.js$/
+
 const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
@@ -60,7 +64,7 @@ export class Dashboard {
   static built(bundle: URL): Dashboard | undefined {
     const read = (file: string): Buffer => readFileSync(new URL(file, bundle))
     try {
-      const names = readdirSync(bundle).filter((file) => extname(file) in TYPES)
+      const names = [...MAIN_FILES, ...readdirSync(bundle).filter((file) => CHUNK.test(file))]
       const files = new Map(names.map((file) => [file, read(file)]))
       return new Dashboard(read(PAGE_FILE).toString(), files)
     } catch (error) {
