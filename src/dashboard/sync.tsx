@@ -2,6 +2,7 @@ import { refusalWords } from '../core/fleet/format.ts'
 import { clockWords, followerWords } from '../features/status/verdict.ts'
 import { counted, spanOf } from '../features/status/format.ts'
 import { Facts, Failure, Keys, Panel, Pill, Table } from './parts.tsx'
+import { shortIds } from './ids.ts'
 import { visible } from './json.ts'
 import { hashOf } from './route.ts'
 import { RequestError } from './session.ts'
@@ -107,7 +108,7 @@ function Links({ sync: { links, waiting, peers } }: { sync: SyncStatus }) {
       {links.map(({ peer, refused }) =>
         refused.named.map(({ path, why }) => (
           <p class="failure" key={`${peer} ${path}`}>
-            Not taken from {peer}: <code>{visible(path)}</code>: {why}
+            Not taken from {peer && shortIds(peer)}: <code>{visible(path)}</code>: {why}
           </p>
         )),
       )}
@@ -133,7 +134,7 @@ function Relocation({ sync: { leader, relocation } }: { sync: SyncStatus }) {
           <Table label="Who knows the new address" heads={['Node', 'State']}>
             {relocation.nodes.map(({ node, state, refusal }) => (
               <tr key={node}>
-                <th scope="row">{node}</th>
+                <th scope="row">{shortIds(node)}</th>
                 <td>{refusal ?? followerWords(state)}</td>
               </tr>
             ))}
@@ -179,7 +180,7 @@ function Row({ known, link }: RowProps) {
   return (
     <tr>
       <th scope="row">
-        <strong>{known?.peer ?? link?.peer ?? 'somebody who has just called'}</strong>
+        <strong>{shortIds(known?.peer ?? link?.peer ?? 'somebody who has just called')}</strong>
         {link?.url !== undefined && <div class="quiet">{link.url}</div>}
       </th>
       <td>

@@ -1,4 +1,5 @@
 import { type ComponentChildren, Fragment } from 'preact'
+import { shortIds } from './ids.ts'
 import { visible } from './json.ts'
 import { Panel, Table } from './parts.tsx'
 import type { SyncStatus } from './status.ts'
@@ -14,11 +15,11 @@ export function Traffic({ traffic = [] }: { traffic: SyncStatus['traffic'] }) {
         {traffic.map(({ peer, today, days, keys }) => (
           <Fragment key={peer}>
             <Row days={days} ways={today}>
-              {peer}
+              {shortIds(peer)}
             </Row>
             {keys.map(({ key, days }) => (
               <Row key={key} days={days} ways={today.filter((counts) => counts.key === key)}>
-                <span class="quiet">{peer}</span> <code>{visible(key)}</code>
+                <span class="quiet">{shortIds(peer)}</span> <code>{visible(key)}</code>
               </Row>
             ))}
           </Fragment>

@@ -42,6 +42,7 @@ export const PAGE_ROWS = 50
 
 /** Pause before the dashboard reloads a list, as a multiple of the time that the previous load took. */
 const PAUSE_FACTOR = 9
+const LONG_PAUSE_FACTOR = 99
 
 export interface ListProps {
   readonly session: Session
@@ -61,8 +62,15 @@ export function sortOf({ sort, filter }: Route): string {
   return sort || (termsOf(filter).words.length > 0 ? 'rank' : '')
 }
 
-/** Loads a page of a list from `GET /?api=`, and reloads it when the data changes. */
-export function useListing<T>(api: string, { session, place, change }: ListProps): Listing<T> {
+/**
+ * Loads a page of a list from `GET /?api=`, and reloads it when the data changes.
+ * @param mayLag returns true if reloads should take only 1 % of the node's time
+ */
+export function useListing<T>(
+  api: string,
+  { session, place, change }: ListProps,
+  mayLag?: (last: T) => boolean,
+): Listing<T> {
   const { filter, group, node, page } = place
   const sort = api === 'browse' ? sortOf(place) : place.sort
   const search = new URLSearchParams({ api, filter, group, sort, node }).toString()
@@ -83,7 +91,8 @@ export function useListing<T>(api: string, { session, place, change }: ListProps
   const isDue = isAnswered && asked.change !== change
   useEffect(() => {
     if (!isDue) return undefined
-    const timer = setTimeout(reload, PAUSE_FACTOR * (value?.tookMs ?? 0))
+    const factor = value && mayLag?.(value.answer) ? LONG_PAUSE_FACTOR : PAUSE_FACTOR
+    const timer = setTimeout(reload, factor * (value?.tookMs ?? 0))
     return () => clearTimeout(timer)
   }, [isDue, asked])
   return { ...loaded, value: value?.answer, isCurrent: value?.search === search, reload }

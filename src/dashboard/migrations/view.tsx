@@ -1,4 +1,5 @@
 import { migrationRows } from '../../core/fleet/migrations.ts'
+import { shortIds } from '../ids.ts'
 import { visible } from '../json.ts'
 import { Panel, Pill, Table } from '../parts.tsx'
 import type { ViewProps } from '../status.ts'
@@ -12,7 +13,7 @@ export function Migrations({ status }: ViewProps) {
       <Table label="Migrations" heads={HEADS}>
         {migrationRows(status.fleet).map((row) => (
           <tr key={`${row.node} ${row.pattern}`}>
-            <th scope="row">{row.node}</th>
+            <th scope="row">{shortIds(row.node)}</th>
             <td>
               <code>{visible(row.pattern)}</code>
             </td>

@@ -26,6 +26,9 @@ const RELOAD_POLLS = 5
 /** The first steps stay up to this many entries, until a client has connected. */
 const FIRST_ENTRIES = 3
 
+/** Above this many entries, they are counted less often. With a read filter, each count scans the whole store. */
+const LIVE_COUNT_ENTRIES = 1000
+
 interface OverviewProps extends ViewProps {
   readonly place: Route
   readonly verdict: Verdict
@@ -34,17 +37,21 @@ interface OverviewProps extends ViewProps {
 /** The first screen of a node without peers. */
 export function Overview({ session, status, tick, place, verdict }: OverviewProps) {
   const permissions = usePermissions()
+  const [readsAll, readsAny] = [permissions.may('read'), permissions.mayAny('read')]
   const list = {
     session,
     place: placeOf(''),
     change: `${status.seq} ${Math.floor(tick / RELOAD_POLLS)}`,
   }
-  const entries = useListing<Browsed>('browse', { ...list, change: status.seq })
+  const entries = useListing<Browsed>(
+    'browse',
+    { ...list, change: readsAny && status.seq },
+    ({ held }) => !readsAll || held > LIVE_COUNT_ENTRIES,
+  )
   const recent = useListing<{ writes: RecentRow[]; lastBackupMs?: number }>('overview', list)
   const devices = useDevices(session, 'limit=1')
   const lastDay = useJournal(session, '')
   const conflicts = lastDay.value?.conflicts
-  const [readsAll, readsAny] = [permissions.may('read'), permissions.mayAny('read')]
   const error =
     recent.error ?? devices.error ?? lastDay.error ?? (readsAny ? entries.error : undefined)
   const otherConnections = devices.value
@@ -98,7 +105,7 @@ export function Overview({ session, status, tick, place, verdict }: OverviewProp
           value={recent.value && (backupMs ? ago(verdict.overview.nowMs - backupMs) : 'None known')}
         >
           {backupMs ? (
-            `read from this node, ${dayAndTime(backupMs)}`
+            dayAndTime(backupMs)
           ) : (
             <>
               see <code>skerry backup</code>

@@ -1,5 +1,6 @@
 import { rolloutWords, stateWords, trialWords } from '../../features/rollouts/format.ts'
 import { hasApplied, type Rollout, type RolloutNode } from '../../features/rollouts/rollout.ts'
+import { shortIds } from '../ids.ts'
 import { visible } from '../json.ts'
 import { Failure, Panel, Pill, Table } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
@@ -37,7 +38,7 @@ function NodeRow({ node }: { node: RolloutNode }) {
   const words = stateWords(node, Date.now())
   return (
     <tr>
-      <th scope="row">{node.node}</th>
+      <th scope="row">{shortIds(node.node)}</th>
       <td>{visible(node.version ?? 'nothing')}</td>
       <td>{node.sinceMs !== undefined && shortMoment(node.sinceMs)}</td>
       <td class="wide">
