@@ -12,3 +12,6 @@ export const DELETED_HEADER = 'skerry-deleted'
 
 /** Set to `unconfirmed` on a scan of events while the registry is unreachable: the node may not know all members. */
 export const MEMBERS_HEADER = 'skerry-members'
+
+/** Set on a backup by a node that accepts a confirmation once the backup is stored. */
+export const CONFIRM_HEADER = 'skerry-confirm'

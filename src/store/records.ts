@@ -83,7 +83,7 @@ const BACKED_UP = {
   refused: 'refused/',
   /** Each device's user, app version and last connection, and the time up to which devices were dropped. */
   device: 'device/',
-  /** The time at which a whole backup was last read from the running node. */
+  /** The time at which a backup of the running node was last stored. */
   lastBackup: 'last backup',
   /** Each device's report of the entries that it has set aside, since this node has lost them. */
   deviceCopies: 'set aside/',

@@ -63,6 +63,7 @@ const CONSTANT = [
     'POST /_skerry/forget',
     'POST /_skerry/leader',
     'POST /_skerry/refused',
+    'POST /_skerry/backup',
     'GET /_skerry/devices',
     'GET /_skerry/webhooks',
     'POST /_skerry/webhooks',

@@ -23,7 +23,6 @@ const panel = ({ page }: DashboardPage, name: string) =>
 test('an empty node shows first steps that work, then its app, and the fleet once it has a peer', async (context) => {
   const visitor = await Visitor.open(context)
   const node = await builtNode({ memory: false, data: scratchDir() })
-  await fetch(`${node.url}/_skerry/backup`, { method: 'HEAD' })
   const dashboard = await visitor.visit(node.url)
   const text = () => dashboard.page.locator('body').innerText()
   await panel(dashboard, '2. Connect your app').toContain(`connect('${node.url}'`)
@@ -34,7 +33,7 @@ test('an empty node shows first steps that work, then its app, and the fleet onc
   await dashboard.shows('2. Connect your app')
   await panel(dashboard, 'Storage').toMatch(/B free/)
 
-  await (await fetch(`${node.url}/_skerry/backup`)).arrayBuffer()
+  await node.backupTo(scratchDir())
   const client = await (await withPendingConflict(node, { appVersion: '2.1' })).visit(node)
   await expect(client.patch('missing', { a: 1 })).rejects.toThrow()
   await dashboard.page.reload()
@@ -48,6 +47,8 @@ test('an empty node shows first steps that work, then its app, and the fleet onc
   await dashboard.tab('Fleet').waitFor()
   await expect.poll(text).toContain(peer.id.slice(0, 8))
   expect(await text()).not.toMatch(/[\da-f]{32}/)
+  await dashboard.tab('Sync').click()
+  await panel(dashboard, 'Links').toMatch(new RegExp(`${peer.id.slice(0, 8)}\\s`))
   expect(visitor.complaints).toEqual([])
 })
 

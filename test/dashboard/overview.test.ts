@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import type { Server } from '../../src/index.ts'
+import { scratchDir } from '../cli/command.ts'
+import { run } from '../cli/in-process.ts'
 import { account, linkToken, shopOf, TEAM_ROLES, tokenFileWith } from '../features/users/fleet.ts'
 import { Caller, tokenFileOf } from '../rules/caller.ts'
+import { folderWith } from '../server/app-folder.ts'
 import { runningNode } from '../server/running.ts'
 
 const pageOf = async (node: Server, query: string, name = ''): Promise<unknown> =>
@@ -76,4 +79,22 @@ test("a follower lists its leader's roles beside its own", async () => {
         },
       ],
     })
+})
+
+test('a backup counts only once it is stored', async () => {
+  const node = await runningNode({ memory: false, data: scratchDir() })
+  const backUp = (dir: string) => run(['backup', dir, '--url', node.url])
+  const overview = async () => {
+    // The time is saved before a later write.
+    await node.state.set('a', 1)
+    return pageOf(node, 'overview')
+  }
+  const occupied = folderWith({ file: '' })
+  expect((await backUp(occupied)).stderr).toContain('SKERRY_DIR_NOT_EMPTY')
+  await expect(node.backupTo(occupied)).rejects.toThrow()
+  expect(await overview()).not.toHaveProperty('lastBackupMs')
+  await (await fetch(`${node.url}/_skerry/backup`)).arrayBuffer()
+  expect(await overview()).not.toHaveProperty('lastBackupMs')
+  expect(await backUp(scratchDir())).toMatchObject({ code: 0, stderr: '' })
+  expect(await overview()).toHaveProperty('lastBackupMs')
 })

@@ -3,6 +3,7 @@ import { dirname, join, resolve } from 'node:path'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { counted } from '../../core/fleet/format.ts'
+import { CONFIRM_HEADER } from '../../core/headers.ts'
 import type { AnyManifest, BackupEncryption } from '../../server/backup/backup.ts'
 import { count, writeErr, writeOut } from '../output.ts'
 import { Progress } from '../progress.ts'
@@ -189,7 +190,13 @@ async function take(
   const remote = new Remote(flags)
   const target = withQuery('/_skerry/backup', { data: data && resolve(data) })
   const stream = await remote.ask('GET', target, { unhurried: true })
-  return write(stream.pieces())
+  const manifest = await write(stream.pieces())
+  if (stream.headers[CONFIRM_HEADER] !== undefined) {
+    await remote.text('POST', '/_skerry/backup').catch((error: unknown) => {
+      writeErr(`The backup is stored, but the dashboard may not show it: ${messageOf(error)}\n`)
+    })
+  }
+  return manifest
 }
 
 async function restore(dir: string, flags: RestoreFlags): Promise<void> {

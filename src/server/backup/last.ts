@@ -4,7 +4,7 @@ import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 import type { NodeContext } from '../feature.ts'
 
-/** Records that a whole backup was read. The backup does not wait for this, since it must work on a full disk too. */
+/** Records that a backup is stored. The backup does not wait for this, since it must work on a full disk too. */
 export function recordBackup({ store, env, options }: NodeContext): void {
   const value = Buffer.from(`${env.now() / NS_PER_MS}`)
   store.saveNotes([{ name: RECORD.lastBackup, value }], 'any server').catch((error: unknown) => {

@@ -1,11 +1,13 @@
 import { realpath } from 'node:fs/promises'
 import { nothingToReport } from '../../core/fleet/findings.ts'
 import { skerryError } from '../../core/errors.ts'
+import { CONFIRM_HEADER } from '../../core/headers.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import type { Demand } from '../access/policy.ts'
 import type { BuiltInFeature, Plugin } from '../feature.ts'
 import { sendAll } from '../http/ending.ts'
 import type { Operation } from '../operation.ts'
+import { readBodiesAsJson } from '../rest/body.ts'
 import type { BackupManifest, BackupProgress } from './backup.ts'
 import { recordBackup } from './last.ts'
 
@@ -25,6 +27,11 @@ export const operations: Record<string, Operation> = {
     answers: { 200: 'application/octet-stream' },
     errors: [409, 501],
     query: ['data'],
+  },
+  'POST /_skerry/backup': {
+    summary: 'Confirms that a backup is stored. The dashboard shows the time of the last one.',
+    answers: { 202: null },
+    errors: [408, 413, 415],
   },
 }
 
@@ -52,11 +59,6 @@ export const backup: Plugin = {
       const parts = features.toReversed().flatMap((feature) => feature.backup?.() ?? [])
       yield* joinedBackup([...parts, ['store', store.backup!()]])
     }
-    async function* download(method: string): AsyncGenerator<Uint8Array> {
-      yield* bytes()
-      // A HEAD request reads the stream too, but gets none of it.
-      if (method === 'GET') recordBackup(context)
-    }
     return {
       name: 'backup',
       diagnose: nothingToReport,
@@ -75,9 +77,16 @@ export const backup: Plugin = {
         app.get<BackupRoute>('/_skerry/backup', { config }, async (request, reply) => {
           await assertSameData(request.query.data, options.data)
           if (store.backup === undefined) throw skerryError('BACKUP_UNAVAILABLE')
+          void reply.header(CONFIRM_HEADER, 'true')
           return app.capacity.scan(reply, () =>
-            sendAll(request, reply.type('application/octet-stream'), download(request.method)),
+            sendAll(request, reply.type('application/octet-stream'), bytes()),
           )
+        })
+        // A download alone proves nothing: the receiver may fail to store it.
+        readBodiesAsJson(app)
+        app.post('/_skerry/backup', { config }, (_request, reply) => {
+          recordBackup(context)
+          return reply.code(202).send()
         })
       },
     }
