@@ -10,7 +10,7 @@ export interface ProviderEvents {
   status: [event: { status: 'connected' | 'disconnected' }]
   /** `provider.unsaved` has become false. */
   saved: []
-  /** A write has failed, or an entry is damaged. The provider goes on. Without a listener, the error is logged. */
+  /** Loading or a write has failed, or an entry is damaged. The provider goes on. Without a listener, it is logged. */
   error: [error: ClientError]
   /** The user has gone or lost access, the document was deleted, or the client has closed. Remove the editor. */
   closed: [reason: ClientError]

@@ -23,9 +23,13 @@ import { Writer } from './writer.ts'
 
 const SEAL_IDLE_MS = 60_000
 const MAX_SAVE_MS = 60_000
+const STORAGE_ERROR = /^SKERRY_(STORAGE|ENCRYPTION)_/
 
 /** The backoff of saves that no edit has caused. A node may refuse or drop the same update again and again. */
 const RESEND_MS = { least: 500, most: 60_000 }
+
+/** For each Y.Doc that a provider has left without an edit, that provider and the content at that time. */
+const unedited = new WeakMap<Y.Doc, { provider: SkerryProvider; snapshot: Y.Snapshot }>()
 
 /** A client, with or without typed paths. */
 type AnyClient = Pick<Client, 'sync' | 'currentUser'>
@@ -101,7 +105,7 @@ export class SkerryProvider extends ProviderEmitter {
     this.#writer = new Writer(host, this.#stored, () => this.emit('saved'))
     this.#overruled = new OverruledEdits(host, this.#writer)
     this.#compactor = new Compactor(host, this.#stored)
-    if (Y.snapshot(doc).sv.size > 0) this.#writer.add(Y.encodeStateAsUpdateV2(doc))
+    this.#addExistingContent()
 
     this.#watch = host.client.watch(`${path}/*`)
     // A reset may be that of an earlier user, so the user's state decides. After `hide`, another outbox may be in use.
@@ -172,6 +176,8 @@ export class SkerryProvider extends ProviderEmitter {
   destroy(): Promise<void> {
     if (!this.#destroying) {
       this.doc.off('updateV2', this.#edited)
+      if (!this.#closedBy && !this.#writer.hasEdited)
+        unedited.set(this.doc, { provider: this, snapshot: Y.snapshot(this.doc) })
       this.#destroying = this.#saveAndClose()
       // Editors call this without waiting, and the failure is an event too.
       this.#destroying.catch(() => undefined)
@@ -188,6 +194,20 @@ export class SkerryProvider extends ProviderEmitter {
     }
   }
 
+  /** The content that the Y.Doc has already counts as an edit, unless all of it was read from this document. */
+  #addExistingContent(): void {
+    const [snapshot, last] = [Y.snapshot(this.doc), unedited.get(this.doc)]
+    if (snapshot.sv.size === 0) return
+    if (last && this.#hasSameEntries(last.provider) && Y.equalSnapshots(last.snapshot, snapshot))
+      this.#stored.mayLack = true
+    else this.#writer.add(Y.encodeStateAsUpdateV2(this.doc))
+  }
+
+  #hasSameEntries(other: unknown): boolean {
+    if (!(other instanceof SkerryProvider)) return false
+    return other.#host.client === this.#host.client && other.#host.path === this.#host.path
+  }
+
   get #mayCompact(): boolean {
     return this.#host.isCurrent() && this.#isSynced && this.#writer.hasRoom
   }
@@ -198,6 +218,11 @@ export class SkerryProvider extends ProviderEmitter {
 
   readonly #edited = (update: Uint8Array, origin: unknown): void => {
     if (origin === this) return
+    // A provider goes on reading while it is being destroyed, and may apply its initial content.
+    if (this.#hasSameEntries(origin)) {
+      this.#stored.mayLack = true
+      return
+    }
     this.#resends = 0
     this.#writer.add(update)
     this.#timers.save.set(this.#saveMs + this.#writer.delayMs, () => this.#autosave(false))
@@ -266,11 +291,19 @@ export class SkerryProvider extends ProviderEmitter {
   }
 
   #checkAccess(): void {
+    const { client, path, report } = this.#host
     const { value, failure } = this.#watch
     if (value?.some(({ index, refused }) => index === DELETION_MARKER && !refused))
-      this.#close(documentError('DOCUMENT_DELETED', this.#host.path))
-    else if (failure && (failure.status === 403 || !this.#isLoaded)) this.#close(failure)
-    else if (failure && failure !== this.#failure) this.#host.report((this.#failure = failure))
+      return this.#close(documentError('DOCUMENT_DELETED', path))
+    // A watch does not fail for a storage that can't be opened, but waits.
+    const { storage, lastError } = client.sync.state
+    const error = failure ?? (!storage && STORAGE_ERROR.test(lastError?.code ?? '') && lastError)
+    if (!error || error === this.#failure) return
+    this.#failure = error
+    if (!failure || (this.#isLoaded && error.status !== 403)) report(error)
+    else if (error.status !== 401) this.#close(error)
+    // A node may refuse an expired token before the device's copy is read.
+    else client.list(`${path}/*`).catch(() => this.#watch.value ?? this.#close(error))
   }
 
   #read(): void {

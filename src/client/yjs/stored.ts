@@ -6,6 +6,7 @@ import type { RefusedWrite } from '../writes.ts'
 import { documentError } from './error.ts'
 import { type Chunk, decode } from './format.ts'
 import type { ProviderHost } from './host.ts'
+import { onlyDeletesFormats } from './updates.ts'
 
 type Source = Pick<Entry, 'path' | 'data' | 'pending'> & { readonly error?: Refusal }
 
@@ -68,7 +69,19 @@ export class StoredChunks {
       if (before.size > 0) this.mayLack = true
       this.#hadAny ||= !this.isEmpty
     }
-    Y.transact(this.#host.doc, applyAll, origin, false)
+    // Yjs removes duplicate formatting in a transaction of its own, which must not make a reader write.
+    const markCleanup = (transaction: Y.Transaction): void => {
+      if (transaction.origin !== null || !onlyDeletesFormats(transaction)) return
+      transaction.origin = origin
+      this.mayLack = true
+    }
+    const { doc } = this.#host
+    doc.on('afterTransaction', markCleanup)
+    try {
+      Y.transact(doc, applyAll, origin, false)
+    } finally {
+      doc.off('afterTransaction', markCleanup)
+    }
     errors.forEach(this.#host.report)
   }
 

@@ -24,6 +24,17 @@ export function hasGap({ store }: Y.Doc): boolean {
   return Boolean(store.pendingStructs ?? store.pendingDs)
 }
 
+/** Call it before Yjs collects the deleted content, as in the event `afterTransaction`. */
+export function onlyDeletesFormats(transaction: Y.Transaction): boolean {
+  const { beforeState, afterState, deleteSet } = transaction
+  if ([...afterState].some(([client, clock]) => beforeState.get(client) !== clock)) return false
+  let areFormats = deleteSet.clients.size > 0
+  Y.iterateDeletedStructs(transaction, deleteSet, (struct) => {
+    areFormats &&= struct instanceof Y.Item && struct.content instanceof Y.ContentFormat
+  })
+  return areFormats
+}
+
 /** Makes the same update on every device. Its Yjs client id is a hash, since different content must not share one. */
 export function initialUpdate(fill: (doc: Y.Doc) => void): Uint8Array {
   const madeBy = (clientID: number): Uint8Array => {

@@ -135,6 +135,31 @@ test.each([true, false])(
   },
 )
 
+test('the edits after an oversized one arrive once that is removed and dismissed', async () => {
+  const node = await runningNode({ bodyLimitBytes: 10_000 })
+  const client = connected(node.url, { offline: true })
+  const { save, text } = await open(client)
+  await expect(save('x'.repeat(10_000))).rejects.toMatchObject({ code: 'SKERRY_DATA_TOO_LARGE' })
+  await save('a')
+  text.delete(0, 10_000)
+  await client.sync.dismiss(GLOB, 'refused')
+  await expect.poll(() => textAt(node)).toBe('a')
+})
+
+test('an encrypted device reports a wrong key, and loads with the right one', async () => {
+  let byte = 1
+  const device = tablet({ encryption: { key: () => new Uint8Array(32).fill(byte) } })
+  await append(await device.start(), 'a')
+  byte = 2
+  const client = await device.start()
+  const { errors, provider, read } = attach(client)
+  await expect.poll(() => errors).toContain('SKERRY_ENCRYPTION_KEY_WRONG')
+  byte = 1
+  await client.set('other/1', 1)
+  await provider.whenLoaded
+  expect(read()).toBe('a')
+})
+
 test('a deletion closes open editors and later ones', async () => {
   const node = await runningNode()
   const { save, closed } = await open(connected(node.url))

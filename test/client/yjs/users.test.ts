@@ -2,11 +2,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { ClientOptions } from '../../../src/client.ts'
+import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected, untilOnline } from '../connected.ts'
-import { lineTo } from '../offline/tablet.ts'
+import { lineTo, tablet } from '../offline/tablet.ts'
 import { append, attach, GLOB, open, textAt } from './editor.ts'
 
 const USER_CHANGED = { code: 'SKERRY_USER_CHANGED' }
@@ -16,6 +17,12 @@ const [ADA, ADA_RENEWED, BOB] = [
   'ada-fedcba9876543210',
   'bob-0123456789abcdef',
 ]
+
+function memoryStorage() {
+  const engines: Record<string, MemoryEngine> = {}
+  return async (name: string) =>
+    (engines[name] ??= Object.assign(new MemoryEngine(), { lasts: true }))
+}
 
 /** Ada has saved a word, and her connection is cut. */
 async function scene(options: ClientOptions = { offline: 'app' }) {
@@ -130,6 +137,24 @@ test.each(MODES)('losing access closes the editor, with %j', async (options) => 
   await reissue(ADA, ['write'])
   line.heal()
   await expect.poll(() => ada.closed).toEqual(['SKERRY_FORBIDDEN'])
+})
+
+test("the device's copy loads though the node has refused the token first", async () => {
+  const nodeFor = async (name: string) =>
+    runningNode({ tokenFile: await tokenFileOf({ [name]: [{ verbs: ['read', 'write'] }] }) })
+  const storage = memoryStorage()
+  const device = tablet({ token: ADA, storage })
+  await append(await device.visit(await nodeFor('ada')), 'saved')
+  const node = await nodeFor('bob')
+  let release!: () => void
+  const refused = new Promise<void>((resolve) => (release = resolve))
+  const client = await device.start(node, { storage: (name) => refused.then(() => storage(name)) })
+  client.watch(GLOB, () => undefined, release)
+  expect((await open(client)).read()).toBe('saved')
+  for (const offline of [true, false])
+    await expect(open(connected(node.url, { token: ADA, offline }))).rejects.toMatchObject({
+      status: 401,
+    })
 })
 
 test('a user who may not read is refused, and one who may not delete tries no compaction', async () => {
