@@ -28,6 +28,8 @@ export interface CopyReport {
   /** The number of copies for which the device has no room. */
   readonly unsaved: number
   readonly runs: readonly string[]
+  /** True if the device is about to erase these copies. */
+  readonly erased?: boolean
 }
 
 export const COPY_OUTCOMES = [
@@ -57,4 +59,6 @@ export interface DeviceRecoveryReport {
   readonly asked: string[]
   /** The devices with copies that are not connected, or have not answered in full. */
   readonly absent: { readonly device: string; readonly user: string; readonly count: number }[]
+  /** The copies that devices have erased. Only a dry run leaves these to be listed again. */
+  readonly erased: { readonly user: string; readonly count: number }[]
 }

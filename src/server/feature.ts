@@ -1,6 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
+import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import type { Audit, Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
 import type { MigrationReport } from '../core/fleet/report.ts'
@@ -111,6 +112,8 @@ export interface BuiltInFeature extends Feature {
    * know that node.
    */
   auditMember?(id: string): Promise<Audit | undefined>
+  /** Resolves to false if the node lacks a file that this entry refers to. */
+  hasFiles?(entry: Entry): Promise<boolean>
   migrationReports?(): readonly MigrationReport[]
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]

@@ -7,6 +7,7 @@ import {
 import type { Server as HttpServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Registry } from 'prom-client'
+import type { Entry } from '../core/entry.ts'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
 import type { Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
@@ -469,8 +470,10 @@ export class Server {
   #createDeviceRecovery(): DeviceRecovery {
     const failed = (error: unknown) =>
       this.#logger.warn({ err: error }, 'the records for a recovery from devices are unavailable')
+    const hasFiles = async (entry: Entry) =>
+      this.#builtIn.find((one) => 'hasFiles' in one)?.hasFiles?.(entry) ?? true
     return new DeviceRecovery(
-      { state: this.#text, store: this.store, env: this.#env, failed },
+      { state: this.#text, store: this.store, env: this.#env, failed, hasFiles },
       () => isAlone(this.#links.sync.status()),
     )
   }

@@ -29,19 +29,23 @@ export async function recoverFromDevices(
     ) as DeviceRecoveryReport
   if (!dryRun && canAsk(flags)) {
     const preview = await ask(true)
-    if (totalOf(preview) + preview.absent.length > 0) {
+    if (totalOf(preview) + preview.absent.length + preview.erased.length > 0) {
       writeErr(textOf(preview, flags, 'Planned'))
       await confirm(drop ? 'Discard these copies for good?' : 'Recover these entries?')
     }
   }
   for (let isFirst = true; ; isFirst = false) {
     const report = await ask(dryRun)
-    const { counts, absent, asked } = report
+    const { counts, absent, asked, erased } = report
     const heading = dryRun ? 'Nothing was written. Without --dry-run' : 'Done'
-    if (isFirst || totalOf(report) > 0)
+    if (isFirst || totalOf(report) > 0 || (erased.length > 0 && !dryRun))
       writeOut(json ? `${JSON.stringify(report)}\n` : textOf(report, flags, heading), json)
     const left =
-      counts.conflict + counts.skipped + counts['no file'] + (wait || drop ? 0 : absent.length)
+      counts.conflict +
+      counts.skipped +
+      counts['no file'] +
+      (wait || drop ? 0 : absent.length) +
+      (drop ? 0 : erased.length)
     if (left > 0 && !dryRun) process.exitCode = 1
     if (!wait || absent.length === 0) return
     except.push(...asked)
@@ -58,7 +62,7 @@ function textOf(
   { drop, wait }: DeviceFlags,
   heading: string,
 ): string {
-  const { counts, changes, absent } = report
+  const { counts, changes, absent, erased } = report
   const row = (...cells: (string | undefined)[]) =>
     cells
       .map((cell = '') => escapeLine(cell))
@@ -79,6 +83,9 @@ function textOf(
     ...absent.map(({ user, count }) =>
       row('absent', 'a device', user, counted(count, 'copy', 'copies')),
     ),
+    ...erased.map(({ user, count }) =>
+      row('erased', 'a device', user, counted(count, 'copy', 'copies')),
+    ),
     parts.length > 0
       ? `${heading}: ${parts.join(', ')}.`
       : 'No connected device has a copy that this node lacks.',
@@ -87,7 +94,9 @@ function textOf(
     counts.skipped > 0 &&
       'The devices keep the skipped copies. Remove the cause and try again; --trust USER takes those of a user who may not write them.',
     counts['no file'] > 0 &&
-      'Some files are not on the device that had their entry. Unless another device sends them, put them again.',
+      'Some files have not arrived. Keep the app open on the devices that have them, or put them again.',
+    erased.length > 0 &&
+      'Copies were erased at a sign-out, or for lack of a read permission. Those entries are lost unless another device had them.',
     absent.length > 0 &&
       (drop
         ? 'After a drop, absent devices discard their copies when they connect.'

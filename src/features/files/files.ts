@@ -76,6 +76,11 @@ export class Files {
     })
   }
 
+  async hasFiles({ path, data }: Entry): Promise<boolean> {
+    const sizes = filesIn(data).map((file) => this.parts.attachments.sizeAt(path, file))
+    return !(await Promise.all(sizes)).includes(undefined)
+  }
+
   /** Creates the sync extension that transfers files over links. */
   extension(isLeader: (link: Link) => boolean): SyncExtension {
     const [exchanges, toLeaders] = [this.#exchanges, this.#toLeaders]
@@ -91,10 +96,7 @@ export class Files {
       async receive(link, message) {
         if (message.kind === 'files') exchanges.get(link)?.receive(message.body)
       },
-      hasFiles: async ({ path, data }) => {
-        const sizes = filesIn(data).map((file) => this.parts.attachments.sizeAt(path, file))
-        return !(await Promise.all(sizes)).includes(undefined)
-      },
+      hasFiles: (entry) => this.hasFiles(entry),
       recoverFiles: (link) =>
         new RecoveredFiles(this.parts, {
           exchange: () => exchanges.get(link),

@@ -5,11 +5,12 @@ import { invalid, offerIn, reportIn, subscriptionIn } from './messages.ts'
 import { type Decision, Offer, type OfferParts } from './offer.ts'
 import type { DeviceReports } from './reports.ts'
 import { runIdOf } from './starts.ts'
+import type { UploadParts } from './uploads.ts'
 
 /** The time for which a recovery waits for a device's next page. */
 const SILENCE_MS = 60_000
 
-export interface ChannelParts extends OfferParts {
+export interface ChannelParts extends OfferParts, UploadParts {
   readonly reports: DeviceReports
   readonly channels: Set<DeviceChannel>
   readonly failed: (error: unknown) => void
@@ -41,6 +42,8 @@ export class DeviceChannel {
   #sent: NodePosition | undefined
   /** The conflicts among the copies offered since the last report. */
   #conflicts = 0
+  /** The lost entries since then that the device may not set aside, as under an outdated token file. */
+  #unreadable = 0
   #asked: { ticket: string; decision: Decision; resolve(isComplete: boolean): void } | undefined
   #cancelTimeout: (() => void) | undefined
 
@@ -113,9 +116,12 @@ export class DeviceChannel {
     if (decision) this.#awaitPage()
     if ((await this.#parts.reports.droppedRuns()).includes(runIdOf(run)))
       return JSON.stringify(copies.map(() => 'reread'))
-    const offer = new Offer(this.#parts, this.#socket.principal, run, decision)
+    const report = this.#parts.reports.byDevice.get(this.device ?? '')
+    const isReported = report?.runs.includes(runIdOf(run)) === true
+    const offer = new Offer(this.#parts, this.#socket.principal, { run, isReported }, decision)
     const answers = await offer.answer(copies)
     if (!isBrief) this.#conflicts += offer.conflicts
+    if (!isReported) this.#unreadable += offer.unreadable
     return JSON.stringify(answers)
   }
 
@@ -127,9 +133,17 @@ export class DeviceChannel {
       ...{ device: (this.device = this.#idOf(device)), user: authenticated ? name : '' },
       ...{ ...counts, conflicts: Math.min(this.#conflicts, counts.count), runs: runs.map(runIdOf) },
     }
-    this.#conflicts = 0
+    // It has an id of its own, so that the device's later reports don't replace it.
+    const unreadable = {
+      ...report,
+      device: `${report.device} unreadable`,
+      count: this.#unreadable,
+      erased: true,
+    }
+    this.#conflicts = this.#unreadable = 0
     // A full disk must not keep the device from reading.
     if (this.#mayReport) await reports.note(report).catch(failed)
+    if (this.#mayReport && unreadable.count > 0) await reports.note(unreadable).catch(failed)
     if (this.#asked?.ticket === version) this.#endAsking(true)
     return 'null'
   }

@@ -24,6 +24,16 @@ export interface Lack {
   readonly overwrite?: 'redate' | 'drop'
 }
 
+interface Context {
+  readonly store: Store
+  readonly hash: Hash
+  /** True if the device has already reported copies of this run. */
+  readonly isReported: boolean
+}
+
+/** Matches an entry of `client/yjs/format.ts`. Each of its versions includes the earlier ones. */
+const YJS_CHUNK = /^\{"v":1,"n":\d+,"sealed":\w+,"sum":/
+
 const CREATED_ANEW = 'the entry was created anew'
 const OTHER_RUN = 'the two values stem from different runs of the node'
 
@@ -32,10 +42,13 @@ export async function lackOf(
   copy: Copy,
   stored: { readonly entry: Entry; readonly seq: number } | undefined,
   fork: Fork,
-  { store, hash }: { readonly store: Store; readonly hash: Hash },
+  { store, hash, isReported }: Context,
 ): Promise<Lack | undefined> {
   const { path, stamp, data } = copy
   const unverified = copy.isUnverified ? 'the node has not confirmed this exact value' : undefined
+  // A missing entry proves a delete only if the device's node ever had this entry.
+  const wasThere = stored?.entry.data && fork.isRelated && !fork.hasDiverged
+  if (data === null && unverified && !wasThere) return undefined
   const whole = stored && versionIn(stored.entry).whole
   if (!whole?.stamp && store.horizons().some((one) => one.stamp >= stamp && matches(one.key, path)))
     return data === null ? undefined : { conflict: 'the node may have deleted the entry' }
@@ -49,10 +62,16 @@ export async function lackOf(
   // An automatic delete has the timestamp of the version that it deletes.
   if (whole.stamp === stamp && (data !== null || entry.data === null)) return undefined
   if (whole.stamp > stamp) {
-    if (entry.data === null || hasData(entry, data)) return undefined
+    if (entry.data === null || hasData(entry, data) || YJS_CHUNK.test(entry.data)) return undefined
     const isAnew = recovered ? recovered.isRedated && entry.created < stamp : entry.created > stamp
     if (isAnew && data !== null) return { conflict: CREATED_ANEW, overwrite: 'redate' }
-    return isOfOtherRun ? { conflict: OTHER_RUN, overwrite: 'drop' } : undefined
+    if (isOfOtherRun) return { conflict: OTHER_RUN, overwrite: 'drop' }
+    // Without a report, this may be a device that connects long after others have brought the entry back.
+    const isReplaced =
+      isReported && !recovered && data !== null && stamp / NS_PER_MS > fork.lastWriteMs
+    return isReplaced
+      ? { conflict: 'a later set has replaced the entry', overwrite: 'drop' }
+      : undefined
   }
 
   const isChanged = stored.seq > fork.seq

@@ -40,9 +40,9 @@ export function subscriptionIn(data: string): { device: string; positions: NodeP
 }
 
 export function reportIn(data: string): CopyReport {
-  const { device, count, unsaved, runs } = objectIn(data)
+  const { device, count, unsaved, runs, erased } = objectIn(data)
   if (isDevice(device) && isCount(count) && isCount(unsaved) && isListOf(runs, isRun))
-    return { device, count, unsaved, runs }
+    return { device, count, unsaved, runs, erased: erased === true }
   return invalid(`a device, two counts and up to ${MAX_POSITIONS} runs`)
 }
 

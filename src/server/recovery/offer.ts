@@ -1,6 +1,6 @@
 import type { CopyAnswer, CopyChange } from '../../core/device-copies.ts'
 import { compare, type Entry, timestampOf } from '../../core/entry.ts'
-import { type Env, randomId } from '../../core/env.ts'
+import { type Env, NS_PER_MS, randomId } from '../../core/env.ts'
 import { SkerryError } from '../../core/errors.ts'
 import { filesIn } from '../../core/file.ts'
 import { recoveringClient } from '../../core/merge/merge.ts'
@@ -37,6 +37,8 @@ export interface Decision {
   /** The operator, if they trust the device's user. Their permissions then apply to the writes. */
   readonly trustedBy: Principal | undefined
   list(change: Omit<CopyChange, 'user'>): void
+  /** Called for a written copy with files. Its device sends them only if its user may write the entry. */
+  expectFiles(path: string, maySend: boolean): void
 }
 
 interface Needed extends Lack {
@@ -51,16 +53,25 @@ interface Needed extends Lack {
 export class Offer {
   /** The number of kept copies that only `--overwrite` would write. */
   conflicts = 0
+  /** The number of copies that are newer than the node's data, but that their user may no longer read. */
+  unreadable = 0
   readonly #parts: OfferParts
   readonly #user: Principal
   readonly #fork: Fork
+  readonly #isReported: boolean
   readonly #decision: Decision | undefined
   readonly #answers = new Map<Copy, CopyAnswer>()
 
-  constructor(parts: OfferParts, user: Principal, run: string, decision?: Decision) {
+  constructor(
+    parts: OfferParts,
+    user: Principal,
+    { run, isReported }: { run: string; isReported: boolean },
+    decision?: Decision,
+  ) {
     this.#parts = parts
     this.#user = user
     this.#fork = parts.starts.forkOf(run)
+    this.#isReported = isReported
     this.#decision = decision
   }
 
@@ -92,7 +103,10 @@ export class Offer {
     const isReadable = data
       ? mayRead(user, path, { path, created, updated: stamp, origin: '', data })
       : user.may('read', path) || mayConditionally(user, 'read', path)
-    if (!isReadable || !state.isOpen(path, 'read')) return 'reread'
+    if (!isReadable || !state.isOpen(path, 'read')) {
+      if (data !== null && stamp / NS_PER_MS > this.#fork.lastWriteMs) this.unreadable++
+      return 'reread'
+    }
     const isShown = (await state.read(path, allowedScopes(user, path))) !== undefined
     const isFiltered = state.parts.rules.reader(path) !== undefined
     const mayBeHidden = !isShown && (isFiltered || !user.may('read', path))
@@ -105,7 +119,11 @@ export class Offer {
     // Made-up data would reveal hidden values, or how a counter has changed.
     const comparesData = !isFiltered && !mayBeHidden && (!refusal || decision)
     const compared = comparesData || data === null ? copy : { ...copy, data: undefined }
-    const lack = await lackOf(compared, stored, this.#fork, { store, hash: env.hash })
+    const lack = await lackOf(compared, stored, this.#fork, {
+      store,
+      hash: env.hash,
+      isReported: this.#isReported,
+    })
     if (!lack) return stored && stored.seq > this.#fork.seq ? 'reread' : 'release'
     const obstacle = [
       isFiltered && 'a read filter may have changed the copy',
@@ -184,6 +202,13 @@ export class Offer {
     this.#list(copy.data === null ? 'deleted' : entry ? 'changed' : 'added', needed)
     const isMissing = (file: string) => copy.lacks.includes(file) && !entry?.data!.includes(file)
     if (filesIn(copy.data).some(isMissing)) this.#list('no file', { copy })
+    else if (filesIn(copy.data).length > 0 && !this.#decision!.dryRun) {
+      const [user, { path }] = [this.#user, copy]
+      this.#decision!.expectFiles(
+        path,
+        user.may('write', path) || mayConditionally(user, 'write', path),
+      )
+    }
   }
 
   #list(outcome: CopyChange['outcome'], { copy, entry, conflict, obstacle }: Needed): void {

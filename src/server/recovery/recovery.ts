@@ -16,6 +16,7 @@ import { type ChannelParts, DeviceChannel, type DeviceSocket } from './channel.t
 import type { Decision } from './offer.ts'
 import { type DeviceReport, DeviceReports } from './reports.ts'
 import { Starts } from './starts.ts'
+import { awaitUploads, type Upload } from './uploads.ts'
 
 /** The interval at which a server reads the reports that other servers of its store have saved. */
 const REFRESH_MS = 10_000
@@ -36,7 +37,7 @@ export class DeviceRecovery {
   readonly #inOrder = serial()
 
   constructor(
-    parts: Pick<ChannelParts, 'state' | 'store' | 'env' | 'failed'>,
+    parts: Pick<ChannelParts, 'state' | 'store' | 'env' | 'failed' | 'hasFiles'>,
     isAlone: () => boolean,
   ) {
     const { store, env, failed } = parts
@@ -104,17 +105,26 @@ export class DeviceRecovery {
     }
     await this.refresh()
     const counts = Object.fromEntries(COPY_OUTCOMES.map((outcome) => [outcome, 0]))
-    const result = { counts, changes: [], asked: [], absent: [] } as unknown as DeviceRecoveryReport
+    const result = {
+      counts,
+      changes: [],
+      asked: [],
+      absent: [],
+      erased: [],
+    } as unknown as DeviceRecoveryReport
     const list = (change: CopyChange): void => {
       result.counts[change.outcome]++
       if (result.changes.length < MAX_RECOVERY_PATHS) result.changes.push(change)
     }
     const reported = () =>
-      [...reports.byDevice.values()].filter(({ device }) => !except.includes(device))
+      [...reports.byDevice.values()].filter(
+        ({ device, erased }) => !erased && !except.includes(device),
+      )
+    const uploads: Upload[] = []
     const silent = new Set<string>()
     // One device's copy may settle another's conflict, so only a second round lists what is left.
     for (const report of dryRun || drop ? [] : reported()) {
-      const isComplete = await this.#ask(report, request, (change) => {
+      const isComplete = await this.#ask(report, request, uploads, (change) => {
         if (change.outcome !== 'conflict' && change.outcome !== 'skipped') list(change)
       })
       if (!isComplete) silent.add(report.device)
@@ -122,13 +132,20 @@ export class DeviceRecovery {
     const left = reported()
     for (const report of left) {
       const { device, user, count } = report
-      if (!silent.has(device) && (await this.#ask(report, request, list))) result.asked.push(device)
+      if (!silent.has(device) && (await this.#ask(report, request, uploads, list)))
+        result.asked.push(device)
       else result.absent.push({ device, user, count })
     }
     if (drop && !dryRun && left.length > 0) await reports.drop(left)
     // Other tabs of these devices still count the copies.
     if (!dryRun && (drop || result.changes.length > 0))
       for (const channel of channels) if (!reports.byDevice.has(channel.device!)) channel.prompt()
+    for (const { path, user } of await awaitUploads(this.#parts, uploads))
+      list({ outcome: 'no file', path, user, why: 'the device has not sent it yet' })
+    for (const report of [...reports.byDevice.values()].filter(({ erased }) => erased)) {
+      result.erased.push({ user: report.user, count: report.count })
+      if (!dryRun) await reports.note({ ...report, count: 0 })
+    }
     return result
   }
 
@@ -136,13 +153,17 @@ export class DeviceRecovery {
   async #ask(
     { device, user }: DeviceReport,
     request: DeviceRecoveryRequest,
+    uploads: Upload[],
     list: (change: CopyChange) => void,
   ): Promise<boolean> {
     const { channels } = this.#parts
+    const isConnected = () => [...channels].some((channel) => channel.device === device)
     const decision: Decision = {
       ...request,
       trustedBy: request.trust.includes(user) ? request.by : undefined,
       list: (change) => list({ ...change, user }),
+      expectFiles: (path, maySend) =>
+        uploads.push({ path, user, mayArrive: () => maySend && isConnected() }),
     }
     for (const channel of [...channels].reverse())
       if (channel.device === device && channels.has(channel) && (await channel.ask(decision)))

@@ -21,6 +21,8 @@ export interface DeviceReport {
   readonly unsaved: number
   /** The ids of the lost runs in which the device had its copies. */
   readonly runs: readonly string[]
+  /** True if the copies are gone. The report stays until a recovery has listed it. */
+  readonly erased?: boolean
 }
 
 /** Stores which devices have set entries aside, and the runs whose copies an operator has dropped. */
@@ -81,12 +83,11 @@ export class DeviceReports {
   }
 
   diagnose(isAlone: () => boolean): Diagnosis {
-    const all = [...this.byDevice.values()]
-    if (all.length === 0) return {}
-    const sum = (name: 'count' | 'conflicts' | 'unsaved') =>
-      all.reduce((total, report) => total + report[name], 0)
-    const users = [...new Set(all.map(({ user }) => user).filter(Boolean))]
-    const holders = counted(all.length, 'device') + (users.length > 0 ? ` of ${listed(users)}` : '')
+    if (this.byDevice.size === 0) return {}
+    const kept = [...this.byDevice.values()].filter((report) => !report.erased)
+    const erased = [...this.byDevice.values()].filter((report) => report.erased)
+    const sum = (name: 'count' | 'conflicts' | 'unsaved', reports = kept) =>
+      reports.reduce((total, report) => total + report[name], 0)
     const unsaved =
       sum('unsaved') > 0
         ? ` Full devices have ${countOf(sum('unsaved'))} only in memory, until their app closes.`
@@ -96,7 +97,7 @@ export class DeviceReports {
           'A node with peers can’t recover from devices. Once it has its data back from the peers, discard the copies that are left.',
           ' --drop',
         ]
-      : sum('conflicts') >= sum('count')
+      : kept.length > 0 && sum('conflicts') >= sum('count')
         ? [
             'Only conflicts are left. Compare their values; then take those of the devices with --overwrite, or keep those of the node with --drop.',
             ' --overwrite',
@@ -105,7 +106,15 @@ export class DeviceReports {
             'First check that the node runs on the right disk, or from the newest backup. Then look at the copies, and recover them without --dry-run. If you went back on purpose, discard them with --drop.',
             '',
           ]
-    const says = `has lost entries: ${counted(sum('count'), 'copy is', 'copies are')} set aside on ${holders}.${unsaved}`
+    const says = [
+      'has lost entries:',
+      kept.length > 0 &&
+        `${counted(sum('count'), 'copy is', 'copies are')} set aside on ${holdersOf(kept)}.${unsaved}`,
+      erased.length > 0 &&
+        `${counted(sum('count', erased), 'copy was', 'copies were')} erased on ${holdersOf(erased)}, at a sign-out or for lack of a read permission. If the token file is outdated, correct it before more devices connect.`,
+    ]
+      .filter(Boolean)
+      .join(' ')
     const command = `skerry recover --devices${flag} --dry-run`
     return {
       findings: [
@@ -118,4 +127,9 @@ export class DeviceReports {
     const ofUser = [...this.byDevice.values()].filter((report) => report.user === user)
     return this.byDevice.size < MAX_REPORTS && ofUser.length < MAX_REPORTS_OF_USER
   }
+}
+
+function holdersOf(reports: readonly DeviceReport[]): string {
+  const users = [...new Set(reports.map(({ user }) => user).filter(Boolean))]
+  return counted(reports.length, 'device') + (users.length > 0 ? ` of ${listed(users)}` : '')
 }

@@ -23,6 +23,8 @@ export interface Fork extends Omit<Start, 'id'> {
   readonly seen: readonly string[]
   /** True if this node has earlier writes that the device can't have seen, as when its real disk has returned. */
   readonly hasDiverged: boolean
+  /** False if the two have no start in common, as when one began empty. */
+  readonly isRelated: boolean
 }
 
 /** Matches {@link NodePosition.run}: an epoch, a run, and the id, sequence number and time of each start. */
@@ -108,7 +110,7 @@ export class Starts {
     const isForgotten = shared < 0 && this.#starts.length === STARTS_KEPT
     const hasDiverged =
       isForgotten || (next?.seq ?? Infinity) < own.seq || own.atMs < theirs.at(-1)!.atMs
-    return { ...own, from: seen.at(-1)!, seen, hasDiverged }
+    return { ...own, from: seen.at(-1)!, seen, hasDiverged, isRelated: shared >= 0 }
   }
 
   #replace(starts: readonly Start[]): void {

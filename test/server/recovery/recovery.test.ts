@@ -1,36 +1,17 @@
 import { writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { WebSocket } from 'ws'
 import { run } from '../../cli/in-process.ts'
 import { Quota } from '../../client/offline/quota.ts'
 import { KEY } from '../../client/offline/sealed.ts'
 import { dataOf, tablet } from '../../client/offline/tablet.ts'
-import { arrives, stored, tokenOf } from '../../features/files/scene.ts'
-import { read } from '../../repo/sources.ts'
+import { outcome, stored, tokenOf } from '../../features/files/scene.ts'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'
 import { markersIn } from '../../support/markers.ts'
 import { runningNode } from '../running.ts'
-import { later, LoneNode } from './scene.ts'
+import { emptied, keep, later, LoneNode, said } from './scene.ts'
 
-const keep = ['notes/*']
 const VERBS = ['read', 'write', 'delete']
 const boss = [{ verbs: ['admin'] }, { verbs: VERBS, paths: ['**'] }]
-const said = (code: number, text: RegExp) => ({
-  code,
-  stdout: expect.stringMatching(text) as string,
-})
-
-/** A node that has started without the one note that its device has. */
-async function emptied(
-  options: Parameters<typeof tablet>[0] = {},
-  note: unknown = 'a day of work',
-) {
-  const [node, device] = [await LoneNode.open(), tablet({ keep, ...options })]
-  await node.state.set('notes/1', note)
-  await device.visit(node)
-  await node.startEmpty()
-  return { node, device }
-}
 
 test('a restored node gets sets, patches, additions and deletes back, and keeps its later writes', async () => {
   const [node, device] = [await LoneNode.open(), tablet({ keep })]
@@ -138,19 +119,6 @@ test('when the real disk returns, interim work is set aside, and replaces nothin
   expect(dataOf(await client.list('notes/*'))).toEqual({ real: 1, interim: 1, stock: { n: 5 } })
 })
 
-test('an addition waits on its device for the lost entry, and --wait for the device', async () => {
-  const { node, device } = await emptied({}, { n: 10 })
-  await (await device.start()).add('notes/1', { n: -1 })
-  expect((await device.visit(node)).sync.state.refused).toHaveLength(1)
-  await device.start()
-  await node.start()
-  expect(await node.recover()).toMatchObject(said(1, /^absent\ta device\t\t1 copy/))
-  const waiting = node.recover('--wait')
-  await device.visit(node)
-  expect(await waiting).toMatchObject({ code: 0 })
-  await expect.poll(() => node.dataAt('notes/1')).toEqual({ n: 9 })
-})
-
 test('a node with peers only drops, and an absent device follows', async () => {
   const { node, device } = await emptied()
   await device.visit(node)
@@ -166,7 +134,7 @@ test('a node with peers only drops, and an absent device follows', async () => {
   expect(await node.status()).not.toContain('set aside')
 })
 
-test('copies outlast a node in memory and the start of encryption, and go with erase()', async () => {
+test('copies outlast a node in memory and the start of encryption, and an erase() of them is reported', async () => {
   const { node, device } = await emptied()
   await device.visit(node)
   await device.visit(await runningNode())
@@ -174,7 +142,10 @@ test('copies outlast a node in memory and the start of encryption, and go with e
   expect(client.sync.state.setAside).toBe(1)
   expect(markersIn(device.directory, ['a day of work', 'notes/1'])).toEqual([])
   await client.erase()
-  await expect.poll(() => node.status()).toContain('All is well')
+  await expect.poll(() => node.status()).toContain('1 copy was erased')
+  expect(await node.recover('--dry-run')).toMatchObject(said(0, /^erased\ta device\t\t1 copy/))
+  expect(await node.recover('--wait')).toMatchObject(said(1, /^erased/))
+  expect(await node.status()).toContain('All is well')
   expect((await device.visit(node, { encryption: KEY })).sync.state.setAside).toBe(0)
 })
 
@@ -195,7 +166,7 @@ test('a fetched file stays with its copy, and a full device gives up copies last
   expect(await node.status()).toContain('only in memory')
   quota.bytes = Infinity
   expect(await node.recover()).toMatchObject(said(0, /2 added\./))
-  await arrives(node.server, 'notes/photo', photo)
+  expect(await outcome(node.server, 'notes/photo', photo)).toBe('whole')
 })
 
 test('copies need the present permissions of their user, and no other user has them', async () => {
@@ -254,16 +225,6 @@ test('an offer writes nothing, and does not tell a hidden entry from a missing o
     expect(await caller.tell('recover', step, '[null]')).toContain('MESSAGE_INVALID')
 })
 
-test('the commands of the manual recover an entry', async () => {
-  const { node, device } = await emptied()
-  const client = await device.visit(node)
-  for (const [, command] of read('docs/operate/backup.md').matchAll(
-    /^skerry (recover --devices.*)$/gm,
-  ))
-    expect(await node.ask(...command!.split(' '))).toMatchObject(said(0, /1 added/))
-  expect((await client.get('notes/1'))?.data).toBe('a day of work')
-})
-
 test('filters apply to copies', async () => {
   const { node, device } = await emptied()
   const refuse = () => {
@@ -287,21 +248,27 @@ test('the device of an anonymous visitor raises no finding', async () => {
   expect(await node.status()).not.toContain('set aside')
 })
 
-test('after a restart, the only further request goes out before the time is answered', async () => {
-  const events: string[] = []
-  class Observed extends WebSocket {
-    #held: (() => void) | undefined
-    override send(text: string): void {
-      events.push(...(text.match(/"op":"recover","path":"\w+"/g) ?? []))
-      // A client that waited for the time would never get it.
-      if (text.includes('"path":"time"') && events.length === 0) this.#held = () => super.send(text)
-      else super.send(text)
-      if (text.includes('"op":"recover"')) this.#held?.()
-    }
-  }
+test('a copy that is set aside stays when a set replaces the restored entry', async () => {
   const [node, device] = [await LoneNode.open(), tablet({ keep })]
-  await (await device.visit(node)).set('notes/1', 1)
-  await node.start()
-  await device.visit(node, { WebSocket: Observed })
-  expect(events).toEqual(['"op":"recover","path":"position"'])
+  await node.state.set('notes/1', 'monday')
+  const restore = await node.snapshot()
+  await node.state.set('notes/1', 'monday, tuesday')
+  await device.visit(node)
+  await restore()
+  await device.visit(node)
+  await node.state.set('notes/1', 'monday, wednesday')
+  expect(await node.recover()).toMatchObject(said(1, /device: "monday, tuesday"/))
+  expect(await node.recover('--overwrite')).toMatchObject(said(0, /1 dropped/))
+  expect(await node.dataAt('notes/1')).toBe('monday, wednesday')
+})
+
+test('lost entries that an outdated token file takes off a device are reported', async () => {
+  const reading = (paths: string[]) => tokenFileOf({ boss, ada: [{ verbs: ['read'], paths }] })
+  const node = await LoneNode.open({ tokenFile: await reading(keep) })
+  const device = tablet({ token: tokenOf('ada') })
+  await node.state.set('notes/1', 1)
+  await device.visit(node, { keep })
+  await node.startEmpty({ tokenFile: await reading(['other/*']) })
+  expect((await device.visit(node)).sync.state.setAside).toBe(0)
+  expect(await node.status()).toContain('1 copy was erased on 1 device of ada')
 })

@@ -4,6 +4,7 @@ import { expect } from 'vitest'
 import { restoreBackup, type Server, type ServerOptions } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
+import { tablet } from '../../client/offline/tablet.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { runningNode } from '../running.ts'
 
@@ -85,4 +86,23 @@ export class LoneNode {
 export async function later(): Promise<void> {
   const nowMs = Date.now()
   await expect.poll(() => Date.now()).toBeGreaterThan(nowMs + 40)
+}
+
+export const keep = ['notes/*']
+
+export const said = (code: number, text: RegExp) => ({
+  code,
+  stdout: expect.stringMatching(text) as string,
+})
+
+/** A node that has started without the one note that its device has. */
+export async function emptied(
+  options: Parameters<typeof tablet>[0] = {},
+  note: unknown = 'a day of work',
+) {
+  const [node, device] = [await LoneNode.open(), tablet({ keep, ...options })]
+  await node.state.set('notes/1', note)
+  await device.visit(node)
+  await node.startEmpty()
+  return { node, device }
 }

@@ -115,7 +115,7 @@ function requestOf(step: string, data: string, ticket = ''): string {
 function copyJson(row: SetAsideRow, { isBrief, files }: OfferOptions): string {
   const { path, created, stamp, lost, isCached, isUnverified } = row
   const head = `"path":${JSON.stringify(path)},"created":${created},"stamp":${stamp}`
-  if (lost === null) return `{${head},"deleted":true}`
+  if (lost === null) return `{${head},"deleted":true,"unverified":${isUnverified}}`
   if (isBrief) return `{${head}}`
   const lacks = JSON.stringify(filesIn(lost).filter((hash) => !files?.has(hash)))
   const json = `{${head},"cached":${isCached},"unverified":${isUnverified},"lacks":${lacks},"data":${lost}}`

@@ -113,12 +113,12 @@ export class SetAside {
     return true
   }
 
-  /** Withdraws the report of the copies that an erase is about to discard. */
+  /** Reports the copies that an erase is about to discard. */
   reportErase(): void {
     if (this.#count === 0 || !this.#link?.hello.recovers) return
     // The socket closes before the answer comes.
     this.#link.requests
-      .report({ device: this.#device, count: 0, unsaved: 0, runs: [] })
+      .report({ device: this.#device, count: this.#count, unsaved: 0, runs: [], erased: true })
       .catch(() => undefined)
   }
 
@@ -149,7 +149,8 @@ export class SetAside {
       .matching(EVERYTHING)
       .filter(
         (version) =>
-          (version.data !== null || version.mark === 'deleted') && timestampOf(version) > 0n,
+          (version.data !== null || version.mark === 'deleted' || version.mark === 'missing') &&
+          timestampOf(version) > 0n,
       )
       // The device does not give up what another of its nodes has sent.
       .filter(({ node }) => !this.#host.roams || node === hello.node || node === '')
@@ -175,7 +176,9 @@ export class SetAside {
 
   #rowOf(version: Version, lost: readonly NodePosition[]): SetAsideRow {
     const { path, created, data, mark } = version
-    const [{ run }, stamp] = [lost.at(-1)!, timestampOf(version)]
+    const { run } = lost.at(-1)!
+    // Such a tombstone has the timestamp of the version that it has to replace.
+    const stamp = timestampOf(version) + (mark === 'missing' ? 1n : 0n)
     const isCached = data !== null && !this.#parts.replica.lists.accept(version)
     return {
       key: `aside ${stamp} ${path} ${run.slice(-16)}`,
@@ -188,7 +191,11 @@ export class SetAside {
         device: this.#device,
         isCached,
       },
-      isUnverified: mark === 'computed' || lost.length > 1 || (isCached && LONG_NUMBER.test(data)),
+      isUnverified:
+        mark === 'computed' ||
+        mark === 'missing' ||
+        lost.length > 1 ||
+        (isCached && LONG_NUMBER.test(data)),
     }
   }
 

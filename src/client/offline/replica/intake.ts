@@ -4,6 +4,7 @@ import type { Hello } from '../../connection.ts'
 import { timestampOf } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
+import type { Positions } from '../storage/positions.ts'
 import { notedAt, unknownAt } from './own-writes.ts'
 import { candidates } from './search.ts'
 import type { Selector } from './selector.ts'
@@ -24,6 +25,7 @@ export interface IntakeHost extends Requester {
   readonly platform: Platform
   /** True if the client has the addresses of several nodes. */
   readonly roams: boolean
+  readonly positions: Positions
   observe(timestamp: bigint): void
   changed(): void
   /** Called when a node that was behind has received an entry. */
@@ -140,6 +142,9 @@ export class Intake {
     const table = this.#table
     const unverified = new Set<string>()
     const gone: Version[] = []
+    // While the device goes back with its node, it has the lost position too.
+    const mark =
+      this.hello.position && this.#host.positions.all.length === 1 ? 'missing' : undefined
     for (const path of missing) {
       const stored = table.get(path)
       // A large delete would take a request for each entry.
@@ -162,7 +167,10 @@ export class Intake {
     for (const stored of gone) {
       const { path } = stored
       if (!left && !this.isConditional(path))
-        this.#offer(deletion(path, timestampOf(stored), this.hello.node, table.nowMs()), false)
+        this.#offer(
+          { ...deletion(path, timestampOf(stored), this.hello.node, table.nowMs()), mark },
+          false,
+        )
       else if (table.get(path) === stored) this.#evictGone(stored, left)
     }
     taken?.(missing)

@@ -18,9 +18,10 @@ export interface Version extends Visible, Pick<Entry, 'pending' | 'refused'> {
   own?: readonly OwnWrite[] | undefined
   /**
    * `deleted`: a node has reported or acknowledged this delete, whereas other tombstones only hide a missing entry.
+   * `missing`: a lone node that has lost nothing no longer lists the entry, so it was deleted at an unknown time.
    * `computed`: the device has applied its patch or addition to a version that may have been outdated.
    */
-  mark?: 'deleted' | 'computed' | undefined
+  mark?: 'deleted' | 'missing' | 'computed' | undefined
 }
 
 /** Orders the versions of a path: by their timestamps, and a delete after a write with the same timestamp. */

@@ -325,7 +325,7 @@ export class Device implements Users {
     })
   }
 
-  /** Withdraws the reports of the device, and of the refused writes and copies that an erase discards, if connected. */
+  /** If connected, withdraws the reports of the device and its refused writes, and reports its erased copies. */
   reportErase(): void {
     if (this.#current === undefined) return
     const { stored, outbox, setAside } = this.#current

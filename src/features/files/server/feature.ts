@@ -51,6 +51,7 @@ export async function fileFeature(context: NodeContext): Promise<BuiltInFeature>
   return {
     name: 'files',
     operations,
+    hasFiles: async (entry) => files?.hasFiles(entry) ?? true,
     attach(given) {
       parts = given
       parts.links.extend((sync) => files?.extension((link) => isLeader(sync, link)) ?? REFUSING)

@@ -1,0 +1,150 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
+import { scratchDir } from '../../cli/command.ts'
+import { tablet } from '../../client/offline/tablet.ts'
+import { append, GLOB, open, textAt } from '../../client/yjs/editor.ts'
+import { photo } from '../../features/files/scene.ts'
+import { releasedClient } from '../../released/builds.ts'
+import { read } from '../../repo/sources.ts'
+import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
+import { emptied, keep, LoneNode, said } from './scene.ts'
+
+test('an addition waits on its device for the lost entry, and --wait for the device', async () => {
+  const { node, device } = await emptied({}, { n: 10 })
+  await (await device.start()).add('notes/1', { n: -1 })
+  expect((await device.visit(node)).sync.state.refused).toHaveLength(1)
+  await device.start()
+  await node.start()
+  expect(await node.recover()).toMatchObject(said(1, /^absent\ta device\t\t1 copy/))
+  const waiting = node.recover('--wait')
+  await device.visit(node)
+  expect(await waiting).toMatchObject({ code: 0 })
+  await expect.poll(() => node.dataAt('notes/1')).toEqual({ n: 9 })
+})
+
+test('the commands of the manual recover an entry', async () => {
+  const { node, device } = await emptied()
+  const client = await device.visit(node)
+  for (const [, command] of read('docs/operate/backup.md').matchAll(
+    /^skerry (recover --devices.*)$/gm,
+  ))
+    expect(await node.ask(...command!.split(' '))).toMatchObject(said(0, /1 added/))
+  expect((await client.get('notes/1'))?.data).toBe('a day of work')
+})
+
+test('after a restart, the only further request goes out before the time is answered', async () => {
+  const events: string[] = []
+  class Observed extends WebSocket {
+    #held: (() => void) | undefined
+    override send(text: string): void {
+      events.push(...(text.match(/"op":"recover","path":"\w+"/g) ?? []))
+      // A client that waited for the time would never get it.
+      if (text.includes('"path":"time"') && events.length === 0) this.#held = () => super.send(text)
+      else super.send(text)
+      if (text.includes('"op":"recover"')) this.#held?.()
+    }
+  }
+  const [node, device] = [await LoneNode.open(), tablet({ keep })]
+  await (await device.visit(node)).set('notes/1', 1)
+  await node.start()
+  await device.visit(node, { WebSocket: Observed })
+  expect(events).toEqual(['"op":"recover","path":"position"'])
+})
+
+test('a sale of a client of 0.5.0 arrives at once, and its addition after the recovery', async () => {
+  const { node, device } = await emptied({}, { n: 10 })
+  await device.visit(node)
+  const { connect } = await releasedClient('5e9ff9c4')
+  const till = connect(node.url, { offline: 'till', directory: scratchDir(), WebSocket })
+  onTestFinished(() => till.close())
+  await till.sync.caughtUp()
+  await till.batch([
+    { op: 'set', path: 'sales/1', data: 'a lamp' },
+    { op: 'add', path: 'notes/1', data: { n: -1 } },
+  ])
+  await expect.poll(() => node.dataAt('sales/1')).toBe('a lamp')
+  expect(await node.recover()).toMatchObject({ code: 0 })
+  await till.sync.retry()
+  await expect.poll(() => node.dataAt('notes/1')).toEqual({ n: 9 })
+})
+
+test('a recovery fails if its device leaves before a file has arrived', async () => {
+  const [node, device] = [await LoneNode.open(), tablet({ keep })]
+  let client = await device.visit(node)
+  await client.set('notes/1', { photo: await client.files.put(photo().blob) })
+  await client.sync.caughtUp()
+  await node.startEmpty()
+  vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')))
+  onTestFinished(() => void vi.unstubAllGlobals())
+  client = await device.visit(node)
+  const recovering = node.recover()
+  await expect.poll(() => client.sync.state.setAside).toBe(0)
+  await client.close()
+  expect(await recovering).toMatchObject(said(1, /^no file\tnotes\/1/m))
+})
+
+test('a lost delete of many entries is listed, but not the entries that the node has lost', async () => {
+  const [node, device] = [await LoneNode.open(), tablet({ keep })]
+  await Promise.all(Array.from({ length: 101 }, (_, n) => node.state.set(`notes/${n}`, n)))
+  await device.visit(node)
+  const restore = await node.snapshot()
+  await node.startEmpty()
+  await device.visit(node)
+  await restore()
+  await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(0, /^No connected device/))
+
+  await node.state.delete('notes/*')
+  await device.visit(node)
+  await restore()
+  await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(1, /101 conflict/))
+  expect(await node.recover('--overwrite')).toMatchObject(said(0, /101 deleted/))
+  expect(await node.state.list('notes/*')).toHaveLength(0)
+})
+
+test('a document that was compacted since the backup returns with the later edits', async () => {
+  const [node, device] = [await LoneNode.open(), tablet({ keep: [GLOB] })]
+  const client = await device.visit(node)
+  await append(client, 'a', 'b')
+  const restore = await node.backup()
+  await append(client, 'c')
+  expect(await (await open(client)).provider.compact()).toBe(true)
+  await restore()
+  await append(await device.visit(node), 'd')
+  expect(await node.recover()).toMatchObject({ code: 0 })
+  expect(await textAt(node.server)).toMatch(/^ab(cd|dc)$/)
+})
+
+test('--overwrite keeps what an open editor has typed since the loss', async () => {
+  const node = await LoneNode.open()
+  const client = await tablet({ keep: [GLOB] }).visit(node)
+  const editor = await open(client)
+  await editor.save('before')
+  const port = Number(new URL(node.url).port)
+  await node.server.close()
+  await expect.poll(() => client.sync.state.online).toBe(false)
+  await editor.save(' during')
+  await node.startEmpty({ port })
+  await client.sync.caughtUp()
+  await editor.save(' after')
+  await editor.provider.destroy()
+  expect(await node.recover('--overwrite')).toMatchObject({ code: 0 })
+  expect(await textAt(node.server)).toBe('before during after')
+})
+
+test.skipIf(whyNoRedis())('a node on an emptied Redis gets its entries back', async () => {
+  const [first, second] = [await RedisServer.start(), await RedisServer.start()]
+  for (const redis of [first, second]) onTestFinished(() => redis.stop())
+  const [node, device] = [
+    await LoneNode.open({ data: undefined, redis: first.url }),
+    tablet({ keep }),
+  ]
+  await (await device.visit(node)).set('notes/1', 1)
+  await node.start()
+  expect((await device.visit(node)).sync.state.setAside).toBe(0)
+  await node.startEmpty({ data: undefined, redis: second.url })
+  await device.visit(node)
+  expect(await node.recover()).toMatchObject(said(0, /1 added/))
+  expect(await node.dataAt('notes/1')).toBe(1)
+})
