@@ -132,6 +132,8 @@ export class Offer {
       // Additions that arrive until then would be dated after it, though it may include them.
       stamp > store.time() && "the copy is dated after the node's time; try again later",
     ].find((each) => typeof each === 'string')
+    if (decision?.dryRun && !decision.drop && !obstacle && data)
+      await state.tryAll([{ op: 'set', path, data, by: writerIn({ principal: this.#writer }) }])
     return { ...lack, copy, entry, obstacle }
   }
 

@@ -56,7 +56,7 @@ test('a sale of a client of 0.5.0 arrives at once, and its addition after the re
   await device.visit(node)
   const { connect } = await releasedClient('5e9ff9c4')
   const till = connect(node.url, { offline: 'till', directory: scratchDir(), WebSocket })
-  onTestFinished(() => till.close())
+  onTestFinished(async () => void (await till.close()))
   await till.sync.caughtUp()
   await till.batch([
     { op: 'set', path: 'sales/1', data: 'a lamp' },
@@ -133,7 +133,9 @@ test('--overwrite keeps what an open editor has typed since the loss', async () 
   expect(await textAt(node.server)).toBe('before during after')
 })
 
-test.skipIf(whyNoRedis())('a node on an emptied Redis gets its entries back', async () => {
+test('a node on an emptied Redis gets its entries back', async (context) => {
+  const why = whyNoRedis()
+  if (why) context.skip(why)
   const [first, second] = [await RedisServer.start(), await RedisServer.start()]
   for (const redis of [first, second]) onTestFinished(() => redis.stop())
   const [node, device] = [

@@ -232,6 +232,7 @@ test('filters apply to copies', async () => {
   }
   await node.start(node.data, { filters: { 'notes/*': { write: refuse } } })
   await device.visit(node)
+  expect(await node.recover('--dry-run')).toMatchObject(said(0, /^skipped.*no notes today/))
   expect(await node.recover()).toMatchObject(said(1, /^skipped.*no notes today/))
   await node.start(node.data, { filters: { 'notes/*': { read: (_, entry) => entry } } })
   await device.visit(node)
