@@ -27,6 +27,8 @@ export async function writeAccessFiles(folder: string): Promise<Record<string, s
     writeFileSync(`${folder}/${name}`, text, { mode: 0o600 })
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   save('passwords.txt', people.map(({ name }) => `${name} ${passwords[name]}\n`).join(''))
+  // The record of all ids ever used keeps a newcomer from inheriting a former user's data.
+  save('tokens.json.state', JSON.stringify({ usedIds: Object.keys(users) }))
   save('tokens.json', JSON.stringify({ roles, people }, null, 2))
   return passwords
 }

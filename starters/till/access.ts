@@ -33,5 +33,7 @@ export async function writeAccessFiles(): Promise<void> {
   mkdirSync('data', { recursive: true, mode: 0o700 })
   save('shop.token', token)
   save('passwords.txt', `ada ${ada}\nmanager ${manager}\n`)
+  // The record of all ids ever used keeps a newcomer from inheriting a former user's data.
+  save('tokens.json.state', JSON.stringify({ usedIds: file.people.map(({ name }) => name) }))
   save('tokens.json', JSON.stringify(file, null, 2))
 }

@@ -19,7 +19,9 @@ const PATIENCE = { timeout: 90_000 }
 
 async function skerry(dir: string, words: string): Promise<void> {
   const args = words.split(' ').map((word) => (word.startsWith('data/') ? join(dir, word) : word))
-  expect(await run(args)).toMatchObject({ code: 0 })
+  const { code, stderr } = await run(args)
+  expect(code).toBe(0)
+  expect(stderr).not.toContain('Warning')
 }
 
 function passwordIn(dir: string, name: string): string {
@@ -172,8 +174,32 @@ test(
 
     await skerry(dir, 'person remove bob --token-file data/tokens.json')
     await shows('Your sign-in has ended')
+    await signIn(page, 'ada', 'wrong')
+    await shows('Not signed in')
+    expect(await page.getByLabel('Your name').inputValue()).toBe('ada')
     await signIn(page, 'ada', passwordIn(dir, 'ada'))
     await texts('nav button').toHaveLength(3)
     expect(browser.failures).toEqual([])
+  },
+)
+
+test(
+  'in Chromium: Discard keeps the refused description of a task that the user still has',
+  TIMEOUT,
+  async () => {
+    const dir = await newProject('board')
+    const access = join(dir, 'access.ts')
+    writeFileSync(access, readFileSync(access, 'utf8').replace("'write', ", ''))
+    const { link } = await start(dir, { PORT: '0' })
+    const { press, enter, shows, texts } = await signedIn(dir, link, 'bob')
+    await press('Redesign')
+    await enter('Description', 'Back on Monday', 'Escape')
+    await texts('[role=alert] button').toEqual(['Try again'])
+    await press('Redesign')
+    await enter('Title', 'Refused', 'Escape')
+    await press('Discard')
+    await texts('[role=alert] button').toEqual(['Try again'])
+    await press('Redesign')
+    await shows('Back on Monday')
   },
 )

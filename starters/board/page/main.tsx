@@ -42,9 +42,10 @@ function App() {
 
 function SignIn() {
   const ended = localStorage.token ? 'Your sign-in has ended. Unsent changes stay here.' : ''
+  const [name, setName] = useState('')
   const [problem, submit, isWaiting] = useActionState(async (_: string, form: FormData) => {
     try {
-      await signIn(String(form.get('name')).trim(), String(form.get('password')))
+      await signIn(name.trim(), String(form.get('password')))
       return ''
     } catch (error) {
       return `Not signed in: ${(error as Error).message}.`
@@ -56,7 +57,15 @@ function SignIn() {
       <h1>Welcome to Board</h1>
       {problem && <p role="alert">{problem}</p>}
       <label>
-        Your name <input name="name" autoComplete="username" required autoFocus />
+        Your name
+        <input
+          name="name"
+          value={name}
+          onChange={({ target }) => setName(target.value)}
+          autoComplete="username"
+          required
+          autoFocus
+        />
       </label>
       <label>
         Password <input name="password" type="password" autoComplete="current-password" required />

@@ -11,6 +11,8 @@ function taskOf(path: string) {
   return `teams/${team}/tasks/${id}` as const
 }
 
+const isText = (path: string) => path.split('/')[2] === 'texts'
+
 /** Tells the user of writes that went wrong, which may be hours after they were made. */
 export function Notices() {
   const { refused, overruled, conflicts = [], storage = 'lasting' } = useSync(client)
@@ -44,15 +46,21 @@ export function Notices() {
 /** The refused writes of a task build on each other, so they are discarded together. */
 function Refused({ writes }: { writes: RefusedWrite[] }) {
   const [{ write, error }] = writes
-  const reason = error.status === 403 ? 'you have no access to its team' : error.message
-  const discard = () => Promise.all(writes.map((each) => sync.dismiss(each.write.path, 'refused')))
+  const { roles } = useSync(client)
+  const task = useWatch(client, taskOf(write.path))
+  const hasLeft = roles && !roles.includes(`member:${write.path.split('/')[1]}`)
+  const reason = hasLeft ? 'you have no access to its team' : error.message
+  // Later edits of a description need the refused ones, so those stay while the user has the task.
+  const isGone = hasLeft || (task.complete && !task.value)
+  const paths = writes.map((each) => each.write.path).filter((path) => isGone || !isText(path))
+  const discard = () => Promise.all(paths.map((path) => sync.dismiss(path, 'refused')))
   return (
     <p role="alert">
       <span>
         Your change to <Title path={write.path} /> was refused: {reason}.
       </span>
       <button onClick={() => sync.retry().catch(report)}>Try again</button>
-      <button onClick={() => discard().catch(report)}>Discard</button>
+      {paths.length > 0 && <button onClick={() => discard().catch(report)}>Discard</button>}
     </p>
   )
 }
@@ -66,7 +74,7 @@ interface LostEditsProps {
 /** When two users change the same field, the later edit wins. This shows the values that lost. */
 function LostEdits({ list, edits, text }: LostEditsProps) {
   // The provider of a description recovers its lost edits, so those must not be dismissed.
-  const paths = new Set(edits.map(({ path }) => path).filter((path) => !path.includes('/texts/')))
+  const paths = new Set(edits.map(({ path }) => path).filter((path) => !isText(path)))
   return [...paths].map((path) => {
     const values = edits
       // The data of a batch is its list of writes.
