@@ -164,7 +164,7 @@ describe('a database that the browser has closed and emptied', () => {
 
   test('is not opened again after the close of its storage', async () => {
     const { storage } = await closed()
-    storage.storage.close()
+    await storage.storage.close()
     await expect(storage.outgoing()).rejects.toThrow('closed')
   })
 

@@ -84,7 +84,7 @@ test('a long outbox on a full disk is delivered again only after growing pauses'
   onTestFinished(() => {
     append.mockRestore()
     outbox.close()
-    storage.storage.close()
+    void storage.storage.close()
   })
   await Promise.all(
     Array.from({ length: 150 }, (_, n) => outbox.write([{ op: 'set', path: `s/${n}`, data: n }])),

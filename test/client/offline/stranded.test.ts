@@ -1,5 +1,7 @@
 import { readFile, readdir } from 'node:fs/promises'
 import { expect, test } from 'vitest'
+import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import { Deferred } from '../../../src/core/deferred.ts'
 import { runningNode } from '../../server/running.ts'
 import { NOWHERE, tablet } from './tablet.ts'
 
@@ -32,3 +34,33 @@ test.each([true, 'named'])(
     expect(advised.sync.state.stranded).toEqual([])
   },
 )
+
+test("close() waits for another user's storage that is being opened", async () => {
+  const engines = new Map<string, MemoryEngine>()
+  const open = async (name: string) =>
+    engines.get(name) ??
+    engines.set(name, Object.assign(new MemoryEngine(), { lasts: true })).get(name)!
+  const till = tablet({ offline: 'till', storage: open })
+  for (const token of ['first', 'second'])
+    await (await till.start(undefined, { token })).set('sales/1', token)
+
+  const [asked, allowed] = [new Deferred<void>(), new Deferred<void>()]
+  const order: string[] = []
+  const storage = async (name: string) => {
+    if (/\d$/.test(name)) {
+      asked.resolve()
+      await allowed.promise
+      order.push('opened')
+    }
+    return open(name)
+  }
+  const client = await till.start(undefined, { token: 'first', storage })
+  await asked.promise
+  // Until the first attempt to connect has failed, close() waits for that too.
+  await expect.poll(() => client.sync.state.lastError).toBeDefined()
+  const closed = client.close().then(() => order.push('closed'))
+  await new Promise((resolve) => setImmediate(resolve))
+  allowed.resolve()
+  await closed
+  expect(order).toEqual(['opened', 'closed'])
+})

@@ -6,6 +6,9 @@ import { ENCRYPTED_KEY, STORAGE_MAP_KEY, type StorageMap, type Tables } from '..
 import { type Connect, Storage, type WithEviction } from '../storage/storage.ts'
 import { UserStorage } from './user-storage.ts'
 
+/** Limit on the wait for databases that are still opening, since a browser may never open one. */
+const MAX_CLOSE_MS = 5000
+
 /** The databases of a device, and the stored map of their owners. Each is opened at its first use. */
 export class Storages {
   readonly #host: OfflineHost
@@ -78,7 +81,12 @@ export class Storages {
 
   async close(): Promise<void> {
     for (const database of this.#databases.values()) await database.compactIfDue()
-    for (const database of this.#databases.values()) database.close()
+    // A database that is still opening would create files after the client has closed.
+    const closed = Promise.all(Array.from(this.#databases.values(), (each) => each.close()))
+    await new Promise<void>((resolve) => {
+      const cancel = this.#host.platform.after(MAX_CLOSE_MS, resolve)
+      void closed.then(cancel).then(resolve)
+    })
   }
 
   /** Resolves to false if the map was read and changed, but could not be saved. */

@@ -174,10 +174,11 @@ export class Storage {
     })
   }
 
-  close(): void {
+  /** Resolves once an engine that is still opening has been closed too. */
+  async close(): Promise<void> {
     this.#isClosed = true
     this.#compactTimer.cancel()
-    void this.#opening?.then((engine) => engine.close()).catch(() => undefined)
+    await this.#opening?.then((engine) => engine.close()).catch(() => undefined)
   }
 
   /** Runs a transaction. If the storage engine has been closed, reopens it and tries once more. */
