@@ -323,7 +323,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const texts = events.map((item) => {
       const text = this.#textOf(item.event)
       if (othersIn(item, ['event', 'key']).length > 0)
-        report(batchItemMistake(typeof item.event === 'string'), this.doubt)
+        report(batchItemMistake(typeof item.event === 'string', item.key !== undefined), this.doubt)
       return { key: item.key, text }
     })
     return this.putTexts(texts, level)

@@ -70,6 +70,7 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
   'swapped letters': ['R.RR.', 'delete', GLOB, { where: { 'pirce.net': { notIn: [9, 10] } } }],
   'a similar field with other values': ['W.WRR', 'delete', GLOB, { where: { staus: { ne: 'a' } } }],
   'a field two edits away': ['W.WRR', 'delete', GLOB, { where: { Staus: { ne: 'open' } } }],
+  'a numbered field': ['W.WRR', 'delete', GLOB, { where: { status2: { ne: 'open' } } }],
   'a short similar field': ['W.WRR', 'delete', GLOB, { where: { kint: { ne: 'secret' } } }],
   'a field of some entries': ['+.+++', 'delete', GLOB, { where: { status: { ne: 'open' } } }],
   'a subtree': ['RRRRR', 'delete', 'tasks/**'],
@@ -315,7 +316,7 @@ describe('events and cluster', () => {
     send(node, `POST _skerry/${route}`, body, headers)
   const refused: Record<string, (node: Server) => Promise<unknown>> = {
     'a bare record in a batch': post('events/batch', [record]),
-    'a bare record in putMany': (node) => node.events.putMany([{ key: generateKey(), ...record }]),
+    'a bare record in putMany': (node) => node.events.putMany([record as never]),
     'a misspelt id in a body': post('cluster/leave', { nodeId: 'gone' }),
     'a misspelt id in a URL': post('cluster/drain?ID=gone'),
     'a member under any name': post('cluster/reset', { who: 'other' }),
@@ -352,6 +353,17 @@ describe('events and cluster', () => {
     await post('cluster/leave?id=other')(node)
     expect(node.cluster.status().members.map(({ id }) => id)).toEqual(['own'])
     expect((await node.events.scan().next()).done).toBe(true)
+  })
+
+  test('store a text with its key, although the sender keeps another field beside them', async () => {
+    const { node, logged } = await member(false)
+    const row = () => ({ key: generateKey(), event: 'a line of a log', offset: 7 })
+    await node.events.putMany([row()])
+    await post('events/batch', [row()])(node)
+    const stored: unknown[] = []
+    for await (const { event } of node.events.scan()) stored.push(event)
+    expect(stored).toEqual(['a line of a log', 'a line of a log'])
+    expect(logged).toContainEqual(expect.stringContaining('stores only'))
   })
 
   test('warn once of doubtful calls, and refuse them under strict', async () => {

@@ -12,10 +12,11 @@ export function eventMistake(event: unknown): Mistake | undefined {
  * Describes an item of a batch that has fields besides `event` and `key`.
  * @param isText true if the event is a string, and so is probably the type of the record around it
  */
-export function batchItemMistake(isText: boolean): Mistake {
+export function batchItemMistake(isText: boolean, hasKey: boolean): Mistake {
   return {
     message:
       'a batch of events stores only "event" and "key" of each item; wrap the whole record: {"event":{…}}',
-    isCertain: isText,
+    // A sender that makes keys knows the format, and may keep its own fields beside a line of text.
+    isCertain: isText && !hasKey,
   }
 }

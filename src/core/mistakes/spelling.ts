@@ -39,6 +39,8 @@ export function meantField(clause: Clause, data: string, fields: Fields): string
     for (const name of fieldsIn(outer).keys()) {
       if (name === typed || Math.min(name.length, typed.length) < MIN_LETTERS) continue
       if (!isOneOff(typed, name) && !isTransposed(typed, name)) continue
+      // Numbered fields, such as `seen2026` and `seen2027`, differ on purpose.
+      if (name.replace(/\d/g, '') === typed.replace(/\d/g, '')) continue
       const meant = names.map((each, at) => (at === depth ? name : each))
       const keys = keysAt(fields, meant.map((each) => JSON.stringify(each)).join('.'))
       if (keys.some((key) => clause.operands.includes(key))) return meant.join('.')

@@ -79,7 +79,7 @@ function readItem(json: string, generateKey: KeyGenerator, doubt: Doubt): Replic
   }
   if (event === undefined) throw new Error('it has no "event"')
   if (key !== 'null' && jsonKind(key) !== 'string') throw new Error('its "key" is no text')
-  if (hasOthers) report(batchItemMistake(jsonKind(event) === 'string'), doubt)
+  if (hasOthers) report(batchItemMistake(jsonKind(event) === 'string', key !== 'null'), doubt)
   return {
     key: (JSON.parse(key) as string | null) ?? generateKey(),
     text: oneLine(event),
