@@ -39,8 +39,10 @@ export type { CommitLevel } from './core/commitment.ts'
 export type {
   Count,
   CountOptions,
+  CountQuery,
   Found,
   ListOptions,
+  ListQuery,
   SearchOptions,
   Where,
 } from './core/query/options.ts'

@@ -26,8 +26,10 @@ export type { Limit } from './state/rules/limit.ts'
 export type {
   Count,
   CountOptions,
+  CountQuery,
   Found,
   ListOptions,
+  ListQuery,
   SearchOptions,
   Where,
 } from './core/query/options.ts'

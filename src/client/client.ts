@@ -7,9 +7,9 @@ import { type Amounts, serializable } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import {
   type Count,
-  type CountOptions,
+  type CountQuery,
   type Found,
-  type ListOptions,
+  type ListQuery,
   withSource,
 } from '../core/query/options.ts'
 import {
@@ -240,10 +240,7 @@ export class Client {
    * @example
    * await client.list<Article>('articles/*', { where: { stock: { lt: 5 } }, orderBy: 'name', limit: 50 })
    */
-  async list<T = unknown>(
-    glob: string,
-    options?: ListOptions<NoInfer<T>>,
-  ): Promise<Found<Entry<T>>> {
+  async list<T = unknown>(glob: string, options?: ListQuery<NoInfer<T>>): Promise<Found<Entry<T>>> {
     const found = (await this.#read('list', this.#targetFor(glob, options))) as Found<Entry<T>>
     const mistake = listMistake(glob)
     this.#report(mistake)
@@ -258,7 +255,7 @@ export class Client {
    * @example
    * const { count, groups } = await client.count<Sale>('sales/*', { groupBy: 'shop', sum: 'cents' })
    */
-  async count<T = unknown>(glob: string, options?: CountOptions<NoInfer<T>>): Promise<Count> {
+  async count<T = unknown>(glob: string, options?: CountQuery<NoInfer<T>>): Promise<Count> {
     const target = this.#targetFor(glob, { ...options, count: true })
     const scope = this.#scope()
     assertText(target)
@@ -363,7 +360,7 @@ export class Client {
   /** Watches a query with the options of {@link Client.list}. `{ limit: 100 }` watches the newest 100 entries. */
   watch<T = unknown>(
     glob: string,
-    options: ListOptions<NoInfer<T>>,
+    options: ListQuery<NoInfer<T>>,
     listener?: (list: readonly Entry<T>[]) => void,
     failed?: (error: ClientError) => void,
   ): Watch<readonly Entry<T>[], ClientError>

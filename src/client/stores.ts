@@ -1,6 +1,6 @@
 import { backoffSpanMs } from '../core/backoff.ts'
 import type { FileReference } from '../core/file.ts'
-import type { ListOptions } from '../core/query/options.ts'
+import type { ExtendedListOptions, ListOptions } from '../core/query/options.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
 import { ClientError, clientError } from './error.ts'
@@ -44,7 +44,9 @@ export interface Seen<V> {
 }
 
 /** The options of `useWatch`. */
-export interface UseWatchOptions<T = unknown> extends ListOptions<T> {
+export type UseWatchOptions<T = unknown> = ListOptions<T> | HookOptions<T>
+
+interface HookOptions<T> extends ExtendedListOptions<T> {
   /**
    * True shows the previous list while that of new arguments loads, with `complete` and `live` false. No list is carried
    * across a change of user or client. Default false.
@@ -56,7 +58,7 @@ export function watchTarget(path: string, options: object | undefined): string {
   return targetFor(path, options && { ...options, keepPreviousValue: undefined })
 }
 
-export function keepsPrevious(options: UseWatchOptions | undefined): boolean {
+export function keepsPrevious(options: HookOptions<unknown> | undefined): boolean {
   return options?.keepPreviousValue === true
 }
 

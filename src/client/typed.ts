@@ -1,5 +1,5 @@
 import type { FeedChange, FollowOptions } from '../core/follow.ts'
-import type { Count, CountOptions, Found, ListOptions } from '../core/query/options.ts'
+import type { Count, CountQuery, Found, ListQuery } from '../core/query/options.ts'
 import type { Amounts as AnyAmounts } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
@@ -192,11 +192,11 @@ interface TypedMethods<S> {
   get<P extends string>(path: Known<S, P>): Promise<TypedEntry<DataAt<S, P>> | null>
   list<P extends string>(
     glob: Known<S, P>,
-    options?: NoInfer<ListOptions<DataAt<S, P>>>,
+    options?: NoInfer<ListQuery<DataAt<S, P>>>,
   ): Promise<Found<TypedEntry<DataAt<S, P>>>>
   count<P extends string>(
     glob: Known<S, P>,
-    options?: NoInfer<CountOptions<DataAt<S, P>>>,
+    options?: NoInfer<CountQuery<DataAt<S, P>>>,
   ): Promise<Count>
   set<P extends string, D = never>(
     path: Known<S, P>,
@@ -235,7 +235,7 @@ interface TypedMethods<S> {
   ): Watch<ValueAt<S, P>, ClientError>
   watch<P extends string>(
     glob: Known<S, P>,
-    options: NoInfer<ListOptions<DataAt<S, P>>>,
+    options: NoInfer<ListQuery<DataAt<S, P>>>,
     listener?: (list: ListAt<S, P>) => void,
     failed?: Failed,
   ): Watch<ListAt<S, P>, ClientError>

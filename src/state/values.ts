@@ -14,8 +14,10 @@ import type { Watch } from '../core/watch.ts'
 import {
   type Count,
   type CountOptions,
+  type CountQuery,
   type Found,
   type ListOptions,
+  type ListQuery,
   withSource,
 } from '../core/query/options.ts'
 import { cursorKeys } from '../core/query/cursor.ts'
@@ -136,7 +138,7 @@ export class ValueState {
    */
   async list<T = unknown>(
     glob: string,
-    options: ListOptions<NoInfer<T>> = {},
+    options: ListQuery<NoInfer<T>> = {},
   ): Promise<Found<VersionedEntry<T>>> {
     const entries = await this.text.list(glob, rangeOf(options as ListOptions))
     return withSource(
@@ -152,7 +154,7 @@ export class ValueState {
    * @example
    * const { count, groups } = await state.count<Sale>('sales/*', { groupBy: 'shop', sum: 'cents' })
    */
-  async count<T = unknown>(glob: string, options?: CountOptions<NoInfer<T>>): Promise<Count> {
+  async count<T = unknown>(glob: string, options?: CountQuery<NoInfer<T>>): Promise<Count> {
     const count = await this.text.count(glob, options as CountOptions)
     const hints = [...this.#checkRead('count', glob, options), ...(count.hints ?? [])]
     return hints.length > 0 ? { ...count, hints } : count
@@ -354,7 +356,7 @@ export class ValueState {
   /** Watches a part of a list, with the options of {@link ValueState.list}. */
   watch<T = unknown>(
     glob: string,
-    options: ListOptions<NoInfer<T>>,
+    options: ListQuery<NoInfer<T>>,
     listener?: (list: readonly StateEntry<T>[]) => void,
     failed?: (error: SkerryError) => void,
   ): Watch<readonly StateEntry<T>[], SkerryError>

@@ -1,6 +1,14 @@
 import { describe, expect, expectTypeOf, test } from 'vitest'
-import type { SyncState } from '../../src/client.ts'
+import type {
+  CountOptions,
+  CountQuery,
+  ListOptions,
+  ListQuery,
+  SyncState,
+  Where,
+} from '../../src/client.ts'
 import { skerryError } from '../../src/index.ts'
+import type { UseWatchOptions } from '../../src/react.ts'
 import { connected } from '../client/connected.ts'
 import { lineTo } from '../client/offline/tablet.ts'
 import { tokenFileOf } from '../rules/caller.ts'
@@ -64,6 +72,34 @@ test('a sync state with the fields of 0.5.0, such as a mock, compiles', () => {
   type Outbox = 'ready' | 'pending' | 'refused' | 'overruled' | 'stranded' | 'files'
   type Copy = 'storage' | 'noRoomFor' | 'complete' | 'loading'
   expectTypeOf<Pick<SyncState, Connection | Outbox | Copy>>().toExtend<SyncState>()
+})
+
+test('the fields that typed options name fit other options', async () => {
+  interface Task {
+    rank: number
+    tags: Record<string, boolean>
+  }
+  const { state } = await runningNode()
+  await state.set('tasks/1', { rank: 1, tags: { bug: true } })
+  const totals = <T>({ where, orderBy }: ListOptions<T>) =>
+    state.count<T>('tasks/*', { where, groupBy: orderBy })
+  const rows = <T>(options: ListOptions<T>) => state.list<T>('tasks/*', options)
+  const byGroup = ({ groupBy }: CountOptions<Task>) => rows<Task>({ orderBy: groupBy })
+  const byColumn = (orderBy: Exclude<keyof Where<Task>, '$or'>) => rows<Task>({ orderBy })
+  expect((await totals<Task>({ orderBy: 'rank' })).groups).toEqual([{ value: 1, count: 1 }])
+  expect(await byGroup({ groupBy: 'rank' })).toEqual(await byColumn('rank'))
+
+  type Untyped = ListOptions<ReturnType<typeof JSON.parse>>
+  expectTypeOf<(options: ListQuery<Task>) => void>().toBeCallableWith({} as Untyped)
+  expectTypeOf<(options: UseWatchOptions<Task>) => void>().toBeCallableWith({} as Untyped)
+
+  const where = { rank: 1, $or: [{ 'tags:keys': { has: 'bug' } }] }
+  const list: ListQuery<Task> = { where, orderBy: 'rank:desc,$path:asc' }
+  const count: CountQuery<Task> = { where: { 'tags:keys': { has: 'bug' } }, groupBy: 'tags:keys' }
+  expect(await state.list<Task>('tasks/*', list)).toHaveLength(1)
+  expect((await state.count<Task>('tasks/*', count)).groups).toEqual([{ value: 'bug', count: 1 }])
+  // @ts-expect-error -- a task has no labels
+  await state.list<Task>('tasks/*', { where: { 'labels:keys': { has: 'bug' } } })
 })
 
 test('skerryError takes true for a conditional permission', () => {
