@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
@@ -201,5 +201,28 @@ test(
     await texts('[role=alert] button').toEqual(['Try again'])
     await press('Redesign')
     await shows('Back on Monday')
+  },
+)
+
+test(
+  'in Chromium: a sign-out asks before it erases a task that the node has lost',
+  TIMEOUT,
+  async () => {
+    const dir = await newProject('board')
+    const env = { PORT: String(await freePort()) }
+    const { link, kill } = await start(dir, env)
+    const { browser, page, press, enter, shows, texts } = await signedIn(dir, link, 'bob')
+    await enter('Add a task', 'Made today')
+    await texts('.card:not(.pending) strong').toContain('Made today')
+
+    await kill()
+    rmSync(join(dir, 'data/node'), { recursive: true })
+    await start(dir, env)
+    await page.reload()
+    await signIn(page, 'bob', passwordIn(dir, 'bob'))
+    await shows(/^Online$/)
+    await press('Sign out')
+    await page.getByLabel('Password').waitFor()
+    expect(browser.failures).toEqual([expect.stringContaining('exist only on this device')])
   },
 )

@@ -33,8 +33,9 @@ export async function signOut() {
   // Let writes that are on their way arrive. The user decides on the rest.
   const timeout = new Promise((resolve) => setTimeout(resolve, 5000))
   if (client.sync.state.online) await Promise.any([client.sync.caughtUp(), timeout])
-  const { pending, refused } = client.sync.state
-  const unsent = pending + refused.length > 0
+  // `setAside` counts the entries that the node has lost, as after a restore.
+  const { pending, refused, setAside = 0 } = client.sync.state
+  const unsent = pending + refused.length + setAside > 0
   if (unsent && !confirm('Some changes exist only on this device. Discard them?')) return
   await client.erase({ unsent })
   delete localStorage.token
