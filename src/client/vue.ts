@@ -147,8 +147,15 @@ export function useWatch(
 export function useSync(client: MaybeRefOrGetter<Optional<Pick<Client, 'sync'>>>): Refs<SyncState> {
   const open = () => syncStore(toValue(client))
   // Only the fields that are named here get a ref.
-  const empty: SyncState = { ...UNCONNECTED, kept: undefined, roles: undefined }
-  return useStore(empty, { client }, open, (lastError) => ({ lastError }))
+  const empty = {
+    ...UNCONNECTED,
+    conflicts: [],
+    encrypted: undefined,
+    kept: undefined,
+    roles: undefined,
+    setAside: undefined,
+  } satisfies Record<keyof SyncState, unknown>
+  return useStore<SyncState>(empty, { client }, open, (lastError) => ({ lastError }))
 }
 
 /**

@@ -129,6 +129,17 @@ test("a watch drops the last user's list when the client connects as somebody el
   }
 })
 
+test('useSync has a ref for each field that the state gains later', async () => {
+  const { client } = await scriptedClient()
+  const scope = effectScope()
+  const refs = scope.run(() => useSync(client))!
+  const later = { encrypted: true, kept: {}, roles: ['editor'], setAside: 2 }
+  client.sync.change(later)
+  for (const [name, value] of Object.entries(later))
+    expect(refs).toHaveProperty([name, 'value'], value)
+  scope.stop()
+})
+
 test('a server renders the empty state, and opens no watch', async () => {
   const client = connected((await runningNode()).url)
   const watch = vi.spyOn(client, 'watch')
