@@ -65,7 +65,10 @@ function typeErrors(checked: readonly Block[]): string {
   return status === 0 ? '' : `exit ${status}\n${stdout}${stderr}`
 }
 
-const typed = blocks.filter(({ language }) => /^tsx?$/.test(language))
+// Getting started has single lines for the board, whose test compiles them in their files.
+const typed = blocks.filter(
+  ({ page, language }) => /^tsx?$/.test(language) && page !== 'docs/start.md',
+)
 
 test('each TypeScript block of the manual compiles in strict mode', () => {
   expect(typed.length).toBeGreaterThan(20)
