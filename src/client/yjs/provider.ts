@@ -274,10 +274,10 @@ export class SkerryProvider extends ProviderEmitter {
     if (isCurrent()) this.#checkAccess()
     if (isCurrent()) this.#read()
     if (this.#closedBy) return
+    this.#writer.checkConnection()
     const { online } = client.sync.state
     if (online !== this.#isOnline) {
       this.#isOnline = online
-      if (online) this.#writer.connected()
       this.emit('status', { status: online ? 'connected' : 'disconnected' })
     }
     this.#setSynced(isCurrent() && this.#watch.live && this.#watch.complete)

@@ -15,7 +15,12 @@ const MAX_BUFFERED = 100
 /** The outbox keeps every version of an entry, and the whole app shares its 10,000 places. */
 const OUTBOX = { delayPerWriteMs: 2, slowFrom: 4000, slowDelayMs: 60_000, limit: 7000 }
 
-/** Turns edits into writes. It overwrites one entry of its own until that is sealed, and then begins the next. */
+/**
+ * Turns edits into writes. It overwrites one entry of its own until that is sealed, and then begins the next.
+ *
+ * The versions of an entry are ordered only within one connection. After that, an earlier one wins if a node with a
+ * fast clock has dated it. So the content then goes to a new path too.
+ */
 export class Writer {
   /** False for a reader, who must write nothing. */
   hasEdited = false
@@ -26,7 +31,8 @@ export class Writer {
   #buffer: Uint8Array[] = []
   /** The writes under way, each with the edits that it is the first to carry. */
   readonly #writes = new Map<Promise<void>, readonly Uint8Array[]>()
-  #open: (Chunk & { path: string; node: string | undefined }) | undefined
+  #open: { chunk: Chunk; path: string; isInterrupted?: true } | undefined
+  #node: string | undefined
   #hasCopied = false
 
   constructor(host: ProviderHost, stored: StoredChunks, saved: () => void) {
@@ -77,16 +83,22 @@ export class Writer {
     this.#open = undefined
   }
 
-  connected(): void {
-    this.#hasCopied = false
+  /** Call it at each change of the sync state. */
+  checkConnection(): void {
+    const { node } = this.#host.client
+    if (node === this.#node) return
+    if (this.#node !== undefined && this.#open) this.#open.isInterrupted = true
+    if (node !== undefined) this.#hasCopied = false
+    this.#node = node
   }
 
   /** Starts all writes before it returns, so they belong to the present user. Resolves once all edits are stored. */
   async save(seal: boolean): Promise<void> {
     const { client, report } = this.#host
     const { online, storage } = client.sync.state
-    // Without an outbox, each node dates the writes by its own clock.
-    if (!storage && this.#open?.node !== client.node) this.abandonEntry()
+    this.checkConnection()
+    // Without an outbox, sealing the entry would wait for a connection.
+    if (!storage && !online && this.#open?.isInterrupted) this.abandonEntry()
     // Only a new edit brings back a document whose entries are all gone.
     if (this.#stored.hasVanished && !this.hasBuffered) this.abandonEntry()
     else if (this.#stored.mayLack && this.hasEdited) this.#addMissing()
@@ -119,11 +131,17 @@ export class Writer {
 
   #writeEntry(seal: boolean): void {
     const [open, edits] = [this.#open, this.#buffer.splice(0)]
-    const path = open?.path ?? this.#host.newPath()
-    const update = Y.mergeUpdatesV2(open ? [open.update, ...edits] : edits)
-    const chunk = { update, n: (open?.n ?? 0) + 1, sealed: seal || update.length >= SEAL_BYTES }
-    this.#open = chunk.sealed ? undefined : { ...chunk, path, node: this.#host.client.node }
-    this.#write(path, encode(chunk), edits)
+    const continued = open?.isInterrupted ? undefined : open
+    const path = continued?.path ?? this.#host.newPath()
+    const update = Y.mergeUpdatesV2(open ? [open.chunk.update, ...edits] : edits)
+    const n = (continued?.chunk.n ?? 0) + 1
+    const chunk = { update, n, sealed: seal || update.length >= SEAL_BYTES }
+    this.#open = chunk.sealed ? undefined : { chunk, path }
+    const isLastOverwrite = chunk.sealed && n > 1 && this.#node !== undefined
+    this.#write(path, encode(chunk), edits, isLastOverwrite)
+    // Sealing lets a compaction remove the former entry.
+    if (open?.isInterrupted && this.hasRoom)
+      this.#write(open.path, encode({ ...open.chunk, n: open.chunk.n + 1, sealed: true }), [])
   }
 
   /** Offline edits are unreadable without the text under them, which the node may lose meanwhile by a restore. */
@@ -137,8 +155,8 @@ export class Writer {
   }
 
   /** Does not wait for earlier writes, since each takes 5 s to resolve on a dead connection. */
-  #write(path: string, data: object, edits: readonly Uint8Array[]): void {
-    const { client, report } = this.#host
+  #write(path: string, data: object, edits: readonly Uint8Array[], isLastOverwrite = false): void {
+    const { client, report, isCurrent, newPath } = this.#host
     const settle = (error?: ClientError): void => {
       this.#writes.delete(done)
       // The outbox keeps and retries a refused write, and `StoredChunks` reports it.
@@ -150,7 +168,14 @@ export class Writer {
       if (!this.unsaved) this.#saved()
       if (error) throw error
     }
-    const done: Promise<void> = client.set(path, data).then(() => settle(), settle)
+    const done: Promise<void> = client
+      .set(path, data)
+      .then(async ({ outcome }) => {
+        // The connection may be dead already, and no later save will carry this content.
+        if (outcome === 'pending' && isLastOverwrite && isCurrent() && this.hasRoom)
+          await client.set(newPath(), data)
+      })
+      .then(() => settle(), settle)
     this.#writes.set(done, edits)
   }
 

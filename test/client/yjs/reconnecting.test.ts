@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest'
+import { runningNode } from '../../server/running.ts'
+import { ManualEnv } from '../../state/manual-env.ts'
+import { connected } from '../connected.ts'
+import { lineTo, tablet } from '../offline/tablet.ts'
+import { GLOB, open, textAt } from './editor.ts'
+
+class FastEnv extends ManualEnv {
+  override now(): bigint {
+    return BigInt(Date.now() + 600_000) * 1_000_000n
+  }
+}
+
+test.each(['before', 'after'])(
+  'an edit stays if its editor closes %s a failover from a node with a fast clock',
+  async (when) => {
+    const [fast, other] = [await runningNode({}, new FastEnv()), await runningNode()]
+    const line = await lineTo(fast)
+    const client = await tablet().visit({ url: [line.url, other.url] })
+    const { save, type, provider } = await open(client)
+    await save('a')
+    line.cut()
+    if (when === 'after') await expect.poll(() => client.node).toBe(other.store.nodeId)
+    type('b')
+    await provider.destroy()
+    await expect.poll(() => client.sync.state.pending).toBe(0)
+    for (const { path } of await other.state.list(GLOB))
+      await fast.store.merge([(await other.store.read(path))!], { peer: other.store.nodeId })
+    expect(await textAt(fast)).toBe('ab')
+  },
+)
+
+test.each([true, false])(
+  'a lost connection leaves no unsealed entry, with offline: %s',
+  async (offline) => {
+    const node = await runningNode()
+    const line = await lineTo(node)
+    const { save, provider } = await open(connected(line.url, { offline }))
+    await save('a')
+    line.cut()
+    await expect.poll(() => provider.synced).toBe(false)
+    line.heal()
+    await expect.poll(() => provider.synced).toBe(true)
+    await save('b')
+    await provider.destroy()
+    expect(await node.state.list(GLOB, { where: { sealed: false } })).toEqual([])
+    expect(await textAt(node)).toBe('ab')
+  },
+)
