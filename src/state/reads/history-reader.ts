@@ -186,6 +186,13 @@ export class HistoryReader {
     } while (before !== undefined)
   }
 
+  /** True if the last write of a stored entry may be an addition whose author this viewer must not learn. */
+  async hidesAuthor(entry: Entry, viewer: Viewer): Promise<boolean> {
+    if (countsOf(entry).length === 0) return false
+    const { path } = entry
+    return !this.showsPast(path, viewer) || timestampOf(entry) <= (await this.#clearedAt(path))
+  }
+
   /** Registers a callback to run when history is cleared, so that a feature can delete its copies of old values. */
   onClear(clear: (pattern: string) => Promise<void>): void {
     this.#clearHooks.push(clear)

@@ -7,7 +7,7 @@ import type { SequencedEntry } from '../../../../store/store.ts'
 import type { ReplicationPosition } from '../../../../sync/peers/lag.ts'
 import type { PeerStatus } from '../../../../sync/status.ts'
 import { assertMay, type Principal } from '../../../../server/access/access.ts'
-import { msOf, sideOf } from './preview.ts'
+import { msOf, sideOf, storedSideOf } from './preview.ts'
 import { Matcher } from './matcher.ts'
 import { isOnPage, searchIn } from './query.ts'
 import type { PagesSource } from './source.ts'
@@ -52,7 +52,7 @@ export async function differencesPage(
       const there = versionAtEndOfLink(await versionsOf(source, path, principal), peer)
       differences.push({
         path,
-        here: sideOf(inspector, here, principal),
+        here: await storedSideOf(inspector, change.entry, here, principal),
         there: there && sideOf(inspector, there, principal),
       })
     }

@@ -5,7 +5,7 @@ import { turnEnd } from '../../../../runtime/event-loop.ts'
 import { assertMay, type Principal } from '../../../../server/access/access.ts'
 import { lastBackupMs } from '../../../../server/backup/last.ts'
 import type { Store } from '../../../../store/store.ts'
-import { sideOf } from './preview.ts'
+import { storedSideOf } from './preview.ts'
 import type { PagesSource } from './source.ts'
 
 const MAX_WRITES = 8
@@ -31,7 +31,7 @@ export async function overviewPage(
     paths.add(path)
     const shown = await shownVersion(source, entry)
     if (shown === undefined) continue
-    const { atMs, by } = sideOf(source.inspector, shown, principal)
+    const { atMs, by } = await storedSideOf(source.inspector, entry, shown, principal)
     writes.push({ path, atMs, by, text: shown.data?.slice(0, PREVIEW_CHARACTERS) ?? null })
     if (writes.length === MAX_WRITES) break
   }

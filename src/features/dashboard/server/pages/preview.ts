@@ -27,3 +27,16 @@ export function sideOf(inspector: Inspector, entry: Entry, viewer: Viewer) {
   const text = (data?.length ?? 0) <= MAX_VALUE_CHARACTERS ? data : undefined
   return { atMs: msOf(timestampOf(entry)), origin: inspector.originOf(entry), by, via, text }
 }
+
+/** Like `sideOf`, for a version that was read from the store, and so still names authors that a cleared history hides. */
+export async function storedSideOf(
+  inspector: Inspector,
+  stored: Entry,
+  shown: Entry,
+  viewer: Viewer,
+) {
+  const side = sideOf(inspector, shown, viewer)
+  return side.by && (await inspector.history.hidesAuthor(stored, viewer))
+    ? { ...side, by: undefined }
+    : side
+}
