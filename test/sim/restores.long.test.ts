@@ -20,7 +20,7 @@ test('a shop that goes back with its leader: detected', () => {
       return { ...merged, beaten }
     },
   })
-  return expectFoundOut(restoresScenario({ open }), 'recovery', 23)
+  return expectFoundOut(restoresScenario({ open }), 'recovery')
 })
 
 test('a shop that does not report what it keeps: detected', () => {

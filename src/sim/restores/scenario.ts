@@ -161,6 +161,7 @@ class Restores {
     await this.#finish(machine.start())
     machine.store.watch((commit) => {
       this.#checkDirection(machine, commit)
+      if (machine !== this.#office) this.#checkPricesKept(machine, commit)
       for (const { entry, from } of commit.changes)
         if (from === '' && entry.via === machine.name) this.#owed.acknowledged(entry)
     })
@@ -197,6 +198,13 @@ class Restores {
       )
         this.#world.fail('direction', `${name} took ${say(entry)} from ${from} without a command`)
     }
+  }
+
+  /** A follower that goes back with its leader writes the old price anew, which the model takes for a later write. */
+  #checkPricesKept({ name }: SeasonMachine, { changes }: Commit): void {
+    for (const { entry } of changes)
+      if (entry.origin === name && entry.data !== null && entry.path.startsWith('prices/'))
+        this.#world.fail('recovery', `${name} replaced a price of the office by ${say(entry)}`)
   }
 
   /** Returns at the first moment at which the office finds all nodes in sync, and none has a finding. */
