@@ -16,10 +16,11 @@ export const MAX_OFFERED_COPIES = 500
  * A node's answer to an offered copy.
  *
  * - `keep`: the node may lack it.
+ * - `unreadable`: the user may not read it, so the node does not tell. The device keeps it.
  * - `release`: the node has not lost it.
  * - `reread`: it is not needed either, but the node's entry may differ, or lack its files.
  */
-export type CopyAnswer = 'keep' | 'release' | 'reread'
+export type CopyAnswer = 'keep' | 'unreadable' | 'release' | 'reread'
 
 export interface CopyReport {
   /** A secret id of the user's storage. */

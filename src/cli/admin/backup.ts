@@ -218,7 +218,7 @@ async function restore(dir: string, flags: RestoreFlags): Promise<void> {
     `Restored ${contentsOf(manifest)} to ${data}, as of ${new Date(manifest.taken).toLocaleString()}.`,
     ...(lacking > 0 ? [gaps] : []),
     OLD_FOLLOWERS,
-    'If the token file is an older copy too, first repeat the changes of roles since. Devices erase what their users may not read.',
+    'If the token file is an older copy too, first repeat the changes of users and roles since.',
     `Start the node with its usual options and --data ${shellWord(data)}. Then do what skerry status says.`,
     'Never run its old data directory beside it: both would claim to be the same node.',
   ])

@@ -96,7 +96,7 @@ function textOf(
     counts['no file'] > 0 &&
       'Some files have not arrived. Keep the app open on the devices that have them, or put them again.',
     erased.length > 0 &&
-      'Copies were erased at a sign-out, or for lack of a read permission. Those entries are lost unless another device had them.',
+      'Copies were erased at a sign-out, or because a read permission was revoked. Those entries are lost unless another device had them.',
     absent.length > 0 &&
       (drop
         ? 'After a drop, absent devices discard their copies when they connect.'

@@ -1,9 +1,9 @@
 import type { NodePosition } from '../../core/device-copies.ts'
 import { randomId } from '../../core/env.ts'
-import { EVERYONE, type Principal } from '../access/access.ts'
+import type { Principal } from '../access/access.ts'
 import { invalid, offerIn, reportIn, subscriptionIn } from './messages.ts'
 import { type Decision, Offer, type OfferParts } from './offer.ts'
-import type { DeviceReports } from './reports.ts'
+import { type DeviceReports, mayReport } from './reports.ts'
 import { runIdOf } from './starts.ts'
 import type { UploadParts } from './uploads.ts'
 
@@ -42,8 +42,8 @@ export class DeviceChannel {
   #sent: NodePosition | undefined
   /** The conflicts among the copies offered since the last report. */
   #conflicts = 0
-  /** The lost entries since then that the device may not set aside, as under an outdated token file. */
-  #unreadable = 0
+  /** The copies since then that the device erases, because a read permission was revoked. */
+  #revoked = 0
   #asked: { ticket: string; decision: Decision; resolve(isComplete: boolean): void } | undefined
   #cancelTimeout: (() => void) | undefined
 
@@ -121,7 +121,7 @@ export class DeviceChannel {
     const offer = new Offer(this.#parts, this.#socket.principal, { run, isReported }, decision)
     const answers = await offer.answer(copies)
     if (!isBrief) this.#conflicts += offer.conflicts
-    if (!isReported) this.#unreadable += offer.unreadable
+    this.#revoked += offer.revoked
     return JSON.stringify(answers)
   }
 
@@ -134,22 +134,22 @@ export class DeviceChannel {
       ...{ ...counts, conflicts: Math.min(this.#conflicts, counts.count), runs: runs.map(runIdOf) },
     }
     // It has an id of its own, so that the device's later reports don't replace it.
-    const unreadable = {
+    const revoked = {
       ...report,
-      device: `${report.device} unreadable`,
-      count: this.#unreadable,
+      device: `${report.device} revoked`,
+      count: this.#revoked,
       erased: true,
     }
-    this.#conflicts = this.#unreadable = 0
+    this.#conflicts = this.#revoked = 0
     // A full disk must not keep the device from reading.
     if (this.#mayReport) await reports.note(report).catch(failed)
-    if (this.#mayReport && unreadable.count > 0) await reports.note(unreadable).catch(failed)
+    if (this.#mayReport && revoked.count > 0) await reports.note(revoked).catch(failed)
     if (this.#asked?.ticket === version) this.#endAsking(true)
     return 'null'
   }
 
   get #mayReport(): boolean {
-    return this.#socket.principal.authenticated || this.#socket.principal === EVERYONE
+    return mayReport(this.#socket.principal)
   }
 
   /** Includes the user, so that nobody can withdraw or answer for another's report. */

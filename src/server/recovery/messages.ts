@@ -25,6 +25,8 @@ export interface Copy {
   readonly isCached: boolean
   /** True if the node may never have had exactly this data. */
   readonly isUnverified: boolean
+  /** True if its user could read it when it was set aside. */
+  readonly wasReadable: boolean
   /** A JSON array with the hashes of its files that the device lacks. */
   readonly lacks: string
 }
@@ -67,6 +69,7 @@ function copyIn(json: string): Copy {
     data: fields.get('deleted') === 'true' ? null : fields.get('data'),
     isCached: fields.get('cached') === 'true',
     isUnverified: fields.get('unverified') === 'true',
+    wasReadable: fields.get('wasReadable') === 'true',
     lacks: fields.get('lacks') ?? '[]',
   }
 }

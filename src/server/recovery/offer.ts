@@ -1,6 +1,6 @@
 import type { CopyAnswer, CopyChange } from '../../core/device-copies.ts'
 import { compare, type Entry, timestampOf } from '../../core/entry.ts'
-import { type Env, NS_PER_MS, randomId } from '../../core/env.ts'
+import { type Env, randomId } from '../../core/env.ts'
 import { SkerryError } from '../../core/errors.ts'
 import { filesIn } from '../../core/file.ts'
 import { recoveringClient } from '../../core/merge/merge.ts'
@@ -15,12 +15,16 @@ import { writerIn } from '../access/policy.ts'
 import { allowedScopes } from '../access/readable.ts'
 import { type Lack, lackOf } from './comparison.ts'
 import type { Copy } from './messages.ts'
+import { mayReport } from './reports.ts'
 import type { Fork, Starts } from './starts.ts'
 
 /** The most tries to write a copy whose entry changes between its comparison and its commit. */
 const MAX_TRIES = 5
 
 const MAX_SHOWN_CHARACTERS = 1000
+
+const UNREADABLE =
+  'its user may not read it, so it was not compared; grant that permission again, or drop it'
 
 export interface OfferParts {
   readonly state: State
@@ -53,8 +57,8 @@ interface Needed extends Lack {
 export class Offer {
   /** The number of kept copies that only `--overwrite` would write. */
   conflicts = 0
-  /** The number of copies that are newer than the node's data, but that their user may no longer read. */
-  unreadable = 0
+  /** The number of copies whose read permission was revoked after they were set aside. The device erases them. */
+  revoked = 0
   readonly #parts: OfferParts
   readonly #user: Principal
   readonly #fork: Fork
@@ -100,13 +104,10 @@ export class Offer {
   async #compare(copy: Copy): Promise<CopyAnswer | Needed> {
     const [{ state, store, env }, user, decision] = [this.#parts, this.#user, this.#decision]
     const { path, created, stamp, data } = copy
-    const isReadable = data
+    const isPermitted = data
       ? mayRead(user, path, { path, created, updated: stamp, origin: '', data })
       : user.may('read', path) || mayConditionally(user, 'read', path)
-    if (!isReadable || !state.isOpen(path, 'read')) {
-      if (data !== null && stamp / NS_PER_MS > this.#fork.lastWriteMs) this.unreadable++
-      return 'reread'
-    }
+    if (!isPermitted || !state.isOpen(path, 'read')) return this.#answerUnreadable(copy)
     const isShown = (await state.read(path, allowedScopes(user, path))) !== undefined
     const isFiltered = state.parts.rules.reader(path) !== undefined
     const mayBeHidden = !isShown && (isFiltered || !user.may('read', path))
@@ -135,6 +136,14 @@ export class Offer {
     if (decision?.dryRun && !decision.drop && !obstacle && data)
       await state.tryAll([{ op: 'set', path, data, by: writerIn({ principal: this.#writer }) }])
     return { ...lack, copy, entry, obstacle }
+  }
+
+  /** The permissions may have gone back with the data, so only an operator can give such a copy up. */
+  #answerUnreadable(copy: Copy): CopyAnswer | Needed {
+    if (copy.wasReadable) this.revoked++
+    // No operator hears of an anonymous visitor's copies.
+    if (copy.wasReadable || !mayReport(this.#user)) return 'reread'
+    return this.#decision ? { copy, obstacle: UNREADABLE } : 'unreadable'
   }
 
   #refusalOf({ path, data }: Copy, entry: Entry | undefined): string | undefined {

@@ -5,6 +5,7 @@ import { serial } from '../../core/serial.ts'
 import { readMetadata } from '../../store/reading.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
+import { EVERYONE, type Principal } from '../access/access.ts'
 
 /** A device beyond these limits keeps its copies, and reports again after each recovery. */
 const MAX_REPORTS_OF_USER = 1000
@@ -23,6 +24,11 @@ export interface DeviceReport {
   readonly runs: readonly string[]
   /** True if the copies are gone. The report stays until a recovery has listed it. */
   readonly erased?: boolean
+}
+
+/** False for an anonymous visitor of a node with tokens, who must not be able to raise a finding. */
+export function mayReport(user: Principal): boolean {
+  return user.authenticated || user === EVERYONE
 }
 
 /** Stores which devices have set entries aside, and the runs whose copies an operator has dropped. */
@@ -111,7 +117,7 @@ export class DeviceReports {
       kept.length > 0 &&
         `${counted(sum('count'), 'copy is', 'copies are')} set aside on ${holdersOf(kept)}.${unsaved}`,
       erased.length > 0 &&
-        `${counted(sum('count', erased), 'copy was', 'copies were')} erased on ${holdersOf(erased)}, at a sign-out or for lack of a read permission. If the token file is outdated, correct it before more devices connect.`,
+        `${counted(sum('count', erased), 'copy was', 'copies were')} erased on ${holdersOf(erased)}, at a sign-out or because a read permission was revoked.`,
     ]
       .filter(Boolean)
       .join(' ')

@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { run } from '../../cli/in-process.ts'
 import { Quota } from '../../client/offline/quota.ts'
 import { KEY } from '../../client/offline/sealed.ts'
 import { dataOf, tablet } from '../../client/offline/tablet.ts'
-import { outcome, stored, tokenOf } from '../../features/files/scene.ts'
+import { outcome, photo, stored, tokenOf } from '../../features/files/scene.ts'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'
 import { markersIn } from '../../support/markers.ts'
 import { runningNode } from '../running.ts'
@@ -152,10 +152,10 @@ test('copies outlast a node in memory and the start of encryption, and an erase(
 test('a fetched file stays with its copy, and a full device gives up copies last', async () => {
   const [node, quota] = [await LoneNode.open(), new Quota(Infinity)]
   const device = tablet({ keep, storage: quota.storage })
-  const photo = await stored(node.server, 'notes/photo')
+  const file = await stored(node.server, 'notes/photo')
   await node.state.set('notes/long', 'x'.repeat(20_000))
   let client = await device.visit(node)
-  await expect.poll(() => quota.rows.join()).toContain(`file ${photo.$file}`)
+  await expect.poll(() => quota.rows.join()).toContain(`file ${file.$file}`)
   await node.startEmpty()
   client = await device.visit(node)
   quota.bytes = quota.used
@@ -166,7 +166,7 @@ test('a fetched file stays with its copy, and a full device gives up copies last
   expect(await node.status()).toContain('only in memory')
   quota.bytes = Infinity
   expect(await node.recover()).toMatchObject(said(0, /2 added\./))
-  expect(await outcome(node.server, 'notes/photo', photo)).toBe('whole')
+  expect(await outcome(node.server, 'notes/photo', file)).toBe('whole')
 })
 
 test('copies need the present permissions of their user, and no other user has them', async () => {
@@ -195,7 +195,8 @@ test('copies need the present permissions of their user, and no other user has t
   const client = await device.visit(node, { keep: [] })
   await expect.poll(() => client.sync.state.setAside).toBe(1)
   expect(markersIn(device.directory, ['confidential'])).toEqual([])
-  expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, /1 added/))
+  await expect.poll(() => node.status()).toContain('1 copy was erased')
+  expect(await node.recover('--trust', 'ada')).toMatchObject(said(1, /^erased.*1 added/ms))
 })
 
 test('an offer writes nothing, and does not tell a hidden entry from a missing one', async () => {
@@ -215,9 +216,11 @@ test('an offer writes nothing, and does not tell a hidden entry from a missing o
   }
   const notes = ['notes/hidden', 'notes/deleted', 'notes/missing']
   expect(await offer(notes, { data: { owner: 'ada' } })).toContain('["keep","keep","keep"]')
-  expect(await offer(notes, { data: { owner: 'bob' } })).toContain('["reread","reread","reread"]')
+  expect(await offer(notes, { data: { owner: 'bob' } })).toContain(
+    '["unreadable","unreadable","unreadable"]',
+  )
   expect(await offer(notes, { deleted: true })).toContain('["release","release","release"]')
-  expect(await offer(['wages/1', 'wages/2'], {})).toContain('["reread","reread"]')
+  expect(await offer(['wages/1', 'wages/2'], {})).toContain('["unreadable","unreadable"]')
   expect(await node.dataAt('notes/missing')).toBeNull()
   expect(await offer(['notes/*'], { deleted: true })).toContain('MESSAGE_INVALID')
   expect(await offer(Array<string>(501).fill('notes/1'), {})).toContain('MESSAGE_INVALID')
@@ -249,6 +252,15 @@ test('the device of an anonymous visitor raises no finding', async () => {
   expect(await node.status()).not.toContain('set aside')
 })
 
+test('the device of an anonymous visitor keeps no copy that it may not read', async () => {
+  const { node, device } = await emptied()
+  const tokenFile = await tokenFileOf({})
+  const tokens = [{ name: 'boss', token: tokenOf('boss'), rights: boss }]
+  writeFileSync(tokenFile, JSON.stringify({ tokens, anonymous: [{ verbs: VERBS, paths: ['a'] }] }))
+  await node.start(node.data, { tokenFile })
+  expect((await device.visit(node, { keep: [] })).sync.state.setAside).toBe(0)
+})
+
 test('a copy that is set aside stays when a set replaces the restored entry', async () => {
   const [node, device] = [await LoneNode.open(), tablet({ keep })]
   await node.state.set('notes/1', 'monday')
@@ -263,13 +275,41 @@ test('a copy that is set aside stays when a set replaces the restored entry', as
   expect(await node.dataAt('notes/1')).toBe('monday, wednesday')
 })
 
-test('lost entries that an outdated token file takes off a device are reported', async () => {
-  const reading = (paths: string[]) => tokenFileOf({ boss, ada: [{ verbs: ['read'], paths }] })
-  const node = await LoneNode.open({ tokenFile: await reading(keep) })
-  const device = tablet({ token: tokenOf('ada') })
-  await node.state.set('notes/1', 1)
-  await device.visit(node, { keep })
-  await node.startEmpty({ tokenFile: await reading(['other/*']) })
-  expect((await device.visit(node)).sync.state.setAside).toBe(0)
-  expect(await node.status()).toContain('1 copy was erased on 1 device of ada')
+describe.each([
+  ['a path', { paths: ['notes/other'] }],
+  ['a row', { paths: keep, where: { team: 'old' } }],
+])('if an outdated token file hides %s', (_, outdated) => {
+  async function restored() {
+    const tokenFile = await tokenFileOf({ boss, ada: [{ verbs: VERBS, paths: keep }] })
+    const node = await LoneNode.open({ tokenFile })
+    const device = tablet({ token: tokenOf('ada'), keep })
+    let client = await device.visit(node)
+    const file = await client.files.put(photo().blob)
+    await client.set('notes/1', { team: 'new', text: 'a day of work', file })
+    await client.sync.caughtUp()
+    await node.startEmpty({
+      tokenFile: await tokenFileOf({ boss, ada: [{ verbs: VERBS, ...outdated }] }),
+    })
+    await device.visit(node, { keep: [] })
+    client = await device.start()
+    expect(await client.get('notes/1').catch(() => null)).toBeFalsy()
+    await device.visit(node, { keep: [] })
+    expect(await node.recover('--trust', 'ada')).toMatchObject(
+      said(1, /^skipped\tnotes\/1\tada\tits user may not read it/),
+    )
+    return { node, device, tokenFile }
+  }
+
+  test('the copy and its file return once the permission does', async () => {
+    const { node, device, tokenFile } = await restored()
+    await node.start(node.data, { tokenFile })
+    await device.visit(node)
+    expect(await node.recover()).toMatchObject(said(0, /1 added\./))
+  })
+
+  test('--drop takes the copy off the device', async () => {
+    const { node, device } = await restored()
+    expect(await node.recover('--drop')).toMatchObject(said(0, /1 dropped/))
+    expect(markersIn(device.directory, ['a day of work'])).toEqual([])
+  })
 })

@@ -78,7 +78,12 @@ export class RecoveryRequests {
         }
         const data = `{"run":${JSON.stringify(run)},"brief":${options.isBrief === true},"copies":[${texts.join()}]}`
         const answers = JSON.parse(await this.#ask('offer', data, options.ticket)) as CopyAnswer[]
-        const page: Record<CopyAnswer, SetAsideRow[]> = { keep: [], release: [], reread: [] }
+        const page: Record<CopyAnswer, SetAsideRow[]> = {
+          keep: [],
+          unreadable: [],
+          release: [],
+          reread: [],
+        }
         for (const n of texts.keys()) page[answers[n] ?? 'keep'].push(ofRun[at++]!)
         yield page
       }
@@ -113,8 +118,8 @@ function requestOf(step: string, data: string, ticket = ''): string {
 }
 
 function copyJson(row: SetAsideRow, { isBrief, files }: OfferOptions): string {
-  const { path, created, stamp, lost, isCached, isUnverified } = row
-  const head = `"path":${JSON.stringify(path)},"created":${created},"stamp":${stamp}`
+  const { path, created, stamp, lost, isCached, isUnverified, wasReadable } = row
+  const head = `"path":${JSON.stringify(path)},"created":${created},"stamp":${stamp}${wasReadable ? ',"wasReadable":true' : ''}`
   if (lost === null) return `{${head},"deleted":true,"unverified":${isUnverified}}`
   if (isBrief) return `{${head}}`
   const lacks = JSON.stringify(filesIn(lost).filter((hash) => !files?.has(hash)))

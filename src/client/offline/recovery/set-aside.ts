@@ -93,11 +93,18 @@ export class SetAside {
     this.greeted(hello)
     const link = this.#link
     if (!link || link.isSyncing) return undefined
-    const [saved, { position }] = [this.#parts.positions.all, link.requests]
-    if (position && saved.some(({ run, seq }) => run !== position.run || seq > position.seq))
-      return this.#inOrder(() => this.#check(link, hello))
-    this.#startSync(link, hello, saved)
+    if (this.#needsCheck(link)) return this.#inOrder(() => this.#check(link, hello))
+    this.#startSync(link, hello, this.#parts.positions.all)
     return undefined
+  }
+
+  /** Calls `then` once it is certain that the node has lost nothing. Unlike `open`, it needs no loaded table. */
+  async ifNothingLost(hello: Hello, then: () => void): Promise<void> {
+    this.greeted(hello)
+    const link = this.#link
+    if (!link || !this.#needsCheck(link)) return then()
+    const known = await link.requests.subscribe(this.#device, this.#parts.positions.all)
+    if (Array.isArray(known) && known.every(Boolean)) then()
   }
 
   lost(): void {
@@ -126,6 +133,11 @@ export class SetAside {
     this.#isClosed = true
     this.#timer.cancel()
     this.lost()
+  }
+
+  #needsCheck({ requests: { position } }: Link): boolean {
+    const saved = this.#parts.positions.all
+    return !!position && saved.some(({ run, seq }) => run !== position.run || seq > position.seq)
   }
 
   #startSync(link: Link, hello: Hello, checked: readonly NodePosition[]): void {
@@ -157,11 +169,11 @@ export class SetAside {
       .map((version) => this.#rowOf(version, lost))
     const [doubtful, kept, changed]: [SetAsideRow[], SetAsideRow[], SetAsideRow[]] = [[], [], []]
     for await (const page of requests.offer(confirmed, { isBrief: true })) {
-      doubtful.push(...page.keep)
+      doubtful.push(...page.keep, ...page.unreadable)
       changed.push(...page.reread)
     }
     for await (const page of requests.offer(doubtful, {})) {
-      kept.push(...page.keep)
+      kept.push(...page.keep.map((row) => ({ ...row, wasReadable: true })), ...page.unreadable)
       changed.push(...page.reread)
     }
     await stored.copies.add(kept)
@@ -213,10 +225,12 @@ export class SetAside {
     const all = await this.#read()
     if (!link?.isSyncing || link !== this.#link) return
     const { rights, recovers } = link.hello
-    const isReadable = ({ path }: SetAsideRow) => areCovered([path], rights?.read ?? [EVERYTHING])
-    const released = all.filter((row) => !isReadable(row))
+    const isRevoked = ({ path, wasReadable }: SetAsideRow) =>
+      wasReadable && !areCovered([path], rights?.read ?? [EVERYTHING])
+    // A node that takes offers decides this itself, so that it can report the loss.
+    const released = recovers ? [] : all.filter(isRevoked)
     const options = { ticket, files: await this.#fileHashes() }
-    for await (const page of link.requests.offer(recovers ? all.filter(isReadable) : [], options)) {
+    for await (const page of link.requests.offer(recovers ? all : [], options)) {
       // The table gets these entries back first, in case the node loses them again.
       await this.#reread(link, [...page.release, ...page.reread])
       released.push(...page.release, ...page.reread)
