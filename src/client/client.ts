@@ -458,8 +458,8 @@ export class Client {
    * too, with SKERRY_CLIENT_ERASED as their `lastError`. While nobody is signed in, erases the data of all users.
    * @param options.unsent true to erase the caller's undelivered writes too
    * @param options.allUsers with `unsent`: true to erase the data and unsent work of all users. It needs no key.
-   * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost. The client then stays open, unless they were
-   * made during this call.
+   * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost, or under `strict` the entries of
+   * `sync.state.setAside`. The client then stays open, unless they arose during this call.
    * @throws SKERRY_ERASE_INCOMPLETE if data stays because of another user's unsent work; the client is closed
    * @throws SKERRY_USER_CHANGED, SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
    */

@@ -77,6 +77,7 @@ interface ResolvedClientOptions extends Target {
   readonly directory: string
   readonly device: boolean
   readonly usesTokens: boolean
+  readonly strict: boolean
   readonly warn: (message: string) => void
   /** Refuses a mistaken call, or warns of it. */
   readonly report: (mistake: Mistake | undefined) => void

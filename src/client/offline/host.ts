@@ -32,6 +32,7 @@ export interface OfflineHost extends Requester {
   readonly usesTokens: boolean
   /** True to also deliver the writes of earlier users of this device. */
   readonly device: boolean
+  readonly strict: boolean
   readonly status: SyncStatus
   /** Logs each message once. */
   readonly warn: (message: string) => void

@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
 import { run } from '../../cli/in-process.ts'
 import { Quota } from '../../client/offline/quota.ts'
 import { KEY } from '../../client/offline/sealed.ts'
@@ -141,12 +142,49 @@ test('copies outlast a node in memory and the start of encryption, and an erase(
   const client = await device.visit(node, { encryption: KEY })
   expect(client.sync.state.setAside).toBe(1)
   expect(markersIn(device.directory, ['a day of work', 'notes/1'])).toEqual([])
+  const warn = vi.spyOn(console, 'warn').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
   await client.erase()
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('entries that the node has lost'))
   await expect.poll(() => node.status()).toContain('1 copy was erased')
   expect(await node.recover('--dry-run')).toMatchObject(said(0, /^erased\ta device\t\t1 copy/))
   expect(await node.recover('--wait')).toMatchObject(said(1, /^erased/))
   expect(await node.status()).toContain('All is well')
   expect((await device.visit(node, { encryption: KEY })).sync.state.setAside).toBe(0)
+})
+
+test('under strict, neither the user nor a guest erases copies by accident', async () => {
+  const node = await LoneNode.open({ tokenFile: await tokenFileOf({ boss }) })
+  const device = tablet({ keep, strict: true, token: tokenOf('boss') })
+  await (await device.visit(node)).set('notes/1', 'a day of work')
+  await node.startEmpty()
+  const client = await device.visit(node)
+  await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
+  expect(await node.recover('--dry-run')).toMatchObject(said(0, /1 added/))
+
+  const guest = await device.start(undefined, { token: () => '' })
+  await expect(guest.erase({ unsent: true })).rejects.toMatchObject({
+    code: 'SKERRY_ERASE_INCOMPLETE',
+  })
+  expect(markersIn(device.directory, ['a day of work'])).toHaveLength(1)
+  await (await device.start()).erase({ unsent: true })
+  expect(markersIn(device.directory, ['a day of work'])).toEqual([])
+})
+
+test('under strict, erase() also fails while the entries are being compared', async () => {
+  const offers: string[] = []
+  class Stalling extends WebSocket {
+    override send(text: string): void {
+      if (text.includes('"path":"offer"')) offers.push(text)
+      else super.send(text)
+    }
+  }
+  const { node, device } = await emptied({ strict: true })
+  const client = await device.start(node, { WebSocket: Stalling })
+  await expect.poll(() => offers).toHaveLength(1)
+  await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
+  await client.erase({ unsent: true })
+  await expect.poll(() => node.status()).toContain('1 copy was erased')
 })
 
 test('a fetched file stays with its copy, and a full device gives up copies last', async () => {

@@ -6,6 +6,8 @@ import type { Storage } from '../storage/storage.ts'
 export class CopyStore {
   /** The copies for which the device has no room, by key. They last until a reload. */
   readonly unsaved = new Map<string, SetAsideRow>()
+  /** The number of entries that have yet to be compared with a node that has gone back. */
+  uncompared = 0
   readonly #storage: Storage
   #isSaving = false
 
@@ -16,6 +18,11 @@ export class CopyStore {
   async all(): Promise<SetAsideRow[]> {
     const stored = await this.#stored()
     return [...stored.filter(({ key }) => !this.unsaved.has(key)), ...this.unsaved.values()]
+  }
+
+  /** Counts the entries of which this device may have the last copy. */
+  async count(): Promise<number> {
+    return this.uncompared + (await this.all()).length
   }
 
   /** Stores these copies and the unsaved ones. Without room, they stay in memory. */

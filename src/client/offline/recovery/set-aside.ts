@@ -122,10 +122,11 @@ export class SetAside {
 
   /** Reports the copies that an erase is about to discard. */
   reportErase(): void {
-    if (this.#count === 0 || !this.#link?.hello.recovers) return
+    const count = this.#count + this.#parts.stored.copies.uncompared
+    if (count === 0 || !this.#link?.hello.recovers) return
     // The socket closes before the answer comes.
     this.#link.requests
-      .report({ device: this.#device, count: this.#count, unsaved: 0, runs: [], erased: true })
+      .report({ device: this.#device, count, unsaved: 0, runs: [], erased: true })
       .catch(() => undefined)
   }
 
@@ -142,6 +143,7 @@ export class SetAside {
 
   #startSync(link: Link, hello: Hello, checked: readonly NodePosition[]): void {
     link.isSyncing = true
+    this.#parts.stored.copies.uncompared = 0
     this.#parts.positions.advance(link.requests.position, checked)
     this.#parts.replica.opened(hello)
     if (this.#count > 0 || link.prompt !== undefined) this.#offerLater(link.prompt)
@@ -167,6 +169,7 @@ export class SetAside {
       // The device does not give up what another of its nodes has sent.
       .filter(({ node }) => !this.#host.roams || node === hello.node || node === '')
       .map((version) => this.#rowOf(version, lost))
+    stored.copies.uncompared = confirmed.length
     const [doubtful, kept, changed]: [SetAsideRow[], SetAsideRow[], SetAsideRow[]] = [[], [], []]
     for await (const page of requests.offer(confirmed, { isBrief: true })) {
       doubtful.push(...page.keep, ...page.unreadable)
@@ -177,6 +180,7 @@ export class SetAside {
       changed.push(...page.reread)
     }
     await stored.copies.add(kept)
+    stored.copies.uncompared = 0
     await this.#report(link)
     // The lost positions stay until the table has gone back, so that an interrupted check is repeated.
     this.#startSync(link, hello, [])

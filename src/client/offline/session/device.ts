@@ -40,6 +40,9 @@ const REOPEN_MS = 1000
 
 const KEY_ERROR = /^SKERRY_(ENCRYPTION_KEY_|STORAGE_ENCRYPTED|STORAGE_DAMAGED)/
 
+const COPIES_ERASED =
+  'erase() has discarded entries that the node has lost; check sync.state.setAside first, or set the option strict'
+
 const LAST_USER_SHOWN =
   "Skerry: the token function failed, so the last user's offline data is shown; return '' if nobody is signed in"
 
@@ -317,11 +320,12 @@ export class Device implements Users {
     return lasts()
   }
 
-  /** Counts the current user's undelivered writes and files. */
+  /** Counts the current user's undelivered writes and files, and under `strict` their set-aside copies. */
   countUnsent(): Promise<number> {
     return this.withSession(async (session) => {
       const later = await this.#storageAfter(session.stored)?.storage.read(WRITE_TABLES, unsentIn)
-      return (await session.countUnsent()) + (later ?? 0)
+      const copies = this.#host.strict ? await session.stored.copies.count() : 0
+      return (await session.countUnsent()) + (later ?? 0) + copies
     })
   }
 
@@ -428,7 +432,11 @@ export class Device implements Users {
   }
 
   async #erase(stored: UserStorage, options: EraseOptions): Promise<boolean> {
+    const copies = options.unsent ? 0 : await stored.copies.count()
+    // An app that only reads has no reason to expect a refusal, which would leave its user signed in.
+    if (copies > 0 && this.#host.strict) throw clientError('WRITES_UNSENT', copies)
     const isComplete = await stored.erase(options)
+    if (copies > 0) this.#host.warn(COPIES_ERASED)
     tellTabs(this.#host.platform, stored.name)
     // The next takeover finds spared work only by the map.
     if (isComplete) await this.#storages.unassign(stored.name)
