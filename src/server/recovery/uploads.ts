@@ -27,7 +27,7 @@ export async function awaitUploads(
   uploads: readonly Upload[],
 ): Promise<Upload[]> {
   const missing = new Set(uploads)
-  for (let stalledMs = 0; ; stalledMs += POLL_MS) {
+  for (let stalledMs = 0; ;) {
     for (const upload of missing) {
       const entry = await store.read(upload.path)
       if (entry && !(await hasFiles(entry))) continue
@@ -36,6 +36,9 @@ export async function awaitUploads(
     }
     const left = [...missing]
     if (stalledMs >= STALL_MS || !left.some((upload) => upload.mayArrive())) return left
-    await sleep(env, POLL_MS)
+    // Each round reads all missing entries, so pause for longer when there are many.
+    const pauseMs = POLL_MS + left.length
+    await sleep(env, pauseMs)
+    stalledMs += pauseMs
   }
 }
