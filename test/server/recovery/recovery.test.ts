@@ -2,9 +2,12 @@ import { writeFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { run } from '../../cli/in-process.ts'
+import { article, ARTICLES, browserOn } from '../../client/offline/catalogue.ts'
+import { ADA, reading, untilGreeted } from '../../client/offline/early-answers.ts'
 import { Quota } from '../../client/offline/quota.ts'
 import { KEY } from '../../client/offline/sealed.ts'
 import { dataOf, tablet } from '../../client/offline/tablet.ts'
+import { GLOB, open, textAt } from '../../client/yjs/editor.ts'
 import { outcome, photo, stored, tokenOf } from '../../features/files/scene.ts'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'
 import { markersIn } from '../../support/markers.ts'
@@ -350,4 +353,50 @@ describe.each([
     expect(await node.recover('--drop')).toMatchObject(said(0, /1 dropped/))
     expect(markersIn(device.directory, ['a day of work'])).toEqual([])
   })
+})
+
+test('entries that an outdated token file hides are set aside while a large storage loads', async () => {
+  const node = await LoneNode.open(await reading({}))
+  await Promise.all(
+    Array.from({ length: ARTICLES }, (_, n) => node.state.set(`articles/${n}`, article(n))),
+  )
+  const browser = browserOn(undefined, ADA)
+  await browser.stockUp(node.url)
+  await node.startEmpty(await reading({ paths: keep }))
+  const { tab, resume } = await browser.loading(node.url)
+  await untilGreeted(tab)
+  resume()
+  await expect.poll(() => tab.sync.state.setAside).toBe(ARTICLES)
+})
+
+test('a recovery fails if its device leaves before a file has arrived', async () => {
+  const [node, device] = [await LoneNode.open(), tablet({ keep })]
+  let client = await device.visit(node)
+  await client.set('notes/1', { photo: await client.files.put(photo().blob) })
+  await client.sync.caughtUp()
+  await node.startEmpty()
+  vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')))
+  onTestFinished(() => void vi.unstubAllGlobals())
+  client = await device.visit(node)
+  const recovering = node.recover()
+  await expect.poll(() => client.sync.state.setAside).toBe(0)
+  await client.close()
+  expect(await recovering).toMatchObject(said(1, /^no file\tnotes\/1/m))
+})
+
+test('--overwrite keeps what an open editor has typed since the loss', async () => {
+  const node = await LoneNode.open()
+  const client = await tablet({ keep: [GLOB] }).visit(node)
+  const editor = await open(client)
+  await editor.save('before')
+  const port = Number(new URL(node.url).port)
+  await node.server.close()
+  await expect.poll(() => client.sync.state.online).toBe(false)
+  await editor.save(' during')
+  await node.startEmpty({ port })
+  await client.sync.caughtUp()
+  await editor.save(' after')
+  await editor.provider.destroy()
+  expect(await node.recover('--overwrite')).toMatchObject({ code: 0 })
+  expect(await textAt(node.server)).toBe('before during after')
 })

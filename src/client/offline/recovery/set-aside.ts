@@ -98,13 +98,13 @@ export class SetAside {
     return undefined
   }
 
-  /** Calls `then` once it is certain that the node has lost nothing. Unlike `open`, it needs no loaded table. */
-  async ifNothingLost(hello: Hello, then: () => void): Promise<void> {
+  /** Resolves to true if it is certain that the node has lost nothing. Unlike `open`, it needs no loaded table. */
+  async isNothingLost(hello: Hello): Promise<boolean> {
     this.greeted(hello)
     const link = this.#link
-    if (!link || !this.#needsCheck(link)) return then()
+    if (!link || !this.#needsCheck(link)) return true
     const known = await link.requests.subscribe(this.#device, this.#parts.positions.all)
-    if (Array.isArray(known) && known.every(Boolean)) then()
+    return Array.isArray(known) && known.every(Boolean)
   }
 
   lost(): void {

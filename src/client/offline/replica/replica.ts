@@ -190,8 +190,8 @@ export class Replica {
   }
 
   /** Notes a connection that has begun during the load. {@link Replica.opened} must wait for its end. */
-  greeted(hello: Hello): void {
-    this.#start?.greeted(hello)
+  greeted(hello: Hello, mayRemove: boolean): void {
+    this.#start?.greeted(hello, mayRemove)
   }
 
   opened(hello: Hello): void {

@@ -240,8 +240,7 @@ export class UserSession {
     this.#savingRoles = this.stored.roles.save(hello).catch(this.#host.failed)
     this.#checkReadable(this.outbox.conflicts)
     if (this.replica.isLoading) {
-      // Narrower permissions remove entries, which may first have to be set aside.
-      await this.setAside.ifNothingLost(hello, () => this.replica.greeted(hello))
+      this.replica.greeted(hello, await this.setAside.isNothingLost(hello))
       await this.loaded
       if (this.#hello !== hello) return
     }
