@@ -15,6 +15,15 @@ const MAX_BUFFERED = 100
 /** The outbox keeps every version of an entry, and the whole app shares its 10,000 places. */
 const OUTBOX = { delayPerWriteMs: 2, slowFrom: 4000, slowDelayMs: 60_000, limit: 7000 }
 
+interface OwnEntry {
+  readonly path: string
+  /** The latest version. */
+  chunk: Chunk
+  isInterrupted?: true
+  /** The last version that was written to a new path too. */
+  duplicate?: { readonly n: number; readonly written: Promise<unknown> }
+}
+
 /**
  * Turns edits into writes. It overwrites one entry of its own until that is sealed, and then begins the next.
  *
@@ -31,7 +40,7 @@ export class Writer {
   #buffer: Uint8Array[] = []
   /** The writes under way, each with the edits that it is the first to carry. */
   readonly #writes = new Map<Promise<void>, readonly Uint8Array[]>()
-  #open: { chunk: Chunk; path: string; isInterrupted?: true } | undefined
+  #open: OwnEntry | undefined
   #node: string | undefined
   #hasCopied = false
 
@@ -136,12 +145,23 @@ export class Writer {
     const update = Y.mergeUpdatesV2(open ? [open.chunk.update, ...edits] : edits)
     const n = (continued?.chunk.n ?? 0) + 1
     const chunk = { update, n, sealed: seal || update.length >= SEAL_BYTES }
-    this.#open = chunk.sealed ? undefined : { chunk, path }
-    const isLastOverwrite = chunk.sealed && n > 1 && this.#node !== undefined
-    this.#write(path, encode(chunk), edits, isLastOverwrite)
+    const entry = Object.assign(continued ?? { path }, { chunk })
+    this.#open = chunk.sealed ? undefined : entry
+    const mayLose = n > 1 && this.#node !== undefined
+    this.#write(path, encode(chunk), edits, () => mayLose && this.#duplicate(entry, n))
     // Sealing lets a compaction remove the former entry.
     if (open?.isInterrupted && this.hasRoom)
       this.#write(open.path, encode({ ...open.chunk, n: open.chunk.n + 1, sealed: true }), [])
+  }
+
+  /** An unanswered overwrite may reach another node after a crash, so it counts as saved only at a new path. */
+  async #duplicate(entry: OwnEntry, version: number): Promise<void> {
+    const { client, isCurrent, newPath } = this.#host
+    if ((entry.duplicate?.n ?? 0) < version && isCurrent() && this.hasRoom) {
+      const written = client.set(newPath(), encode({ ...entry.chunk, sealed: true }))
+      entry.duplicate = { n: entry.chunk.n, written }
+    }
+    await entry.duplicate?.written
   }
 
   /** Offline edits are unreadable without the text under them, which the node may lose meanwhile by a restore. */
@@ -155,8 +175,13 @@ export class Writer {
   }
 
   /** Does not wait for earlier writes, since each takes 5 s to resolve on a dead connection. */
-  #write(path: string, data: object, edits: readonly Uint8Array[], isLastOverwrite = false): void {
-    const { client, report, isCurrent, newPath } = this.#host
+  #write(
+    path: string,
+    data: object,
+    edits: readonly Uint8Array[],
+    onPending?: () => unknown,
+  ): void {
+    const { client, report } = this.#host
     const settle = (error?: ClientError): void => {
       this.#writes.delete(done)
       // The outbox keeps and retries a refused write, and `StoredChunks` reports it.
@@ -170,11 +195,7 @@ export class Writer {
     }
     const done: Promise<void> = client
       .set(path, data)
-      .then(async ({ outcome }) => {
-        // The connection may be dead already, and no later save will carry this content.
-        if (outcome === 'pending' && isLastOverwrite && isCurrent() && this.hasRoom)
-          await client.set(newPath(), data)
-      })
+      .then(({ outcome }) => outcome === 'pending' && onPending?.())
       .then(() => settle(), settle)
     this.#writes.set(done, edits)
   }

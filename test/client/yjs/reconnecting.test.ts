@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { WebSocket } from 'ws'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { connected } from '../connected.ts'
@@ -47,3 +48,29 @@ test.each([true, false])(
     expect(await textAt(node)).toBe('ab')
   },
 )
+
+test('edits saved on a dead connection to a fast node stay after a crash and a failover', async () => {
+  let isDead = false
+  class Dying extends WebSocket {
+    override send(text: string): void {
+      if (!isDead) super.send(text)
+    }
+  }
+  const [fast, other] = [await runningNode({}, new FastEnv()), await runningNode()]
+  const [line, device] = [await lineTo(fast), tablet()]
+  const client = await device.visit(line, { WebSocket: Dying })
+  const { save } = await open(client)
+  await save('a')
+  isDead = true
+  const saves = [save('b'), save('c')]
+  await expect.poll(() => client.sync.state.pending).toBe(2)
+  line.cut()
+  await Promise.all(saves)
+  // This closes the client under its provider, which saves nothing more.
+  await device.visit(other)
+  const entries = await other.state.list(GLOB)
+  for (const { path } of entries)
+    await fast.store.merge([(await other.store.read(path))!], { peer: other.store.nodeId })
+  expect(await textAt(fast)).toBe('abc')
+  expect(entries).toHaveLength(2)
+})
