@@ -1,5 +1,6 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { copyOf } from '../../../core/isolated.ts'
+import { matches } from '../../../core/path.ts'
 import type { Hello } from '../../connection.ts'
 import { ClientError } from '../../error.ts'
 import type { Broadcast, Platform } from '../../platform.ts'
@@ -78,6 +79,8 @@ export class Outbox {
   #deviceIds: readonly string[] = []
   /** True if no device id could be stored since the last connection began. */
   #hasIdFailed = false
+  /** The globs that the user could read at the last connection; undefined for all. */
+  #readable: readonly string[] | undefined
   #requeues = 0
   /** Counts the writes added to the outbox, so that a refresh can detect that it has missed one. */
   #appended = 0
@@ -165,6 +168,7 @@ export class Outbox {
     this.#sender.opened(hello)
     this.#outcomes.dropUnclaimed()
     this.#hasIdFailed = false
+    this.#readable = hello.rights?.read
     const offset = this.#timestamps.syncWith(hello)
     try {
       // Permissions and rules may have changed, so retry refused writes now.
@@ -341,6 +345,7 @@ export class Outbox {
       this.#host.onConflict?.(
         [...overruled, ...refused.filter(lacksEntry)].flatMap(({ write }) => partsOf(write)),
       )
+      await this.#discardUnreadableCopies(refused).catch((error: unknown) => this.#report(error))
       // Refresh first, so that callers find their write in the sync state.
       await this.refresh()
       for (const { write, error } of refused)
@@ -349,6 +354,15 @@ export class Outbox {
         this.#outcomes.resolve(write.stamp, partly ? 'written' : 'overruled')
     }
     this.#announce()
+  }
+
+  /** A copy of a Yjs document has other users' text. The user's own edits are separate writes, and stay. */
+  async #discardUnreadableCopies(refused: readonly RefusedWrite[]): Promise<void> {
+    const isUnreadable: Dismissal = ({ write }) =>
+      isDocumentCopy(write) && this.#readable?.some((glob) => matches(glob, write.path)) === false
+    if (![...refused, ...this.refused].some(isUnreadable)) return
+    await this.#store.dismiss(isUnreadable)
+    this.#store.storage.compactSoon()
   }
 
   #publishNew(write: PendingWrite): void {
@@ -440,6 +454,12 @@ function isRetryable({ error: { status, code }, held }: RefusedWrite): boolean {
     status === 403 ||
     /^SKERRY_(FILTER_REFUSED|SCHEMA_VIOLATED|BATCH_UNSUPPORTED|STAMP_PASSED|NOT_FOUND)$/.test(code)
   )
+}
+
+/** Recognises `encodeCopy` of `yjs/format.ts`, also in a compaction. No provider may be open when it is refused. */
+function isDocumentCopy(write: PendingWrite): boolean {
+  const { v, sealed, copy, update } = Object(partsOf(write)[0]!.data) as Record<string, unknown>
+  return v === 1 && sealed === true && copy === true && typeof update === 'string'
 }
 
 function lacksEntry({ error }: RefusedWrite): boolean {
