@@ -72,8 +72,8 @@ export class WaitingError extends SkerryError {
   /** The places in the batch of those additions, and whether later writes overruled some of the rest. */
   readonly parts: { readonly waiting: readonly number[]; readonly partly: boolean }
 
-  constructor(path: string, parts: WaitingError['parts']) {
-    const { code, status, message } = skerryError('NOT_FOUND', path)
+  constructor(write: ClientWrite, parts: WaitingError['parts']) {
+    const { code, status, message } = withCause(skerryError('NOT_FOUND', write.path), write)
     super(
       code,
       status,
@@ -81,6 +81,15 @@ export class WaitingError extends SkerryError {
     )
     this.parts = parts
   }
+}
+
+/** Explains the refusal of an addition that waits for a recovery from devices. */
+export function withCause(error: SkerryError, { needsEntry }: ClientWrite): SkerryError {
+  const { code, status, message } = error
+  if (!needsEntry || code !== 'SKERRY_NOT_FOUND') return error
+  const cause =
+    "the node has lost entries, so the addition waits for 'skerry recover --devices' (with --drop after a deliberate reset)"
+  return new SkerryError(code, status, `${message}; ${cause}`)
 }
 
 /**

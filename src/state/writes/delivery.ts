@@ -24,6 +24,7 @@ import {
   type DeliveryItem,
   type DeliveryResult,
   WaitingError,
+  withCause,
 } from './client-write.ts'
 import { conflictOf } from './conflicts.ts'
 import type { Planner, WriteRequest } from './writing.ts'
@@ -199,7 +200,7 @@ async function deliverAround(
   const waiting = batch.writes.flatMap(({ stamp }, at) => (left.has(stamp) ? at : []))
   if (waiting.length === 0) return resultOf(outcomes, batch.writes[0]!.path)
   const partly = outcomes.some(({ outcome }) => !['written', 'known', 'left'].includes(outcome))
-  return new WaitingError(batch.writes[waiting[0]!]!.path, { waiting, partly })
+  return new WaitingError(batch.writes[waiting[0]!]!, { waiting, partly })
 }
 
 /** Resolves to the store's outcomes, or to its error if a retry would fail the same way. Rejects with other errors. */
@@ -285,7 +286,7 @@ async function prepare(
   caller: string | undefined,
 ): Promise<Prepared | SkerryError> {
   let failure: SkerryError | undefined
-  const refused = (error: SkerryError) => (failure = error)
+  const refused = (error: SkerryError) => (failure = withCause(error, write))
   try {
     const plan = await parts.planner.plan(outboxRequest(write), caller)
     const deliveries = deliveriesOf(parts, write, plan.writes, (decide) => guarded(decide, refused))
