@@ -86,7 +86,8 @@ export async function eventsFeature(
       for (const consumer of await events.coordinator.endConsumers(timeoutMs)) {
         const message =
           `the consumer '${consumer}' has not finished within ${timeoutMs} ms of the stop. If the process ends first, ` +
-          "its current event or batch is handled again at the next start; lower 'batchSize', or raise 'cluster.handoverTimeoutMs'"
+          "its current event or batch is handled again at the next start; lower 'batchSize', or raise 'cluster.handoverTimeoutMs'. " +
+          'If its handler waits for server.close(), await that call directly, not through a callback'
         warnOperator(logger, { consumer }, message)
       }
     },
