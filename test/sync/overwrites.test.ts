@@ -27,6 +27,22 @@ test('a query finds unsent writes behind a leader and through a cycle, under sha
   expect(overwrites).toMatchObject([{ path: 'prices/tea', first, replaced: { origin: 'rye' } }])
 })
 
+test('many overwrites before and after a period are not reported as within it', async () => {
+  const loop = new Loop()
+  const office = await loopNode(loop, 'office')
+  const shop = await loopNode(loop, 'shop', { leader: 'office' })
+  const stamps: bigint[] = []
+  for (let n = 0; n < 600; n++) stamps.push(await overwrite(shop, `prices/${n}`))
+  await loop.settled()
+  const at = stamps[100]!
+  const covering = async (since: bigint, until: bigint) => {
+    const reports = await office.sync.inquiries.overwrites.askAll('**', 4000, { since, until })
+    return reports.get('shop')!.overwrites.filter(({ first, last }) => first <= at && at <= last)
+  }
+  expect(await covering(at, at)).toMatchObject([{ path: 'prices/100' }])
+  expect(await covering(-(10n ** 20n), 10n ** 20n)).toMatchObject([{ path: 'prices/**' }])
+})
+
 test("a device's write that loses to another node's is logged", async () => {
   const node = await loopNode(new Loop(), 'shop')
   const [path, first] = ['prices/tea', await overwrite(node, 'prices/tea', true)]

@@ -20,11 +20,11 @@ export function revertRoute(
   tokens: TokenAuthenticator | undefined,
 ): void {
   const [store, state] = [node.store, node.state.text]
-  const ask = async (pattern: string) => {
+  const ask = async (pattern: string, period: { since: bigint; until: bigint }) => {
     const { overwrites } = links.sync.inquiries
     const [inquired, reports] = await Promise.all([
       links.inquire(),
-      overwrites.askAll(pattern, INQUIRY_MS),
+      overwrites.askAll(pattern, INQUIRY_MS, period),
     ])
     return { pattern, inquired, reports, outdated: overwrites.outdatedPeers(pattern) }
   }
@@ -45,7 +45,7 @@ export function revertRoute(
       throw skerryError('REQUEST_INVALID', 'the period ends before it begins')
     const asked = { pattern, mistake, after, isDryRun: isDry, reverter: writerIn(request) }
     // Ask only before the first page, since the writes of the revert itself put the peers behind.
-    if (after === undefined || answers?.pattern !== pattern) answers = await ask(pattern)
+    if (after === undefined || answers?.pattern !== pattern) answers = await ask(pattern, mistake)
     const { inquired, reports, outdated } = answers
     const { leaderKeys, writers, ...unseen } = await unseenPeers(links, pattern, inquired)
     const late = [...reports].flatMap(([nodeId, { inStep }]) =>

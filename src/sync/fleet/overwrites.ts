@@ -1,5 +1,5 @@
 import { randomId } from '../../core/env.ts'
-import type { OverwriteReport } from '../../core/merge/merge.ts'
+import type { Overwrite, OverwriteReport } from '../../core/merge/merge.ts'
 import { assertKey, intersect } from '../../core/path.ts'
 import { compacted, loadOverwrites, within } from '../../store/history/overwrite-log.ts'
 import type { SyncContext } from '../link/context.ts'
@@ -7,8 +7,10 @@ import type { Link } from '../link/link.ts'
 import { receivedKeys } from '../peers/known.ts'
 import { type InquiryAnswer, type OverwriteQuery, supports } from '../protocol/messages.ts'
 
-/** Limit on the detailed rows of an answer, which must cross a slow link in time. */
-const MAX_ROWS = 200
+/** Limits on the detailed rows of an answer, which must cross a slow link in time. */
+const MAX_ROWS = { inPeriod: 200, outside: 50 }
+
+const MAX_TIMESTAMP = 2n ** 63n - 1n
 
 const REMEMBERED_QUERIES = 100
 
@@ -36,8 +38,13 @@ export class OverwriteQueries {
   }
 
   /** Resolves to a report for each linked peer that may write the pattern, unless its release has none. */
-  askAll(pattern: string, withinMs: number): Promise<Map<string, PeerReport>> {
-    return this.#forward({ id: randomId(this.#context.env), pattern }, withinMs)
+  askAll(
+    pattern: string,
+    withinMs: number,
+    { since = 0n, until = MAX_TIMESTAMP } = {},
+  ): Promise<Map<string, PeerReport>> {
+    const period = { since: clamped(since), until: clamped(until) }
+    return this.#forward({ id: randomId(this.#context.env), pattern, ...period }, withinMs)
   }
 
   /** Lists the linked peers that may write the pattern, but whose release logs no overwrites. */
@@ -65,7 +72,7 @@ export class OverwriteQueries {
       if (theirs === undefined || theirs > (completeAfter ?? theirs)) completeAfter = theirs
     }
     const rows = [...others.values()].flatMap(({ overwrites }) => overwrites)
-    const overwrites = compacted(within(rows.concat(await loadOverwrites(store)), shared), MAX_ROWS)
+    const overwrites = compactedFor(query, within(rows.concat(await loadOverwrites(store)), shared))
     return { overwrites, completeAfter, inStep: [...others.values()].every(({ inStep }) => inStep) }
   }
 
@@ -87,6 +94,23 @@ export class OverwriteQueries {
     await Promise.all(asked)
     return reports
   }
+}
+
+/** Compacts the rows before and after the period separately, since a row for both would cover the period too. */
+function compactedFor({ since, until }: OverwriteQuery, rows: readonly Overwrite[]): Overwrite[] {
+  const before = rows.filter(({ last }) => last < since)
+  const after = rows.filter(({ first }) => first > until)
+  const during = rows.filter(({ first, last }) => last >= since && first <= until)
+  return [
+    ...compacted(before, MAX_ROWS.outside),
+    ...compacted(during, MAX_ROWS.inPeriod),
+    ...compacted(after, MAX_ROWS.outside),
+  ]
+}
+
+/** An operator may name a year that no timestamp can hold. */
+function clamped(time: bigint): bigint {
+  return time < 0n ? 0n : time > MAX_TIMESTAMP ? MAX_TIMESTAMP : time
 }
 
 function takenFrom({ session }: Link, pattern: string): string[] {

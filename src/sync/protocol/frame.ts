@@ -47,7 +47,9 @@ function format<T>(permissions: Format<T>['rights'], fields: NoInfer<Fields<T>>)
 const entries = list(entry)
 const cutoffs = optional(list(cutoff))
 const position = nullable(record<Position>({ epoch: text, run: text, seq: count }))
-const query = optional(record<OverwriteQuery>({ id: text, pattern: text }))
+const query = optional(
+  record<OverwriteQuery>({ id: text, pattern: text, since: stamp, until: stamp }),
+)
 const overwrites = list({ write: overwriteTuple, read: readOverwrite })
 const report = optional(record<OverwriteReport>({ overwrites, completeAfter: nullable(stamp) }))
 

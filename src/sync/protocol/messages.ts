@@ -423,6 +423,9 @@ export interface OverwriteQuery {
   /** Stays the same when the query is forwarded. */
   readonly id: string
   readonly pattern: string
+  /** The period to revert. The answer has less detail outside it. */
+  readonly since: bigint
+  readonly until: bigint
 }
 
 export interface InquiryAnswer {
