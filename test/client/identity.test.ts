@@ -409,3 +409,18 @@ test.each([
     expect(client.sync.state.principal).toBe(principal)
   },
 )
+
+test("a JWT of another user for the second node ends the user, although the first node's token stays", async () => {
+  let name = 'ada'
+  const token = (node: string) => (node.includes(':2') ? TOKENS.provider(name, 1) : 'till')
+  const { client, socket } = await scriptedClient({ token }, ['127.0.0.1:1', '127.0.0.1:2'])
+  await socket().greet({ principal: 'till' })
+  const ada = client.currentUser()
+  await socket().end()
+  const write = track(client.set('drafts/1', 'of ada'))
+  name = 'sue'
+  track(client.refreshUser())
+  await pass(1000)
+  await socket().greet({ principal: 'till' })
+  expect([ada.state, write(), socket().all('set')]).toEqual(['ended', 'SKERRY_OFFLINE', []])
+})

@@ -98,3 +98,19 @@ test('a backup counts only once it is stored', async () => {
   expect(await backUp(scratchDir())).toMatchObject({ code: 0, stderr: '' })
   expect(await overview()).toHaveProperty('lastBackupMs')
 })
+
+test('the last writes omit the fields that a read filter removes, and the entries that it refuses', async () => {
+  const refuse = () => {
+    throw new Error('confidential')
+  }
+  const node = await runningNode({
+    filters: {
+      'staff/*': { read: (_path, entry) => ({ ...entry, data: { name: 'Ada' } }) },
+      'wages/*': { read: refuse },
+    },
+  })
+  for (const path of ['staff/1', 'wages/1']) await node.state.set(path, { name: 'Ada', wage: 20 })
+  expect(await pageOf(node, 'overview')).toMatchObject({
+    writes: [{ path: 'staff/1', text: '{"name":"Ada"}' }],
+  })
+})

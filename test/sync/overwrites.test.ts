@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { timestampOf } from '../../src/core/entry.ts'
 import { matches } from '../../src/core/path.ts'
 import { compacted, loadOverwrites } from '../../src/store/history/overwrite-log.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import { Loop, type LoopNode, loopNode, put } from './loop.ts'
 
 /** Writes a path, and replaces it by a later version of another node. Returns that version's timestamp. */
@@ -76,4 +77,24 @@ test('a compacted log is bounded, and covers every overwrite', () => {
       )
     expect([uncovered, log.length <= 13]).toEqual([[], true])
   }
+})
+
+test('a peer confirms nothing for a node behind it that does not answer, or is away', async () => {
+  const [upper, lower] = [new Loop(), new Loop()]
+  const office = await loopNode(upper, 'office')
+  const region = await loopNode(upper, 'region', { leader: 'office' })
+  lower.serve('region', region.sync)
+  const engine = Object.assign(new MemoryEngine(), { durable: true })
+  await loopNode(lower, 'shop', { leader: 'region', engine })
+  for (const loop of [upper, lower]) await loop.settled()
+  const report = async () =>
+    (await office.sync.inquiries.overwrites.askAll('**', 4000)).get('region')
+  expect(await report()).toMatchObject({
+    inStep: true,
+    completeAfter: expect.any(BigInt) as bigint,
+  })
+  // A damaged frame ends the link as the query is passed on.
+  lower.rewrite = () => new Uint8Array(1)
+  expect(await report()).toMatchObject({ inStep: false, completeAfter: undefined })
+  expect(await report()).toMatchObject({ completeAfter: undefined })
 })

@@ -199,3 +199,21 @@ test('invalid arguments are refused', async () => {
     await expect(deleteDocument(client, path)).rejects.toThrow("'path'")
   }
 })
+
+test('compaction does not publish a refused edit', async () => {
+  let isLocked = false
+  const write = (_: string, data: unknown) => {
+    if (isLocked) throw new Error('locked')
+    return data
+  }
+  const node = await runningNode({ filters: { [GLOB]: { write } } })
+  const client = connected(node.url, { offline: true })
+  await append(client, 'a', 'b')
+  isLocked = true
+  await expect(append(client, 'c')).rejects.toMatchObject({ code: 'SKERRY_FILTER_REFUSED' })
+  isLocked = false
+  expect(await (await open(client)).provider.compact()).toBe(true)
+  expect(await textAt(node)).toBe('ab')
+  await client.sync.retry()
+  await expect.poll(() => textAt(node)).toBe('abc')
+})

@@ -74,3 +74,16 @@ test('a mistaken order is refused, or gets a hint', async () => {
   const { hints } = await client.list<Task>('tasks/*', { orderBy: 'rank:asc,date:asc' })
   expect(hints).toHaveLength(2)
 })
+
+test.each(['a:asc,b:asc,c:desc', 'a:desc,b:desc,c:asc', 'a:asc,b:desc'])(
+  'pages of an index by %s have each entry once, also among many equal values',
+  async (orderBy) => {
+    const { state } = await runningNode({ index: { 'indexed/*': ['a', 'b', 'c'] } })
+    for (const list of ['indexed', 'plain'])
+      for (let c = 10; c < 46; c++) await state.set(`${list}/${c}`, { a: c % 2, b: c % 3, c })
+    const paged = [...(await state.list('indexed/*', { orderBy, limit: 2 }))]
+    for (let page = 0; page < 18; page++)
+      paged.push(...(await state.list('indexed/*', { orderBy, limit: 2, after: paged.at(-1) })))
+    expect(names(paged)).toBe(names(await state.list('plain/*', { orderBy })))
+  },
+)

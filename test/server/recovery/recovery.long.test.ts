@@ -8,19 +8,6 @@ import { read } from '../../repo/sources.ts'
 import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { emptied, keep, LoneNode, said } from './scene.ts'
 
-test('an addition waits on its device for the lost entry, and --wait for the device', async () => {
-  const { node, device } = await emptied({}, { n: 10 })
-  await (await device.start()).add('notes/1', { n: -1 })
-  expect((await device.visit(node)).sync.state.refused).toHaveLength(1)
-  await device.start()
-  await node.start()
-  expect(await node.recover()).toMatchObject(said(1, /^absent\ta device\t\t1 copy/))
-  const waiting = node.recover('--wait')
-  await device.visit(node)
-  expect(await waiting).toMatchObject({ code: 0 })
-  await expect.poll(() => node.dataAt('notes/1')).toEqual({ n: 9 })
-})
-
 test('the commands of the manual recover an entry', async () => {
   const { node, device } = await emptied()
   const client = await device.visit(node)

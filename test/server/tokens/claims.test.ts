@@ -45,6 +45,7 @@ test.each<[Claims, string]>([
     },
     '',
   ],
+  [{ groups: ['/teams/a/viewers', '/clubs/a/editors'] }, ''],
   [{ organization: ['*', '**', '{sub}', '', 7, ['a'], { ne: 'a' }, 'b'] }, 'editor:b'],
   [{ _claim_names: { address: 'src1' } }, ''],
 ])('the claims %j give the roles "%s"', (claims, expected) => {

@@ -1,0 +1,83 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { browserOn } from '../../client/offline/catalogue.ts'
+import { tablet } from '../../client/offline/tablet.ts'
+import { photo } from '../../features/files/scene.ts'
+import { emptied, keep, later, LoneNode, said } from './scene.ts'
+
+/** A node that has lost the second value of a note, and the device that has it. */
+async function restored(first: unknown, second: unknown, device = tablet({ keep })) {
+  const node = await LoneNode.open()
+  await node.state.set('notes/1', first)
+  const restore = await node.snapshot()
+  await node.state.set('notes/1', second)
+  await (await device.visit(node)).get('notes/1')
+  await later()
+  await restore()
+  return { node, client: await device.visit(node) }
+}
+
+test.each(['--overwrite', '--drop'])(
+  'a dry run of %s leaves the copy on its device',
+  async (flag) => {
+    const { node, client } = await restored('monday', 'tuesday')
+    await node.state.set('notes/1', 'wednesday')
+    expect(await node.recover(flag, '--dry-run')).toMatchObject(said(0, /1 dropped/))
+    expect(client.sync.state.setAside).toBe(1)
+    expect(await node.recover()).toMatchObject(said(1, /device: "tuesday"/))
+  },
+)
+
+test.each([
+  ['is only cached', { n: 2 }, []],
+  ['is no object', 'text', keep],
+])('a copy that %s conflicts with a later patch', async (_, lost, kept) => {
+  const { node } = await restored({ n: 1 }, lost, tablet({ keep: kept }))
+  await node.state.patch('notes/1', { done: true })
+  expect(await node.recover()).toMatchObject(said(1, /the node has a newer change/))
+  expect(await node.dataAt('notes/1')).toEqual({ n: 1, done: true })
+})
+
+test('a cached copy with a number that may be rounded is a conflict', async () => {
+  const { node } = await restored({ id: 1 }, { id: 2 ** 53 }, tablet())
+  expect(await node.recover()).toMatchObject(said(1, /not confirmed this exact value/))
+})
+
+test('copies are conflicts if the tabs of their device have followed different lost runs', async () => {
+  const [first, second, browser] = [await LoneNode.open(), await LoneNode.open(), browserOn()]
+  const tabs = [browser.open(first.url), browser.open(second.url)]
+  for (const tab of tabs) await tab.sync.caughtUp()
+  for (const tab of tabs) await tab.push('articles/*', { n: 1 })
+  for (const tab of tabs) await tab.close()
+  await first.startEmpty()
+  await browser.open(first.url).sync.caughtUp()
+  expect(await first.recover()).toMatchObject(said(1, /not confirmed this exact value/))
+  expect(await first.state.keys('articles/*')).toEqual([])
+})
+
+test('an addition waits on its device for the lost entry, and --wait for the device', async () => {
+  const { node, device } = await emptied({}, { n: 10 })
+  await (await device.start()).add('notes/1', { n: -1 })
+  expect((await device.visit(node)).sync.state.refused).toHaveLength(1)
+  await device.start()
+  await node.start()
+  expect(await node.recover()).toMatchObject(said(1, /^absent\ta device\t\t1 copy/))
+  const waiting = node.recover('--wait')
+  await device.visit(node)
+  expect(await waiting).toMatchObject({ code: 0 })
+  await expect.poll(() => node.dataAt('notes/1')).toEqual({ n: 9 })
+})
+
+test('a recovery fails if its device leaves before a file has arrived', async () => {
+  const [node, device] = [await LoneNode.open(), tablet({ keep })]
+  let client = await device.visit(node)
+  await client.set('notes/1', { photo: await client.files.put(photo().blob) })
+  await client.sync.caughtUp()
+  await node.startEmpty()
+  vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')))
+  onTestFinished(() => void vi.unstubAllGlobals())
+  client = await device.visit(node)
+  const recovering = node.recover()
+  await expect.poll(() => client.sync.state.setAside).toBe(0)
+  await client.close()
+  expect(await recovering).toMatchObject(said(1, /^no file\tnotes\/1/m))
+})
