@@ -16,10 +16,10 @@ test('entries outside of the shared patterns are counted, with the pattern that 
   const node = await runningNode(options)
   const unshared = () => node.status().unshared.map(({ path: _, ...rest }) => rest)
   const drafts = { below: 'drafts', count: 1 }
-  await expect.poll(unshared).toHaveLength(2)
-  expect(unshared()).toEqual(
-    expect.arrayContaining([drafts, { below: 'sale', count: 2, nearest: 'sales/*' }]),
-  )
+  await expect
+    .poll(unshared)
+    .toEqual(expect.arrayContaining([drafts, { below: 'sale', count: 2, nearest: 'sales/*' }]))
+  expect(unshared()).toHaveLength(2)
   const client = connected(node.url)
   await client.push('sale/*', 3)
   await client.set('sale/1', 2)
