@@ -7,7 +7,11 @@ import { gunzipSync } from 'node:zlib'
 import { generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { expect, test } from 'vitest'
 import { encryptionTo } from '../../src/server/backup/age.ts'
-import { restingBackup, writeEncryptedBackup } from '../../src/server/backup/backup.ts'
+import {
+  MANIFEST_FILE,
+  restingBackup,
+  writeEncryptedBackup,
+} from '../../src/server/backup/backup.ts'
 import { connected } from '../client/connected.ts'
 import { blocks, isNamed } from '../guides/blocks.ts'
 import { markersIn } from '../support/markers.ts'
@@ -168,4 +172,19 @@ test('a backup to a hardware key warns, and restores after the command that the 
   writeFileSync(file, whole)
   expect((await restore()).code).toBe(0)
   expect(markersIn(data, MARKERS)).toEqual(MARKERS)
+})
+
+test('decrypted records of another node are refused, although their number fits', async () => {
+  const [{ backUp }, key, data] = [await office(), await keyPair(), scratchDir()]
+  const [plain, { dir }] = [await backUp([]), await backUp([key.recipient])]
+  writeFileSync(`${dir}/records.msgpack.gz`, readFileSync(`${plain.dir}/records.msgpack.gz`))
+  const manifestIn = (from: string) =>
+    JSON.parse(readFileSync(`${from}/${MANIFEST_FILE}`, 'utf8')) as { records: number }
+  const { records } = manifestIn(plain.dir)
+  writeFileSync(
+    `${dir}/${MANIFEST_FILE}`,
+    JSON.stringify({ ...manifestIn(dir), records, node: 'other' }),
+  )
+  expect((await run(['restore', dir, '--data', data])).stderr).toContain('are not those')
+  expect(readdirSync(data)).toEqual([])
 })

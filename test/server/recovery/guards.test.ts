@@ -1,7 +1,12 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { NS_PER_MS } from '../../../src/core/env.ts'
+import { machineEnv } from '../../../src/server/machine/env.ts'
+import { scratchDir } from '../../cli/command.ts'
 import { browserOn } from '../../client/offline/catalogue.ts'
 import { tablet } from '../../client/offline/tablet.ts'
-import { photo } from '../../features/files/scene.ts'
+import { photo, tokenOf } from '../../features/files/scene.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
+import { runningNode } from '../running.ts'
 import { emptied, keep, later, LoneNode, said } from './scene.ts'
 
 /** A node that has lost the second value of a note, and the device that has it. */
@@ -80,4 +85,34 @@ test('a recovery fails if its device leaves before a file has arrived', async ()
   await expect.poll(() => client.sync.state.setAside).toBe(0)
   await client.close()
   expect(await recovering).toMatchObject(said(1, /^no file\tnotes\/1/m))
+})
+
+test("a copy that is dated after the node's time stays on its device", async () => {
+  const { node, device } = await emptied()
+  await node.server.close()
+  const slow = { ...machineEnv, now: () => machineEnv.now() - 3_600_000n * NS_PER_MS }
+  node.server = await runningNode({ memory: false, data: scratchDir() }, slow)
+  const client = await device.visit(node)
+  expect(await node.recover('--overwrite')).toMatchObject(said(1, /dated after the node's time/))
+  expect(client.sync.state.setAside).toBe(1)
+})
+
+test("a copy does not replace an entry that is now another user's", async () => {
+  const verbs = ['read', 'write', 'delete']
+  const tokenFile = await tokenFileOf({
+    boss: [{ verbs: ['admin'] }, { verbs, paths: ['**'] }],
+    ada: [{ verbs, paths: keep, where: { owner: '{sub}' } }],
+  })
+  const [node, device] = [
+    await LoneNode.open({ tokenFile }),
+    tablet({ keep, token: tokenOf('ada') }),
+  ]
+  await node.state.set('notes/1', { owner: 'ada' })
+  await device.visit(node)
+  await node.startEmpty()
+  await node.state.set('notes/1', { owner: 'bob' })
+  await device.visit(node)
+  expect(await node.recover('--overwrite', '--dry-run')).toMatchObject(said(0, /1 skipped/))
+  expect(await node.recover('--overwrite')).toMatchObject(said(1, /1 skipped/))
+  expect(await node.dataAt('notes/1')).toEqual({ owner: 'bob' })
 })
