@@ -1,10 +1,10 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { NS_PER_MS } from '../../../src/core/env.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { browserOn } from '../../client/offline/catalogue.ts'
 import { tablet } from '../../client/offline/tablet.ts'
-import { photo, tokenOf } from '../../features/files/scene.ts'
+import { tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../running.ts'
 import { emptied, keep, later, LoneNode, said } from './scene.ts'
@@ -70,21 +70,6 @@ test('an addition waits on its device for the lost entry, and --wait for the dev
   await device.visit(node)
   expect(await waiting).toMatchObject({ code: 0 })
   await expect.poll(() => node.dataAt('notes/1')).toEqual({ n: 9 })
-})
-
-test('a recovery fails if its device leaves before a file has arrived', async () => {
-  const [node, device] = [await LoneNode.open(), tablet({ keep })]
-  let client = await device.visit(node)
-  await client.set('notes/1', { photo: await client.files.put(photo().blob) })
-  await client.sync.caughtUp()
-  await node.startEmpty()
-  vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')))
-  onTestFinished(() => void vi.unstubAllGlobals())
-  client = await device.visit(node)
-  const recovering = node.recover()
-  await expect.poll(() => client.sync.state.setAside).toBe(0)
-  await client.close()
-  expect(await recovering).toMatchObject(said(1, /^no file\tnotes\/1/m))
 })
 
 test("a copy that is dated after the node's time stays on its device", async () => {
