@@ -236,3 +236,18 @@ test.each([
     }
   },
 )
+
+test('a node that corrects its writes after a long outage does not back off again', async () => {
+  const loop = new Loop()
+  loop.cut()
+  const lead = await loopNode(loop, 'lead')
+  const node = await loopNode(loop, 'node', { leader: 'lead' })
+  node.env.stepClock(HOUR_MS)
+  await put(node, 'users/1', 1)
+  await pass(loop, 120_000, lead, node)
+  loop.cut(false)
+  const { epoch } = node.store
+  for (let s = 0; s < 30 && node.store.epoch === epoch; s++) await pass(loop, 1000, lead, node)
+  await pass(loop, 1000, lead, node)
+  expect(await lead.store.read('users/1')).toBeDefined()
+})

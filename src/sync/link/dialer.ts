@@ -100,7 +100,9 @@ export class Dialer {
     // failure.
     const isReported = isLost || error.code === 'SKERRY_LINK_REPLACED'
     if (isReported) this.#reportedErrors.set(this.url, error.message)
-    if (heldMs >= STEADY_MS) this.failures = 0
+    // A node that has just corrected its clock ends the first link itself, so the outage is over.
+    const isRenewed = error.code === 'SKERRY_NODE_REWOUND' && this.lastErrorCode !== error.code
+    if (heldMs >= STEADY_MS || isRenewed) this.failures = 0
     const attempt = this.#attempt
     // The peer may have dialed this node at the same time; one link of the two is enough.
     if (nodeId === undefined) this.#retry(error, { attempt })
