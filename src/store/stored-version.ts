@@ -8,8 +8,8 @@ export interface Replaced {
   /** The highest timestamp among the path's earlier versions that some peer is known to have; 0 if there is none. */
   readonly known: bigint
   /**
-   * Describes this path's local writes that were overwritten before any peer acknowledged them. `seq` is the lowest
-   * sequence number among these writes. `stamp` is the highest timestamp.
+   * Describes this path's local writes that were overwritten before any peer acknowledged them. `stamp` is their
+   * highest timestamp. Until a peer acknowledges the sequence number `seq`, it has acknowledged none above `known`.
    */
   readonly own?: {
     readonly seq: number

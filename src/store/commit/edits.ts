@@ -95,7 +95,9 @@ export function deliveredEntry(
   if (stored && hasCorrectedCopy(stored, delivery, hand, context)) return ['known']
   const plain = mergedAt(hand.stamp, stored, delivery, { hand, context })
   const hasLost = plain[0] === 'overruled' || plain[0] === 'partly'
-  if (!hasLost || stored === undefined || stored.visibleEntry !== undefined) return plain
+  if (stored === undefined || stored.visibleEntry !== undefined) return plain
+  if (!hasLost && !(plain[1] && precedesOnlyFutureWrites(stored, delivery, hand, context)))
+    return plain
   const raisedTo = (stamp: bigint): Outcome => {
     const [outcome, entry] = mergedAt(stamp, stored, delivery, { hand, context })
     if (entry === undefined) return [outcome]
@@ -105,7 +107,7 @@ export function deliveredEntry(
   const causal = causalTimestamp(stored, delivery, hand)
   if (causal === 'known') return [causal]
   if (causal !== undefined) return raisedTo(causal)
-  if (delivery.amounts || stored.from !== '') return plain
+  if (!hasLost || delivery.amounts || stored.from !== '') return plain
   // This node's clock was fast, and has been corrected. A write of just now is later than all that it dated then.
   const isOld = setBack === 0n && clock.isBeyondDrift(clock.time() - hand.stamp)
   if (!clock.isAhead(timestampOf(stored.entry)) || isOld) return plain
@@ -118,6 +120,21 @@ export function deliveredEntry(
   // A restamped write was made under the fast clock, so its original timestamp determines its order.
   const above = ceilingOf(stored) + 1n
   return raisedTo(setBack > 0n && minted < above ? minted : above)
+}
+
+/**
+ * True if future-dated writes would stay on top of this one, as additions do on a counter reset. False if another write
+ * would too: that one may really be later, and a higher timestamp would erase it.
+ */
+function precedesOnlyFutureWrites(
+  stored: StoredVersion,
+  delivery: Delivery,
+  { stamp }: Hand,
+  { clock }: GroupContext,
+): boolean {
+  if (delivery.amounts || !clock.isAhead(timestampOf(stored.entry))) return false
+  const later = competingWrites(stored.entry, editOf(delivery, stored), stamp)
+  return later.length > 0 && later.every((write) => clock.isAhead(write.stamp))
 }
 
 /** True if another node has accepted the write, and one of the two nodes has corrected its timestamp. */

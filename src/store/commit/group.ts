@@ -6,6 +6,7 @@ import {
   alignedCorrection,
   FRESH_NS,
   joinEntries,
+  lastWriteIn,
   overwritesIn,
   overwritesOfDelivery,
   restampedMergeMetadata,
@@ -35,7 +36,7 @@ import type {
   StoredConflict,
 } from '../replication.ts'
 import { type Decided, left, mint, restamped, tombstoneOf, versionOf } from './outcome.ts'
-import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replaced.ts'
+import { ceilingOf, floorOf, isOutlived, overruling, pinnedUpTo, replacing } from './replaced.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { metadataKey } from '../layout.ts'
 import { PurgeLog } from './purge-log.ts'
@@ -380,8 +381,11 @@ export class Group extends Staging {
       this.#putDelivered(entry, stored)
       // A clock correction would take an old write on a future-dated version for one of just now.
       const isOld = entry.overrules && clock.time() - stamp > FRESH_NS
-      if (isOld || !corrections || keepsTimestamp(delivery, origin, stored?.entry))
-        this.#pinTimestamp(path)
+      if (isOld || !corrections) this.#pinTimestamp(path)
+      else if (keepsTimestamp(delivery, origin, stored?.entry)) {
+        const isBeforeLast = stored && lastWriteIn(stored.entry).stamp === lastWriteIn(entry).stamp
+        this.#pinTimestamp(path, isBeforeLast && !entry.overrules ? stamp : undefined)
+      }
       if (correction) corrections?.saveEntry(this, path, correction)
       if (stamp === delivery.stamp) noteUnconfirmedStep(delivery, origin, this, this.#context)
       this.#annotate(entry, stored?.entry)
@@ -427,10 +431,12 @@ export class Group extends Staging {
     this.#put(entry, '', stored)
   }
 
-  /** Exempts a staged delivery from clock corrections. */
-  #pinTimestamp(path: string): void {
+  /** Exempts a staged entry from clock corrections, or only its writes up to `upTo`. */
+  #pinTimestamp(path: string, upTo?: bigint): void {
     const record = this.records.get(path)!
-    this.set(this.records, path, { ...record, replaced: { known: ceilingOf(record) } })
+    const replaced =
+      upTo && record.replaced?.own ? pinnedUpTo(record, upTo) : { known: ceilingOf(record) }
+    this.set(this.records, path, { ...record, replaced })
   }
 
   /** Merges entries from a peer. The last writer wins, per entry or per JSON field. */
@@ -743,8 +749,8 @@ export class Group extends Staging {
 
   #numbered(entry: Entry, from: string, old: StoredVersion | undefined): StoredVersion {
     const horizon = old === undefined ? this.#horizon(entry.path) : 0n
-    const replaced = replacing({ entry, from }, old, horizon, this.#context)
     const seq = ++this.seq
+    const replaced = replacing({ entry, from, seq }, old, horizon, this.#context)
     return replaced ? { entry, seq, from, replaced } : { entry, seq, from }
   }
 }

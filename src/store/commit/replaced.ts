@@ -13,7 +13,7 @@ export interface Knowledge {
  * @param horizon the newest timestamp that a purged tombstone of this path may have had; used if `old` is undefined
  */
 export function replacing(
-  { entry, from }: Pick<StoredVersion, 'entry' | 'from'>,
+  { entry, from, seq }: Pick<StoredVersion, 'entry' | 'from' | 'seq'>,
   old: StoredVersion | undefined,
   horizon: bigint,
   knowledge: Knowledge,
@@ -23,17 +23,15 @@ export function replacing(
     return horizon === 0n && isOwn({ entry, from }, knowledge.nodeId)
       ? undefined
       : { known: horizon }
-  const { seq, replaced } = old
   const timestamp = timestampOf(old.entry)
-  const known = replaced?.known ?? 0n
-  if (isUnacknowledged(old, knowledge)) {
-    const before = replaced?.own
-    return {
-      known,
-      own: { seq: before?.seq ?? seq, stamp: higher(before?.stamp ?? 0n, timestamp) },
-    }
-  }
-  return withKnown(replaced, higher(known, timestamp))
+  const { known = 0n, own } = old.replaced ?? {}
+  // Acknowledged writes move from `own` to `known`. Otherwise all later writes would count as acknowledged too.
+  if (!isUnacknowledged(old, knowledge))
+    return { known: higher(known, timestamp), ...(own && { own: { seq, stamp: own.stamp } }) }
+  const stamp = higher(own?.stamp ?? 0n, timestamp)
+  if (own && own.stamp < timestamp && knowledge.acknowledged(entry.path, own.seq))
+    return { known: higher(known, own.stamp), own: { seq: old.seq, stamp } }
+  return { known, own: { seq: own?.seq ?? old.seq, stamp } }
 }
 
 /**
@@ -67,6 +65,11 @@ export function overruling(
   if (!isUnacknowledged(stored, knowledge) || timestamp <= (stored.replaced?.known ?? 0n))
     return undefined
   return withKnown(stored.replaced, timestamp)
+}
+
+/** Exempts the writes up to `timestamp` from clock corrections. */
+export function pinnedUpTo({ replaced }: StoredVersion, timestamp: bigint): Replaced {
+  return withKnown(replaced, higher(replaced?.known ?? 0n, timestamp))
 }
 
 function withKnown(replaced: Replaced | undefined, known: bigint): Replaced {

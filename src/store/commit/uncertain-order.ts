@@ -39,6 +39,7 @@ export function withUncertainCounters(
   const keys = [
     ...uncertainByCorrection(change, commit, context),
     ...uncertainByStep(change, commit, context),
+    ...uncertainByFutureAdditions(change, context),
   ]
   // A mark would make a deferred version visible.
   if (keys.length === 0 || (!after.members && context.clock.isAhead(timestampOf(after))))
@@ -106,18 +107,39 @@ export function noteUnconfirmedStep(
 function uncertainByStep(
   { before, after, offered }: Change,
   commit: Staging,
-  { corrections }: GroupContext,
+  context: GroupContext,
 ): string[] {
-  if (!offered || !before?.members || before === after) return []
-  const steps = corrections?.unconfirmedSteps(commit) ?? []
-  if (steps.length === 0) return []
-  return erasedAdditions(before, after)
-    .filter(({ author, stamp, competing }) =>
-      steps.some(
-        ({ origin, step, from, to }) =>
-          origin === author.origin && isWithin(stamp, from, to) && stamp + step > competing,
-      ),
-    )
+  const { corrections, nodeId } = context
+  if (!corrections || !offered || !before?.members || before === after) return []
+  const steps = corrections.unconfirmedSteps(commit)
+  const slowPeriods = corrections.periods(commit).filter(({ shift }) => shift > 0n)
+  if (steps.length === 0 && slowPeriods.length === 0) return []
+  const erased = erasedAdditions(before, after).filter(isDeviceWrite)
+  const saved = erased.length > 0 && correctionOf(after.path, commit, context)
+  return erased
+    .filter(({ author, stamp, competing }) => {
+      const mayBeLater = (from: bigint, to: bigint, shift: bigint) =>
+        isWithin(stamp, from, to) && stamp + shift > competing
+      // A correction skips the additions that a slow clock has dated before a write which a peer has.
+      const isSkipped = author.via === nodeId && !(saved && stamp >= saved.first)
+      return (
+        steps.some(
+          ({ origin, from, to, step }) => origin === author.origin && mayBeLater(from, to, step),
+        ) ||
+        (isSkipped && slowPeriods.some(({ from, to, shift }) => mayBeLater(from, to, shift)))
+      )
+    })
+    .map(({ key }) => key)
+}
+
+/** Finds the counters in which future-dated additions stay on top of a device's reset, though they arrived first. */
+function uncertainByFutureAdditions(
+  { before, after, delivery }: Change,
+  { clock }: GroupContext,
+): string[] {
+  if (!delivery || !before?.members || !clock.isAhead(timestampOf(before))) return []
+  return deviceResetsBetween(before, after)
+    .filter(({ stamp, competing }) => competing > stamp && clock.isAhead(competing))
     .map(({ key }) => key)
 }
 

@@ -10,6 +10,7 @@ import {
   readDelivery,
   resultsJson,
 } from '../../../src/state/writes/client-write.ts'
+import { said } from '../../../src/testing/store/scene.ts'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { system } from '../../../src/client/system.ts'
@@ -807,5 +808,104 @@ test.each(
       ])
     }
     expect(await exchange()).toEqual({ left: 1 })
+  },
+)
+
+test.each([
+  ['all', 0],
+  ['some', 1],
+])(
+  'a fast shop corrects each sale, after the office has acknowledged %s of an earlier series',
+  async (_, unacknowledged) => {
+    const { env, node, office, pass, other, correct, exchange } = await fleet(0n)
+    const sellThrice = async () => {
+      for (const left of [-1, -2, -4]) await other('add', left).then(() => pass())
+    }
+    await sellThrice()
+    await node.store.saveAcknowledgements([said('office', '**', node.store.seq - unacknowledged)])
+    env.aheadNs = HOUR_NS
+    await sellThrice()
+    await office.state.patch('stock', { left: 10 })
+    await correct()
+    expect(await exchange()).toEqual({ left: 10 })
+  },
+)
+
+test("a sale that waited while its shop's clock went fast does not keep another from being corrected", async () => {
+  const { env, office, connect, pass, other, delivered, correct, exchange } = await fleet(0n)
+  const till = await connect()
+  till.lost()
+  await till.write(stock('add', -1))
+  pass()
+  env.aheadNs = HOUR_NS
+  await other('add', -2)
+  pass()
+  await till.reconnect()
+  await delivered()
+  await office.state.patch('stock', { left: 10 })
+  await correct()
+  expect(await exchange()).toEqual({ left: 10 })
+})
+
+test.each([
+  ['set', 'was fast', HOUR_NS, 0n],
+  ['patch', 'was fast', HOUR_NS, 0n],
+  ['set', 'is slow', 0n, -HOUR_NS],
+  ['patch', 'is slow', 0n, -HOUR_NS],
+] as const)(
+  "a till's %s replaces the sales that it has read, at a shop whose clock %s",
+  async (op, _, atSale, atStocktake) => {
+    const { env, node, connect, pass, other, read, correct, exchange, uncertain } =
+      await fleet(atSale)
+    pass(7_200_000)
+    await other('add', -1, false)
+    pass()
+    env.aheadNs = atStocktake
+    await (await connect()).write(stock(op, 10), undefined, await read())
+    pass()
+    await node.state.add('stock', { left: -2 })
+    await correct()
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 8 }, []])
+  },
+)
+
+test.each(['current', '0.5.0'] as const)(
+  'a waiting stocktake of a %s client between a future-dated sale and a later one keeps both, and is uncertain',
+  async (client) => {
+    const { node, connect, pass, other, read, delivered, correct, exchange, uncertain } =
+      await fleet(HOUR_NS, client)
+    await other('add', -1, false)
+    await correct()
+    const till = await connect()
+    till.lost()
+    await till.write(stock('patch', 10), undefined, await read())
+    pass()
+    await node.state.add('stock', { left: -2 })
+    await till.reconnect()
+    await delivered()
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 7 }, ['left']])
+  },
+)
+
+test.each([
+  ['before', ['left']],
+  ['after', []],
+])(
+  "the office's stocktake from %s a sale that a slow shop can't correct: uncertain are %j",
+  async (when, counters) => {
+    const { env, node, office, connect, pass, other, correct, exchange, uncertain } =
+      await fleet(0n)
+    pass(7_200_000)
+    await other('add', -1)
+    await node.store.saveAcknowledgements([said('office', '**', node.store.seq)])
+    env.aheadNs = -HOUR_NS
+    pass()
+    if (when === 'before') await office.state.patch('stock', { left: 10 })
+    pass()
+    await (await connect()).write(stock('add', -2))
+    pass()
+    if (when === 'after') await office.state.patch('stock', { left: 10 })
+    await correct()
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 10 }, counters])
   },
 )
