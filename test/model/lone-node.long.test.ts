@@ -84,7 +84,8 @@ class Model {
     if (!this.#hasLost) await this.#lose()
     await this.#online([0, 1, 2], async () => {
       await this.#recoverAll()
-      await expect.poll(() => node.recover('--overwrite')).toMatchObject({ code: 0 })
+      await expect.poll(() => this.#overwrite()).toEqual([])
+      expect(await node.recover('--drop')).toMatchObject({ code: 0 })
       expect(await node.status()).not.toContain('set aside')
     })
   }
@@ -163,6 +164,18 @@ class Model {
     const { stdout } = await this.#node.recover()
     this.log.push(`recover, interrupted: ${this.#interrupts}`, stdout)
     this.#interrupts = false
+  }
+
+  /** Resolves to all that was listed, except the conflicts in which the node's later value stays. */
+  async #overwrite(): Promise<object[]> {
+    const { stdout } = await this.#node.recover('--overwrite', '--json')
+    const { changes, absent, counts } = JSON.parse(stdout) as DeviceRecoveryReport
+    // A poll would retry after a hard failure.
+    expect.soft(counts.dropped).toBe(0)
+    const open = changes.filter(
+      ({ outcome, why = '' }) => outcome !== 'conflict' || !/later set|different runs/.test(why),
+    )
+    return [...open, ...absent]
   }
 
   async #recoverAll(): Promise<void> {

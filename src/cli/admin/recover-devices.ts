@@ -59,7 +59,7 @@ function totalOf({ counts }: DeviceRecoveryReport): number {
 
 function textOf(
   report: DeviceRecoveryReport,
-  { drop, wait }: DeviceFlags,
+  { drop, overwrite, wait }: DeviceFlags,
   heading: string,
 ): string {
   const { counts, changes, absent, erased } = report
@@ -90,7 +90,9 @@ function textOf(
       ? `${heading}: ${parts.join(', ')}.`
       : 'No connected device has a copy that this node lacks.',
     counts.conflict > 0 &&
-      'The devices keep the copies in conflict. Take them with --overwrite, or discard them with --drop.',
+      (overwrite
+        ? 'The devices keep the copies in conflict, since the node has later values. Enter what you need from them by hand. Once all else is recovered, discard them with --drop.'
+        : 'The devices keep the copies in conflict. See which of them --overwrite --dry-run would take, or discard all with --drop.'),
     counts.skipped > 0 &&
       'The devices keep the skipped copies. Remove the cause and try again; --trust USER takes those of a user who may not write them.',
     counts['no file'] > 0 &&

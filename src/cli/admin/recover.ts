@@ -32,9 +32,10 @@ export function addRecover(program: Command): void {
     .option('--dry-run', 'list the changes, and write nothing')
     .option('--drop', "discard the kept versions instead, and keep the node's")
     .addOption(
-      new Option('--overwrite', 'with --devices: also take the copies in conflict').conflicts(
-        'drop',
-      ),
+      new Option(
+        '--overwrite',
+        'with --devices: also take the copies in conflict, unless a later set has replaced them',
+      ).conflicts('drop'),
     )
     .option(
       '--trust <user>',

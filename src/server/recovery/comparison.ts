@@ -21,7 +21,7 @@ export interface Lack {
   /** The reason why only a person can choose between the copy and the node's entry. */
   readonly conflict?: string | undefined
   /** Set if the node has a later whole write: what `--overwrite` then does with the copy. */
-  readonly overwrite?: 'redate' | 'drop'
+  readonly overwrite?: 'redate' | 'keep'
 }
 
 interface Context {
@@ -65,12 +65,12 @@ export async function lackOf(
     if (entry.data === null || hasData(entry, data) || YJS_CHUNK.test(entry.data)) return undefined
     const isAnew = recovered ? recovered.isRedated && entry.created < stamp : entry.created > stamp
     if (isAnew && data !== null) return { conflict: CREATED_ANEW, overwrite: 'redate' }
-    if (isOfOtherRun) return { conflict: OTHER_RUN, overwrite: 'drop' }
+    if (isOfOtherRun) return { conflict: OTHER_RUN, overwrite: 'keep' }
     // Without a report, this may be a device that connects long after others have brought the entry back.
     const isReplaced =
       isReported && !recovered && data !== null && stamp / NS_PER_MS > fork.lastWriteMs
     return isReplaced
-      ? { conflict: 'a later set has replaced the entry', overwrite: 'drop' }
+      ? { conflict: 'a later set has replaced the entry', overwrite: 'keep' }
       : undefined
   }
 

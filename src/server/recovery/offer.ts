@@ -55,7 +55,7 @@ interface Needed extends Lack {
 
 /** Answers one page of a device's copies, and writes them if an operator has asked for that. */
 export class Offer {
-  /** The number of kept copies that only `--overwrite` would write. */
+  /** The number of copies that are kept only because of a conflict. */
   conflicts = 0
   /** The number of copies whose read permission was revoked after they were set aside. The device erases them. */
   revoked = 0
@@ -168,13 +168,14 @@ export class Offer {
   #decide(needed: Needed): boolean {
     const { copy, conflict, obstacle } = needed
     const { drop, overwrite, dryRun = true } = this.#decision ?? {}
-    if (conflict && !obstacle && (dryRun || !overwrite)) this.conflicts++
+    const mayOverwrite = overwrite && needed.overwrite !== 'keep'
+    if (conflict && !obstacle && (dryRun || !mayOverwrite)) this.conflicts++
     if (!this.#decision) return false
-    if (drop || (overwrite && needed.overwrite === 'drop')) {
+    if (drop) {
       this.#list('dropped', needed)
       if (!dryRun) this.#answers.set(copy, 'reread')
     } else if (obstacle) this.#list('skipped', { copy, obstacle })
-    else if (conflict && !overwrite) this.#list('conflict', needed)
+    else if (conflict && !mayOverwrite) this.#list('conflict', needed)
     else if (dryRun) this.#listWritten(needed)
     else return true
     return false

@@ -105,7 +105,7 @@ export class DeviceReports {
         ]
       : kept.length > 0 && sum('conflicts') >= sum('count')
         ? [
-            'Only conflicts are left. Compare their values; then take those of the devices with --overwrite, or keep those of the node with --drop.',
+            'Only conflicts are left. Compare their values, and see which copies --overwrite would take. Enter what you need from the others by hand, and then discard them with --drop.',
             ' --overwrite',
           ]
         : [

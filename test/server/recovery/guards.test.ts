@@ -21,16 +21,16 @@ async function restored(first: unknown, second: unknown, device = tablet({ keep 
   return { node, client: await device.visit(node) }
 }
 
-test.each(['--overwrite', '--drop'])(
-  'a dry run of %s leaves the copy on its device',
-  async (flag) => {
-    const { node, client } = await restored('monday', 'tuesday')
-    await node.state.set('notes/1', 'wednesday')
-    expect(await node.recover(flag, '--dry-run')).toMatchObject(said(0, /1 dropped/))
-    expect(client.sync.state.setAside).toBe(1)
-    expect(await node.recover()).toMatchObject(said(1, /device: "tuesday"/))
-  },
-)
+test.each([
+  ['--overwrite', /1 conflict/],
+  ['--drop', /1 dropped/],
+])('a dry run of %s leaves the copy on its device', async (flag, summary) => {
+  const { node, client } = await restored('monday', 'tuesday')
+  await node.state.set('notes/1', 'wednesday')
+  expect(await node.recover(flag, '--dry-run')).toMatchObject(said(0, summary))
+  expect(client.sync.state.setAside).toBe(1)
+  expect(await node.recover()).toMatchObject(said(1, /device: "tuesday"/))
+})
 
 test.each([
   ['is only cached', { n: 2 }, []],
