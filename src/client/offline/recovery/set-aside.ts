@@ -175,6 +175,9 @@ export class SetAside {
       doubtful.push(...page.keep, ...page.unreadable)
       changed.push(...page.reread)
     }
+    // The permissions may have gone back too, which must not count as a revocation for the copies of an earlier loss.
+    for (const row of await stored.copies.all())
+      if (row.wasReadable) doubtful.push({ ...row, wasReadable: false })
     for await (const page of requests.offer(doubtful, {})) {
       kept.push(...page.keep.map((row) => ({ ...row, wasReadable: true })), ...page.unreadable)
       changed.push(...page.reread)

@@ -142,7 +142,7 @@ export interface SetAsideRow {
   readonly isCached: boolean
   /** True if the node may never have had exactly this data. */
   readonly isUnverified: boolean
-  /** True if its user could read it after the loss. If they later can't, the permission was revoked on purpose. */
+  /** True if its user could read it after the last loss. If they later can't, the permission was revoked on purpose. */
   readonly wasReadable?: boolean
 }
 
