@@ -31,6 +31,9 @@ const RESEND_MS = { least: 500, most: 60_000 }
 /** For each Y.Doc that a provider has left without an edit, that provider and the content at that time. */
 const unedited = new WeakMap<Y.Doc, { provider: SkerryProvider; snapshot: Y.Snapshot }>()
 
+/** The path of the document whose content each Y.Doc holds. */
+const paths = new WeakMap<Y.Doc, string>()
+
 /** A client, with or without typed paths. */
 type AnyClient = Pick<Client, 'sync' | 'currentUser'>
 
@@ -79,6 +82,7 @@ export class SkerryProvider extends ProviderEmitter {
     super()
     const { initial, saveMs = 500, platform = system, ...unknown } = options
     assertPath(path)
+    if (typeof options !== 'object') refuse('options', 'use an object, such as { initial }')
     for (const name of Object.keys(unknown)) refuse(name, 'it is unknown')
     if (!(doc instanceof Y.Doc)) refuse('doc', 'it is no Y.Doc, or the app has two copies of Yjs')
     if (initial && typeof initial !== 'function') refuse('initial', 'it is no function')
@@ -86,9 +90,13 @@ export class SkerryProvider extends ProviderEmitter {
       refuse('saveMs', `it must be from 0 to ${MAX_SAVE_MS}`)
     this.doc = doc
     this.#saveMs = saveMs
-    this.#initial = initial && initialUpdate(initial)
+    this.#initial = initial && initialUpdate(initial, doc)
     this.#userState = claim(doc, client.currentUser())
     if (this.#userState() === 'ended') throw clientError('USER_CHANGED')
+    // Its content would be merged into this document for good, and shown to other readers.
+    if ((paths.get(doc) ?? path) !== path)
+      refuse('doc', `it holds '${paths.get(doc)}'; make a new Y.Doc for each path`)
+    paths.set(doc, path)
 
     const host: ProviderHost = (this.#host = {
       ...{ client: client as Client, platform, path, doc },

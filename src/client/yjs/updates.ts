@@ -36,14 +36,26 @@ export function onlyDeletesFormats(transaction: Y.Transaction): boolean {
 }
 
 /** Makes the same update on every device. Its Yjs client id is a hash, since different content must not share one. */
-export function initialUpdate(fill: (doc: Y.Doc) => void): Uint8Array {
+export function initialUpdate(fill: (doc: Y.Doc) => unknown, attached: Y.Doc): Uint8Array {
+  const invalid = (why: string) => clientError('CLIENT_OPTION_INVALID', 'initial', why)
+  const before = Y.snapshot(attached)
   const madeBy = (clientID: number): Uint8Array => {
     const doc = Object.assign(new Y.Doc(), { clientID })
-    doc.transact(() => fill(doc))
+    const result = doc.transact(() => fill(doc))
+    if (result instanceof Promise) throw invalid('it must not be async; load the content first')
+    const isContent =
+      (typeof result === 'string' && result !== '') ||
+      result instanceof Uint8Array ||
+      (result instanceof Y.Doc && result !== doc)
+    if (
+      (isContent && Y.snapshot(doc).sv.size === 0) ||
+      !Y.equalSnapshots(before, Y.snapshot(attached))
+    )
+      throw invalid('it must fill the Y.Doc that it gets as its argument')
     return Y.encodeStateAsUpdateV2(doc)
   }
   const id = crc32(madeBy(0))
   const update = madeBy(id)
   if (crc32(madeBy(0)) === id) return update
-  throw clientError('CLIENT_OPTION_INVALID', 'initial', 'it must make the same content each time')
+  throw invalid('it must make the same content each time')
 }

@@ -181,6 +181,19 @@ test('closing the client first makes destroy() report the unsaved edits', async 
   await expect(provider.destroy()).rejects.toMatchObject({ code: closed[0] })
 })
 
+test('a Y.Doc is refused at a second path, but a copy of it is not', async () => {
+  const node = await runningNode()
+  const client = connected(node.url)
+  const { doc, type, provider } = await open(client)
+  type('secret')
+  await provider.destroy()
+  expect(() => new SkerryProvider(client, 'texts/2', doc)).toThrow(`it holds '${PATH}'`)
+  const copy = new Y.Doc()
+  Y.applyUpdate(copy, Y.encodeStateAsUpdate(doc))
+  await new SkerryProvider(client, 'texts/2', copy).destroy()
+  expect(await node.state.keys('texts/2/*')).toHaveLength(1)
+})
+
 test('invalid arguments are refused', async () => {
   const client = connected(NOWHERE)
   let count = 0
@@ -191,8 +204,13 @@ test('invalid arguments are refused', async () => {
     { delay: 1 },
     { initial: 'a' },
     { initial: varying },
+    { initial: () => 'Menu:' },
+    { initial: (doc: Y.Doc) => Promise.resolve(doc).then(initial) },
   ])
     expect(() => attach(client, options as object)).toThrow(`'${Object.keys(options)[0]}'`)
+  const outer = new Y.Doc()
+  expect(() => attach(client, { initial: () => initial(outer) }, outer)).toThrow('its argument')
+  expect(() => attach(client, initial as object)).toThrow("'options'")
   expect(() => new SkerryProvider(client, PATH, {} as Y.Doc)).toThrow('two copies of Yjs')
   for (const path of ['texts/*', '', 'texts/', undefined as never]) {
     expect(() => new SkerryProvider(client, path, new Y.Doc())).toThrow("'path'")
