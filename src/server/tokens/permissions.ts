@@ -166,6 +166,8 @@ function filledIn(template: string, places: Readonly<Record<string, readonly str
   let filled = [segments]
   for (const [place, values] of Object.entries(places)) {
     if (!segments.includes(place)) continue
+    if (values.some((value) => typeof value !== 'string'))
+      throw new TypeError(`the claim for ${place} must be a string`)
     filled = values
       .filter(
         (value) => !value.includes('/') && pathFault(value) === undefined && !BRACE.test(value),

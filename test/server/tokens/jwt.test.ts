@@ -108,6 +108,13 @@ test.each<[string, () => Promise<string> | string]>([
   expect(await failure(response)).toEqual({ status: 401, code: 'SKERRY_UNAUTHENTICATED' })
 })
 
+test('the refusal of a number as the {sub} of a path names its cause', async () => {
+  const { url } = await runningNode({ jwt: jwt(await keyFile()) }, new ManualEnv())
+  const skerry = [{ verbs: ['read'], paths: ['users/{sub}'] }]
+  const response = await get(url, await signed({ ...claims, skerry, sub: 7 as never }))
+  expect(await response.text()).toContain('the claim for {sub} must be a string')
+})
+
 test('a token that was good is refused once it has expired', async () => {
   const env = new ManualEnv()
   const { url } = await runningNode({ jwt: jwt(await keyFile()) }, env)
