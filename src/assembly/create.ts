@@ -20,7 +20,7 @@ import { plugins } from './plugins.ts'
 import { resolveOptions } from './options.ts'
 import { retryAfterDamage } from '../server/salvage.ts'
 import { Server } from '../server/server.ts'
-import { doubtOf } from '../server/strictness.ts'
+import { checkIgnoredOptions, doubtOf } from '../server/strictness.ts'
 import { warmUp } from '../server/machine/warmup.ts'
 
 /**
@@ -51,6 +51,8 @@ export function createStandalone(options: ServerConfig): Promise<Server> {
 async function create(options: ServerConfig, time: Env, isEmbedded: boolean): Promise<Server> {
   assertRunsOnNode()
   const resolved = resolveOptions(options)
+  const doubt = doubtOf(resolved)
+  checkIgnoredOptions(options, doubt)
   const env = guarded(time, faultsTo(resolved.logger))
   await warmUp()
   // Loaded here, so that a program that starts no node does not pay for it.
@@ -71,7 +73,7 @@ async function create(options: ServerConfig, time: Env, isEmbedded: boolean): Pr
     await tokens?.keepKeysIn(store)
     const { secrets } = accessControl
     const headers = peerHeaders(env, { tokenFile: resolved.peerTokenFile, secrets })
-    const parts = { store, env, accessControl, headers, metrics, doubt: doubtOf(resolved) }
+    const parts = { store, env, accessControl, headers, metrics, doubt }
     const context = { ...parts, options: resolved, isEmbedded }
     for (const plugin of plugins) if (plugin.open) features.push(await plugin.open(context))
     return new Server(context, clock, features)

@@ -16,6 +16,8 @@ import {
   dateMistake,
   deleteMistake,
   listMistake,
+  optionsMistake,
+  selectionMistake,
   watchMistake,
 } from '../core/mistakes/arguments.ts'
 import { readTimeMistake } from '../core/query/milliseconds.ts'
@@ -102,10 +104,11 @@ export class Client {
       resolved.name !== undefined,
     ))
     this.sync = new SyncStatus(
-      async (what, pattern, only) =>
-        what === 'catchUp'
-          ? this.#catchUp(this.#scope())
-          : this.#offline?.decide(identity.scope, what, pattern, only),
+      async (what, pattern, only) => {
+        if (what === 'catchUp') return this.#catchUp(this.#scope())
+        this.#report(selectionMistake(pattern, only))
+        return this.#offline?.decide(identity.scope, what, pattern, only)
+      },
       resolved.name === undefined,
       resolved.name === undefined
         ? undefined
@@ -256,6 +259,7 @@ export class Client {
    * const { count, groups } = await client.count<Sale>('sales/*', { groupBy: 'shop', sum: 'cents' })
    */
   async count<T = unknown>(glob: string, options?: CountQuery<NoInfer<T>>): Promise<Count> {
+    this.#report(optionsMistake(options))
     const target = this.#targetFor(glob, { ...options, count: true })
     const scope = this.#scope()
     assertText(target)
@@ -320,7 +324,7 @@ export class Client {
   async batch(writes: readonly Draft[], options: WriteOptions = {}): Promise<Written[]> {
     const scope = this.#scope()
     if (writes.length === 0) return []
-    const drafts = withConditions(writes, options)
+    const drafts = withConditions([...writes], options)
     for (const draft of drafts) {
       if (draft.op === 'patch') this.#report(dateMistake(draft.data))
       if (draft.op === 'delete') this.#report(deleteMistake(draft.path, draft))
@@ -446,7 +450,11 @@ export class Client {
     for (const shared of this.#watches.values()) shared.end()
     this.#watches.clear()
     this.#watchesById.clear()
-    if (this.#isDelivering()) await delivered(this.#platform, this.sync, () => this.#isDelivering())
+    // A write that its caller has not awaited may not count as pending yet. One that waits for a token fails.
+    const canStore = () => this.#identity.scope.state === 'current'
+    const waits = () => (this.#offline?.storing !== undefined && canStore()) || this.#isDelivering()
+    void this.#offline?.storing?.then(() => this.sync.change({}))
+    if (waits()) await delivered(this.#platform, this.sync, waits)
     // Closing waits for the storage to be read, so the counts below are complete.
     await this.#end()
     const { pending, refused } = this.sync.state
@@ -559,7 +567,7 @@ export class Client {
 
   #targetFor(pattern: string, options: object | undefined): string {
     const target = targetFor(pattern, options)
-    this.#report(readTimeMistake(options))
+    this.#report(optionsMistake(options) ?? readTimeMistake(options))
     return target
   }
 

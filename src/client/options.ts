@@ -1,5 +1,6 @@
 import { isAppVersion } from '../core/devices.ts'
 import type { Migrations } from '../core/migration.ts'
+import { optionsMistake, tokenMistake } from '../core/mistakes/arguments.ts'
 import { type Mistake, warningOnce } from '../core/strictness.ts'
 import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
@@ -125,19 +126,22 @@ export function resolveClientOptions(
   if (appVersion !== undefined && !isAppVersion(appVersion))
     refuse('appVersion', 'use 1 to 64 printable characters')
   const warn = warningOnce((message) => platform.globals.console?.warn(`Skerry: ${message}`))
+  const report = (mistake: Mistake | undefined) => {
+    if (!mistake) return
+    const { message, isCertain } = mistake
+    if (isCertain || strict)
+      throw clientError(isCertain ? 'CALL_MISTAKEN' : 'CALL_DOUBTFUL', message)
+    warn(message)
+  }
+  report(optionsMistake(options))
+  if (typeof token !== 'function') report(tokenMistake(token))
   return Object.freeze({
     strict,
     appVersion,
     warn,
-    report: (mistake: Mistake | undefined) => {
-      if (!mistake) return
-      const { message, isCertain } = mistake
-      if (isCertain || strict)
-        throw clientError(isCertain ? 'CALL_MISTAKEN' : 'CALL_DOUBTFUL', message)
-      warn(message)
-    },
+    report,
     urls,
-    tokens: tokensOf(token, addresses, urls),
+    tokens: tokensOf(token, addresses, urls, warn),
     onToken: async (signedIn: SignedIn, live: string) => {
       try {
         await onToken?.(signedIn, addresses[urls.indexOf(live)]!)
@@ -206,11 +210,14 @@ function tokensOf(
   token: ClientOptions['token'],
   addresses: readonly string[],
   urls: readonly string[],
+  warn: (message: string) => void,
 ): Target['tokens'] {
   if (typeof token !== 'function') return () => () => token
   return async () => {
     const asked = token.length === 0 ? addresses.slice(0, 1) : addresses
     const tokens = await Promise.all(asked.map(async (address) => token(address)))
+    // This only warns, since a token function that throws stands for the former user.
+    for (const mistake of tokens.map(tokenMistake)) if (mistake) warn(mistake.message)
     return (url) => tokens[urls.indexOf(url)] ?? tokens[0]
   }
 }

@@ -86,7 +86,7 @@ function copyOfList(
   return copies.slice(0, head).concat(middle, copies.slice(before.length - tail, before.length))
 }
 
-function isEqual(original: unknown, other: unknown): boolean {
+export function isEqual(original: unknown, other: unknown): boolean {
   if (!isObject(original) || !isObject(other)) return Object.is(original, other)
   if (Array.isArray(original) !== Array.isArray(other)) return false
   const names = Object.keys(original)

@@ -155,6 +155,18 @@ function faultOfObject(value: object | null): string | undefined {
   return isOpaque ? `is of the type ${type}, which would be stored as {}` : undefined
 }
 
+/** Copies the arrays and plain objects of an argument that is read later, since its caller may change them. */
+export function snapshotOf<T>(value: T, depth = 8): T {
+  if (!isObject(value) || depth === 0) return value
+  const copy = (part: unknown) => snapshotOf(part, depth - 1)
+  if (Array.isArray(value)) return value.map(copy) as T
+  if (Object.getPrototypeOf(value) !== Object.prototype) return value
+  return {
+    ...value,
+    ...Object.fromEntries(Object.entries(value).map(([name, part]) => [name, copy(part)])),
+  }
+}
+
 export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null
 }

@@ -395,6 +395,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
    * const consumer = server.events.consume('billing', async ({ key, event }) => bill(key, event))
    */
   consume(name: string, handler: EventHandler, options: ConsumeOptions = {}): Consumer {
+    this.#checkHandler(handler)
     return this.consumeBatches(name, ([event]) => handler(event!), { ...options, batchSize: 1 })
   }
 
@@ -411,8 +412,16 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     options: ConsumeBatchesOptions = {},
   ): Consumer {
     this.#readerFor('consume')
+    this.#checkHandler(handler)
     checkOptions('consumer', options, [...CONSUME_OPTIONS, 'batchSize'], this.doubt)
     return this.#consumers.begin(name, handler, this.#withKeyBounds(options))
+  }
+
+  #checkHandler(handler: unknown): void {
+    if (typeof handler !== 'function')
+      this.doubt(
+        'a consumer without a function handles no event; pass the name, the function, and then the options',
+      )
   }
 
   /**

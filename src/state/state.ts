@@ -106,6 +106,7 @@ export class State extends Queries {
     const { doubt = () => undefined } = options
     const rules = new Rules(options.filters ?? {}, {
       ...{ env, isStatic: options.static ?? false, readOnly: options.readOnly ?? [], report },
+      doubt,
     })
     const search = new Search(options, rules)
     super(store, rules, search)

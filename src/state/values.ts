@@ -9,7 +9,7 @@ import {
   followPages,
 } from '../core/follow.ts'
 import { TimeSlice } from '../core/time-slice.ts'
-import { jsonOf, serializable, type StateEntry } from '../core/value.ts'
+import { jsonOf, serializable, snapshotOf, type StateEntry } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import {
   type Count,
@@ -22,7 +22,12 @@ import {
 } from '../core/query/options.ts'
 import { cursorKeys } from '../core/query/cursor.ts'
 import { withPlace } from '../core/query/target.ts'
-import { dateMistake, listMistake, watchMistake } from '../core/mistakes/arguments.ts'
+import {
+  dateMistake,
+  listMistake,
+  optionsMistake,
+  watchMistake,
+} from '../core/mistakes/arguments.ts'
 import { checkOptions, FOLLOW_OPTIONS } from '../core/mistakes/options.ts'
 import { readTimeMistake } from '../core/query/milliseconds.ts'
 import { type Doubt, report } from '../core/strictness.ts'
@@ -250,7 +255,7 @@ export class ValueState {
    * @example await state.delete('todos/*', { where: { done: true } })
    */
   delete(pattern: string, options: WriteOptions & Matching = {}): Promise<number> {
-    return this.text.delete(pattern, options)
+    return this.text.delete(pattern, snapshotOf(options))
   }
 
   /**
@@ -361,9 +366,10 @@ export class ValueState {
     failed?: (error: SkerryError) => void,
   ): Watch<readonly StateEntry<T>[], SkerryError>
   watch(pattern: string, ...given: unknown[]): Watch<unknown, SkerryError> {
-    const range = rangeOf(typeof given[0] === 'object' ? (given.shift() ?? {}) : {})
+    const options = typeof given[0] === 'object' ? (given.shift() ?? {}) : {}
+    const range = rangeOf(options)
     checkOptions('list', range, READ_OPTIONS.list, this.#doubt)
-    report(watchMistake(given) ?? readTimeMistake(range), this.#doubt)
+    report(watchMistake(given) ?? optionsMistake(options) ?? readTimeMistake(range), this.#doubt)
     const name = listName(pattern, queryOf(range))
     const mirror =
       this.#mirrors.get(name) ??
@@ -452,7 +458,7 @@ function formOf(changes: unknown, form: PatchForm | undefined, doubt: Doubt) {
 }
 
 function requestOf(write: ValueWrite, item: number, doubt: Doubt): WriteRequest {
-  if (write.op === 'delete') return write
+  if (write.op === 'delete') return snapshotOf(write)
   try {
     const data = jsonText(write.data)
     if (write.op === 'add') return { ...write, op: 'patch', data, form: 'add' }

@@ -77,6 +77,9 @@ const TABLE: Record<string, readonly [outcomes: string, ...Call]> = {
   'milliseconds in a list': ['WWWWW', 'list', GLOB, { where: { $created: { gt: MS } } }],
   'milliseconds in a count': ['WWW..', 'count', GLOB, { from: BigInt(MS) }],
   'milliseconds in a watch': ['WWW..', 'watch', GLOB, { to: BigInt(MS) }],
+  'a function as a query': ['WWW..', 'list', GLOB, () => false],
+  'a Map as a query': ['WWW..', 'count', GLOB, new Map()],
+  'a promise as a query': ['WWW..', 'watch', GLOB, Promise.resolve({})],
   'a list without a *': ['WWW.R', 'list', PATH],
   'options after a listener': ['WWW..', 'watch', GLOB, () => undefined, { limit: 1 }],
 }
@@ -309,6 +312,102 @@ test('no check reveals what permissions or read filters hide', async () => {
   expect(warnings).toEqual([expect.not.stringContaining('status')])
 })
 
+test.each([
+  ['write', 'returned no object', () => true],
+  ['write', 'returned no object', (path: string) => path],
+  ['write', 'returned false or an Error', () => new Error('secret')],
+  ['write', 'changed the data', (_: string, data: { kind?: string }) => void delete data.kind],
+  ['delete', 'returned false', () => false],
+])('a %s filter that %s warns once, and refuses under strict', async (hook, words, run) => {
+  const filters = { 'notes/*': { [hook]: run } }
+  const [{ node, logged }, strict] = [
+    await nodeWithLog({ filters }),
+    await nodeWithLog({ filters, strict: true }),
+  ]
+  const use = ({ state }: Server, path: string) =>
+    state.set(path, TASK).then(() => state.delete(path))
+  expect([await use(node, 'notes/1'), await use(node, 'notes/2')]).toEqual([1, 1])
+  expect(logged).toEqual([expect.stringContaining(`filters['notes/*'].${hook} ${words}`)])
+  await expect(use(strict.node, 'notes/1')).rejects.toMatchObject(refusal('FILTER_REFUSED'))
+  expect(await strict.node.state.keys('notes/*')).toHaveLength(hook === 'delete' ? 1 : 0)
+})
+
+test('filters that only check, or return the data, pass under strict', async () => {
+  for (const write of [() => undefined, (_: string, data: unknown) => data]) {
+    const { node } = await nodeWithLog({
+      strict: true,
+      filters: { [GLOB]: { write, delete: () => true } },
+    })
+    await node.state.text.set(PATH, '{ "b": -0, "1": 1e999, "__proto__": [1.0, null] }')
+    expect(await node.state.delete(GLOB)).toBe(2)
+  }
+})
+
+test.each([
+  { filters: Promise.resolve({}) },
+  { filters: { [GLOB]: Promise.resolve({}) } },
+  { unique: new Map([[GLOB, ['kind']]]) },
+])('a node reports that it ignores %o', async (options: object) => {
+  const warn = vi.fn()
+  await runningNode({ ...options, logger: { info() {}, error() {}, warn } })
+  expect(warn).toHaveBeenCalledWith({}, expect.stringContaining('is ignored'))
+  await expect(runningNode({ ...options, strict: true })).rejects.toMatchObject(
+    refusal('CALL_DOUBTFUL'),
+  )
+})
+
+test.each([Promise.resolve({}), { token: 'secret' }, 'secret\n', 'Bearer secret'])(
+  "a client says that it can't send the token %j",
+  async (given) => {
+    const [{ url }, warnings, token] = [await runningNode(), consoleWarnings(), given as string]
+    expect(() => connected(url, { token, strict: true })).toThrow("the token can't be sent")
+    connected(url, { token })
+    connected(url, { token: () => token })
+    await expect.poll(() => warnings.filter((each) => each.includes('the token'))).toHaveLength(2)
+    expect(warnings.join()).not.toContain('secret')
+  },
+)
+
+test('strict refuses a dismissal that does not select what it names', async () => {
+  const { sync } = connected((await runningNode()).url, { offline: true, strict: true })
+  for (const given of [['conflicts'], [PATH, 'conflict'], [{ only: 'files' }], [null]])
+    await expect(sync.dismiss(...(given as []))).rejects.toMatchObject(refusal('CALL_DOUBTFUL'))
+  await sync.dismiss('files', 'refused')
+  await sync.dismiss()
+})
+
+test('arguments that change after the call do not change a write', async () => {
+  const { node } = await nodeWithLog()
+  for (const api of [node.state, connected(node.url), connected(node.url, { offline: true })]) {
+    const where = { status: { in: ['done'] } }
+    const writes = [{ op: 'delete', path: GLOB, where } as const]
+    const calls = [api.delete(GLOB, { where }), api.batch(writes)]
+    where.status.in[0] = 'open'
+    writes.length = 0
+    await Promise.all(calls)
+    expect(await node.state.get(PATH)).not.toBeNull()
+  }
+})
+
+test('close() delivers or counts a write that was not awaited', async () => {
+  const node = await runningNode()
+  const client = connected(node.url, { offline: true })
+  await client.sync.caughtUp()
+  for (const [device, left] of [
+    [client, 0],
+    [await disconnected(node, {}), 1],
+  ] as const) {
+    const writing = device.set(`tasks/${left}`, TASK)
+    expect(await device.close()).toBe(left)
+    await writing
+  }
+  expect(await node.state.keys(GLOB)).toEqual(['tasks/0'])
+  const starting = connected(node.url, { offline: true })
+  const results = await Promise.all([starting.set(PATH, TASK), starting.close()])
+  expect(results[1]).toBe(0)
+  expect(await node.state.get(PATH)).not.toBeNull()
+})
+
 describe('events and cluster', () => {
   const record = { event: 'purchase', user: 'secret' }
   const put = (value: unknown) => (node: Server) => node.events.put(generateKey(), { value })
@@ -330,6 +429,7 @@ describe('events and cluster', () => {
     'an invalid Date': put(new Date(NaN)),
     'a field beside an object': post('events/batch', [{ ...record, event: {} }]),
     'an unknown option of a scan': (node) => node.events.scan({ since: 1 } as never).next(),
+    'options before a handler': async (node) => node.events.consume('a', {} as never).close(),
     'an unknown field of a request': post('cluster/reset', { reason: 'secret' }),
   }
 

@@ -2,6 +2,7 @@ import { backoffSpanMs } from '../../core/backoff.ts'
 import type { FileReference } from '../../core/file.ts'
 import type { Count, Found } from '../../core/query/options.ts'
 import { patternOf } from '../../core/query/target.ts'
+import { snapshotOf } from '../../core/value.ts'
 import type { Hello } from '../connection.ts'
 import type { Entry } from '../entry.ts'
 import { type ClientError, clientError } from '../error.ts'
@@ -51,6 +52,11 @@ export class Offline {
     this.#host = host
     this.#retryTimer = new Timer(host.platform)
     void this.#start()
+  }
+
+  /** Resolves once all writes so far count as pending, or have failed. Undefined if they do already. */
+  get storing(): Promise<unknown> | undefined {
+    return this.#queued
   }
 
   get keyError(): ClientError | undefined {
@@ -170,7 +176,11 @@ export class Offline {
     const copies = JSON.parse(json) as Draft[]
     let queued!: () => void
     const [before, own] = [this.#queued, new Promise<void>((resolve) => (queued = resolve))]
-    this.#queued = own.then(() => before)
+    const all: Promise<unknown> = own.then(async () => {
+      await before
+      if (this.#queued === all) this.#queued = undefined
+    })
+    this.#queued = all
     try {
       await this.#checked
       return await (await this.#sessionFor(scope)).write(copies, queued)
@@ -189,7 +199,7 @@ export class Offline {
     send: (drafts: Draft[]) => Promise<Written[]>,
   ): Promise<Written[]> {
     const parsed = JSON.parse(batchJson(drafts)) as Draft[]
-    const copies = drafts.map((draft, at) => ({ ...draft, data: parsed[at]!.data }))
+    const copies = drafts.map((draft, at) => snapshotOf({ ...draft, data: parsed[at]!.data }))
     const { status } = this.#host
     const isBehind = () =>
       !status.state.online || status.state.pending > 0 || scope.state === 'pending'

@@ -46,3 +46,33 @@ export function watchMistake(listeners: readonly unknown[]): Mistake | undefined
     ? { message: 'a watch ignores options after its listener; pass them before it' }
     : undefined
 }
+
+/** Finds a value in the place of options that has no fields, and so counts as no options. */
+export function optionsMistake(options: unknown, name = 'options'): Mistake | undefined {
+  const [, type] = /(Promise|Map|Function)]/.exec(Object.prototype.toString.call(options)) ?? []
+  if (!type) return undefined
+  return {
+    message: `a ${type} as ${name} is ignored; ${type === 'Promise' ? 'await it' : 'pass a plain object'}`,
+  }
+}
+
+/** Finds a token with which no WebSocket opens. That would look like a node that does not answer. */
+export function tokenMistake(token: unknown): Mistake | undefined {
+  return typeof (token ??= '') !== 'string' || /\s/.test(token)
+    ? {
+        message:
+          "the token can't be sent; pass just its text, awaited, without 'Bearer' or a line end",
+      }
+    : undefined
+}
+
+/** Finds arguments of `sync.dismiss` or `sync.retry` that don't select what they name. */
+export function selectionMistake(pattern: unknown, only: string | undefined): Mistake | undefined {
+  const list = /^(refused|overruled|conflicts|files)$/
+  return typeof pattern !== 'string' || (only ? !list.test(only) : list.test(pattern))
+    ? {
+        message:
+          "dismiss and retry take a path or glob first, as in dismiss('**', 'conflicts'); the lists are refused, overruled, conflicts and files",
+      }
+    : undefined
+}

@@ -1,5 +1,6 @@
 import { excerpt } from '../errors/excerpt.ts'
 import type { Doubt } from '../strictness.ts'
+import { optionsMistake } from './arguments.ts'
 
 export const FOLLOW_OPTIONS = ['after', 'saveCursor', 'once', 'signal']
 
@@ -23,6 +24,8 @@ export function checkOptions(
   doubt: Doubt,
 ): string[] {
   const messages = othersIn(options ?? {}, known).map((name) => ignoredOption(name, call, known))
+  const mistake = optionsMistake(options)
+  if (mistake) messages.push(mistake.message)
   for (const message of messages) doubt(message)
   return messages
 }

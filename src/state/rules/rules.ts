@@ -1,8 +1,10 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { refusalMistake, writeFilterMistake } from '../../core/mistakes/filters.ts'
 import { covers, intersect } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
+import type { Doubt } from '../../core/strictness.ts'
 import type { StateEntry } from '../../core/value.ts'
 import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
 import { printLike } from './exact.ts'
@@ -47,6 +49,7 @@ export interface RulesOptions {
   readonly readOnly: readonly string[]
   /** Called for each hook that throws. */
   readonly report: (failure: HookFailure) => void
+  readonly doubt?: Doubt
 }
 
 /** The user's schemas, limits and hooks, by path or glob. For each kind of rule, the most specific pattern wins. */
@@ -55,6 +58,7 @@ export class Rules {
   readonly #static: boolean
   readonly #readOnly: readonly string[]
   readonly #hooks: Hooks
+  readonly #doubt: Doubt | undefined
   readonly #hash: Env['hash']
   readonly #matchers = new Map<Kind, RuleMatcher>()
   readonly #schemas = new Map<Rule, Schema>()
@@ -63,7 +67,8 @@ export class Rules {
    * Validates the filters.
    * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
    */
-  constructor(filters: Filters, { env, isStatic, readOnly, report }: RulesOptions) {
+  constructor(filters: Filters, { env, isStatic, readOnly, report, doubt }: RulesOptions) {
+    this.#doubt = doubt
     this.#rules = rulesOf(filters)
     this.#readOnly = readOnly
     this.#static = isStatic
@@ -127,8 +132,9 @@ export class Rules {
   }
 
   #filtered(path: string, data: string, by: Writer | undefined, before?: Entry): string {
-    const write = this.#of('write').of(path)?.filter.write
-    if (write === undefined) return data
+    const rule = this.#of('write').of(path)
+    if (rule?.filter.write === undefined) return data
+    const { write } = rule.filter
     const value: unknown = JSON.parse(data)
     let parsed: StateEntry | undefined
     const context = {
@@ -139,9 +145,16 @@ export class Rules {
       },
     }
     const answer = this.#hooks.call('write', path, () => write(path, value, context))
+    this.#reportMistake('write', rule.pattern, path, writeFilterMistake(data, value, answer))
     return answer === undefined
       ? data
       : this.#hooks.call('write', path, () => printLike(data, answer))
+  }
+
+  /** Under `strict`, this fails like the filter itself, so that devices retry once the filter is corrected. */
+  #reportMistake(hook: Kind, pattern: string, path: string, mistake: string | undefined): void {
+    if (mistake === undefined) return
+    this.#hooks.call(hook, path, () => this.#doubt?.(`filters['${pattern}'].${hook} ${mistake}`))
   }
 
   /** Returns the schema that writes to a path must fit, for display; undefined if there is none. */
@@ -161,9 +174,11 @@ export class Rules {
    */
   delete(path: string, by: Writer | undefined): void {
     const rule = this.#of('delete').of(path)
-    this.#hooks.call('delete', path, () =>
-      rule?.filter.delete?.(path, { principal: principalName(by) }),
+    if (rule === undefined) return
+    const answer = this.#hooks.call('delete', path, () =>
+      rule.filter.delete?.(path, { principal: principalName(by) }),
     )
+    this.#reportMistake('delete', rule.pattern, path, refusalMistake(answer))
   }
 
   /**

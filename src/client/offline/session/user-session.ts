@@ -302,7 +302,7 @@ export class UserSession {
       await this.#host.quota.retry()
       await this.outbox.retry(isChosen, { isManual: true })
     } else await this.outbox.dismiss(isChosen)
-    if (only !== 'overruled' && only !== 'conflicts') await this.files[what](pattern)
+    if (!only || only === 'refused' || only === 'files') await this.files[what](pattern)
     if (what === 'dismiss' && (!only || only === 'conflicts'))
       await this.outbox.removeConflicts(({ path }) => matches(pattern, path))
   }
