@@ -20,10 +20,11 @@ export function dateMistake(patch: unknown): Mistake | undefined {
 /** Finds options of a delete that are meant to narrow it, but don't. */
 export function deleteMistake(pattern: unknown, options: unknown = {}): Mistake | undefined {
   const isBulk = isGlob(String(pattern))
-  if (Object.prototype.toString.call(options) !== '[object Object]') {
+  const type = Object.prototype.toString.call(options)
+  if (type !== '[object Object]') {
     return {
       message: "a delete ignores options that are no object; put an id in the path, or use 'where'",
-      isCertain: isBulk && /number|bigint/.test(typeof options),
+      isCertain: isBulk && / (Number|BigInt|Array|Set|Map|Promise)]/.test(type),
     }
   }
   return isBulk && isObject(options) && 'where' in options && options['where'] === undefined

@@ -55,6 +55,11 @@ function deviceOptionsIn(fields: Record<string, unknown>) {
     )
   if (!areTexts(trust) || !areTexts(except))
     throw skerryError('REQUEST_INVALID', "'trust' and 'except' must be lists of texts")
+  if (drop && trust.length > 0)
+    throw skerryError(
+      'REQUEST_INVALID',
+      "'trust' goes without 'drop', which discards the copies of all users",
+    )
   return { overwrite, trust, except }
 }
 

@@ -101,3 +101,10 @@ test("a copy does not replace an entry that is now another user's", async () => 
   expect(await node.recover('--overwrite')).toMatchObject(said(1, /1 skipped/))
   expect(await node.dataAt('notes/1')).toEqual({ owner: 'bob' })
 })
+
+test('--drop is refused with --trust, which would not limit it to that user', async () => {
+  const { node, device } = await emptied()
+  await device.visit(node)
+  expect((await node.recover('--drop', '--trust', 'ada')).stderr).toContain('of all users')
+  expect(await node.recover()).toMatchObject(said(0, /1 added/))
+})
