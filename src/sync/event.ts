@@ -70,4 +70,6 @@ export type SyncEvent =
       /** This node has given its change feed a new id (epoch), after a data rollback or a clock correction. */
       readonly type: 'renewed'
       readonly epoch: string
+      /** Set if no data was rolled back, as after a clock correction. */
+      readonly lossless?: true
     }

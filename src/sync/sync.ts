@@ -528,10 +528,12 @@ export class Sync {
 
   /** Closes all connections if the store has reset its change feed, since that voids the peers' checkpoints. */
   #closeLinksOfOldEpoch(): void {
-    const { epoch } = this.#options.store
+    const { store } = this.#options
+    const { epoch } = store
     if (epoch === this.#epoch) return
+    const lossless = store.formerly.includes(this.#epoch)
     this.#epoch = epoch
-    this.#emit({ type: 'renewed', epoch })
+    this.#emit({ type: 'renewed', epoch, ...(lossless && { lossless }) })
     for (const link of this.#links.keys()) {
       if (link.epoch !== epoch) link.close(skerryError('NODE_REWOUND'))
     }

@@ -156,6 +156,7 @@ const reason = skerryError('LEASE_LOST')
 test.each<[SyncEvent, level: string, part: string, fields?: object]>([
   [{ type: 'drifted', peer, clockOffsetMs }, 'warn', 'too far apart'],
   [{ type: 'steadied', peer, clockOffsetMs }, 'info', 'together again'],
+  [{ type: 'renewed', epoch: 'e', lossless: true }, 'info', 'corrected its timestamps'],
   [{ type: 'renewed', epoch: 'e' }, 'warn', 'fetches what it lacks'],
   [{ type: 'cloned', peer, addresses: [url] }, 'error', 'copied data directory'],
   [

@@ -100,3 +100,14 @@ test('a stopping node does not report its links as lost', async () => {
   await loop.settled()
   expect(events.map(({ type }) => type)).toEqual(['linked'])
 })
+
+test('the new epoch of a clock correction is reported as lossless', async () => {
+  const { events, onEvent } = collect()
+  const node = await loopNode(new Loop(), 'node', { onEvent })
+  node.env.stepClock(3_600_000)
+  await node.store.write([{ path: 'x', decide: () => '1' }])
+  node.env.stepClock(-3_600_000)
+  await node.store.restamp()
+  await node.store.write([{ path: 'x', decide: () => '2' }])
+  expect(events).toEqual([{ type: 'renewed', epoch: node.store.epoch, lossless: true }])
+})

@@ -51,7 +51,7 @@ export const linkErrors = {
   NODE_REWOUND: {
     status: 409,
     message: () =>
-      "this node's data or clock was rolled back; it links again by itself, and fetches what it lacks from its peers",
+      'this node has corrected its clock or found data missing; it links again by itself, and fetches what it lacks from its peers',
   },
   PEER_UNKNOWN: {
     status: 404,

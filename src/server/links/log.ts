@@ -41,7 +41,9 @@ export class LinkLog {
 
 const UNREACHED = 'no link to this address: the node keeps trying'
 const RENEWED =
-  "this node's data or clock was rolled back, so it compares all entries with its peers and fetches what it lacks. Pulled entries don't come back by themselves: do what skerry status says"
+  "this node's data was rolled back, so it compares all entries with its peers and fetches what it lacks. Pulled entries don't come back by themselves: do what skerry status says"
+const CORRECTED =
+  'this node has corrected its timestamps or is repairing entries, so it compares all entries with its peers'
 const BEGAN_EMPTY =
   'this node started on an empty data directory, but the peer has synced with it before: is its disk mounted? Do what skerry status says'
 const NOT_FOLLOWING =
@@ -98,7 +100,7 @@ function lineOf(event: SyncEvent): [level: keyof Logger, message: string, fields
     case 'evicted-unprotected':
       return ['warn', UNPROTECTED, fields]
     case 'renewed':
-      return ['warn', RENEWED, fields]
+      return event.lossless ? ['info', CORRECTED, fields] : ['warn', RENEWED, fields]
   }
 }
 
