@@ -99,6 +99,20 @@ export interface CounterWrite {
   readonly competing: bigint
 }
 
+/** Maps each counter of an entry to the timestamp of its last reset, as the version `later` has it. */
+export function counterResetsIn(entry: Entry, later = entry): Map<string, bigint> {
+  const version = versionIn(later)
+  return new Map(
+    countedKeys(versionIn(entry)).map((key) => [key, lastAssignment(version, key).stamp]),
+  )
+}
+
+/** True for the addition of 0 with which a node has marked a counter as uncertain. */
+export function isUncertainMark(entry: Entry, write: Timestamped): boolean {
+  const fields = [...versionIn(entry).fields.values()]
+  return !isDeviceWrite(write) && fields.some(({ doubted }) => doubted === write.stamp)
+}
+
 /** Lists the counter resets by devices that are new in `after`. */
 export function deviceResetsBetween(before: Entry, after: Entry): CounterWrite[] {
   const [old, next] = [versionIn(before), versionIn(after)]

@@ -64,6 +64,7 @@ export {
   alignedShift,
   competingWrites,
   correctedCopyIn,
+  counterResetsIn,
   deviceAssignmentsIn,
   deviceResetsBetween,
   erasedAdditions,
@@ -71,6 +72,7 @@ export {
   FRESH_NS,
   hasAdditionAcceptedAfter,
   isDeviceWrite,
+  isUncertainMark,
   timestampingNode,
 } from './device-writes.ts'
 export { overruledAdditions, overruledSet, replacedValues } from './device-losses.ts'

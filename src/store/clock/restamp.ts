@@ -3,14 +3,18 @@ import type { HybridClock } from '../../core/hlc.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import {
   competingWrites,
+  counterResetsIn,
   deviceAssignmentsIn,
+  FRESH_NS,
   isDeviceWrite,
+  isUncertainMark,
   lastWriteIn,
   timestampOrigin,
 } from '../../core/merge/merge.ts'
 import type { Feed } from '../feed/feed.ts'
 import type { Corrections, WrongPeriod } from '../commit/corrections.ts'
 import type { Group } from '../commit/group.ts'
+import { isWithin } from '../commit/late-delivery.ts'
 import type { Submit } from '../commit/queue.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import type { StoreEngine } from '../store-engine.ts'
@@ -40,11 +44,14 @@ export async function restamp(host: RestampHost): Promise<number> {
   if (!clock.isAhead(clock.mark) && !written.anyWrong) return 0
   const survey = new DriftSurvey(clock)
   const wrong = new Set<string>()
+  const edited = new Set<string>()
+  const { firstWrongSeq } = written
   const note = (stored: StoredVersion): void => {
     const { entry } = stored
     survey.note(entry)
     if (written.correctedTimestamp(writeSeqOf(stored), timestampOf(entry)) !== undefined)
       wrong.add(entry.path)
+    if (entry.members && stored.from === '' && stored.seq >= firstWrongSeq) edited.add(entry.path)
   }
   const stop = feed.watch(({ changes }) => changes.forEach(note))
   try {
@@ -53,7 +60,10 @@ export async function restamp(host: RestampHost): Promise<number> {
     return await host.submit((group) => {
       for (const key of expired) group.keep({ key })
       for (const stored of group.records.values()) note(stored)
-      return restampOwn(host, survey, wrong, group)
+      const before = [...edited].flatMap((path) => group.held(path) ?? [])
+      const count = restampOwn(host, survey, wrong, group)
+      markMisdatedResets(host, before, group)
+      return count
     })
   } finally {
     stop()
@@ -138,6 +148,35 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
   return due.length
 }
 
+/**
+ * Marks a counter as uncertain if it may have been reset under the wrong clock, and the correction has not moved that
+ * reset by the clock's error. All writes of an entry move by one amount, which is exact only for the last one.
+ * @param versions those written since the clock went wrong, before their correction
+ */
+function markMisdatedResets(
+  { written, knowledge }: RestampHost,
+  versions: readonly StoredVersion[],
+  group: Group,
+): void {
+  const [periods, wrongTimes] = [written.wrongPeriods(), written.wrongTimes()]
+  const isRight = (stamp: bigint, moved: bigint) =>
+    moved === 0n
+      ? wrongTimes.areAfter(stamp) ||
+        periods.every(({ to, shift }) => shift > 0n && stamp > to + shift - FRESH_NS)
+      : wrongTimes.include(stamp) &&
+        periods.some(({ shift }) => isWithin(moved - shift, -FRESH_NS, FRESH_NS))
+  for (const before of versions) {
+    const { entry, seq, from } = before
+    if (from !== '' || knowledge.acknowledged(entry.path, seq)) continue
+    const after = group.held(entry.path)!
+    const [floor, corrected] = [floorOf(before, knowledge), counterResetsIn(after.entry)]
+    const keys = [...counterResetsIn(entry)].flatMap(([key, stamp]) =>
+      stamp <= floor || isRight(stamp, (corrected.get(key) ?? stamp) - stamp) ? [] : key,
+    )
+    if (keys.length > 0) group.markUncertain(after, keys)
+  }
+}
+
 /** An entry whose writes above `floor` have been corrected. */
 interface Move {
   readonly before: Entry
@@ -184,7 +223,9 @@ function lastCorrectDelivery(entry: Entry, right: bigint, wrongTimes: WrongTimes
   )
   // If an edit that waited offline were dated too late, it would beat newer writes that it never saw.
   const raised = right > timestampOf(entry) ? deviceAssignmentsIn(entry) : []
-  const last = lastWriteIn(entry).stamp
+  const newest = lastWriteIn(entry)
+  // A mark is dated 1 ns after its reset.
+  const last = isUncertainMark(entry, newest) ? newest.stamp - 1n : newest.stamp
   return [...earlier, ...raised.filter(({ stamp }) => !wrongTimes.include(stamp))]
     .filter(({ stamp }) => stamp < last && stamp < right)
     .reduce((most, { stamp }) => (stamp > most ? stamp : most), 0n)

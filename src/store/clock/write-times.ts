@@ -102,6 +102,11 @@ export class WriteTimes {
     return this.#extremes.some((sample) => this.#isWrong(sample))
   }
 
+  /** The sequence number of the first write under a wrong clock; infinite if there is none. */
+  get firstWrongSeq(): number {
+    return this.#samples.find((sample) => this.#isWrong(sample))?.seq ?? Infinity
+  }
+
   /** Corrects the timestamp of a local write. Undefined if its clock was right, or the write has no sample. */
   correctedTimestamp(seq: number, timestamp: bigint): bigint | undefined {
     const sample = this.#sampleOf(seq)

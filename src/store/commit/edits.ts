@@ -3,6 +3,7 @@ import { NS_PER_MS } from '../../core/env.ts'
 import {
   assignmentsIn,
   competingWrites,
+  isUncertainMark,
   correctedCopyIn,
   type Edit,
   EntryWriter,
@@ -167,18 +168,22 @@ function causalTimestamp(
 ): bigint | 'known' | undefined {
   const { seen, place } = delivery
   const edit = delivery.amounts ?? editOf(delivery, stored)
+  const writesAfter = (stamp: bigint) =>
+    competingWrites(stored.entry, edit, stamp).filter(
+      (write) => !isUncertainMark(stored.entry, write),
+    )
   // A version above the stored one has been corrected since, or has not arrived here.
   if (seen && seen.stamp >= hand.stamp && seen.stamp <= ceilingOf(stored)) {
     // The device has chosen this timestamp, so each node that gets the write arrives at the same version.
     const chosen = seen.stamp + seen.serial
-    const unseen = competingWrites(stored.entry, edit, seen.stamp)
+    const unseen = writesAfter(seen.stamp)
     const own = unseen.filter(({ author }) => [hand.origin, place?.outbox].includes(author.origin))
     // This node knows the repeats of what it has accepted itself.
     if (own.some(({ stamp, author }) => stamp === chosen && author.via !== hand.via)) return 'known'
     if (own.length === unseen.length && own.every(({ stamp }) => stamp < chosen)) return chosen
   }
   // A client delivers in order, so a write of its own is dated later only because this node has moved it.
-  const later = stored.from === '' ? competingWrites(stored.entry, edit, hand.stamp) : []
+  const later = stored.from === '' ? writesAfter(hand.stamp) : []
   const isOwn = ({ author }: Timestamped) =>
     author.origin === hand.origin && author.via === hand.via
   // A patched entry does not record which node accepted its whole write. A later write of the client here stands for it.

@@ -43,6 +43,7 @@ import { PurgeLog } from './purge-log.ts'
 import { Staging } from './staging.ts'
 import {
   conflictWithCorrected,
+  markedUncertain,
   noteUnconfirmedStep,
   overruledDeliveries,
   withUncertainCounters,
@@ -361,7 +362,7 @@ export class Group extends Staging {
     const marked =
       delivered && stamp === delivery.stamp
         ? withUncertainCounters(
-            { before: base?.entry, after: delivered, delivery },
+            { before: base?.entry, after: delivered, delivery, stored },
             this,
             this.#context,
           )
@@ -643,6 +644,12 @@ export class Group extends Staging {
     clock.observe(timestampOf(entry))
     this.#recordRestamped(clock.isAhead(floor) ? { ...entry, overrules: true } : entry, stored)
     return floor
+  }
+
+  /** Marks counters as uncertain, as part of a clock correction. */
+  markUncertain(stored: StoredVersion, keys: readonly string[]): void {
+    const entry = markedUncertain(stored.entry, keys, this.#context)
+    if (entry !== stored.entry) this.#recordRestamped(entry, stored)
   }
 
   /**

@@ -2,9 +2,11 @@ import { type Entry, timestampOf } from '../../core/entry.ts'
 import {
   additionsTo,
   assignmentsIn,
+  counterResetsIn,
   deviceResetsBetween,
   erasedAdditions,
   foreignRowsIn,
+  FRESH_NS,
   isDeviceWrite,
   overruledAdditions,
   overruledSet,
@@ -13,10 +15,12 @@ import {
 } from '../../core/merge/merge.ts'
 import type { ConflictVersions } from '../replication.ts'
 import type { Delivery } from '../store.ts'
+import type { StoredVersion } from '../stored-version.ts'
 import type { EntryCorrection } from './corrections.ts'
 import { writerOf } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
 import { correctionOf, isMoved, isWithin } from './late-delivery.ts'
+import { floorOf } from './replaced.ts'
 import type { Staging } from './staging.ts'
 
 // Reports the writes of devices that could not be corrected, and may be out of order with those that were.
@@ -26,6 +30,8 @@ interface Change {
   readonly before: Entry | undefined
   readonly after: Entry
   readonly delivery?: Delivery
+  /** The version that the delivery has met. */
+  readonly stored?: StoredVersion | undefined
   readonly offered?: Entry
 }
 
@@ -39,12 +45,24 @@ export function withUncertainCounters(
   const keys = [
     ...uncertainByCorrection(change, commit, context),
     ...uncertainByStep(change, commit, context),
+    ...uncertainByInexactCorrection(change, commit, context),
+    ...uncertainByFutureReset(change, context),
     ...uncertainByFutureAdditions(change, context),
   ]
   // A mark would make a deferred version visible.
-  if (keys.length === 0 || (!after.members && context.clock.isAhead(timestampOf(after))))
+  const mayBeDeferred = !after.members && !after.overrules
+  if (keys.length === 0 || (mayBeDeferred && context.clock.isAhead(timestampOf(after))))
     return after
-  return writerOf({ entry: after, seq: 0, from: '' }, context).markUncertain(keys)
+  return markedUncertain(after, keys, context)
+}
+
+export function markedUncertain(
+  entry: Entry,
+  keys: readonly string[],
+  context: GroupContext,
+): Entry {
+  const marked = writerOf({ entry, seq: 0, from: '' }, context).markUncertain(keys)
+  return marked !== entry && entry.overrules ? { ...marked, overrules: true } : marked
 }
 
 /** Finds the corrected values that a device's write has replaced, though by the fast clock it would be the earlier one. */
@@ -132,14 +150,57 @@ function uncertainByStep(
     .map(({ key }) => key)
 }
 
-/** Finds the counters in which future-dated additions stay on top of a device's reset, though they arrived first. */
+/** Finds the counters that a peer has reset before a wrong clock's end, unless their entry was moved by its error. */
+function uncertainByInexactCorrection(
+  { before, after, offered }: Change,
+  commit: Staging,
+  context: GroupContext,
+): string[] {
+  if (!offered || !before?.members || before === after) return []
+  const periods = context.corrections?.periods(commit) ?? []
+  if (periods.length === 0) return []
+  const old = counterResetsIn(before)
+  const resets = [...counterResetsIn(before, after)].filter(
+    ([key, stamp]) => stamp !== old.get(key),
+  )
+  if (resets.length === 0) return []
+  const moved = correctionOf(after.path, commit, context)?.shift ?? 0n
+  const inexact = periods.filter(
+    ({ from, shift }) =>
+      timestampOf(before) > from + shift + FRESH_NS &&
+      !isWithin(moved - shift, -FRESH_NS, FRESH_NS),
+  )
+  return resets.flatMap(([key, stamp]) =>
+    inexact.some(({ to, shift }) => stamp < to + shift) ? key : [],
+  )
+}
+
+/** Finds the counters in which an addition that can't be corrected meets an unacknowledged, future-dated reset. */
+function uncertainByFutureReset(
+  { after, delivery, stored }: Change,
+  context: GroupContext,
+): string[] {
+  const { clock } = context
+  if (!delivery?.amounts || delivery.step !== undefined || !clock.isAhead(timestampOf(after)))
+    return []
+  if (stored?.from !== '' || context.acknowledged(after.path, stored.seq)) return []
+  const floor = floorOf(stored, context)
+  return additionsTo(after, delivery.amounts, delivery.stamp)
+    .filter(({ competing }) => competing > floor && clock.isAhead(competing))
+    .map(({ key }) => key)
+}
+
+/**
+ * Finds the counters in which a device's reset meets future-dated additions. Either they stay on top of it, or it is
+ * future-dated too, and erases what disconnected nodes add until then. Those can't tell once that time has passed.
+ */
 function uncertainByFutureAdditions(
   { before, after, delivery }: Change,
   { clock }: GroupContext,
 ): string[] {
   if (!delivery || !before?.members || !clock.isAhead(timestampOf(before))) return []
   return deviceResetsBetween(before, after)
-    .filter(({ stamp, competing }) => competing > stamp && clock.isAhead(competing))
+    .filter(({ competing }) => clock.isAhead(competing))
     .map(({ key }) => key)
 }
 

@@ -865,7 +865,7 @@ test.each([
     pass()
     await node.state.add('stock', { left: -2 })
     await correct()
-    expect([await exchange(), await uncertain()]).toEqual([{ left: 8 }, []])
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 8 }, ['left']])
   },
 )
 
@@ -909,3 +909,54 @@ test.each([
     expect([await exchange(), await uncertain()]).toEqual([{ left: 10 }, counters])
   },
 )
+
+test.each(['set', 'patch'] as const)(
+  "a till's future-dated %s that erases a disconnected node's sale is uncertain, however late they link",
+  async (op) => {
+    const { office, connect, pass, other, read, delivered, correct, exchange, uncertain } =
+      await fleet(HOUR_NS)
+    await other('add', -1, false)
+    await correct()
+    const till = await connect()
+    till.lost()
+    for (const left of [9, 10]) await till.write(stock(op, left), undefined, await read())
+    pass()
+    await till.reconnect()
+    await delivered()
+    await office.state.add('stock', { left: -2 })
+    pass(7_200_000)
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 10 }, ['left']])
+    await till.write(stock(op, 8), undefined, await read())
+    expect([await exchange(), await uncertain()]).toEqual([{ left: 8 }, []])
+  },
+)
+
+test.each(['the shop', 'the office'])(
+  'a stocktake at %s is uncertain if a sale after a slow clock was set right prevents the correction',
+  async (where) => {
+    const { env, node, office, pass, correct, exchange, uncertain } = await fleet(-HOUR_NS)
+    await (where === 'the shop' ? node : office).state.patch('stock', { left: 10 })
+    pass()
+    await node.state.add('stock', { left: -1 })
+    pass()
+    env.aheadNs = 0n
+    await node.state.add('stock', { left: -2 })
+    await correct().then(exchange)
+    expect(await uncertain()).toEqual(['left'])
+  },
+)
+
+test('a waiting sale that stays on top of a later stocktake at a slow shop is uncertain', async () => {
+  const { env, node, connect, pass, read, delivered, correct, exchange, uncertain } =
+    await fleet(0n)
+  const till = await connect()
+  till.lost()
+  await till.write(stock('add', -1), undefined, await read())
+  pass()
+  env.aheadNs = -HOUR_NS
+  await node.state.patch('stock', { left: 10 })
+  await till.reconnect()
+  await delivered()
+  await correct()
+  expect([await exchange(), await uncertain()]).toEqual([{ left: 9 }, ['left']])
+})
