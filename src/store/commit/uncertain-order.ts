@@ -175,7 +175,7 @@ function uncertainByInexactCorrection(
   )
 }
 
-/** Finds the counters in which an addition that can't be corrected meets an unacknowledged, future-dated reset. */
+/** Finds the counters in which an uncorrectable addition meets a future-dated reset that is unacknowledged or unseen. */
 function uncertainByFutureReset(
   { after, delivery, stored }: Change,
   context: GroupContext,
@@ -185,8 +185,9 @@ function uncertainByFutureReset(
     return []
   if (stored?.from !== '' || context.acknowledged(after.path, stored.seq)) return []
   const floor = floorOf(stored, context)
+  const seen = delivery.seen?.stamp ?? floor
   return additionsTo(after, delivery.amounts, delivery.stamp)
-    .filter(({ competing }) => competing > floor && clock.isAhead(competing))
+    .filter(({ competing }) => (competing > floor || competing > seen) && clock.isAhead(competing))
     .map(({ key }) => key)
 }
 
