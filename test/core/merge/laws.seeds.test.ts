@@ -9,6 +9,8 @@ import {
   mergedEntry,
   versionIn,
 } from '../../../src/core/merge/entries.ts'
+import { tiesWithDefault } from '../../../src/core/merge/migrating.ts'
+import { keyOf } from '../../../src/core/merge/rule/tree.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { runCount } from '../../support/tiers.ts'
 import { PATH, type Shop, shop, Till } from './shop.ts'
@@ -64,9 +66,10 @@ function replayed(done: readonly Done[]): unknown {
     if (write.kind === 'delete') return null
     if (!isRecord(data)) return data
     if (write.kind === 'clear') return changed(data, ['box'], () => null)
-    return changed(data, write.name.split('.'), (before = 0) => {
+    return changed(data, write.name.split('.'), (stored) => {
+      const before = stored ?? 0
       if (WIDTH[write.kind] === 1) return write.value
-      return typeof before === 'number' ? before + write.amount : (before ?? undefined)
+      return typeof before === 'number' ? before + write.amount : before
     })
   }, JSON.parse(FIRST))
 }
@@ -110,6 +113,14 @@ async function played(steps: readonly Step[]) {
     else if (!fits(at, one)) continue
     else if (one.kind === 'count' || one.kind === 'late') {
       stamp += BigInt(1 + (one.old % 3))
+      // The laws are about writes with one timestamp. The last test has an addition that one node dates 1 ns later.
+      const versions = [await at.entry(), await other.entry()].map(versionIn)
+      const key = one.name
+        .split('.')
+        .map((each) => keyOf(each))
+        .join('\n')
+      while (kind === 'add' && versions.some((each) => tiesWithDefault(each, [[key, 0n]], stamp)))
+        stamp++
       if (fits(other, one)) await till.deliver(other, [{ kind, data, stamp }])
       await till.deliver(at, [{ kind, data, stamp }])
       done.push({ ...one, stamp, origin: 'client' })
@@ -214,3 +225,22 @@ law(
     for (const entry of stored) expect(flat(entry)).toEqual(stored[0])
   },
 )
+
+test('nodes agree on an addition that only one of them has dated after a simultaneous reset', async () => {
+  const env = new VirtualEnv()
+  const [a, b, c] = [await shop('a', env), await shop('b', env), await shop('c', env)]
+  const first = await a.set('{}')
+  for (const each of [b, c]) await each.take(first)
+  const stamp = timestampOf(await b.set('{"other":1}')) + 1n
+  const till = new Till()
+  for (const each of [a, b]) await till.deliver(each, [{ kind: 'add', data: '{"n":1}', stamp }])
+  await c.patch('{"n":5}')
+  await c.patch('{"n":10}')
+  const [tied, moved, reset] = [await a.entry(), await b.entry(), await c.entry()]
+  expect([tied, moved, reset].map(timestampOf)).toEqual([stamp, stamp + 1n, stamp])
+
+  // Either order of the two writes is right, but only one may remain.
+  const [one, other] = [joined(joined(tied, moved), reset), joined(joined(tied, reset), moved)]
+  for (const { data } of [joined(one, other), joined(other, one)])
+    expect(JSON.parse(data!)).toEqual({ other: 1, n: 10 })
+})
