@@ -25,7 +25,7 @@ const BACKED_UP = {
   correctedPeriods: 'corrected periods',
   /** How a clock correction has moved the writes of an entry, by hashed path. */
   correctedEntry: 'corrected/',
-  /** The last additions of devices that a slow clock may have dated, and that were not corrected. */
+  /** The last writes of devices that a slow clock may have dated, and that were not corrected. */
   unconfirmedSteps: 'unconfirmed steps',
   /** The hashed paths and the timestamps of the last purged tombstones, by page. */
   purged: 'purged ',

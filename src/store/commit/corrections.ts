@@ -36,11 +36,14 @@ export interface EntryCorrection {
   readonly hasDeviceWrites: boolean
 }
 
-/** A device's report that its additions may be dated `step` nanoseconds too early. They have kept their timestamps. */
+/**
+ * A device's report that its additions may be dated `step` nanoseconds too early. They have kept their timestamps.
+ * The step 0 stands for other writes, which the device has set back to this node's time.
+ */
 export interface UnconfirmedStep {
   readonly origin: string
   readonly step: bigint
-  /** The timestamps of the first and the last addition. */
+  /** The timestamps of the first and the last such write. */
   readonly from: bigint
   readonly to: bigint
 }

@@ -3,6 +3,7 @@ import {
   additionsTo,
   assignmentsIn,
   counterResetsIn,
+  deviceAssignmentsIn,
   deviceResetsBetween,
   erasedAdditions,
   foreignRowsIn,
@@ -45,6 +46,7 @@ export function withUncertainCounters(
   const keys = [
     ...uncertainByCorrection(change, commit, context),
     ...uncertainByStep(change, commit, context),
+    ...uncertainBySetBack(change, commit, context),
     ...uncertainByInexactCorrection(change, commit, context),
     ...uncertainByFutureReset(change, context),
     ...uncertainByFutureAdditions(change, context),
@@ -109,9 +111,12 @@ export function overruledDeliveries(
   return losses.flatMap(([loser, loss]) => (loss ? { winner, loser, ...loss } : []))
 }
 
-/** Remembers an uncorrected addition that another node's slow clock may have dated. */
+/**
+ * Remembers an uncorrected write that may be dated too early: an addition by another node's slow clock, or another write
+ * that its device has set back to this node's time.
+ */
 export function noteUnconfirmedStep(
-  { amounts, stamp, step = 0n }: Delivery,
+  { amounts, stamp, setBack, step = 0n }: Delivery,
   origin: string,
   commit: Staging,
   { clock, corrections }: GroupContext,
@@ -119,6 +124,7 @@ export function noteUnconfirmedStep(
   // A step that would date the addition in the future is one of the device's own clock.
   if (amounts && step > 0n && !clock.isAhead(stamp + step))
     corrections?.saveUnconfirmedStep(commit, origin, step, stamp)
+  if (!amounts && setBack) corrections?.saveUnconfirmedStep(commit, origin, 0n, stamp)
 }
 
 /** Finds the counters in which a peer's reset erases an addition that may be later. That peer may never see it. */
@@ -150,7 +156,35 @@ function uncertainByStep(
     .map(({ key }) => key)
 }
 
-/** Finds the counters that a peer has reset before a wrong clock's end, unless their entry was moved by its error. */
+/** Finds the counters in which a peer's addition stays on top of a reset that was set back to this node's slow time. */
+function uncertainBySetBack(
+  { before, after, offered }: Change,
+  commit: Staging,
+  { corrections, nodeId }: GroupContext,
+): string[] {
+  if (!corrections || !offered || !after.members || before === after) return []
+  const slowPeriods = corrections.periods(commit).filter(({ shift }) => shift > 0n)
+  if (slowPeriods.length === 0) return []
+  return corrections.unconfirmedSteps(commit).flatMap(({ origin, step, to: last }) => {
+    const period = slowPeriods.find(({ from, to }) => isWithin(last, from, to + FRESH_NS))
+    if (step !== 0n || !period) return []
+    const latest = last + period.shift
+    const resets = deviceAssignmentsIn(after).flatMap(({ author, stamp }) =>
+      author.origin === origin && isWithin(stamp, period.from, latest) ? stamp : [],
+    )
+    if (resets.length === 0) return []
+    return foreignRowsIn(after, nodeId)
+      .filter(({ stamp }) => stamp <= latest)
+      .flatMap(({ fields, stamp }) => additionsTo(after, fields, stamp))
+      .filter(({ stamp, competing }) => stamp > competing && resets.includes(competing))
+      .map(({ key }) => key)
+  })
+}
+
+/**
+ * Finds the counters that a peer has reset before a wrong clock's end or the last corrected write, unless their entry
+ * was moved by the clock's error.
+ */
 function uncertainByInexactCorrection(
   { before, after, offered }: Change,
   commit: Staging,
@@ -164,14 +198,14 @@ function uncertainByInexactCorrection(
     ([key, stamp]) => stamp !== old.get(key),
   )
   if (resets.length === 0) return []
-  const moved = correctionOf(after.path, commit, context)?.shift ?? 0n
+  const { shift: moved = 0n, last = 0n } = correctionOf(after.path, commit, context) ?? {}
   const inexact = periods.filter(
     ({ from, shift }) =>
       timestampOf(before) > from + shift + FRESH_NS &&
       !isWithin(moved - shift, -FRESH_NS, FRESH_NS),
   )
   return resets.flatMap(([key, stamp]) =>
-    inexact.some(({ to, shift }) => stamp < to + shift) ? key : [],
+    inexact.some(({ to, shift }) => stamp < to + shift || stamp < last) ? key : [],
   )
 }
 

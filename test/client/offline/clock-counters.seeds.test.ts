@@ -166,9 +166,6 @@ async function play(aheadMin: number, outage: (typeof OUTAGES)[number], ops: Op[
   )
 }
 
-/** Not reported yet: a slow shop dates a waiting stocktake too early, so the office's earlier sale stays on top. */
-const KNOWN_GAP = /shop off: office\.add [AB]\.(set|patch)/
-
 const WRONG_CLOCKS = [120, -180].flatMap((min) => OUTAGES.map((outage) => [min, outage] as const))
 
 test.each(WRONG_CLOCKS)(
@@ -176,7 +173,7 @@ test.each(WRONG_CLOCKS)(
   async (aheadMin, outage) => {
     const counters = await play(aheadMin, outage, MIXED)
     const silent = counters.filter(({ error, isReported }) => error !== 0 && !isReported)
-    expect(silent.filter(({ history }) => aheadMin > 0 || !KNOWN_GAP.test(history))).toEqual([])
+    expect(silent).toEqual([])
   },
 )
 
