@@ -419,3 +419,16 @@ describe('additions of an offline client', () => {
     },
   )
 })
+
+test('a sale counts though its node took another sale and a stocktake in the same millisecond', async () => {
+  const { a, b } = await twoShops(LAMP)
+  const [till, stamp] = [new Till(), a.store.time() - 100n]
+  await till.deliver(a, [{ kind: 'add', data: SALE, stamp }])
+  await b.take(await a.entry())
+  await till.deliver(a, [
+    { kind: 'patch', data: '{"left":50}', stamp: stamp + 10n },
+    { kind: 'add', data: '{"left":-2}', stamp: stamp + 20n },
+  ])
+  await b.patch('{"price":25}')
+  expect(await meet(a, b)).toBe(lamp({ price: 25, left: 48 }))
+})

@@ -104,7 +104,7 @@ export function union(a: Ledger, b: Ledger, floorOf: (field: string) => bigint):
     if (rest && (kept === undefined || isLaterCopy(rest, kept))) tallies.set(key, rest)
   }
   const rows: AdditionRow[] = []
-  for (const row of withoutRepeats([...a.rows, ...b.rows])) {
+  for (const row of withoutRepeats([...a.rows, ...b.rows], floorOf)) {
     const counts = (field: string): boolean =>
       row.stamp > floorOf(field) &&
       row.serial > (tallies.get(tallyKey(row.source, field))?.serial ?? -1n)
@@ -120,7 +120,11 @@ export function union(a: Ledger, b: Ledger, floorOf: (field: string) => bigint):
  * Sorts and deduplicates rows. An addition that another source has too is kept with amounts of 0, so that all nodes
  * learn of the duplicate.
  */
-function withoutRepeats(all: AdditionRow[]): AdditionRow[] {
+function withoutRepeats(all: AdditionRow[], floorOf: (field: string) => bigint): AdditionRow[] {
+  const isErased = ({ fields, stamp }: AdditionRow) =>
+    fields.split('\t').every((field) => stamp <= floorOf(field))
+  // Within one millisecond, a source may reuse the serial number of a row that an assignment has erased.
+  const isReused = (a: AdditionRow, b: AdditionRow) => a.id !== b.id && [a, b].some(isErased)
   // Of two copies the earlier timestamp wins, since it comes from correcting a fast clock.
   all.sort(
     (a, b) =>
@@ -130,7 +134,7 @@ function withoutRepeats(all: AdditionRow[]): AdditionRow[] {
   const ids = new Set<bigint>()
   for (const row of all) {
     const last = rows.at(-1)
-    if (last?.serial !== row.serial || last.source !== row.source) {
+    if (last?.serial !== row.serial || last.source !== row.source || isReused(last, row)) {
       rows.push(row.id !== 0n && ids.has(row.id) ? voided(row) : row)
       ids.add(row.id)
     } else if (isVoid(row)) {
