@@ -68,10 +68,16 @@ const steps = fc.array(
 )
 type Step = typeof steps extends fc.Arbitrary<(infer T)[]> ? T : never
 
+interface KeyedSale {
+  readonly send: (at: Machine) => Promise<unknown>
+  /** The node that took it, if a stocktake may have erased its row before any other node saw the key. */
+  readonly onlyAt: Machine | undefined
+}
+
 class Fleet {
   readonly #machines: readonly Machine[]
   readonly #sales: ((at: Machine) => Promise<unknown>)[] = []
-  readonly #keyed: ((at: Machine) => Promise<unknown>)[] = []
+  #keyed: KeyedSale[] = []
   readonly #tablet = scratchDir()
   #model: State = new Map()
 
@@ -83,18 +89,19 @@ class Fleet {
   async trade(all: readonly Step[]): Promise<void> {
     const office = this.#machines[0]!
     const deliveries: (() => Promise<unknown>)[] = []
+    const stocktake = all[0]!.n % 30
     for (const [place, { kind, at: number, n }] of all.entries()) {
       const at = this.#machines[number]!
       // An earlier release knows neither nested fields nor the rows of others, and keeps few times of its own.
       const isAllNew = this.#machines.every(({ isNew }) => isNew)
       const mayNest = at.isNew && office.isNew
-      if (place === all[0]!.n % 30) await this.write(isAllNew ? at : office, 'patch', { left: 500 })
+      if (place === stocktake) await this.write(isAllNew ? at : office, 'patch', { left: 500 })
       if (kind === 'price') await this.write(at, 'patch', { price: n })
       else if (kind === 'size' && mayNest) await this.write(at, 'add', { sizes: { m: -n } })
       else if (kind === 'check' && mayNest)
         await this.write(at, 'patch', { sizes: { [`s${n % 3}`]: n } })
-      else if (kind === 'key' && isAllNew) await this.#sellWithKey(at, n)
-      else if (kind === 'retry') await this.#keyed[n % this.#keyed.length]?.(at)
+      else if (kind === 'key' && isAllNew) await this.#sellWithKey(at, n, place < stocktake)
+      else if (kind === 'retry') await this.#keyed[n % this.#keyed.length]?.send(at)
       else if (kind === 'carry' && isAllNew) await carry(this.#machines[n % 4]!, at)
       else if (kind === 'tablet' && isAllNew && !at.hasGoneBack) await this.#visit(at, n)
       else if (kind === 'crates' && isAllNew && n % 2 === 0) {
@@ -114,6 +121,13 @@ class Fleet {
   async write({ server }: Machine, op: 'set' | 'patch' | 'add', data: Data): Promise<void> {
     await this.#record({ op, path: PATH, data })
     await server.state[op](PATH, data as never)
+  }
+
+  /** A retry counts once only if some node still has its key, so the keys that may be lost are not retried. */
+  replaceDisk(machine: Machine, data: string): void {
+    machine.data = data
+    machine.hasGoneBack = true
+    this.#keyed = this.#keyed.filter(({ onlyAt }) => onlyAt !== machine)
   }
 
   /** Sells single pieces, a hundred at once. */
@@ -146,17 +160,18 @@ class Fleet {
     }
   }
 
-  async #sellWithKey(at: Machine, n: number): Promise<void> {
-    await this.#record({ op: 'add', path: PATH, data: { left: -n } })
+  async #sellWithKey(at: Machine, n: number, isBeforeStocktake: boolean): Promise<void> {
+    const time = await this.#record({ op: 'add', path: PATH, data: { left: -n } })
     const headers = {
       'content-type': 'application/add+json',
-      'idempotency-key': `${this.#keyed.length}`,
+      'idempotency-key': `${time}`,
     }
     const request = { method: 'PATCH', headers, body: `{"left":${-n}}` }
-    this.#keyed.push(async ({ server }) => {
+    const send = async ({ server }: Machine) => {
       expect((await fetch(`${server.url}/${PATH}`, request)).status).toBe(200)
-    })
-    await this.#keyed.at(-1)!(at)
+    }
+    this.#keyed.push({ send, onlyAt: isBeforeStocktake ? at : undefined })
+    await send(at)
   }
 
   async #sellOffline(n: number, name: string) {
@@ -237,13 +252,12 @@ test.each(seeds)(
     const body = await (await fetch(`${office.server.url}/_skerry/export`)).text()
     await fleet.trade(days.pop()!)
     await fleet.agrees('while linked')
-    south.data = scratchDir()
-    south.hasGoneBack = true
+    fleet.replaceDisk(south, scratchDir())
     await day('after an import', async () => {
       const imported = await fetch(`${south.server.url}/_skerry/import`, { method: 'POST', body })
       expect(imported.status).toBe(200)
     })
-    south.data = backup
+    fleet.replaceDisk(south, backup)
     await day('after a restore')
   },
 )
