@@ -22,6 +22,8 @@ const OUTAGES = ['plain', 'with waiting writes', 'with the clock set right'] as 
 type Node = Awaited<ReturnType<typeof runningNode>>
 type Op = 'add' | 'patch' | 'set'
 type Writer = 'A' | 'B' | 'office'
+/** The writes of one counter by phase, one for each round. */
+type Script = Record<string, `${Writer}.${Op}`[]>
 
 const MIXED: Op[] = ['add', 'add', 'add', 'add', 'patch', 'set']
 const EVERYONE: Writer[] = ['A', 'A', 'B', 'B', 'office']
@@ -100,8 +102,13 @@ function linkOf(shop: Node, office: Node, reported: Set<string>) {
   }
 }
 
-/** Plays an outage with writes of the kinds `ops`, and returns the counters as the office has them afterwards. */
-async function play(aheadMin: number, outage: (typeof OUTAGES)[number], ops: Op[]) {
+/** Plays an outage with a script or random writes of the kinds `ops`, and returns the office's counters afterwards. */
+async function play(
+  aheadMin: number,
+  outage: (typeof OUTAGES)[number],
+  ops: Op[],
+  script?: Script,
+) {
   let seed = firstSeed(7)
   const pick = <T>(list: T[]) => list[(seed = (seed * 48_271) % 2_147_483_647) % list.length]!
   const [shopEnv, env] = [new WrongEnv(1), new ManualEnv(2)]
@@ -113,16 +120,21 @@ async function play(aheadMin: number, outage: (typeof OUTAGES)[number], ops: Op[
   const sync = linkOf(shop, office, reported)
   const tills = { A: await tillAt(shop, 'A', env), B: await tillAt(shop, 'B', env) }
   const connectBoth = () => tills.A.connect().then(() => tills.B.connect())
-  const counters = PATHS.map((path) => ({ path, expected: 0, history: '' }))
+  const counters = (script ? PATHS.slice(0, 1) : PATHS).map((path) => ({
+    path,
+    expected: 0,
+    history: '',
+  }))
   let stock = 0
   const phase = async (name: string, rounds: number, writers = EVERYONE, kinds = ops) => {
     for (const counter of counters) counter.history += ` | ${name}:`
     for (let round = 0; round < rounds; round++) {
       pass(100_000)
       for (const counter of counters) {
-        if (pick([false, true])) continue
+        const scripted = script?.[name]?.[round]?.split('.') as [Writer, Op] | undefined
+        if (script ? !scripted : pick([false, true])) continue
         pass(3)
-        const [writer, op] = [pick(writers), pick(kinds)]
+        const [writer, op] = scripted ?? [pick(writers), pick(kinds)]
         const n = op === 'add' ? 1 : (stock += 100)
         counter.expected = op === 'add' ? counter.expected + n : n
         counter.history += ` ${writer}.${op}`
@@ -188,4 +200,20 @@ test.each(WRONG_CLOCKS)(
 test('with right clocks, each counter is right and certain after an outage', async () => {
   const counters = await play(0, 'with waiting writes', MIXED)
   expect(counters.filter(({ error, isUncertain }) => error !== 0 || isUncertain)).toEqual([])
+})
+
+test("a waiting stocktake that is set back to a slow shop's time makes its counter uncertain", async () => {
+  const script: Script = { 'shop off': ['office.add', 'B.set'], 'A back': ['A.add'] }
+  expect(await play(-180, 'with waiting writes', [], script)).toMatchObject([{ isUncertain: true }])
+})
+
+test("a peer's stocktake just after a fast clock was set right makes its counter uncertain", async () => {
+  const script: Script = {
+    linked: ['B.add'],
+    'B back': ['B.add'],
+    'clock right': ['office.patch', 'B.add'],
+  }
+  expect(await play(120, 'with the clock set right', [], script)).toMatchObject([
+    { isUncertain: true },
+  ])
 })
