@@ -371,10 +371,18 @@ export class SkerryProvider extends ProviderEmitter {
 
 /**
  * Deletes a document for good. A marker stays, which closes all its providers, so the path can't be used again.
- * @throws ClientError
+ * @throws ClientError, such as SKERRY_CLIENT_OPTION_INVALID if the path holds other entries
  */
 export async function deleteDocument(client: AnyClient, path: string): Promise<void> {
   assertPath(path)
+  const user = client.currentUser()
+  // A delete with this condition would need a connection.
+  const withoutUpdate = await (client as Client)
+    .list(`${path}/*`, { where: { update: { exists: false } }, limit: 2 })
+    .catch((error: ClientError) => (error.code === 'SKERRY_OFFLINE' ? [] : Promise.reject(error)))
+  if (user.state === 'ended') throw clientError('USER_CHANGED')
+  const other = withoutUpdate.find(({ index }) => index !== DELETION_MARKER)
+  if (other) refuse('path', `it holds '${other.path}', which is no part of a document`)
   await (client as Client).batch([
     { op: 'delete', path: `${path}/*` },
     { op: 'set', path: `${path}/${DELETION_MARKER}`, data: { v: 1 } },

@@ -172,6 +172,20 @@ test('a deletion closes open editors and later ones', async () => {
   expect(await node.state.keys(GLOB)).toEqual([`${PATH}/deleted`])
 })
 
+test('a deletion refuses a path with ordinary entries, and needs no connection', async () => {
+  const node = await runningNode()
+  const offline = connected(NOWHERE, { offline: true, strict: true })
+  for (const client of [connected(node.url, { strict: true }), offline]) {
+    for (const data of [{ title: 'Paint' }, 7]) {
+      await client.set('tasks/1', data)
+      await expect(deleteDocument(client, 'tasks')).rejects.toThrow("it holds 'tasks/1'")
+      expect(await client.list('tasks/*')).toMatchObject([{ data }])
+    }
+    await deleteDocument(client, PATH)
+    expect(await client.list(GLOB)).toMatchObject([{ index: 'deleted' }])
+  }
+})
+
 test('closing the client first makes destroy() report the unsaved edits', async () => {
   const client = connected(NOWHERE, { offline: true })
   const { type, provider, closed } = await open(client)
