@@ -51,6 +51,14 @@ export function roleOf(roles: Roles, name: string): readonly Permission[] {
   return withTeam(template, team)
 }
 
+/** @throws Error if there is no such role, or it is a list like `editor:red,guest`, which would pass as one team */
+export function assertOneRole(roles: Roles, name: string): void {
+  const isRole = (part: string) => Object.hasOwn(roles, part.trim().split(':', 1)[0]!)
+  if (!Object.hasOwn(roles, name) && name.split(',').slice(1).some(isRole))
+    throw new Error(`there is no role '${excerpt(name)}'; give each role separately`)
+  roleOf(roles, name)
+}
+
 function describeUnknown(roles: Roles, name: string): string {
   const example = `${JSON.stringify(name)}: [{ "verbs": ["read"], "paths": ["prices/*"] }]`
   const known = Object.keys(roles)

@@ -18,7 +18,15 @@ import {
 } from './schema.ts'
 import { ajv } from './ajv.ts'
 import { assertClaimRule } from './claims.ts'
-import { assertTeamUse, isTeamRole, roleOf, SAMPLE_TEAM, TEAM, withTeam } from './teams.ts'
+import {
+  assertOneRole,
+  assertTeamUse,
+  isTeamRole,
+  roleOf,
+  SAMPLE_TEAM,
+  TEAM,
+  withTeam,
+} from './teams.ts'
 
 // Reads a token file, and says in plain words what is wrong with it. No message quotes a token or a password.
 
@@ -155,7 +163,7 @@ export function whyNoPin(user: UserRecord, file: TokenFile): string | undefined 
 
 function assertRolesAndPlaces(record: TokenRecord | UserRecord, { roles = {} }: TokenFile): void {
   record.at?.forEach(assertKey)
-  for (const role of record.roles ?? []) roleOf(roles, role)
+  for (const role of record.roles ?? []) assertOneRole(roles, role)
 }
 
 /** Describes the expected format of each field that has a pattern in the schema. */

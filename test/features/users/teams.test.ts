@@ -56,6 +56,7 @@ test('person change adds and removes single roles, and changes nothing after a m
   for (const [flags, why] of [
     ['--add-role reader --remove-role editor:Red', "has no role 'editor:Red'"],
     ['--remove-role editor:red', 'needs a role'],
+    ['--role editor:red,editor:blue', 'each role separately'],
     ['--add-role editor', 'needs a team'],
   ] as const) {
     const { code, stderr } = await change(flags)

@@ -46,11 +46,17 @@ test.each([
     (team) => [`editor:${team}`, 'a team is one path segment'],
   ),
   ['editor', 'needs a team'],
+  ['editor:red,editor:blue', 'each role separately'],
+  ['editor:red, auditor', 'each role separately'],
   ['auditor:red', 'a team would not limit it'],
   ['tenant:_skerry', '_skerry/**'],
   ['constructor:red', 'use one of editor:TEAM, tenant:TEAM, auditor, shop:clerk'],
 ])('the role %j is refused', (role, why) => {
   expect(() => checkTokenFile(holding(role))).toThrow(why)
+})
+
+test('a team may have a comma in its name', () => {
+  expect(() => checkTokenFile(holding('editor:Nets, Ltd'))).not.toThrow()
 })
 
 test.each([
