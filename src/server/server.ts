@@ -107,6 +107,7 @@ export class Server {
   readonly #features: Feature[] = []
   readonly #env: Env
   readonly #logger: Logger
+  readonly #doubt: NodeContext['doubt']
   readonly #accessControl: AccessControl
   readonly #protocol: PeerProtocol | undefined
   readonly #links: Links
@@ -122,6 +123,7 @@ export class Server {
   #phase: 'starting' | 'ready' | 'draining' | 'stopping' = 'starting'
   #endDrain: () => void = () => undefined
   readonly #closeHooks = new CloseHooks()
+  #listening: Promise<void> | undefined
   #closed: Promise<void> | undefined
 
   /** Use {@link createServer}. */
@@ -131,6 +133,7 @@ export class Server {
     this.metrics = context.metrics
     this.#options = options
     this.#env = env
+    this.#doubt = context.doubt
     this.#logger = options.logger ?? silent
     this.#accessControl = context.accessControl
     this.#startedMs = env.monotonicMs()
@@ -276,8 +279,16 @@ export class Server {
    * @throws SKERRY_LISTEN_FAILED if the address can't be bound
    * @throws SKERRY_NOT_READY if the node is stopping
    */
-  async listen(): Promise<void> {
+  listen(): Promise<void>
+  async listen(ignored?: unknown): Promise<void> {
+    if (ignored !== undefined)
+      this.#doubt('listen() ignores its arguments; pass port and host to createServer')
     if (this.#phase === 'stopping') throw skerryError('NOT_READY')
+    // Overlapping calls would start each feature twice.
+    await (this.#listening ??= this.#listen().finally(() => (this.#listening = undefined)))
+  }
+
+  async #listen(): Promise<void> {
     // The first greeting needs the earlier starts.
     if (this.store.durable) await this.#deviceRecovery.refresh()
     if (this.#closed) return

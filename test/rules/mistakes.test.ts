@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Client } from '../../src/client.ts'
 import type { AnyClientOptions } from '../../src/client/options.ts'
 import { generateKey } from '../../src/events.ts'
-import type { Server, ServerOptions } from '../../src/index.ts'
+import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
 import { LinkProxy } from '../../src/testing/proxy.ts'
 import { run } from '../cli/in-process.ts'
 import { connected, untilOnline } from '../client/connected.ts'
@@ -410,6 +410,26 @@ test('close() delivers or counts a write that was not awaited', async () => {
   const results = await Promise.all([starting.set(PATH, TASK), starting.close()])
   expect(results[1]).toBe(0)
   expect(await node.state.get(PATH)).not.toBeNull()
+})
+
+test.each([false, true])('listen() reports an argument, with strict %s', async (strict) => {
+  const warn = vi.fn()
+  const logger = { info() {}, error() {}, warn }
+  const node = await createServer({ memory: true, port: 0, strict, logger })
+  onTestFinished(() => node.close())
+  // @ts-expect-error -- only JavaScript allows this call
+  const listening = node.listen(3000)
+  if (strict) return expect(listening).rejects.toMatchObject({ code: 'SKERRY_CALL_DOUBTFUL' })
+  await listening
+  expect(warn).toHaveBeenCalledWith(expect.anything(), expect.stringContaining('listen() ignores'))
+})
+
+test('overlapping calls of listen() start a feature once', async () => {
+  const start = vi.fn()
+  const node = (await createServer({ memory: true, port: 0 })).use({ name: 'mailer', start })
+  onTestFinished(() => node.close())
+  await Promise.all([node.listen(), node.listen()])
+  expect(start).toHaveBeenCalledOnce()
 })
 
 describe('events and cluster', () => {
