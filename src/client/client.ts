@@ -80,6 +80,9 @@ export class Client {
   }
   readonly #offline: Offline | undefined
   #lastId = 0
+  #signIns = 0
+  /** The number and name of the latest call of `signIn` that has succeeded. */
+  #lastSignIn: [call: number, name?: string] = [0]
   #hello: Hello | undefined
   #hasTriedConnecting = false
   #hasUserHandles = false
@@ -167,11 +170,17 @@ export class Client {
    * `token` function that returns what `onToken` has saved stays in charge, so removing that token signs the user out.
    * Resolves, once the client has connected anew or failed to, to the token of the first node that issued one.
    * @throws ClientError as {@link signIn} does; the client then stays as it was
+   * @throws SKERRY_USER_CHANGED if a later call has meanwhile signed another user in
    */
   async signIn(credentials: Credentials): Promise<SignedIn> {
     this.#assertOpen()
+    const [call, typed] = [++this.#signIns, credentials.name]
     const [signedIn, tokens, answers] = await signInAtAll(this.#platform, this.#urls, credentials)
     this.#assertOpen()
+    const [lastCall, lastName] = this.#lastSignIn
+    const { name = typed } = signedIn
+    if (call > lastCall) this.#lastSignIn = [call, name]
+    else if (name !== lastName) throw clientError('USER_CHANGED')
     this.#connection.use(tokens, answers)
     await this.#switched()
     return signedIn

@@ -61,6 +61,25 @@ test('a watch that was refused comes alive with the sign-in, and a wrong passwor
 })
 
 test.each([
+  ['bob', { code: 'SKERRY_USER_CHANGED' }],
+  ['ada', { name: 'ada' }],
+])('a slow sign-in leaves the later one of %s in effect', async (name, result) => {
+  const { office } = await officeWith({ people: users })
+  const saved = new Set()
+  const client = opened(office.url, { onToken: (signedIn) => saved.add(signedIn.name) })
+  let release!: () => void
+  const held = new Promise<void>((resolve) => (release = resolve))
+  const spy = vi.spyOn(system, 'fetch')
+  onTestFinished(() => spy.mockRestore())
+  spy.mockImplementationOnce((...request) => held.then(() => system.fetch(...request)))
+  const slow = client.signIn(as('ada')).catch((error: unknown) => error)
+  await client.signIn(as(name))
+  release()
+  expect(await slow).toMatchObject(result)
+  expect([client.sync.state.principal, ...saved]).toEqual([name, name])
+})
+
+test.each([
   ['refuses it', undefined],
   ['takes it for a visitor', [{ verbs: ['read' as const], paths: ['news/*'] }]],
 ])(
