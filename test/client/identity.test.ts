@@ -424,3 +424,47 @@ test("a JWT of another user for the second node ends the user, although the firs
   await socket().greet({ principal: 'till' })
   expect([ada.state, write(), socket().all('set')]).toEqual(['ended', 'SKERRY_OFFLINE', []])
 })
+
+test.each([
+  ['the same node gives the token', 'opaque', false, {}],
+  ['another node gives the cookie', 'cookie', false, { node: 'office' }],
+  ["another node gives an offline client's token", 'opaque', true, { node: 'office' }],
+] as const)('the user ends if %s another name', async (_, kind, offline, hello) => {
+  const { client, socket, sent } = await tillOfAda(kind, { offline })
+  const ada = client.currentUser()
+  await socket().end()
+  track(client.set('sales/1', 1))
+  await pass(1000)
+  await socket().greet({ ...hello, principal: 'sue' })
+  expect([ada.state, sent()]).toEqual(['ended', []])
+})
+
+test.each([
+  ['a JWT that the node took for anonymous', TOKENS.provider('ada', 1), '', 'sue-1', 'sue'],
+  ['a token that no node has seen', 'ada-1', undefined, TOKENS.provider('sue', 1), 'sue'],
+  ['a known token, at a node that names no user', 'ada-1', 'ada', 'sue-1', undefined],
+])('the next user does not send a write under %s', async (_, first, name, next, nextName) => {
+  let token = first
+  const { client, socket } = await scriptedClient({ token: () => token })
+  if (name !== undefined) await socket().greet({ principal: name })
+  await socket().end()
+  const write = track(client.set('drafts/1', 'of ada'))
+  token = next
+  await pass(1000)
+  await socket().greet({ principal: nextName })
+  expect([write(), socket().all('set')]).toEqual(['SKERRY_OFFLINE', []])
+})
+
+test("a return to an earlier user's opaque token ends the present user without a node", async () => {
+  const { client, socket, app, become } = await tillOfAda('opaque')
+  const ofAda = app.token
+  become('sue')
+  track(client.refreshUser())
+  await pass()
+  await socket().greet({ principal: 'sue' })
+  const sue = client.currentUser()
+  app.token = ofAda
+  track(client.refreshUser())
+  await pass()
+  expect(sue.state).toBe('ended')
+})

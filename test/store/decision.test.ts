@@ -23,6 +23,7 @@ test.each([
   [{ isPulled: true }, 'none'],
   [{ mayBeEvicted: true }, 'none'],
   [{ isUnacknowledged: true }, 'none'],
+  [{ isUnacknowledged: true, author: 'device' }, 'doubted'],
   [{ isUnacknowledged: true, isSenderRewound: true }, 'doubted'],
   [{ isSenderLeader: true }, 'doubted'],
   [{ wasHere: true }, 'doubted'],
@@ -33,6 +34,7 @@ test.each([
   [{ ...leaderWins, wasHere: true, author: 'sender' }, 'deleted'],
   [{ ...leaderWins, author: 'sender', isPatched: true }, 'none'],
   [{ ...leaderWins, author: 'peer' }, 'doubted'],
+  [{ ...leaderWins, author: 'device' }, 'doubted'],
   [{ ...leaderWins, author: 'other' }, 'none'],
   [{ ...leaderWins, author: 'other', isPatched: true }, 'doubted'],
 ] as const)("the suspicion of a stale peer's entry with %j is '%s'", (facts, suspicion) => {

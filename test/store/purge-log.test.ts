@@ -86,7 +86,7 @@ test('the log stays in use when one commit takes over several horizons', async (
   expect(await withheld()).toEqual(['deleted'])
 })
 
-test('a full log drops its oldest page, and takes any path for deleted up to then', async () => {
+function logOfTwoPages(): PurgeLog {
   const env = new VirtualEnv()
   const context = {
     hash: env.hash,
@@ -94,7 +94,42 @@ test('a full log drops its oldest page, and takes any path for deleted up to the
     note: () => undefined,
     horizons: () => [],
   }
-  const log = new PurgeLog(new Staging(0, 'epoch', []), context, 2)
+  return new PurgeLog(new Staging(0, 'epoch', []), context, 2)
+}
+
+test('the latest delete of a path counts, in whatever order they were purged', async () => {
+  const log = logOfTwoPages()
+  await log.add(
+    [2n, 3n, 1n].map((stamp) => ({ path: 'a', stamp })),
+    () => undefined,
+  )
+  expect((await log.horizonsOf(['a']))('a')).toBe(3n)
+})
+
+test("a peer's lower horizon does not replace a higher one", async () => {
+  const { store } = await office()
+  const { stamp } = store.horizons()[0]!
+  await store.raiseHorizons([stamp + 2n, stamp + 1n].map((stamp) => ({ key: '**', stamp })))
+  const entry = {
+    ...version('new', 1, '1', 'client.till'),
+    via: 'shop',
+    created: stamp + 2n,
+    updated: 0n,
+  }
+  const { aside } = await store.merge([entry], { peer: 'shop', doubted: new Set(['new']) })
+  expect(aside).toEqual(['new'])
+})
+
+test('the horizon of another glob does not account for missed deletes', async () => {
+  const { store, withheld } = await office()
+  const stamp = store.horizons()[0]!.stamp + 1n
+  await store.raiseHorizons([{ key: 'other/*', stamp, hadDeletes: true }])
+  await store.raiseHorizons([{ key: '**', stamp, hadDeletes: false }])
+  expect(await withheld()).toEqual(['deleted', 'new'])
+})
+
+test('a full log drops its oldest page, and takes any path for deleted up to then', async () => {
+  const log = logOfTwoPages()
   await log.add(
     Array.from({ length: 2400 }, (_, n) => ({ path: `${n + 1}`, stamp: BigInt(n + 1) })),
     () => undefined,

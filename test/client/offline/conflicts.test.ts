@@ -199,3 +199,16 @@ test('devices that overwrite their own entries, and merge the same finished ones
   }
   expect(await node.state.keys('tasks/*')).toEqual(['tasks/merged0', 'tasks/merged1'])
 })
+
+test('under a row-level permission, the report of a delete outlasts its entry', async () => {
+  const node = await nodeWith({ where: { owner: '{sub}' } })
+  await node.state.set(TASK, { owner: 'bob', note: 'Draft' })
+  const device = await awayFrom(node, { token })
+  await node.state.patch(TASK, { note: 'By Ada' })
+  await untilLater(node, device.client)
+  await device.client.delete(TASK)
+  const client = await device.visit(node)
+  await client.set('clock', 1)
+  await client.sync.caughtUp()
+  expect(client.sync.state.conflicts).toMatchObject([REPORT])
+})

@@ -207,3 +207,25 @@ test('a full device saves the entries of a new list that it had only in memory',
   await client.sync.caughtUp()
   expect(dataOf(await (await device.start()).list('pier/*'))).toEqual({ 1: 1 })
 })
+
+test("the lists and roles that were stored under a user's new token do not outlast their erase", async () => {
+  const nodeFor = async (token: string) => {
+    const { path } = await tokenFileWith({
+      roles: { editor: [{ verbs: ['read', 'write'] }] },
+      tokens: [{ name: 'bob', token, roles: ['editor'] }],
+    })
+    return runningNode({ tokenFile: path })
+  }
+  const token = tokenOf('bob')
+  const quota = new Quota(Infinity)
+  const device = tablet({ storage: quota.storage })
+  await device.visit(await nodeFor(token), { token })
+  const renewed = { token: `${token}-2` }
+  const node = await nodeFor(renewed.token)
+  const away = await device.start(undefined, renewed)
+  await away.sync.keep('of bob', ['tasks/*'])
+  await away.set('tasks/1', { note: 'Draft' })
+  const bob = await device.visit(node, renewed)
+  await bob.erase()
+  expect(quota.rows.join()).not.toMatch(/of bob|editor/)
+})

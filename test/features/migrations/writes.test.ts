@@ -482,3 +482,21 @@ describe('a delete by a condition goes on', () => {
     expect([...backfill.unconverted]).toEqual(['stops/1'])
   })
 })
+
+test.each([
+  ['are removed', true, {}],
+  ['give null another meaning', null, { values: [[null, 'open']] }],
+])('retirement keeps the old field if the values of its step %s', async (_, done, changed) => {
+  const node = await depot({}, { done })
+  const step = { from: 'done', to: 'status' }
+  await migrate(node, [{ ...step, values: [[done, 'closed']] }]).catchUp()
+  await migrate(node, [{ ...step, ...changed, retired: true }]).catchUp()
+  expect(await node.stop()).toMatchObject({ done, status: 'closed' })
+})
+
+test('a delete by a condition is refused for an entry that is too large to convert', async () => {
+  const node = await depot({}, { address: 'Quay'.padEnd(600_000) })
+  await migrate(node, [STREET]).catchUp()
+  const where = { 'place.street': { ne: 'Pier' } }
+  await expect(node.values.delete('stops/*', { where })).rejects.toThrow('is not converted')
+})

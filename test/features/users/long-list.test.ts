@@ -1,6 +1,15 @@
 import { expect, test } from 'vitest'
 import { diagnoseUsers } from '../../../src/features/users/findings.ts'
-import { account, admitted, officeWith, ROLES, shopOf, statusWith, tokenOf } from './fleet.ts'
+import {
+  account,
+  admitted,
+  officeWith,
+  ROLES,
+  shopOf,
+  statusWith,
+  TEAM_ROLES,
+  tokenOf,
+} from './fleet.ts'
 import { TOKENS } from './managed.ts'
 
 test('a list that is too long arrives without its last users, so removals still take effect', async () => {
@@ -31,4 +40,19 @@ test('a list that is too long arrives without its last users, so removals still 
   // The whole list is now the one that the follower has.
   await change({ people: members.slice(0, status().count) })
   await expect.poll(() => status().list).toMatchObject({ current: true, fault: undefined })
+})
+
+test('a removal reaches a follower whose users hold more than 1,000 team roles', async () => {
+  const members = await Promise.all(
+    ['a', 'b', 'c', 'd'].map(async (name) => ({
+      ...(await account(name, '**')),
+      roles: Array.from({ length: 251 }, (_, n) => `editor:${name}${n}`),
+    })),
+  )
+  const people = [await account('ada', '**')]
+  const { office, change } = await officeWith({ roles: TEAM_ROLES, people, tokens: TOKENS })
+  const { shop } = await shopOf(office, 'depot')
+  await change({ people: members })
+  await expect.poll(() => shop.status().people!.count).toBe(4)
+  expect(await admitted(shop, ['ada', 'd'])).toEqual(['d'])
 })

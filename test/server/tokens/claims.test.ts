@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { expect, test } from 'vitest'
 import { claimedGrant, type ClaimMapping } from '../../../src/server/tokens/claims.ts'
-import type { ClaimRule } from '../../../src/server/tokens/schema.ts'
+import type { ClaimRule, TokenFile } from '../../../src/server/tokens/schema.ts'
 import type { Roles } from '../../../src/server/tokens/teams.ts'
 import { checkTokenFile } from '../../../src/server/tokens/token-file.ts'
 import { officeWith, statusWith } from '../../features/users/fleet.ts'
@@ -61,6 +61,7 @@ test('a token is refused if some of its roles would be missing', () => {
     { hasgroups: true },
     { _claim_names: { groups: 'src1' } },
     { _claim_names: { o: 'src1' } },
+    { _claim_names: { 'https://board.example/roles': 'src1' } },
   ])
     expect(() => rolesOf(claims)).toThrow('left out its claim')
   const organization = Array.from({ length: 257 }, (_, n) => `t${n}`)
@@ -108,7 +109,10 @@ test.each<[string, boolean, ClaimMapping | undefined]>([
   expect([isWithdrawn(), isWithdrawn()]).toEqual([expected, expected])
 })
 
-test('rules add to the claim skerry, and their removal ends open sockets and cached tokens', async () => {
+test.each<[string, Partial<TokenFile>]>([
+  ['their removal', { claims: [] }],
+  ['a narrower role', { roles: { ...roles, editor: [{ verbs: ['read'], paths: ['a/{team}'] }] } }],
+])('rules add to the claim skerry, and %s ends open sockets and cached tokens', async (_, edit) => {
   const { publicKey, privateKey } = await generateKeyPair('ES256')
   const jwt = { jwks: `${await directory()}/jwks.json`, issuer: 'issuer', audience: 'board' }
   await writeFile(jwt.jwks, JSON.stringify({ keys: [await exportJWK(publicKey)] }))
@@ -130,6 +134,6 @@ test('rules add to the claim skerry, and their removal ends open sockets and cac
   expect(await statusWith(office, await sign({ hasgroups: true }))).toBe(401)
   const { socket, first } = await new Caller(office, 'ada', token).open('/_skerry/live')
   expect(first).toContain('"roles":["editor:red"]')
-  await Promise.all([once(socket, 'close'), change({ claims: [] })])
+  await Promise.all([once(socket, 'close'), change(edit)])
   expect(await statuses()).toEqual([200, 403, 403])
 })
