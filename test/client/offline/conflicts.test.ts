@@ -208,6 +208,11 @@ test('under a row-level permission, the report of a delete outlasts its entry', 
   await untilLater(node, device.client)
   await device.client.delete(TASK)
   const client = await device.visit(node)
+  // The first removal may have come before the report.
+  await node.state.set(TASK, { owner: 'bob' })
+  await client.sync.caughtUp()
+  await node.state.delete(TASK)
+  await client.sync.caughtUp()
   await client.set('clock', 1)
   await client.sync.caughtUp()
   expect(client.sync.state.conflicts).toMatchObject([REPORT])

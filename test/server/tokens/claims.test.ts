@@ -61,7 +61,7 @@ test('a token is refused if some of its roles would be missing', () => {
     { hasgroups: true },
     { _claim_names: { groups: 'src1' } },
     { _claim_names: { o: 'src1' } },
-    { _claim_names: { 'https://board.example/roles': 'src1' } },
+    { _claim_names: { 'realm_access.roles': 'src1' } },
   ])
     expect(() => rolesOf(claims)).toThrow('left out its claim')
   const organization = Array.from({ length: 257 }, (_, n) => `t${n}`)

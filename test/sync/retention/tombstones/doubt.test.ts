@@ -48,9 +48,9 @@ test("a link's patterns are listed as stale until the peer has repaired them and
 })
 
 /** Links two nodes until both have taken in what the other has; each may be linked again later, also with others. */
-async function link(a: LoopNode, b: LoopNode): Promise<void> {
+async function link(a: LoopNode, b: LoopNode, leaderWins: string[] = []): Promise<void> {
   const loop = new Loop()
-  const listening = new Sync({ ...b, transport: loop })
+  const listening = new Sync({ ...b, transport: loop, leaderWins })
   loop.serve('b', listening)
   const dialing = new Sync({ ...a, transport: loop, peers: ['b'] })
   for (const sync of [listening, dialing]) sync.start()
@@ -205,4 +205,15 @@ test('a version that replaced a withheld one at a peer is withheld too', async (
   await link(restored, node)
   expect(await node.store.read('users/1')).toBeUndefined()
   expect((await node.store.withheld(9)).map(({ entry }) => entry.data)).toEqual(['2'])
+})
+
+test("under leaderWins, a device's write that reached two nodes does not return after its delete", async () => {
+  const [away, , node] = await apart('away', 'other', 'node')
+  await link(away, node)
+  const write = { path: 'users/1', stamp: away.store.nextStamp(), decide: () => '1' }
+  for (const { store } of [away, node]) await store.deliver('client.7', [write])
+  await remove(node, 'users/1')
+  await expire(node)
+  await link(away, node, ['users/*'])
+  expect([await node.store.read('users/1'), node.store.withheldCount]).toEqual([undefined, 1])
 })
