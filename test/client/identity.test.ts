@@ -439,11 +439,12 @@ test.each([
   expect([ada.state, sent()]).toEqual(['ended', []])
 })
 
-test.each([
+test.each<[string, string, string | undefined, string, string | undefined]>([
   ['a JWT that the node took for anonymous', TOKENS.provider('ada', 1), '', 'sue-1', 'sue'],
   ['a token that no node has seen', 'ada-1', undefined, TOKENS.provider('sue', 1), 'sue'],
   ['a known token, at a node that names no user', 'ada-1', 'ada', 'sue-1', undefined],
-])('the next user does not send a write under %s', async (_, first, name, next, nextName) => {
+])('the next user does not send a write under %s', async (_, ...row) => {
+  const [first, name, next, nextName] = row
   let token = first
   const { client, socket } = await scriptedClient({ token: () => token })
   if (name !== undefined) await socket().greet({ principal: name })
