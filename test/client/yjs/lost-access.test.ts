@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { decode } from '../../../src/client/yjs/format.ts'
+import { decode, encodeCopy } from '../../../src/client/yjs/format.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { LoneNode } from '../../server/recovery/scene.ts'
@@ -40,4 +40,11 @@ test.each([
   await node.start(undefined, member)
   await device.visit(node)
   expect(await textAt(node.server, tokenOf('bob'))).toBe('secret mine')
+})
+
+test('the write of a copy fails if the copy is discarded', async () => {
+  const node = await LoneNode.open(await granting(['read'], 'other/*'))
+  const client = await tablet({ token: tokenOf('ada') }).visit(node)
+  const writing = client.set(GLOB.replace('*', 'copy'), encodeCopy(new Uint8Array(1)))
+  await expect(writing).rejects.toMatchObject({ status: 403 })
 })

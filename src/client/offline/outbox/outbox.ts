@@ -361,6 +361,9 @@ export class Outbox {
     const isUnreadable: Dismissal = ({ write }) =>
       isDocumentCopy(write) && this.#readable?.some((glob) => matches(glob, write.path)) === false
     if (![...refused, ...this.refused].some(isUnreadable)) return
+    // A refresh would take a missing write for one that another tab has delivered.
+    for (const { write, error } of refused.filter(isUnreadable))
+      this.#outcomes.resolve(write.stamp, refusedOutcome(error))
     await this.#store.dismiss(isUnreadable)
     this.#store.storage.compactSoon()
   }
