@@ -1,4 +1,6 @@
+import { writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { WebSocket } from 'ws'
 import { NS_PER_MS } from '../../../src/core/env.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { scratchDir } from '../../cli/command.ts'
@@ -107,4 +109,32 @@ test('--drop is refused with --trust, which would not limit it to that user', as
   await device.visit(node)
   expect((await node.recover('--drop', '--trust', 'ada')).stderr).toContain('of all users')
   expect(await node.recover()).toMatchObject(said(0, /1 added/))
+})
+
+test("copies move from the storage of a new token to their user's own", async () => {
+  const rights = [{ verbs: ['admin'] }, { verbs: ['read', 'write', 'delete'], paths: ['**'] }]
+  const [former, token] = [await tokenFileOf({}), tokenOf('former')]
+  writeFileSync(former, JSON.stringify({ tokens: [{ name: 'boss', token, rights }] }))
+  const node = await LoneNode.open({ tokenFile: former })
+  const device = tablet({ keep, token: tokenOf('boss') })
+  await device.visit(node, { token })
+  await node.start(node.data, { tokenFile: await tokenFileOf({ boss: rights }) })
+
+  // The outbox of the new token needs two deliveries, and only the first arrives.
+  const offline = await device.start()
+  await Promise.all(Array.from({ length: 100 }, (_, n) => offline.set('notes/1', n)))
+  await offline.set('notes/2', 'stalls')
+  class Stalling extends WebSocket {
+    override send(text: string): void {
+      if (text.includes('stalls')) this.terminate()
+      else super.send(text)
+    }
+  }
+  const client = await device.start(node, { WebSocket: Stalling })
+  await expect.poll(() => client.sync.state.pending).toBe(1)
+  await node.startEmpty()
+  await device.visit(node)
+  await device.visit(node)
+  await node.recover('--overwrite')
+  expect(await node.dataAt('notes/1')).toBe(99)
 })

@@ -562,6 +562,7 @@ export class Device implements Users {
         await next.storage.open()
         await this.#takeOver(stored, next, true)
         await next.writes.conflicts.add(await stored.writes.conflicts.all())
+        await next.copies.add(await stored.copies.all())
         await next.lists.copyFrom(stored.lists)
         await stored.recycle()
       }
