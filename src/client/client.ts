@@ -81,6 +81,8 @@ export class Client {
   readonly #offline: Offline | undefined
   #lastId = 0
   #signIns = 0
+  /** The number of running calls of `erase`. */
+  #erases = 0
   /** The number and name of the latest call of `signIn` that has succeeded. */
   #lastSignIn: [call: number, name?: string] = [0]
   #hello: Hello | undefined
@@ -459,11 +461,9 @@ export class Client {
     for (const shared of this.#watches.values()) shared.end()
     this.#watches.clear()
     this.#watchesById.clear()
-    // A write that its caller has not awaited may not count as pending yet. One that waits for a token fails.
-    const canStore = () => this.#identity.scope.state === 'current'
-    const waits = () => (this.#offline?.storing !== undefined && canStore()) || this.#isDelivering()
-    void this.#offline?.storing?.then(() => this.sync.change({}))
-    if (waits()) await delivered(this.#platform, this.sync, waits)
+    // Closing the storage would make a running erase fail, and leave the data on the device.
+    const waiting = this.#awaitDelivery(() => this.#erases > 0)
+    if (waiting) await waiting
     // Closing waits for the storage to be read, so the counts below are complete.
     await this.#end()
     const { pending, refused } = this.sync.state
@@ -484,12 +484,22 @@ export class Client {
     unsent = false,
     allUsers = false,
   }: { readonly unsent?: boolean; readonly allUsers?: boolean } = {}): Promise<void> {
+    this.#erases++
+    try {
+      await this.#erase(unsent, allUsers)
+    } finally {
+      this.#erases--
+      this.sync.change({})
+    }
+  }
+
+  async #erase(unsent: boolean, allUsers: boolean): Promise<void> {
     const scope = this.#scope()
     if (allUsers && !unsent)
       throw clientError('CLIENT_OPTION_INVALID', 'allUsers', 'it needs unsent')
     if (scope.identified && this.#identity.current && !allUsers) await scope.identified
-    if (!unsent && this.#isDelivering())
-      await delivered(this.#platform, this.sync, () => this.#isDelivering())
+    const waiting = !unsent && this.#awaitDelivery()
+    if (waiting) await waiting
     const left = unsent ? 0 : await this.#offline?.unsent()
     const next = this.#identity.current
     // Without a user, the data of all is erased, and so the caller's too.
@@ -538,6 +548,16 @@ export class Client {
     this.#requests.close(clientError('CLIENT_CLOSED'))
     this.sync.change({ online: false, ...(erase && { kept: undefined }) })
     return this.#offline?.close(erase)
+  }
+
+  /** Waits up to 5 s for writes that can be delivered, and while `isBusy`. Undefined if there is no need to. */
+  #awaitDelivery(isBusy = () => false): Promise<void> | undefined {
+    // A write that its caller has not awaited may not count as pending yet. One that waits for a token fails.
+    const isStoring = () =>
+      this.#offline?.storing !== undefined && this.#identity.scope.state === 'current'
+    const waits = () => isStoring() || this.#isDelivering() || isBusy()
+    void this.#offline?.storing?.then(() => this.sync.change({}))
+    return waits() ? delivered(this.#platform, this.sync, waits) : undefined
   }
 
   /** True if writes may be pending and can still be sent: the client is connected, or on its first attempt. */
