@@ -300,6 +300,16 @@ test('a delete after milliseconds is refused where an index finds its entries', 
   }
 })
 
+test('the options of a set are checked against the entry only if the writer may read it', async () => {
+  const { state } = (await nodeWithLog()).node
+  const setWith = (...verbs: string[]) => {
+    const by = { name: 'ada', may: (verb: string) => verbs.includes(verb) }
+    return state.set(PATH, {}, { by, merge: true } as never)
+  }
+  await expect(setWith('read', 'write')).rejects.toMatchObject(refusal('CALL_MISTAKEN'))
+  await expect(setWith('write')).resolves.toMatchObject({ path: PATH })
+})
+
 test('no check reveals what permissions or read filters hide', async () => {
   const tokenFile = await tokenFileOf({ writer: [{ paths: [GLOB], verbs: ['write'] }] })
   const { node } = await nodeWithLog({ strict: true, tokenFile })

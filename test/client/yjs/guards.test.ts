@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import * as Y from 'yjs'
 import type { Client } from '../../../src/client.ts'
 import { encodeCopy } from '../../../src/client/yjs/format.ts'
+import { docOf } from '../../../src/client/yjs/updates.ts'
 import { deleteDocument, SkerryProvider } from '../../../src/yjs.ts'
 import { account, officeWith, signedIn, tokenOf } from '../../features/users/fleet.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
@@ -63,6 +64,28 @@ test('an overruled edit outlasts an editor that closes before it has saved', asy
   await open(client)
   await (await open(await device.visit(node))).provider.destroy()
   expect(await textAt(node)).toBe('mine')
+})
+
+test('an overruled edit stays listed while writes are pending', async () => {
+  const { device, client: online } = await withOverruledEdit()
+  await open(online)
+  const client = await device.start()
+  await (await open(client)).provider.flush()
+  expect(client.sync.state.pending).toBeGreaterThan(0)
+  // This ends after any dismissal that the provider has begun.
+  await client.sync.dismiss('other/*', 'overruled')
+  expect(client.sync.state.overruled).toHaveLength(1)
+})
+
+test('an update of an attached Y.Doc is saved although it waits for an earlier one', async () => {
+  const [node, source, updates] = [await runningNode(), new Y.Doc(), [] as Uint8Array[]]
+  source.on('updateV2', (update) => updates.push(update))
+  for (const [at, letter] of ['a', 'b', 'c'].entries()) source.getText('body').insert(at, letter)
+  for (const known of [[0], [0, 2], [0, 1]]) {
+    const doc = docOf(known.map((at) => updates[at]!))
+    await (await open(connected(node.url), {}, doc)).provider.destroy()
+  }
+  expect(await textAt(node)).toBe('abc')
 })
 
 test.each([

@@ -111,7 +111,8 @@ test('--drop is refused with --trust, which would not limit it to that user', as
   expect(await node.recover()).toMatchObject(said(0, /1 added/))
 })
 
-test("copies move from the storage of a new token to their user's own", async () => {
+/** A device whose user has a new token. That token's storage has `notes/1`, and a write that is still pending. */
+async function withNewToken() {
   const rights = [{ verbs: ['admin'] }, { verbs: ['read', 'write', 'delete'], paths: ['**'] }]
   const [former, token] = [await tokenFileOf({}), tokenOf('former')]
   writeFileSync(former, JSON.stringify({ tokens: [{ name: 'boss', token, rights }] }))
@@ -132,9 +133,31 @@ test("copies move from the storage of a new token to their user's own", async ()
   }
   const client = await device.start(node, { WebSocket: Stalling })
   await expect.poll(() => client.sync.state.pending).toBe(1)
+  const stateOfNextUser = async () => {
+    const { sync } = await device.start(undefined, { token: tokenOf('next') })
+    await expect.poll(() => sync.state.ready).toBe(true)
+    return sync.state
+  }
+  return { node, device, stateOfNextUser }
+}
+
+test("copies move from the storage of a new token to their user's own", async () => {
+  const { node, device, stateOfNextUser } = await withNewToken()
   await node.startEmpty()
   await device.visit(node)
+  expect((await stateOfNextUser()).setAside).toBe(0)
   await device.visit(node)
   await node.recover('--overwrite')
   expect(await node.dataAt('notes/1')).toBe(99)
+})
+
+test("conflict reports move from the storage of a new token to their user's own", async () => {
+  const { node, device, stateOfNextUser } = await withNewToken()
+  const offline = await device.start()
+  await node.state.set('notes/1', 'unseen')
+  await later()
+  await offline.set('notes/1', 'mine')
+  await device.visit(node)
+  expect((await stateOfNextUser()).conflicts).toEqual([])
+  expect((await device.visit(node)).sync.state.conflicts).toMatchObject([{ path: 'notes/1' }])
 })
