@@ -484,12 +484,14 @@ export class Client {
     unsent = false,
     allUsers = false,
   }: { readonly unsent?: boolean; readonly allUsers?: boolean } = {}): Promise<void> {
+    this.#assertOpen()
     this.#erases++
     try {
       await this.#erase(unsent, allUsers)
     } finally {
       this.#erases--
-      this.sync.change({})
+      // Only `close()` waits for this. On an open client, a listener that erases would be called without end.
+      if (this.#closed) this.sync.change({})
     }
   }
 

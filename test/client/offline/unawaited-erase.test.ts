@@ -17,3 +17,17 @@ test('erase() first delivers a write that was not awaited', async () => {
   await Promise.all([client.set('notes/1', 'last'), client.erase()])
   expect((await node.state.get('notes/1'))?.data).toBe('last')
 })
+
+test.each([false, true])('a listener that erases ends (closed: %s)', async (isClosed) => {
+  const client = await tablet().start()
+  await client.set('notes/1', 'unsent')
+  await expect.poll(() => client.sync.state.lastError).toBeDefined()
+  if (isClosed) await client.erase({ unsent: true })
+  // An app may erase whenever the state shows a revoked token.
+  const calls: Promise<unknown>[] = []
+  const erase = () => calls.length < 100 && calls.push(client.erase().catch(() => undefined))
+  client.sync.subscribe(erase)
+  erase()
+  for (const call of calls) await call
+  expect(calls.length).toBeLessThan(100)
+})
