@@ -59,13 +59,15 @@ export class NatsClient {
   readonly #socket: Socket
   readonly #waiting = new Map<string, (text: string) => void>()
   #watcher: (text: string, reply?: string) => void = () => undefined
+  #repeatPull: () => void = () => undefined
   #pending = ''
   #lastId = 0
 
   constructor(socket: Socket) {
     this.#socket = socket
     socket.setEncoding('latin1').on('data', (text: string) => this.#read(text))
-    socket.write('CONNECT {"verbose":false,"headers":false}\r\nSUB inbox.* 1\r\nSUB watched 2\r\n')
+    socket.write('CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\n')
+    socket.write('SUB inbox.* 1\r\nSUB watched 2\r\n')
   }
 
   static async connect(port: number): Promise<NatsClient> {
@@ -119,7 +121,11 @@ export class NatsClient {
       this.#watcher = (_text, reply) => {
         if (reply !== undefined && replies.push(reply) === batch) resolve(replies)
       }
-      this.#publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`, 'watched', `${batch}`)
+      const send = () =>
+        this.#publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`, 'watched', `${batch}`)
+      // A new consumer can be confirmed before this server knows which other one runs it.
+      this.#repeatPull = () => void setTimeout(send, 10)
+      send()
     })
   }
 
@@ -157,7 +163,7 @@ export class NatsClient {
       if (end === -1) break
       const words = this.#pending.slice(at, end).split(' ')
       const next = end + 2
-      if (words[0] === 'MSG') {
+      if (words[0] === 'MSG' || words[0] === 'HMSG') {
         const length = Number(words.at(-1))
         if (this.#pending.length < next + length + 2) break
         this.#take(words, this.#pending.slice(next, next + length))
@@ -170,7 +176,12 @@ export class NatsClient {
     this.#pending = this.#pending.slice(at)
   }
 
-  #take([, subject = '', subscription, ...rest]: readonly string[], text: string): void {
+  #take([kind, subject = '', subscription, ...rest]: readonly string[], text: string): void {
+    // Nothing is published with headers here, so these are a status, such as 503 for "no responders".
+    if (kind === 'HMSG') {
+      if (subscription === '2') return this.#repeatPull()
+      text = JSON.stringify({ error: text })
+    }
     if (subscription === '2') return this.#watcher(text, rest.at(-2) || undefined)
     this.#waiting.get(subject)?.(text)
     this.#waiting.delete(subject)
