@@ -1,4 +1,5 @@
 import { crc32 } from '../../core/crc32.ts'
+import { isYjsChunk } from '../../core/yjs-chunk.ts'
 import { bytesToBase64, fromBase64 } from '../files/base64.ts'
 
 /** The last segment of the entry that marks a document as deleted. */
@@ -26,8 +27,8 @@ export function encodeCopy(update: Uint8Array): object {
 
 /** Returns undefined for data that is damaged or of another format. */
 export function decode(data: unknown): Chunk | undefined {
-  const { v, n, sealed, copy, sum, update: text } = Object(data) as Record<string, unknown>
-  if (v !== 1 || typeof n !== 'number' || typeof text !== 'string') return undefined
+  if (!isYjsChunk(data)) return undefined
+  const { n, sealed, copy, sum, update: text } = data
   try {
     const update = fromBase64(text)
     if (crc32(update) !== sum) return undefined

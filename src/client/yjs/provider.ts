@@ -2,6 +2,7 @@ import * as Y from 'yjs'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import { pathFault } from '../../core/path.ts'
 import type { Watch } from '../../core/watch.ts'
+import { isYjsChunk } from '../../core/yjs-chunk.ts'
 import type { Client } from '../client.ts'
 import type { Entry } from '../entry.ts'
 import { type ClientError, clientError } from '../error.ts'
@@ -376,12 +377,11 @@ export class SkerryProvider extends ProviderEmitter {
 export async function deleteDocument(client: AnyClient, path: string): Promise<void> {
   assertPath(path)
   const user = client.currentUser()
-  // A delete with this condition would need a connection.
-  const withoutUpdate = await (client as Client)
-    .list(`${path}/*`, { where: { update: { exists: false } }, limit: 2 })
+  const entries = await (client as Client)
+    .list(`${path}/*`)
     .catch((error: ClientError) => (error.code === 'SKERRY_OFFLINE' ? [] : Promise.reject(error)))
   if (user.state === 'ended') throw clientError('USER_CHANGED')
-  const other = withoutUpdate.find(({ index }) => index !== DELETION_MARKER)
+  const other = entries.find(({ index, data }) => index !== DELETION_MARKER && !isYjsChunk(data))
   if (other) refuse('path', `it holds '${other.path}', which is no part of a document`)
   await (client as Client).batch([
     { op: 'delete', path: `${path}/*` },

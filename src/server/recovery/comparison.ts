@@ -10,6 +10,7 @@ import {
   recoveredIn,
   versionIn,
 } from '../../core/merge/merge.ts'
+import { isYjsChunk } from '../../core/yjs-chunk.ts'
 import { matches } from '../../core/path.ts'
 import { lateWritesAt } from '../../store/feed/late-writes.ts'
 import type { Store } from '../../store/store.ts'
@@ -30,9 +31,6 @@ interface Context {
   /** True if the device has already reported copies of this run. */
   readonly isReported: boolean
 }
-
-/** Matches an entry of `client/yjs/format.ts`. Each of its versions includes the earlier ones. */
-const YJS_CHUNK = /^\{"v":1,"n":\d+,"sealed":\w+,"sum":/
 
 const CREATED_ANEW = 'the entry was created anew'
 const OTHER_RUN = 'the two values stem from different runs of the node'
@@ -62,7 +60,9 @@ export async function lackOf(
   // An automatic delete has the timestamp of the version that it deletes.
   if (whole.stamp === stamp && (data !== null || entry.data === null)) return undefined
   if (whole.stamp > stamp) {
-    if (entry.data === null || hasData(entry, data) || YJS_CHUNK.test(entry.data)) return undefined
+    if (entry.data === null || hasData(entry, data)) return undefined
+    // Each version of a Yjs document's entry includes the earlier ones.
+    if (isYjsChunk(JSON.parse(entry.data))) return undefined
     const isAnew = recovered ? recovered.isRedated && entry.created < stamp : entry.created > stamp
     if (isAnew && data !== null) return { conflict: CREATED_ANEW, overwrite: 'redate' }
     if (isOfOtherRun) return { conflict: OTHER_RUN, overwrite: 'keep' }

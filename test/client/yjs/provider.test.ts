@@ -176,7 +176,7 @@ test('a deletion refuses a path with ordinary entries, and needs no connection',
   const node = await runningNode()
   const offline = connected(NOWHERE, { offline: true, strict: true })
   for (const client of [connected(node.url, { strict: true }), offline]) {
-    for (const data of [{ title: 'Paint' }, 7]) {
+    for (const data of [{ title: 'Paint' }, { v: 1, update: 'Painted' }, 7]) {
       await client.set('tasks/1', data)
       await expect(deleteDocument(client, 'tasks')).rejects.toThrow("it holds 'tasks/1'")
       expect(await client.list('tasks/*')).toMatchObject([{ data }])

@@ -1,6 +1,7 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { copyOf } from '../../../core/isolated.ts'
 import { matches } from '../../../core/path.ts'
+import { isYjsChunk } from '../../../core/yjs-chunk.ts'
 import type { Hello } from '../../connection.ts'
 import { ClientError } from '../../error.ts'
 import type { Broadcast, Platform } from '../../platform.ts'
@@ -461,8 +462,8 @@ function isRetryable({ error: { status, code }, held }: RefusedWrite): boolean {
 
 /** Recognises `encodeCopy` of `yjs/format.ts`, also in a compaction. No provider may be open when it is refused. */
 function isDocumentCopy(write: PendingWrite): boolean {
-  const { v, sealed, copy, update } = Object(partsOf(write)[0]!.data) as Record<string, unknown>
-  return v === 1 && sealed === true && copy === true && typeof update === 'string'
+  const { data } = partsOf(write)[0]!
+  return isYjsChunk(data) && data.copy === true
 }
 
 function lacksEntry({ error }: RefusedWrite): boolean {
