@@ -38,7 +38,8 @@ class WrongEnv extends ManualEnv {
 
 async function tillAt(shop: Node, name: string, env: ManualEnv) {
   const status = new SyncStatus(() => Promise.resolve(), false)
-  const nowMs = () => Number(env.now() / NS_PER_MS)
+  const clock = { aheadMs: 0 }
+  const nowMs = () => Number(env.now() / NS_PER_MS) + clock.aheadMs
   const outbox = await openOutbox(storeOn(), {
     platform: { ...system, nowMs, monotonicMs: () => env.monotonicMs() },
     ...{ name, status, reconnect: () => undefined, changed: () => undefined },
@@ -53,6 +54,7 @@ async function tillAt(shop: Node, name: string, env: ManualEnv) {
   const offlineCopy = new Map<string, Entry>()
   const read = async (path: string) => offlineCopy.get(path) ?? (await shop.store.read(path))!
   return {
+    clock,
     overruled: () => status.state.overruled.map(({ write }) => write.path),
     async connect() {
       offlineCopy.clear()
@@ -108,6 +110,7 @@ async function play(
   outage: (typeof OUTAGES)[number],
   ops: Op[],
   script?: Script,
+  beforeSync?: (tillB: Awaited<ReturnType<typeof tillAt>>) => Promise<void>,
 ) {
   let seed = firstSeed(7)
   const pick = <T>(list: T[]) => list[(seed = (seed * 48_271) % 2_147_483_647) % list.length]!
@@ -164,6 +167,7 @@ async function play(
     await phase('clock right', 2)
   } else shop.store.correctClock(-shopEnv.aheadNs)
   await shop.store.restamp()
+  await beforeSync?.(tills.B)
   await sync()
   await connectBoth()
 
@@ -205,6 +209,18 @@ test('with right clocks, each counter is right and certain after an outage', asy
 test("a waiting stocktake that is set back to a slow shop's time makes its counter uncertain", async () => {
   const script: Script = { 'shop off': ['office.add', 'B.set'], 'A back': ['A.add'] }
   expect(await play(-180, 'with waiting writes', [], script)).toMatchObject([{ isUncertain: true }])
+})
+
+test('the counter becomes uncertain although the till sets back another write later', async () => {
+  const script: Script = { 'shop off': ['office.add', 'B.set'], 'A back': ['A.add'] }
+  const counters = await play(-180, 'with waiting writes', [], script, async (till) => {
+    await till.connect()
+    await till.disconnect()
+    till.clock.aheadMs = 3_600_000
+    await till.write('set', PATHS[1]!, 1)
+    await till.connect()
+  })
+  expect(counters).toMatchObject([{ isUncertain: true }])
 })
 
 test("a peer's stocktake just after a fast clock was set right makes its counter uncertain", async () => {
