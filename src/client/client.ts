@@ -129,7 +129,7 @@ export class Client {
       this.#offline = new Offline({
         ...resolved,
         name: resolved.name,
-        roams: resolved.urls.length > 1,
+        roams: this.canFailOver,
         status: this.sync,
         watches: this.#watches,
         identity,
@@ -431,6 +431,11 @@ export class Client {
   /** The id of the node, while there is a connection. */
   get node(): string | undefined {
     return this.#hello?.node
+  }
+
+  /** True if the client has the addresses of several nodes. */
+  get canFailOver(): boolean {
+    return this.#urls.length > 1
   }
 
   /**

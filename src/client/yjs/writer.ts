@@ -118,7 +118,8 @@ export class Writer {
         report(error)
         throw error
       }
-      this.#writeEntry(seal)
+      // Waiting writes may go to different nodes, so none of them may depend on replacing another.
+      this.#writeEntry(seal || (this.#node === undefined && client.canFailOver))
       if (!online && storage && this.hasRoom) this.#copyDocument()
     } else if (seal && this.#open && this.hasRoom) this.#writeEntry(true)
     await this.finished()

@@ -3,7 +3,7 @@ import { WebSocket } from 'ws'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { connected } from '../connected.ts'
-import { lineTo, tablet } from '../offline/tablet.ts'
+import { lineTo, NOWHERE, tablet } from '../offline/tablet.ts'
 import { GLOB, open, textAt } from './editor.ts'
 
 class FastEnv extends ManualEnv {
@@ -73,4 +73,32 @@ test('edits saved on a dead connection to a fast node stay after a crash and a f
     await fast.store.merge([(await other.store.read(path))!], { peer: other.store.nodeId })
   expect(await textAt(fast)).toBe('abc')
   expect(entries).toHaveLength(2)
+})
+
+test('offline edits stay if a fast node gets the first of them, and another node the rest', async () => {
+  let deliveries = 0
+  class DyingAfterOneDelivery extends WebSocket {
+    override send(text: string): void {
+      if (!text.includes('"op":"deliver"') || ++deliveries === 1) super.send(text)
+    }
+  }
+  const [fast, other] = [await runningNode({}, new FastEnv()), await runningNode()]
+  const [line, device] = [await lineTo(fast), tablet()]
+  const client = await device.visit({ url: [line.url, NOWHERE] })
+  const { save } = await open(client)
+  line.cut()
+  await expect.poll(() => client.node).toBeUndefined()
+  await save('a')
+  // These fill the first delivery.
+  await Promise.all(Array.from({ length: 100 }, (_, at) => client.set(`sales/${at}`, at)))
+  await save('b')
+  const next = await lineTo(fast)
+  await device.start({ url: [next.url, NOWHERE] }, { WebSocket: DyingAfterOneDelivery })
+  await expect.poll(() => deliveries).toBe(2)
+  next.cut()
+  await device.visit({ url: [NOWHERE, other.url] })
+  expect(await textAt(fast)).toBe('a')
+  for (const { path } of await other.state.list(GLOB))
+    await fast.store.merge([(await other.store.read(path))!], { peer: other.store.nodeId })
+  expect(await textAt(fast)).toBe('ab')
 })
