@@ -4,14 +4,14 @@ import { parentPort, workerData } from 'node:worker_threads'
 import type { Answer, Writer, WriterData } from '../calls.ts'
 import type { Statement } from '../driver.ts'
 import { MUST_REOPEN, sqliteError } from '../failure.ts'
-import { DatabaseSync } from './database.ts'
+import { DatabaseSync, usingDriver } from './database.ts'
 
 const port = parentPort!
 const { file, settings, mark: markPath } = workerData as WriterData
 const markFile = openSync(markPath, 'r+')
-const database = new DatabaseSync(file)
+const database = usingDriver(() => new DatabaseSync(file))
 // The first read creates the log.
-database.exec(`${settings}PRAGMA schema_version`)
+usingDriver(() => database.exec(`${settings}PRAGMA schema_version`))
 const paths = [file, `${file}-wal`]
 const inodes = paths.map((path) => statSync(path).ino)
 const statements = new Map<string, Statement>()
@@ -83,7 +83,9 @@ const writer: Writer = {
 
 port.on('message', ([method, ...values]: [keyof Writer, ...unknown[]]) => {
   try {
-    const result = (writer[method] as (...values: unknown[]) => unknown)(...values)
+    const result = usingDriver(() =>
+      (writer[method] as (...values: unknown[]) => unknown)(...values),
+    )
     if (method !== 'add') port.postMessage({ result } satisfies Answer)
   } catch (error) {
     const { message, errcode } = error as Error & { errcode: number }
