@@ -20,6 +20,7 @@ const PATHS = Array.from({ length: runCount(12, { long: 40, soak: 150 }) }, (_, 
 const OUTAGES = ['plain', 'with waiting writes', 'with the clock set right'] as const
 
 type Node = Awaited<ReturnType<typeof runningNode>>
+type Till = Awaited<ReturnType<typeof tillAt>>
 type Op = 'add' | 'patch' | 'set'
 type Writer = 'A' | 'B' | 'office'
 /** The writes of one counter by phase, one for each round. */
@@ -109,8 +110,7 @@ async function play(
   aheadMin: number,
   outage: (typeof OUTAGES)[number],
   ops: Op[],
-  script?: Script,
-  beforeSync?: (tillB: Awaited<ReturnType<typeof tillAt>>) => Promise<void>,
+  { script, beforeSync }: { script?: Script; beforeSync?: (tillB: Till) => Promise<void> } = {},
 ) {
   let seed = firstSeed(7)
   const pick = <T>(list: T[]) => list[(seed = (seed * 48_271) % 2_147_483_647) % list.length]!
@@ -208,18 +208,21 @@ test('with right clocks, each counter is right and certain after an outage', asy
 
 test("a waiting stocktake that is set back to a slow shop's time makes its counter uncertain", async () => {
   const script: Script = { 'shop off': ['office.add', 'B.set'], 'A back': ['A.add'] }
-  expect(await play(-180, 'with waiting writes', [], script)).toMatchObject([{ isUncertain: true }])
+  expect(await play(-180, 'with waiting writes', [], { script })).toMatchObject([
+    { isUncertain: true },
+  ])
 })
 
 test('the counter becomes uncertain although the till sets back another write later', async () => {
   const script: Script = { 'shop off': ['office.add', 'B.set'], 'A back': ['A.add'] }
-  const counters = await play(-180, 'with waiting writes', [], script, async (till) => {
+  const beforeSync = async (till: Till) => {
     await till.connect()
     await till.disconnect()
     till.clock.aheadMs = 3_600_000
     await till.write('set', PATHS[1]!, 1)
     await till.connect()
-  })
+  }
+  const counters = await play(-180, 'with waiting writes', [], { script, beforeSync })
   expect(counters).toMatchObject([{ isUncertain: true }])
 })
 
@@ -229,7 +232,7 @@ test("a peer's stocktake just after a fast clock was set right makes its counter
     'B back': ['B.add'],
     'clock right': ['office.patch', 'B.add'],
   }
-  expect(await play(120, 'with the clock set right', [], script)).toMatchObject([
+  expect(await play(120, 'with the clock set right', [], { script })).toMatchObject([
     { isUncertain: true },
   ])
 })
