@@ -12,6 +12,11 @@ import { releasedBuild } from '../../released/builds.ts'
 import { freePort } from '../../support/free-port.ts'
 import { WebSocket } from 'ws'
 import { connect } from '../../../src/client.ts'
+import { peerName } from '../../../src/features/pivot/protocol/address.ts'
+import { confirmAt } from '../../../src/features/pivot/protocol/collect.ts'
+import { pivotKey } from '../../../src/features/pivot/protocol/keys.ts'
+import { Receipts } from '../../../src/features/pivot/protocol/receipts.ts'
+import { followed, scene } from './scene.ts'
 
 /** A node whose users lie in a store of their own. */
 async function nodeWithStore(id: string, leader?: string, options: ServerOptions = {}) {
@@ -121,6 +126,60 @@ test.each([
     expect(await copyAfter('2')).toBe('2')
   },
 )
+
+test('a delete that a node made while it was stopped removes text that is not JSON at its leader', async () => {
+  const leader = await nodeWithStore('leader')
+  await leader.set('users/ada', 'hash')
+  const store = await openStore()
+  onTestFinished(() => store.close())
+  for (const data of ['1', null]) await store.write([{ path: 'users/ada', decide: () => data }])
+  const keys = [{ path: 'users/*', store }]
+  await runningNode({ keys, leader: leader.server.url, nativeLink: false })
+  await expect.poll(() => leader.read('users/ada')).toBeUndefined()
+})
+
+test('a hash that looks like a huge number fails the list for a Go node, and is not left out', async () => {
+  const { server, set } = await nodeWithStore('leader')
+  await set('users/ada', '5e884898da28')
+  expect((await fetch(`${server.url}/_pivot/pivot/users/*`)).status).toBe(503)
+})
+
+test('a delta names text that is not JSON, and carries the other changes', async () => {
+  const { server, set } = await nodeWithStore('leader')
+  await set('users/eve', '1')
+  const { place } = await server.pivot.activity('users')
+  await set('users/ada', 'hash')
+  await set('users/bob', '2')
+  const delta = await server.pivot.read('users/*', undefined, { since: place })
+  expect(JSON.parse(delta!)).toMatchObject({
+    entries: [{ index: 'ada', notJson: true }, { index: 'bob' }],
+  })
+})
+
+test('text that is not JSON is never sent, since the leader could read a part of it as its data', async () => {
+  const leader = await nodeWithStore('leader')
+  const node = await nodeWithStore('node', leader.server.url, { nativeLink: false })
+  await node.set('users/ada', '1,"rest":2')
+  await expect
+    .poll(() => followed(node.server.pivot).undeliverable.named)
+    .toMatchObject([{ path: 'users/ada', status: 0 }])
+  expect(await leader.read('users/ada')).toBeUndefined()
+})
+
+test('a follower confirms the writes that it has, but no delete of text that it still has', async () => {
+  const [{ store, write }, follower] = [await scene(), await nodeWithStore('node')]
+  await follower.set('users/ada', 'hash')
+  const paths = ['users/ada', 'users/gone', 'users/unsent']
+  await write(paths, '1')
+  await write(['users/ada', 'users/gone'], null)
+  const [http, receipts] = [peerClient({}), new Receipts()]
+  onTestFinished(() => http.close())
+  receipts.await(paths)
+  const { host } = new URL(follower.server.url)
+  await confirmAt({ http, receipts }, host, pivotKey('users/*', store, undefined))
+  const confirmed = paths.filter((path) => receipts.has(peerName(host), new Map([[path, 0]])))
+  expect(confirmed).toEqual(['users/gone'])
+})
 
 test('a Go node is refused its poll of a single path until the text there is JSON', async () => {
   const store = await openStore()

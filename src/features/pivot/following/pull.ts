@@ -116,7 +116,7 @@ export class Puller {
    *
    * The fetch is normally skipped if the leader's last-change time has not moved. A Go leader does not move that time
    * for writes with old timestamps, so notifications and polls always fetch from it.
-   * @returns the leader's entries, if the full list was fetched
+   * @returns the leader's entries, if all of them were fetched
    */
   async pull(reason: PullReason): Promise<ReadonlyMap<string, Entry> | undefined> {
     const { key, remote, outbox, env } = this.#options
@@ -151,7 +151,8 @@ export class Puller {
     }
     if (key.direction === 'pull') await outbox.settle(response.entries)
     this.#position = place
-    return isDelta(response) ? undefined : response.entries
+    // The outbox skips the delete of a path that is not among these entries, so they must be complete.
+    return isDelta(response) || response.unsendable ? undefined : response.entries
   }
 
   /** Resends all entries of a pushed pattern if the leader was rolled back. The leader's list is never fetched. */

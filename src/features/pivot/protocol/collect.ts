@@ -15,6 +15,7 @@ import {
   isForGo,
   isMissing,
   isSameWrite,
+  type Listed,
   NAME_NOT_JSON,
   parseActivity,
   parseList,
@@ -33,7 +34,7 @@ export async function collectFrom(
   address: string,
   key: PivotKey,
 ): Promise<boolean> {
-  const entries = (await listOf(http, address, key)) ?? new Map<string, Entry>()
+  const entries = (await listOf(http, address, key))?.entries ?? new Map<string, Entry>()
   const outdated = await mergeEntries(key, [...entries.values()], peerName(address))
   for (const lost of outdated) {
     // A Go node accepts only later timestamps, so the winner of a tie is written again.
@@ -54,16 +55,20 @@ export async function collectFrom(
  * Fetches a follower's entries under one path or glob; undefined if it refuses.
  * @param query appended to the URL
  */
-async function listOf(http: HttpClient, address: string, key: PivotKey, query = '') {
+async function listOf(
+  http: HttpClient,
+  address: string,
+  key: PivotKey,
+  query = '',
+): Promise<Listed | undefined> {
   const answer = await http.request({
     method: 'GET',
     url: `http://${address}${PIVOT_ROUTE}/pivot/${key.path}${query}`,
     timeoutMs: REQUEST_TIMEOUT_MS,
     maxBytes: MAX_LIST_BYTES,
   })
-  if (answer.status === 200)
-    return parseList(key.isGlob ? answer.body : `[${answer.body}]`, key).entries
-  return !key.isGlob && isMissing(answer) ? new Map<string, Entry>() : undefined
+  if (answer.status === 200) return parseList(key.isGlob ? answer.body : `[${answer.body}]`, key)
+  return !key.isGlob && isMissing(answer) ? { entries: new Map(), refused: 0 } : undefined
 }
 
 /**
@@ -80,19 +85,18 @@ export async function confirmAt(
   if (paths.length === 0) return true
   // Read first, so that later writes don't make the follower seem behind.
   const wanted = await Promise.all(paths.map((path) => key.store.placed(path)))
-  const entries = await listOf(http, address, key, `?${ANY_PATH}&${NAME_NOT_JSON}`)
-  if (entries === undefined) return false
-  const stored = wanted.filter(
-    (own) => own !== undefined && holds(entries.get(own.entry.path), own.entry),
-  )
+  const listed = await listOf(http, address, key, `?${ANY_PATH}&${NAME_NOT_JSON}`)
+  if (listed === undefined) return false
+  const stored = wanted.filter((own) => own !== undefined && holds(listed, own.entry))
   for (const own of stored) receipts.note(peerName(address), own!.entry.path, own!.seq)
   receipts.announce(peerName(address))
   return stored.length === wanted.length
 }
 
-/** True if a peer's entry is the version `own`, or a later one. */
-function holds(theirs: Entry | undefined, own: Entry): boolean {
-  if (theirs === undefined) return own.data === null
+/** True if a peer's list has the version `own`, or a later one. */
+function holds({ entries, unsendable }: Listed, own: Entry): boolean {
+  const theirs = entries.get(own.path)
+  if (theirs === undefined) return own.data === null && !unsendable?.has(own.path)
   return timestampOf(theirs) > timestampOf(own) || isSameWrite(theirs, own)
 }
 
