@@ -193,8 +193,34 @@ describe('a checkpoint', () => {
       await cluster[verb](['k'])
       await pass(250)
     }
-    await expect(job.checkpoint.set(8)).rejects.toMatchObject({ code: 'SKERRY_JOB_MOVED' })
+    // The first save after a release is checked in another way than later ones.
+    for (const value of [8, 9])
+      await expect(job.checkpoint.set(value)).rejects.toMatchObject({ code: 'SKERRY_JOB_MOVED' })
     expect(await jobs[1]!.checkpoint.get()).toBeUndefined()
+  })
+
+  test('of a released job is refused if the registry can’t confirm the release', async () => {
+    const { cluster, registry, job, pass } = await working()
+    await cluster.release(['k'])
+    await pass(250)
+    vi.spyOn(registry, 'keysIn').mockRejectedValue(new Error('unreachable'))
+    await expect(job.checkpoint.set(8)).rejects.toMatchObject({ code: 'SKERRY_JOB_MOVED' })
+  })
+
+  test('is refused, not skipped, if a drain had aborted its job before the release', async () => {
+    const { cluster, pass } = await started({ handoverTimeoutMs: 5000 })
+    await cluster.join(at('a'))
+    await cluster.distribute(['k'])
+    const jobs: Job[] = []
+    await cluster.worker('a').run((_, job) => new Promise(() => jobs.push(job)))
+    await cluster.join(at('b'))
+    await cluster.worker('b').start()
+    const drained = cluster.drain('a')
+    await pass(250)
+    await cluster.release(['k'])
+    await pass(250)
+    await expect(jobs[0]!.checkpoint.set(8)).rejects.toMatchObject({ code: 'SKERRY_JOB_MOVED' })
+    await Promise.all([drained, pass(6000)])
   })
 
   test('is saved if the registry has only lost its key', async () => {

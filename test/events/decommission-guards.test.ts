@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import { keyAt, wallMs } from '../../src/events/log/key.ts'
 import { Site } from './site.ts'
 
 test('a second call joins the running decommission', async () => {
@@ -40,4 +41,18 @@ test('a node that does not know all members yet is not decommissioned', async ()
   const site = await Site.of({ replicationFactor: 1 }, 'a1', 'a2')
   site.at('a1').knowsPeers = false
   await expect(site.at('a1').decommission()).rejects.toThrow('does not know the other members')
+})
+
+test('a decommission copies an event that a member has lost since its digest was taken', async () => {
+  const site = await Site.of({ replicationFactor: 1 }, 'a1', 'a2')
+  const key = keyAt(wallMs(site.env) - 2 * 86_400_000)
+  await site.log('a1').writeReplica(key, '1')
+  await site.at('a1').decommission()
+  for (let sweeps = 0; sweeps < 3; sweeps++) {
+    await site.at('a1').repair()
+    await site.env.advance(0)
+  }
+  await site.disks.get('a2')!.events.write([{ key: `events/log/${key}` }])
+  await site.at('a1').decommission()
+  expect(site.holders(key)).toContain('a2')
 })

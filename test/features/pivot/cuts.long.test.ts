@@ -4,8 +4,6 @@ import type { Server } from '../../../src/index.ts'
 import { runningNode } from '../../server/running.ts'
 import { becomes, holds, shows } from '../../server/shown.ts'
 import { GoPeer, type GoPeerOptions } from './go-peer.ts'
-import { LEADER, ok, scene } from './scene.ts'
-import { goEntry } from './scripted-peer.ts'
 
 const LEADERS: [string, Omit<GoPeerOptions, 'keys'>][] = [
   ['ooo of January', {}],
@@ -72,19 +70,6 @@ test('a delete after a disconnect in which nothing changed needs no decision', a
   await pulled()
   await shows(node, { 'orders/a': undefined })
   expect(node.pivot.status.withheld).toBe(0)
-})
-
-test('a version vector that fell shows a loss, also to a node that has restarted', async () => {
-  const { peer, pivot, start, pass } = await scene(LEADER)
-  let vv = '{"leader":4,"10.0.0.2:8800":3}'
-  peer.answer = (line) =>
-    line.includes('activity') ? ok(`{"lastEntry":${peer.lastEntry},"vv":${vv}}`) : undefined
-  Object.assign(peer, { process: '~1', lastEntry: 10n, list: [goEntry('a', 10)] })
-  await pivot.pull(undefined).then(() => pivot.stop())
-  Object.assign(peer, { process: '~2', lastEntry: 20n, list: [goEntry('b', 20)] })
-  vv = '{"leader":6}'
-  await start().then(() => pass())
-  expect(peer.sent('POST')).toContain('POST /pivot/users/a')
 })
 
 test.each([

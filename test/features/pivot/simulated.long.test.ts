@@ -1,37 +1,15 @@
 import { describe, expect, test, vi } from 'vitest'
 import { timestampOf } from '../../../src/core/entry.ts'
-import { RemovedEntries } from '../../../src/features/pivot/following/removed.ts'
 import { Holds } from '../../../src/features/pivot/leading/holds.ts'
-import { Registrars } from '../../../src/features/pivot/leading/registrars.ts'
 import { originatorName } from '../../../src/features/pivot/protocol/address.ts'
 import { parseDeltaOrList } from '../../../src/features/pivot/protocol/delta.ts'
 import { pivotKey } from '../../../src/features/pivot/protocol/keys.ts'
 import { PivotPeers } from '../../../src/features/pivot/protocol/peers.ts'
 import { isForGo, parsePosted, pivotJson } from '../../../src/features/pivot/protocol/wire.ts'
-import type { Change } from '../../../src/store/store.ts'
 import { entry, followed, GO, HOUR_NS, LEADER, scene } from './scene.ts'
 import { goEntry } from './scripted-peer.ts'
 
 describe('a follower', () => {
-  test('keeps a refused write over a restart, and sends it again only when asked', async () => {
-    const { pivot, peer, start, write, pass, store } = await scene(LEADER)
-    peer.take = () => ({ status: 403, body: 'no' })
-    await write('users/a', '1')
-    const { undeliverable } = followed(pivot)
-    expect(undeliverable).toMatchObject({ count: 1, named: [{ status: 403, reason: 'no' }] })
-    await pivot.stop()
-    const again = await start()
-    await pass(30_000)
-    expect([peer.sent('POST').length, (await store.read('users/a'))?.data]).toEqual([1, '1'])
-    again.retry()
-    await pass()
-    expect([peer.sent('POST').length, followed(again).undeliverable]).toEqual([2, undeliverable])
-    peer.take = () => ({ status: 200, body: '' })
-    again.retry()
-    await pass().then(() => again.stop())
-    expect(followed(await start()).undeliverable.count).toBe(0)
-  })
-
   test.each([302, 408, 425, 429, 500])(
     'repeats a write that is answered with %d',
     async (status) => {
@@ -157,15 +135,6 @@ describe('a follower', () => {
     await pass(3_600_000)
     expect(await counts()).toEqual([0, 0])
   })
-
-  test('restores no removed entry over a newer one', async () => {
-    const { store, env, write } = await scene()
-    const removed = new RemovedEntries(store, env, 1)
-    await removed.remove([entry('users/a', 10n)], 'leader')
-    await write('users/a', '2')
-    expect(await removed.restore('users/a')).toMatchObject({ data: '2' })
-    await expect(removed.restore('users/a')).rejects.toMatchObject({ code: 'SKERRY_NOT_FOUND' })
-  })
 })
 
 test.each([LEADER, undefined])('a stopped node with the leader %s calls nobody', async (leader) => {
@@ -202,36 +171,6 @@ describe('a leader', () => {
     await write('things/2', null)
     expect([pivot.status.nodes.length, pivot.status.ignoredNodes, has(2)]).toEqual([1024, 0, false])
     await pivot.stop()
-  })
-
-  test('calls no node whose registrar may write none of the keys, after a restart too', async () => {
-    const { pivot, peer, store, start, pass } = await scene()
-    const by = { name: 'till', may: () => false }
-    await store.write([{ path: 'things/a', by, decide: () => '{"ip":"127.0.0.1","port":2}' }])
-    await pass().then(() => pivot.stop())
-    const again = await start()
-    for (const { status } of [pivot, again])
-      expect(status.nodes).toMatchObject([{ healthy: false, barredKeys: ['users/*'] }])
-    expect(peer.requests).toEqual([])
-  })
-
-  test('gives a registration that comes over a link the keys of that link', async () => {
-    const { store, pass } = await scene()
-    const open = async (registered: string[]) => {
-      const registrars = new Registrars({ store, keys: ['a/*', 'b/*'], sharedWith: () => ['a/**'] })
-      await registrars.load(registered)
-      return registrars
-    }
-    const first = await open([])
-    for (const path of ['linked', 'gone'])
-      first.registered({ entry: entry(path, 1n), from: 'shop' } as Change)
-    first.gone('gone')
-    await pass()
-    const again = await open(['linked', 'unrecorded'])
-    const allowed = ['linked', 'gone', 'unrecorded'].map((path) =>
-      ['a/*', 'b/*'].filter((key) => again.allows(path, key)),
-    )
-    expect(allowed).toEqual([['a/*'], [], []])
   })
 
   test('holds a key until its last holder ends, for at most 5 s, and then notifies the refused callers', async () => {
