@@ -120,6 +120,26 @@ test('a handler can await the close of its node, and its progress is saved', asy
   expect(failed).not.toHaveBeenCalled()
 })
 
+test('a shutdown closes the coordinator only after a handler that awaits it has returned', async () => {
+  const { coordinator, env, pass } = await withEvents()
+  const steps: string[] = []
+  coordinator.consume('c', async () => {
+    await coordinator.endConsumers(0)
+    // Like a node, this waits for the coordinator only for a limited time.
+    await Promise.race([coordinator.close().then(() => steps.push('closed')), sleep(env, 2000)])
+    steps.push('handled')
+  })
+  await pass(4000, 250)
+  expect(steps).toEqual(['handled', 'closed'])
+})
+
+test('a failed shutdown is reported to its caller while a consumer runs', async () => {
+  const { coordinator } = await withEvents()
+  coordinator.consume('c', vi.fn())
+  const shutdown = Promise.reject(new Error('the disk failed'))
+  await expect(coordinator.awaitShutdown(shutdown)).rejects.toThrow('the disk failed')
+})
+
 test('a shutdown waits for handlers up to its limit, and lets them put events', async () => {
   const { coordinator, env, key, pass } = await withEvents()
   coordinator.consumeBatches('slow', () =>

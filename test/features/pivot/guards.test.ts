@@ -125,11 +125,11 @@ describe('a leader', () => {
     expect(allowed).toEqual([['a/*'], [], []])
   })
 
-  test('keeps an entry that is newer than a delete of its glob, and all if one path is refused', async () => {
+  test('keeps an entry that is not older than a delete of its glob, and all if one path is refused', async () => {
     const { pivot, store } = await scene()
     for (const [path, time] of [
       ['users/old', 10n],
-      ['users/new', 30n],
+      ['users/new', 20n],
     ] as const)
       await pivot.post(path, pivotJson(entry(path, time)), { originator: undefined })
     const receiver = new Receiver(new PivotPeers(store), vi.fn())

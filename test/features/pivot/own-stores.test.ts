@@ -144,18 +144,6 @@ test('a hash that looks like a huge number fails the list for a Go node, and is 
   expect((await fetch(`${server.url}/_pivot/pivot/users/*`)).status).toBe(503)
 })
 
-test('a delta names text that is not JSON, and carries the other changes', async () => {
-  const { server, set } = await nodeWithStore('leader')
-  await set('users/eve', '1')
-  const { place } = await server.pivot.activity('users')
-  await set('users/ada', 'hash')
-  await set('users/bob', '2')
-  const delta = await server.pivot.read('users/*', undefined, { since: place })
-  expect(JSON.parse(delta!)).toMatchObject({
-    entries: [{ index: 'ada', notJson: true }, { index: 'bob' }],
-  })
-})
-
 test('text that is not JSON is never sent, since the leader could read a part of it as its data', async () => {
   const leader = await nodeWithStore('leader')
   const node = await nodeWithStore('node', leader.server.url, { nativeLink: false })

@@ -258,6 +258,24 @@ test('only a large entry waits for memory, and a failure or a stop releases it',
   expect([node.budget.held, node.hook.status.retryInMs]).toEqual([0, undefined])
 })
 
+test('a stop before or during the wait for memory ends it, and runs no task', async () => {
+  const { budget, memory } = new SimulatedNode()
+  await budget.take('a client', 1e6)
+  const [stop, task] = [new AbortController(), vi.fn()]
+  const waiting = memory.whileReserved(1, stop.signal, task)
+  stop.abort()
+  await Promise.all([waiting, memory.whileReserved(1, stop.signal, task)])
+  expect(task).not.toHaveBeenCalled()
+})
+
+test('a webhook does not read the feed while another one reads it', async () => {
+  const node = await started()
+  void node.memory.inTurn(() => sleep(node.env, 1000))
+  await node.set('a/1', 1)
+  expect(node.received).toEqual([])
+  expect(await node.catchUp()).toEqual(['a/1=1'])
+})
+
 test('a condition gets the hints of a query until it matches, and the log has them once', async () => {
   const node = new SimulatedNode()
   node.options.where = { cents: { gt: '100' }, piad: true }

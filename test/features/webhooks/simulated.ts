@@ -18,6 +18,7 @@ export class SimulatedNode {
   readonly received: string[] = []
   readonly warnings: object[] = []
   readonly budget = new FairSemaphore({ total: 1e6, each: 1e6 })
+  readonly memory = new WebhookMemory(this.budget)
   options: { path: string; from: 'now' | 'start'; where?: Where } = { path: 'a/*', from: 'now' }
   /** Throws to refuse a change. */
   respond: (change: Payload['data'], signal: AbortSignal) => unknown = () => undefined
@@ -52,7 +53,7 @@ export class SimulatedNode {
     this.hook = new Webhook({
       ...{ name: this.name, host: 'books.example', path, stored, env, feed: this.state.feed },
       query: new Query({ where }, invalid),
-      memory: new WebhookMemory(this.budget),
+      memory: this.memory,
       warn: (fields) => this.warnings.push(fields),
       send: async ({ body }, signal) => {
         const payload = JSON.parse(body) as Payload
