@@ -4,7 +4,7 @@
 /** The indexes in the shared array: 1 while the process exits, and the number of threads that use the driver. */
 const [EXITING, USERS] = [0, 1]
 
-/** A long report must not hold up an exit. */
+/** A thread that has run out of memory stays counted, so the wait is limited. A longer call still aborts the process. */
 const MAX_WAIT_MS = 5000
 
 let shared: Int32Array | undefined
