@@ -125,8 +125,12 @@ test('commands and links say what is wrong with a certificate', async () => {
   const get = ['get', 'a', '--url', node.url]
   expect((await run(get)).stderr).toMatch(/no connection to .*check that --tls-ca/)
   expect((await run([...get, '--tls-ca', tls.ca])).stderr).toContain('a name of the certificate')
-  const shop = await runningNode({ leader: node.url })
-  await expect.poll(() => shop.status().sync.waiting[0]?.lastError).toContain('check that --tls-ca')
+  for (const shared of [{}, { keys: ['prices/*'] }]) {
+    const shop = await runningNode({ leader: node.url, ...shared })
+    await expect
+      .poll(() => shop.status().sync.waiting[0]?.lastError)
+      .toContain('check that --tls-ca')
+  }
 })
 
 test('the keys of tokens are fetched through the proxy', async () => {

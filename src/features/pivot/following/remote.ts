@@ -1,6 +1,7 @@
 import { type Entry, timestampOf } from '../../../core/entry.ts'
 import { messageOf, skerryErrorFrom, skerryError } from '../../../core/errors.ts'
 import { parseInt64 } from '../../../core/json.ts'
+import { certificateCheck } from '../../../runtime/connection-advice.ts'
 import {
   type HttpAnswer,
   type HttpClient,
@@ -156,7 +157,8 @@ export class Remote {
       const headers = { ...request.headers, 'user-agent': SKERRY_AGENT }
       return await this.#http.request({ ...request, headers })
     } catch (error) {
-      throw skerryErrorFrom(error, 'PEER_UNREACHABLE', this.url, messageOf(error))
+      const toCheck = error instanceof Error ? certificateCheck(error) : undefined
+      throw skerryErrorFrom(error, 'PEER_UNREACHABLE', this.url, messageOf(error), toCheck)
     }
   }
 
