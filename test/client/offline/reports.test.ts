@@ -129,3 +129,14 @@ test('a restore brings a report back, until its device connects again', async ()
   await device.visit(restored, ada)
   await expect.poll(reportsAt(restored)).toEqual([])
 })
+
+test('the report of a refused batch names the path that lacks a permission', async () => {
+  const node = await office()
+  const client = await tablet().visit(node, ada)
+  const batch = client.batch([
+    { op: 'set', path: 'visits/1', data: { carer: 'ada' } },
+    { op: 'set', path: 'prices/tea', data: 1 },
+  ])
+  await expect(batch).rejects.toMatchObject({ code: 'SKERRY_FORBIDDEN' })
+  await expect.poll(() => node.status().refusedWrites.named).toMatchObject([{ path: 'prices/tea' }])
+})

@@ -148,7 +148,9 @@ function reportOf(refused: Outbox['refused'], deviceIds: readonly string[]): Ref
   const { write, error } = oldest
   // Only the message tells which write of a batch was refused.
   const item = Number(/^write (\d+) of the batch/.exec(error.message)?.[1])
-  const { kind, path } = partsOf(write)[item] ?? write
+  const parts = partsOf(write)
+  const { kind, path } =
+    parts[item] ?? parts.find(({ path }) => error.message.includes(`'${path}'`)) ?? write
   return {
     count: refused.length,
     path: path.slice(0, MAX_REPORT_TEXT),
