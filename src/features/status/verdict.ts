@@ -196,7 +196,7 @@ function clockItem(
   return {
     ...{ kind: 'clock', urgency: 'later', node: id, action: 'How to set it' },
     says: `has a clock that is ${clockWords(clockOffsetMs)}.`,
-    advice: `Turn on time synchronisation there${doubt}. As long as it is linked, its writes get the time of the others.`,
+    advice: `Turn on time synchronisation there${doubt}. As long as it is linked, its writes get the time of the others, but tokens expire by its own clock.`,
   }
 }
 
