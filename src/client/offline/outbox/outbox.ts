@@ -187,6 +187,10 @@ export class Outbox {
     this.#sender.wake()
   }
 
+  /** Corrects the timestamps of writes that this outbox is about to take over. */
+  readonly correctAdopted: Timestamps['adopted'] = (record, writes) =>
+    this.#timestamps.adopted(record, writes)
+
   lost(): void {
     this.#sender.lost()
   }

@@ -14,6 +14,8 @@ export class Timestamps {
   /** The offset in nanoseconds to add to this device's monotonic clock to get the server's time. */
   #nodeTimeAtZero = 0n
   #node = ''
+  /** The node's time minus the device's, at the last measurement. */
+  #offset: bigint | undefined
   /** True if the last measurement found the node's time set back. A step ahead looks like the device's sleep. */
   #wasSetBack = false
   readonly #platform: Platform
@@ -37,7 +39,7 @@ export class Timestamps {
     this.#wasSetBack = this.#nodeTimeAtZero - atZero > maxClockDriftMs * 1e6
     this.#nodeTimeAtZero = atZero
     this.#node = node
-    return time - wallClock(this.#platform)
+    return (this.#offset = time - wallClock(this.#platform))
   }
 
   mint(record: ClientRecord): bigint {
@@ -97,6 +99,11 @@ export class Timestamps {
       ...timestamped.map((write) => ({ outbox: client, ...write, client: next.client })),
     ]
     return [{ ...next, mark: clock.mark }, named]
+  }
+
+  /** Applies the last measurement to writes that were dated by the `record` of another storage. */
+  adopted(record: ClientRecord, writes: readonly PendingWrite[]): readonly PendingWrite[] {
+    return this.#offset === undefined ? writes : this.corrected(record, writes, this.#offset)[1]
   }
 
   /** Notes a change of the offset in the waiting writes. They keep their timestamps, by which nodes know a repeat. */

@@ -32,7 +32,7 @@ import {
 import { Storages } from './storages.ts'
 import { StrandedWork } from './stranded.ts'
 import { SyncSession, type Users } from './sync-session.ts'
-import { copyUnreferenced, takeOver } from './takeover.ts'
+import { copyUnreferenced, type Takeover, takeOver } from './takeover.ts'
 import { UserSession } from './user-session.ts'
 import type { EraseOptions, UserStorage } from './user-storage.ts'
 
@@ -560,7 +560,7 @@ export class Device implements Users {
       if (isDrained) {
         // Move the writes that were refused while the old storage was drained to their user's own storage.
         await next.storage.open()
-        await this.#takeOver(stored, next, true)
+        await this.#takeOver(stored, next, { takesAll: true })
         await next.writes.conflicts.add(await stored.writes.conflicts.all())
         await next.copies.add(await stored.copies.all())
         await next.lists.copyFrom(stored.lists)
@@ -613,7 +613,10 @@ export class Device implements Users {
     names.delete(stored.name)
     if (names.size === 0) return
     let taken = 0
-    for (const name of names) taken += await this.#takeOver(this.#storages.named(name), stored)
+    for (const name of names)
+      taken += await this.#takeOver(this.#storages.named(name), stored, {
+        correct: outbox.correctAdopted,
+      })
     if (taken > 0) await outbox.adopted()
     try {
       for (const name of names)
@@ -628,11 +631,15 @@ export class Device implements Users {
     return this.#host.device ? Object.values(map) : storagesOfNobody(map)
   }
 
-  #takeOver(from: UserStorage, into: UserStorage, takesAll = false): Promise<number> {
+  #takeOver(
+    from: UserStorage,
+    into: UserStorage,
+    how: Pick<Takeover, 'takesAll' | 'correct'>,
+  ): Promise<number> {
     const { platform } = this.#host
     const { map } = this.#storages
     const [author, taker] = [authorOf(map, from.name), ownerOf(map, into.name)]
     const isDevice = this.#isOfDevice(map, into)
-    return takeOver(from.storage, into.storage, { platform, author, taker, isDevice, takesAll })
+    return takeOver(from.storage, into.storage, { platform, author, taker, isDevice, ...how })
   }
 }

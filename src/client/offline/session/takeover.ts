@@ -14,6 +14,7 @@ import { queuedClaims } from '../outbox/references.ts'
 import { byTimestamp, partsOf } from '../parts.ts'
 import {
   type ClaimRow,
+  type ClientRecord,
   type FileRow,
   keyOf,
   outboxRowOf,
@@ -41,11 +42,18 @@ export interface Takeover {
   readonly takesAll?: boolean
   /** True if the work stays with its user, so that refused writes are neither retried nor newly held. */
   readonly keepsRefused?: boolean
+  /** Corrects the writes by the node's present time, as a connection of their own storage would. */
+  readonly correct?: (
+    record: ClientRecord,
+    writes: readonly QueuedWrite[],
+  ) => readonly QueuedWrite[]
 }
 
 export interface UnsentWork {
   /** The id of this takeover. */
   readonly id: string
+  /** The record of the emptied storage, whose clock has dated the writes. */
+  readonly record: ClientRecord
   /** The pending and refused writes, oldest first. */
   readonly writes: readonly QueuedWrite[]
   /** The rows of the refused ones, as they were. */
@@ -110,7 +118,7 @@ export async function release(
   putRecord(tables, { ...record, ...(writes.length > 0 && { client: id }), takeover: id })
   for (const row of pending) tables.outbox.put(named(row))
   for (const row of refused) tables.refused.put({ ...row, write: named(row.write) })
-  return { id, writes, refused, receipts, files, claims, deviceIds }
+  return { id, record, writes, refused, receipts, files, claims, deviceIds }
 }
 
 /** Returns false and adds nothing if another write of this storage has the timestamp of one of them. */
@@ -125,7 +133,8 @@ export async function adopt(
     ...(await tables.refused.all()).map(({ write }) => write),
   ]
   const [known, timestamps] = [new Set(own.map(identityOf)), new Set(own.map(({ stamp }) => stamp))]
-  const fresh = work.writes.filter((write) => !known.has(identityOf(write)))
+  const writes = takeover.correct?.(work.record, work.writes) ?? work.writes
+  const fresh = writes.filter((write) => !known.has(identityOf(write)))
   if (fresh.some(({ stamp }) => timestamps.has(stamp))) return false
   if (fresh.length > 0) await saveReceipts(tables, work.receipts)
   if (work.deviceIds.length > 0) {
