@@ -1,7 +1,7 @@
 import { SkerryError, skerryError } from '../core/errors.ts'
 import type { IncomingHttpHeaders } from 'node:http'
 import { isGatewayFailure } from '../core/gateway.ts'
-import { PROXY_CREDENTIALS, PROXY_RULES } from '../runtime/connection-advice.ts'
+import { PROXY_CREDENTIALS, PROXY_RULES } from '../core/connection-advice.ts'
 import { proxyRemark } from '../runtime/proxy.ts'
 import { shownAddresses } from '../core/address.ts'
 import { type ErrorReason, reasonIn } from '../core/error-reasons.ts'

@@ -8,7 +8,7 @@ import {
   certificateCheck,
   PROXY_CREDENTIALS,
   PROXY_RULES,
-} from '../../runtime/connection-advice.ts'
+} from '../../core/connection-advice.ts'
 import { proxyAgent, proxyRemark } from '../../runtime/proxy.ts'
 import type { Channel, Transport } from '../../sync/protocol/transport.ts'
 import { LINK_PATH, linkUrl } from '../http/address.ts'

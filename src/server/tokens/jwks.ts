@@ -17,7 +17,7 @@ import { serial } from '../../core/serial.ts'
 import { readMetadata } from '../../store/reading.ts'
 import type { Store } from '../../store/store.ts'
 import { reasonOf } from '../../core/reason.ts'
-import { certificateCheck } from '../../runtime/connection-advice.ts'
+import { certificateCheck } from '../../core/connection-advice.ts'
 
 /** The timeout for fetching the JWT signing keys. */
 const TIMEOUT_MS = 5000

@@ -1,7 +1,7 @@
 import { type Entry, timestampOf } from '../../../core/entry.ts'
 import { messageOf, skerryErrorFrom, skerryError } from '../../../core/errors.ts'
 import { parseInt64 } from '../../../core/json.ts'
-import { certificateCheck } from '../../../runtime/connection-advice.ts'
+import { certificateCheck } from '../../../core/connection-advice.ts'
 import {
   type HttpAnswer,
   type HttpClient,
