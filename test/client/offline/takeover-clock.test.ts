@@ -60,3 +60,40 @@ test.each(CASES)(
     expect((await shop.state.get('after'))?.data).toEqual({ price: 111, left: 49 })
   },
 )
+
+test.each([
+  ['is still fast', 3_600_000],
+  ['is right again', 0],
+])("writes of several users keep their order if the device's clock %s", async (_, finalLeadMs) => {
+  const env = new ManualEnv()
+  let leadMs = 0
+  const clock = vi
+    .spyOn(system, 'nowMs')
+    .mockImplementation(() => Number(env.now() / NS_PER_MS) + leadMs)
+  onTestFinished(() => clock.mockRestore())
+  const all = [{ verbs: ['read', 'write'] }]
+  const tokenFile = await tokenFileOf({ ada: all, bob: all, eve: all })
+  const shop = await runningNode({ tokenFile }, env)
+  const device = tablet({ device: true })
+  for (const user of ['ada', 'bob']) await device.visit(shop, { token: tokenOf(user) })
+  leadMs = 3_600_000
+  for (const [user, path] of [
+    ['ada', 'first'],
+    ['bob', 'first'],
+    ['bob', 'second'],
+    ['ada', 'second'],
+  ] as const) {
+    env.advance(120_000)
+    await (await device.start(undefined, { token: tokenOf(user) })).set(path, user)
+  }
+  env.advance(120_000)
+  await shop.state.set('third', 'office')
+  // The taker has read a version that is later than all these writes.
+  await (await device.visit(shop, { token: tokenOf('eve'), device: false })).get('third')
+  env.advance(120_000)
+  leadMs = finalLeadMs
+
+  await device.visit(shop, { token: tokenOf('eve') })
+  expect((await shop.state.get('first'))?.data).toBe('bob')
+  expect((await shop.state.get('second'))?.data).toBe('ada')
+})

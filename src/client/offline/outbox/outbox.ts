@@ -187,9 +187,8 @@ export class Outbox {
     this.#sender.wake()
   }
 
-  /** Corrects the timestamps of writes that this outbox is about to take over. */
-  readonly correctAdopted: Timestamps['adopted'] = (record, writes) =>
-    this.#timestamps.adopted(record, writes)
+  /** Notes a step of the clock in writes that this outbox is about to take over. */
+  readonly withStep: Timestamps['withStep'] = (...args) => this.#timestamps.withStep(...args)
 
   lost(): void {
     this.#sender.lost()

@@ -14,8 +14,6 @@ export class Timestamps {
   /** The offset in nanoseconds to add to this device's monotonic clock to get the server's time. */
   #nodeTimeAtZero = 0n
   #node = ''
-  /** The node's time minus the device's, at the last measurement. */
-  #offset: bigint | undefined
   /** True if the last measurement found the node's time set back. A step ahead looks like the device's sleep. */
   #wasSetBack = false
   readonly #platform: Platform
@@ -39,7 +37,7 @@ export class Timestamps {
     this.#wasSetBack = this.#nodeTimeAtZero - atZero > maxClockDriftMs * 1e6
     this.#nodeTimeAtZero = atZero
     this.#node = node
-    return (this.#offset = time - wallClock(this.#platform))
+    return time - wallClock(this.#platform)
   }
 
   mint(record: ClientRecord): bigint {
@@ -65,7 +63,7 @@ export class Timestamps {
     const record = { ...before, offset }
     if (this.#takesNewNames && offset > this.#maxDriftMs * 1e6) record.fastNode = this.#node
     else delete record.fastNode
-    const writes = this.#withStep(queued, before.offset, offset)
+    const writes = this.withStep(queued, before.offset, offset)
     const judge = this.#clock({ ...record, mark: 0n })
     const valid = writes.filter(({ stamp }) => !judge.isAhead(stamp))
     if (valid.length === writes.length && !judge.isAhead(record.mark)) return [record, writes]
@@ -101,13 +99,8 @@ export class Timestamps {
     return [{ ...next, mark: clock.mark }, named]
   }
 
-  /** Applies the last measurement to writes that were dated by the `record` of another storage. */
-  adopted(record: ClientRecord, writes: readonly PendingWrite[]): readonly PendingWrite[] {
-    return this.#offset === undefined ? writes : this.corrected(record, writes, this.#offset)[1]
-  }
-
   /** Notes a change of the offset in the waiting writes. They keep their timestamps, by which nodes know a repeat. */
-  #withStep(writes: readonly PendingWrite[], from: bigint, to: bigint): readonly PendingWrite[] {
+  withStep(writes: readonly PendingWrite[], from: bigint, to: bigint): readonly PendingWrite[] {
     const byMs = Number((to - from) / 1_000_000n)
     const hasChanged = Math.abs(byMs) > this.#maxDriftMs
     // The offset hides a step of both clocks, as on the node's own machine. Such a step is reported as unknown.

@@ -615,7 +615,7 @@ export class Device implements Users {
     let taken = 0
     for (const name of names)
       taken += await this.#takeOver(this.#storages.named(name), stored, {
-        correct: outbox.correctAdopted,
+        withStep: outbox.withStep,
       })
     if (taken > 0) await outbox.adopted()
     try {
@@ -634,7 +634,7 @@ export class Device implements Users {
   #takeOver(
     from: UserStorage,
     into: UserStorage,
-    how: Pick<Takeover, 'takesAll' | 'correct'>,
+    how: Pick<Takeover, 'takesAll' | 'withStep'>,
   ): Promise<number> {
     const { platform } = this.#host
     const { map } = this.#storages

@@ -14,7 +14,6 @@ import { queuedClaims } from '../outbox/references.ts'
 import { byTimestamp, partsOf } from '../parts.ts'
 import {
   type ClaimRow,
-  type ClientRecord,
   type FileRow,
   keyOf,
   outboxRowOf,
@@ -42,18 +41,22 @@ export interface Takeover {
   readonly takesAll?: boolean
   /** True if the work stays with its user, so that refused writes are neither retried nor newly held. */
   readonly keepsRefused?: boolean
-  /** Corrects the writes by the node's present time, as a connection of their own storage would. */
-  readonly correct?: (
-    record: ClientRecord,
+  /**
+   * Notes the difference between the two storages' clock offsets in the writes. It must not restamp them: the writes of
+   * several storages keep their order only if they are restamped together.
+   */
+  readonly withStep?: (
     writes: readonly QueuedWrite[],
+    from: bigint,
+    to: bigint,
   ) => readonly QueuedWrite[]
 }
 
 export interface UnsentWork {
   /** The id of this takeover. */
   readonly id: string
-  /** The record of the emptied storage, whose clock has dated the writes. */
-  readonly record: ClientRecord
+  /** The clock offset of the emptied storage. */
+  readonly offset: bigint
   /** The pending and refused writes, oldest first. */
   readonly writes: readonly QueuedWrite[]
   /** The rows of the refused ones, as they were. */
@@ -118,7 +121,7 @@ export async function release(
   putRecord(tables, { ...record, ...(writes.length > 0 && { client: id }), takeover: id })
   for (const row of pending) tables.outbox.put(named(row))
   for (const row of refused) tables.refused.put({ ...row, write: named(row.write) })
-  return { id, record, writes, refused, receipts, files, claims, deviceIds }
+  return { id, offset: record.offset, writes, refused, receipts, files, claims, deviceIds }
 }
 
 /** Returns false and adds nothing if another write of this storage has the timestamp of one of them. */
@@ -133,7 +136,7 @@ export async function adopt(
     ...(await tables.refused.all()).map(({ write }) => write),
   ]
   const [known, timestamps] = [new Set(own.map(identityOf)), new Set(own.map(({ stamp }) => stamp))]
-  const writes = takeover.correct?.(work.record, work.writes) ?? work.writes
+  const writes = takeover.withStep?.(work.writes, work.offset, record.offset) ?? work.writes
   const fresh = writes.filter((write) => !known.has(identityOf(write)))
   if (fresh.some(({ stamp }) => timestamps.has(stamp))) return false
   if (fresh.length > 0) await saveReceipts(tables, work.receipts)
