@@ -57,19 +57,20 @@ export class Quota {
 
   /** Runs a write to the storage. While it finds no room, evicts something and runs it again. */
   async run<T>(write: () => Promise<T>): Promise<T> {
-    for (let tries = 0; tries < MAX_EVICTIONS; tries++) {
+    let foundNothing = false
+    for (let tries = 0; ; tries++) {
       const seen = this.#changes
       try {
         return await write()
       } catch (error) {
-        if (!isFull(error)) throw error
+        if (!isFull(error) || tries === MAX_EVICTIONS) throw error
         // Another write may have made room meanwhile.
-        const made = this.#inOrder(() => seen !== this.#changes || this.#evict(tries))
-        if (!(await made)) break
+        const made = await this.#inOrder(() => seen !== this.#changes || this.#evict(tries))
+        // Give up only the second time: meanwhile a delivery may free room, or a download become evictable.
+        if (!made && foundNothing) throw error
+        foundNothing = !made
       }
     }
-    // A delivery may have freed some room since.
-    return write()
   }
 
   /** Records in the sync state whether there is room for something. */
