@@ -17,6 +17,9 @@ import {
 /** The longest time for which removed data stays in a log. Each compaction rewrites all rows, which wears flash. */
 const COMPACT_AFTER_MS = 3_600_000
 
+/** On a full disk, each failed write closes the log under all other transactions, so one retry is too few. */
+const MAX_REOPENS = 10
+
 /** Opens a storage engine and passes it to `begin`, which initialises it. `begin` rejects if the engine can't write. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
@@ -181,15 +184,16 @@ export class Storage {
     await this.#opening?.then((engine) => engine.close()).catch(() => undefined)
   }
 
-  /** Runs a transaction. If the storage engine has been closed, reopens it and tries once more. */
-  async #run<T>(step: (engine: Engine) => Promise<T>): Promise<T> {
+  /** Runs a transaction. If the storage engine has been closed, reopens it and tries again. */
+  async #run<T>(step: (engine: Engine) => Promise<T>, reopens = MAX_REOPENS): Promise<T> {
     const opening = this.#engine()
     try {
       return await step(await opening)
     } catch (error) {
-      if (this.#isClosed || (error as Error).name !== 'InvalidStateError') throw error
+      if (this.#isClosed || reopens === 0 || (error as Error).name !== 'InvalidStateError')
+        throw error
       if (this.#opening === opening) this.#opening = undefined
-      return step(await this.#engine())
+      return this.#run(step, reopens - 1)
     }
   }
 
