@@ -4,11 +4,7 @@ import { type ClientOptions, WebSocket } from 'ws'
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { upgradeError } from '../../core/upgrade.ts'
-import {
-  certificateCheck,
-  PROXY_CREDENTIALS,
-  PROXY_RULES,
-} from '../../core/connection-advice.ts'
+import { certificateCheck, PROXY_CREDENTIALS, PROXY_RULES } from '../../core/connection-advice.ts'
 import { proxyAgent, proxyRemark } from '../../runtime/proxy.ts'
 import type { Channel, Transport } from '../../sync/protocol/transport.ts'
 import { LINK_PATH, linkUrl } from '../http/address.ts'
