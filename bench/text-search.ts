@@ -24,7 +24,7 @@ const fields = ['name', 'notes']
 
 const PEER_FOLDER = fileURLToPath(new URL('../node_modules/.cache/bench-search/', import.meta.url))
 const flags = ['--prefix', PEER_FOLDER, '--ignore-scripts', '--no-audit', '--loglevel=error']
-execFileSync('npm', ['install', '--prefer-offline', ...flags, 'minisearch@7.2.0'])
+execFileSync('npm', ['install', ...flags, 'minisearch@7.2.0'])
 const MiniSearch = createRequire(PEER_FOLDER)('minisearch') as new (options: object) => {
   addAll(documents: readonly object[]): void
   search(text: string, options: object): unknown[]

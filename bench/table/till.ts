@@ -51,7 +51,7 @@ export async function* till(): AsyncGenerator<Row> {
   const names = pathOf(COUCHDB) ? ['PouchDB', 'RxDB'] : []
   if (names.length > 0) {
     const flags = ['--prefix', PEER_FOLDER, '--ignore-scripts', '--no-audit', '--loglevel=error']
-    execFileSync('npm', ['install', '--prefer-offline', ...flags, ...PEER_PACKAGES])
+    execFileSync('npm', ['install', ...flags, ...PEER_PACKAGES])
   }
   const [many, own, ...peers] = await takeTurns([
     // The first sync of so many would take each peer several minutes.
