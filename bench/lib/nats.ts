@@ -6,6 +6,7 @@ import { freePort, Program } from './program.ts'
 
 const BUCKET = 'bench'
 const STREAM = `KV_${BUCKET}`
+const MAX_PULL_RETRIES = 1000
 
 /** The time that the servers may take to find each other and agree on a leader. */
 const CLUSTER_MS = 30_000
@@ -116,15 +117,19 @@ export class NatsClient {
 
   /** Fetches messages from a pull consumer, and returns the subjects that acknowledge them. */
   pull(stream: string, consumer: string, batch: number): Promise<string[]> {
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       const replies: string[] = []
+      let retries = 0
       this.#watcher = (_text, reply) => {
         if (reply !== undefined && replies.push(reply) === batch) resolve(replies)
       }
       const send = () =>
         this.#publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`, 'watched', `${batch}`)
       // A new consumer can be confirmed before this server knows which other one runs it.
-      this.#repeatPull = () => void setTimeout(send, 10)
+      this.#repeatPull = () => {
+        if (++retries <= MAX_PULL_RETRIES) setTimeout(send, 10)
+        else reject(new Error(`NATS keeps refusing a pull from consumer ${consumer}`))
+      }
       send()
     })
   }
