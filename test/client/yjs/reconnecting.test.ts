@@ -102,3 +102,16 @@ test('offline edits stay if a fast node gets the first of them, and another node
     await fast.store.merge([(await other.store.read(path))!], { peer: other.store.nodeId })
   expect(await textAt(fast)).toBe('ab')
 })
+
+test('offline saves of a client with one address share an entry', async () => {
+  const [node, device] = [await runningNode(), tablet()]
+  const line = await lineTo(node)
+  const client = await device.visit({ url: line.url })
+  const { save } = await open(client)
+  line.cut()
+  await expect.poll(() => client.node).toBeUndefined()
+  for (const letter of 'abc') await save(letter)
+  await device.visit({ url: node.url })
+  expect(await node.state.list(GLOB)).toHaveLength(1)
+  expect(await textAt(node)).toBe('abc')
+})
