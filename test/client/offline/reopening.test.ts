@@ -1,7 +1,11 @@
-import { expect, test, vi } from 'vitest'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import { storageOf } from '../../../src/client/offline/storage/open.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { system } from '../../../src/client/system.ts'
+import { smallDisk } from '../../faults/small-disk.ts'
+import { tablet } from './tablet.ts'
 
 test('a read outlasts several closings of its storage, and fails if that stays closed', async () => {
   const engine = new MemoryEngine()
@@ -13,4 +17,35 @@ test('a read outlasts several closings of its storage, and fails if that stays c
   expect(await read()).toEqual([])
   spy.mockRejectedValue(closed)
   await expect(read()).rejects.toBe(closed)
+})
+
+test('on a full disk, reads outlast any number of failed writes, which all report the lack of room', async (context) => {
+  const directory = smallDisk(1) ?? context.skip('no file system can be mounted')
+  const storage = storageOf(system, 'app', directory)
+  onTestFinished(() => storage.close())
+  const row = { key: 'large', text: 'l'.repeat(1 << 20) }
+  const calls = Array.from({ length: 15 }, () => [
+    expect(storage.change(['record'], async ({ records }) => records.put(row))).rejects.toThrow(
+      'ENOSPC',
+    ),
+    expect(
+      storage.read(['record'], ({ records }) => records.get(row.key)),
+    ).resolves.toBeUndefined(),
+  ])
+  await Promise.all(calls.flat())
+})
+
+test('a client whose log was closed by a full disk does not restore what another has erased', async (context) => {
+  const directory = smallDisk(1) ?? context.skip('no file system can be mounted')
+  const idle = await tablet({ directory }).start()
+  await idle.set('note', 'secret')
+  const erasing = await tablet({ directory }).start()
+  await erasing.get('note')
+  expect(() => writeFileSync(`${directory}/foreign`, Buffer.alloc(1 << 20))).toThrow('ENOSPC')
+  await expect(erasing.set('large', 'l'.repeat(90_000))).rejects.toThrow('ENOSPC')
+  rmSync(`${directory}/foreign`)
+  await erasing.erase({ unsent: true })
+  await expect(idle.set('later', 1)).rejects.toThrow(/erased|closed/)
+  expect(readFileSync(`${directory}/skerry%20app.log`, 'utf8')).not.toContain('secret')
+  await (await tablet({ directory }).start()).set('later', 1)
 })

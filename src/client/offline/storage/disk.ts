@@ -32,6 +32,7 @@ class DiskEngine extends MemoryEngine {
   /** Resolves once every durable transaction started so far has committed or failed. */
   #settled: Promise<unknown> = Promise.resolve()
   #hasFailed = false
+  #hasWriteFailed = false
   #hasReserve = false
   /** True after a failure or close; the rows in memory are then invalid. */
   isClosed = false
@@ -70,7 +71,7 @@ class DiskEngine extends MemoryEngine {
     run: Step<T>,
     isRepeatable?: boolean,
   ): Promise<T> {
-    if (this.isClosed) throw closed()
+    if (this.isClosed) throw closed(this.#hasWriteFailed)
     const changed = super.change(names, run, isRepeatable)
     if (!isRepeatable) this.#settled = this.#settled.then(() => changed).catch(() => undefined)
     return changed
@@ -83,7 +84,7 @@ class DiskEngine extends MemoryEngine {
     const earlier = this.#settled
     const step: Step<T> = async (tables) => {
       await earlier
-      if (this.#hasFailed) throw closed()
+      if (this.#hasFailed) throw closed(this.#hasWriteFailed)
       return run(tables)
     }
     return this.change(names, step, true)
@@ -103,7 +104,7 @@ class DiskEngine extends MemoryEngine {
   compactLog(): Promise<void> {
     return this.change([], async () => {
       const compacted = this.#lastSync.then(() => {
-        if (this.#file === undefined) throw closed()
+        if (this.#file === undefined) throw closed(this.#hasWriteFailed)
         return this.#compact(this.#snapshot())
       })
       this.#lastSync = compacted.catch(() => undefined)
@@ -112,7 +113,7 @@ class DiskEngine extends MemoryEngine {
   }
 
   async #scrub(deletes: readonly Change[]): Promise<void> {
-    if (this.#file === undefined) throw closed()
+    if (this.#file === undefined) throw closed(this.#hasWriteFailed)
     const { basename, dirname, join } = node('node:path')
     const [directory, own] = [dirname(this.#path), basename(this.#path)]
     for (const name of await this.#files.readdir(directory)) {
@@ -155,7 +156,7 @@ class DiskEngine extends MemoryEngine {
     const lines = this.#lines
     this.#lines = ''
     this.#nextSync = undefined
-    if (this.#file === undefined) throw closed()
+    if (this.#file === undefined) throw closed(this.#hasWriteFailed)
     const size = this.#size + new TextEncoder().encode(lines).length
     // Take the rows now: later they include transactions that may still fail.
     const rows = size < this.#compactAtBytes ? undefined : this.#snapshot()
@@ -164,7 +165,7 @@ class DiskEngine extends MemoryEngine {
       await this.#file.datasync()
     } catch (error) {
       // Let no read see the lost rows while the file is truncated.
-      this.isClosed = this.#hasFailed = true
+      this.isClosed = this.#hasFailed = this.#hasWriteFailed = true
       await this.#file.truncate(this.#size).catch(() => undefined)
       await this.#fail()
       throw error
@@ -268,8 +269,11 @@ async function writeRows(file: FileHandle, rows: readonly Change[]): Promise<voi
 }
 
 /** Creates the error that IndexedDB throws for a closed database. Callers react to it by reopening the database. */
-function closed(): Error {
-  return Object.assign(new Error('the file is closed'), { name: 'InvalidStateError' })
+function closed(byFailedWrite: boolean): Error {
+  return Object.assign(new Error('the file is closed'), {
+    name: 'InvalidStateError',
+    byFailedWrite,
+  })
 }
 
 interface SharedEngine {

@@ -17,8 +17,11 @@ import {
 /** The longest time for which removed data stays in a log. Each compaction rewrites all rows, which wears flash. */
 const COMPACT_AFTER_MS = 3_600_000
 
-/** On a full disk, each failed write closes the log under all other transactions, so one retry is too few. */
+/** Limit on the retries of a transaction, in case its storage stays closed. */
 const MAX_REOPENS = 10
+
+/** The ids of the storages that this process has erased. To a client that reopens one, it looks wiped. */
+const erasedIds = new WeakMap<Platform, Set<string>>()
 
 /** Opens a storage engine and passes it to `begin`, which initialises it. `begin` rejects if the engine can't write. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
@@ -71,7 +74,8 @@ export class Storage {
   open(): Promise<boolean> {
     return this.withEviction(async () => {
       // The storage may have been erased since its engine was opened.
-      if (this.#opening !== undefined) await this.#run((engine) => this.#initialise(engine, []))
+      if (this.#opening !== undefined || this.#isErased)
+        await this.#run((engine) => this.#initialise(engine, true))
       return (await this.#engine()).lasts
     })
   }
@@ -154,6 +158,8 @@ export class Storage {
       // An encrypted storage does not list damaged writes.
       if (!spared?.size) for (const table of ['outbox', 'refused'] as const) clear(table)
       clear('copies')
+      const ids = erasedIds.get(this.#platform) ?? new Set()
+      if (this.id) erasedIds.set(this.#platform, ids.add(this.id))
     })
   }
 
@@ -193,8 +199,14 @@ export class Storage {
       if (this.#isClosed || reopens === 0 || (error as Error).name !== 'InvalidStateError')
         throw error
       if (this.#opening === opening) this.#opening = undefined
-      return this.#run(step, reopens - 1)
+      // On a full disk, each write ahead of this transaction may close the log, however many there are.
+      const { byFailedWrite } = error as { byFailedWrite?: boolean }
+      return this.#run(step, byFailedWrite ? reopens : reopens - 1)
     }
+  }
+
+  get #isErased(): boolean {
+    return !!this.id && erasedIds.get(this.#platform)?.has(this.id) === true
   }
 
   #engine(): Promise<Engine> {
@@ -209,9 +221,11 @@ export class Storage {
     return this.#opening
   }
 
-  async #initialise(engine: Engine, writes = this.backup): Promise<Engine> {
+  async #initialise(engine: Engine, startsAnew = false): Promise<Engine> {
+    const writes = startsAnew ? [] : this.backup
     const create = typed(async ({ client, outbox, refused }) => {
       const found = await client.get(CLIENT_KEY)
+      if (this.#isErased && !startsAnew) return
       this.#firstClient = found?.firstClient
       if (found !== undefined) return
       const id = (this.#firstClient = this.#platform.randomHex(32))
