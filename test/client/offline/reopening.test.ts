@@ -35,17 +35,20 @@ test('on a full disk, reads outlast any number of failed writes, which all repor
   await Promise.all(calls.flat())
 })
 
-test('a client whose log was closed by a full disk does not restore what another has erased', async (context) => {
-  const directory = smallDisk(1) ?? context.skip('no file system can be mounted')
-  const idle = await tablet({ directory }).start()
-  await idle.set('note', 'secret')
-  const erasing = await tablet({ directory }).start()
-  await erasing.get('note')
-  expect(() => writeFileSync(`${directory}/foreign`, Buffer.alloc(1 << 20))).toThrow('ENOSPC')
-  await expect(erasing.set('large', 'l'.repeat(90_000))).rejects.toThrow('ENOSPC')
-  rmSync(`${directory}/foreign`)
-  await erasing.erase({ unsent: true })
-  await expect(idle.set('later', 1)).rejects.toThrow(/erased|closed/)
-  expect(readFileSync(`${directory}/skerry%20app.log`, 'utf8')).not.toContain('secret')
-  await (await tablet({ directory }).start()).set('later', 1)
-})
+test.for([false, true])(
+  'a client whose log was closed by a full disk does not undo an erase, with allUsers: %s',
+  async (allUsers, context) => {
+    const directory = smallDisk(1) ?? context.skip('no file system can be mounted')
+    const idle = await tablet({ directory }).start()
+    await idle.set('note', 'secret')
+    const erasing = await tablet({ directory }).start()
+    await erasing.get('note')
+    expect(() => writeFileSync(`${directory}/foreign`, Buffer.alloc(1 << 20))).toThrow('ENOSPC')
+    await expect(erasing.set('large', 'l'.repeat(90_000))).rejects.toThrow('ENOSPC')
+    rmSync(`${directory}/foreign`)
+    await erasing.erase({ unsent: true, allUsers })
+    await expect.poll(() => idle.sync.state.lastError?.code).toBe('SKERRY_CLIENT_ERASED')
+    expect(readFileSync(`${directory}/skerry%20app.log`, 'utf8')).not.toContain('secret')
+    await (await tablet({ directory }).start()).set('later', 1)
+  },
+)

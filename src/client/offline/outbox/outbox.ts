@@ -105,9 +105,10 @@ export class Outbox {
   /** Reads the stored writes, and begins to follow the other tabs. */
   async load(): Promise<void> {
     this.#broadcast = openChannel(this.#host.platform, this.#host.name)
-    this.#broadcast?.addEventListener('message', () =>
-      this.#refreshTimer.set(REFRESH_DELAY_MS, () => void this.#followOtherTab()),
-    )
+    this.#broadcast?.addEventListener('message', ({ data }) => {
+      if (data === 'erased') this.#store.storage.mayBeErased = true
+      this.#refreshTimer.set(REFRESH_DELAY_MS, () => void this.#followOtherTab())
+    })
     await this.refresh()
   }
 
@@ -433,9 +434,13 @@ export class Outbox {
 }
 
 /** Makes all tabs read the storage with this name again. */
-export function tellTabs(platform: Platform, name: string): void {
+export function tellTabs(
+  platform: Platform,
+  name: string,
+  message: 'outbox' | 'erased' = 'outbox',
+): void {
   const channel = openChannel(platform, name)
-  channel?.postMessage('outbox')
+  channel?.postMessage(message)
   channel?.close()
 }
 

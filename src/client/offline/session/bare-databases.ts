@@ -22,7 +22,7 @@ export async function eraseAllUsers(host: OfflineHost): Promise<void> {
     ...(await databases.plainNames()).reverse(),
   ]) {
     await databases.with(name, (engine) => engine.purge?.(all, clear) ?? engine.change(all, clear))
-    tellTabs(host.platform, name)
+    tellTabs(host.platform, name, 'erased')
   }
 }
 

@@ -437,7 +437,7 @@ export class Device implements Users {
     if (copies > 0 && this.#host.strict) throw clientError('WRITES_UNSENT', copies)
     const isComplete = await stored.erase(options)
     if (copies > 0) this.#host.warn(COPIES_ERASED)
-    tellTabs(this.#host.platform, stored.name)
+    tellTabs(this.#host.platform, stored.name, 'erased')
     // The next takeover finds spared work only by the map.
     if (isComplete) await this.#storages.unassign(stored.name)
     return isComplete

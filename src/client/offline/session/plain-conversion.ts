@@ -79,7 +79,8 @@ async function moveAll(host: OfflineHost, plain: Storages, sealed: Storages): Pr
     const work = copied[at]
     if (work === 'clash') continue
     await eraseCopied(from, work)
-    for (const { name } of [from, targets[at]!]) tellTabs(platform, name)
+    tellTabs(platform, from.name, 'erased')
+    tellTabs(platform, targets[at]!.name)
   }
   if (copied.includes('clash')) {
     // Only a running client can deliver the write that is in the way.

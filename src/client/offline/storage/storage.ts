@@ -20,9 +20,6 @@ const COMPACT_AFTER_MS = 3_600_000
 /** Limit on the retries of a transaction, in case its storage stays closed. */
 const MAX_REOPENS = 10
 
-/** The ids of the storages that this process has erased. To a client that reopens one, it looks wiped. */
-const erasedIds = new WeakMap<Platform, Set<string>>()
-
 /** Opens a storage engine and passes it to `begin`, which initialises it. `begin` rejects if the engine can't write. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
@@ -40,6 +37,8 @@ export class Storage {
   onErased: (() => void) | undefined
   /** An in-memory copy of the pending writes, used to restore them if the browser wipes the database. */
   backup: readonly PendingWrite[] = []
+  /** Set when another tab announces an erase. If the database is then reopened empty, the browser has not wiped it. */
+  mayBeErased = false
   /** See {@link Engine.readsOnDemand}. False until the storage is open. */
   readsOnDemand = false
   readonly withEviction: WithEviction
@@ -74,7 +73,7 @@ export class Storage {
   open(): Promise<boolean> {
     return this.withEviction(async () => {
       // The storage may have been erased since its engine was opened.
-      if (this.#opening !== undefined || this.#isErased)
+      if (this.#opening !== undefined || this.mayBeErased)
         await this.#run((engine) => this.#initialise(engine, true))
       return (await this.#engine()).lasts
     })
@@ -136,7 +135,10 @@ export class Storage {
    */
   async clientIn({ client }: Tables): Promise<ClientRecord> {
     const record = await client.get(CLIENT_KEY)
-    if (record !== undefined && record.firstClient === this.#firstClient) return record
+    if (record !== undefined && record.firstClient === this.#firstClient) {
+      this.mayBeErased = false
+      return record
+    }
     this.backup = []
     this.onErased?.()
     throw clientError('CLIENT_ERASED')
@@ -158,8 +160,6 @@ export class Storage {
       // An encrypted storage does not list damaged writes.
       if (!spared?.size) for (const table of ['outbox', 'refused'] as const) clear(table)
       clear('copies')
-      const ids = erasedIds.get(this.#platform) ?? new Set()
-      if (this.id) erasedIds.set(this.#platform, ids.add(this.id))
     })
   }
 
@@ -205,10 +205,6 @@ export class Storage {
     }
   }
 
-  get #isErased(): boolean {
-    return !!this.id && erasedIds.get(this.#platform)?.has(this.id) === true
-  }
-
   #engine(): Promise<Engine> {
     if (this.#opening === undefined) {
       const opening = this.#connect((engine) => this.#initialise(engine))
@@ -225,7 +221,7 @@ export class Storage {
     const writes = startsAnew ? [] : this.backup
     const create = typed(async ({ client, outbox, refused }) => {
       const found = await client.get(CLIENT_KEY)
-      if (this.#isErased && !startsAnew) return
+      if (this.mayBeErased && !startsAnew) return
       this.#firstClient = found?.firstClient
       if (found !== undefined) return
       const id = (this.#firstClient = this.#platform.randomHex(32))
