@@ -48,9 +48,14 @@ export class Keyring {
    * Returns the cipher of a database that was just opened, once its wrapped key is durable there.
    * `isNew` is true if the database had no key, as after the browser has cleared it.
    */
-  unlock(name: string, engine: Engine): Promise<{ cipher: Cipher; isNew: boolean }> {
+  unlock(
+    name: string,
+    engine: Engine,
+    onKeyMissing?: () => void,
+  ): Promise<{ cipher: Cipher; isNew: boolean }> {
     return this.#inOrder(async () => {
       const own = await engine.read(['record'], ({ record }) => keyIn(record))
+      if (own?.checksum !== this.#cipher?.wrappedKey.checksum) onKeyMissing?.()
       const key = isIntact(own) ? own : await storeIfAbsent(engine, await this.#enrol(name, engine))
       return { cipher: await this.#unwrap(key), isNew: key !== own }
     })

@@ -36,13 +36,13 @@ export class EncryptedDatabases {
   /** The first connection waits until no plain data is left. */
   readonly connect =
     (name: string): Connect =>
-    async (begin) => {
+    async (begin, onKeyMissing) => {
       try {
         await (this.#converting ??= this.#convert().catch((error: unknown) => {
           this.#converting = undefined
           throw error
         }))
-        return await this.#sealed(name, (isNew) => this.#mark(isNew))(begin)
+        return await this.#sealed(name, (isNew) => this.#mark(isNew))(begin, onKeyMissing)
       } catch (error) {
         // The caller needs the first error. A count that fails is tried again with the next connection.
         if (!this.#keyring.cipher) await this.#reportUnsent().catch(() => undefined)
@@ -110,10 +110,10 @@ export class EncryptedDatabases {
       // This report repeats, so it must not hide other errors.
       if (!status.state.lastError) status.change({ lastError })
     }
-    return (begin) =>
+    return (begin, onKeyMissing) =>
       this.#databases.connect(name)(async (inner) => {
         try {
-          const { cipher, isNew } = await this.#keyring.unlock(name, inner)
+          const { cipher, isNew } = await this.#keyring.unlock(name, inner, onKeyMissing)
           await unlocked?.(isNew)
           return await begin(new SealedEngine(inner, { platform, cipher, name, repaired, skipped }))
         } catch (error) {

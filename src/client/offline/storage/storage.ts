@@ -20,8 +20,14 @@ const COMPACT_AFTER_MS = 3_600_000
 /** Limit on the retries of a transaction, in case its storage stays closed. */
 const MAX_REOPENS = 10
 
-/** Opens a storage engine and passes it to `begin`, which initialises it. `begin` rejects if the engine can't write. */
-export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
+/**
+ * Opens a storage engine and passes it to `begin`, which initialises it. `begin` rejects if the engine can't write.
+ * @param onKeyMissing called if an encrypted database lacks this client's key. It throws to leave the database as it is.
+ */
+export type Connect = (
+  begin: (engine: Engine) => Promise<Engine>,
+  onKeyMissing?: () => void,
+) => Promise<Engine>
 
 /** Runs a write to the storage, and again after making room for it. */
 export type WithEviction = <T>(write: () => Promise<T>) => Promise<T>
@@ -59,7 +65,11 @@ export class Storage {
   ) {
     this.#compactionFailed = compactionFailed
     this.#platform = platform
-    this.#connect = connect
+    this.#connect = (begin) =>
+      connect(begin, () => {
+        // Storing the erased key again would lock the next user out. Without a session, the next user is opening it.
+        if (this.mayBeErased && this.onErased) this.#throwErased()
+      })
     this.#compactTimer = new Timer(platform)
     this.withEviction = withEviction
   }
@@ -139,6 +149,10 @@ export class Storage {
       this.mayBeErased = false
       return record
     }
+    return this.#throwErased()
+  }
+
+  #throwErased(): never {
     this.backup = []
     this.onErased?.()
     throw clientError('CLIENT_ERASED')
