@@ -95,6 +95,9 @@ class Till extends SocketCaller {
 
   override async settle(): Promise<void> {
     this.isAway = false
+    // After a change of token, `pending` leaves out the writes of the former one for a moment.
+    await expect.poll(() => this.client.sync.state.online, PATIENT).toBe(true)
+    await this.client.sync.caughtUp()
     const done = { online: true, pending: 0, refused: [], overruled: [], files: { unsent: 0 } }
     await expect.poll(() => this.client.sync.state, PATIENT).toMatchObject(done)
   }

@@ -362,6 +362,8 @@ export class DeviceFiles implements LocalFiles {
       if (!this.#fits(file)) continue
       const isTried = await this.#try(file.$file, async (transport) => {
         const content = await transport.download(path, file, false)
+        // The storage may belong to nobody by now, so that no eviction or erase would reach the file.
+        if (this.#closing.signal.aborted) return
         const fetched = { ...file, size: content.size }
         // Whoever wrote the reference chose its size, and a write may have needed the room meanwhile.
         this.#sizes.set(file.$file, content.size)

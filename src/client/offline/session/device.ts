@@ -20,9 +20,11 @@ import { eraseAllUsers } from './bare-databases.ts'
 import type { EncryptedDatabases } from './encrypted-databases.ts'
 import {
   authorOf,
+  isAbandoned,
   isPersonal,
   ownerOf,
   principalOf,
+  reservedFor,
   selectByPrincipal,
   selectByToken,
   storagesOfNobody,
@@ -552,7 +554,7 @@ export class Device implements Users {
         choose(map, user, { name: stored.name, busy }),
       )
       if (next === stored && !open.isClosed) return open
-      const isDrained = !Object.values(this.#storages.map).includes(stored.name)
+      const isDrained = isAbandoned(this.#storages.map, stored.name)
       const closing = open.close()
       // Both closing and opening may wait for a load.
       if (!isDrained) this.#withdraw()
@@ -560,11 +562,7 @@ export class Device implements Users {
       if (isDrained) {
         // Move the writes that were refused while the old storage was drained to their user's own storage.
         await next.storage.open()
-        await this.#takeOver(stored, next, { takesAll: true })
-        await next.writes.conflicts.add(await stored.writes.conflicts.all())
-        await next.copies.add(await stored.copies.all())
-        await next.lists.copyFrom(stored.lists)
-        await stored.recycle()
+        await this.#moveAll(stored, next)
       }
       return await this.#open(next)
     } catch (error) {
@@ -572,6 +570,21 @@ export class Device implements Users {
       await open.close()
       throw error
     }
+  }
+
+  /** Moves all that is left in a temporary storage into its user's own. */
+  async #moveAll(
+    from: UserStorage,
+    into: UserStorage,
+    how: Pick<Takeover, 'withStep'> = {},
+  ): Promise<void> {
+    await this.#takeOver(from, into, { takesAll: true, ...how })
+    await into.writes.conflicts.add(await from.writes.conflicts.all())
+    await into.copies.add(await from.copies.all())
+    await into.lists.copyFrom(from.lists)
+    await from.recycle()
+    if ((await from.storage.read(WRITE_TABLES, unsentIn)) === 0)
+      await this.#storages.endReservation(from.name)
   }
 
   async #open(stored: UserStorage): Promise<UserSession> {
@@ -603,12 +616,19 @@ export class Device implements Users {
     this.#current?.outbox.observe(timestamp)
   }
 
-  /** Adopts the unsent work that was made while nobody was signed in, and with `device` that of all other users. */
+  /** Adopts the unsent work of the user's former tokens and of nobody, and with `device` that of all other users. */
   async #takeOverOthers(principal: string | undefined): Promise<void> {
     const { stored, outbox, files } = await this.#opening
     const { map } = this.#storages
     // The open storage may be one that is only being emptied, or already that of the next user.
     if (principal !== undefined && map[`h${principal}`] !== stored.name) return
+    if (principal && reservedFor(map, principal).length > 0) {
+      // Another tab may have finished the move, and given the storage to the next user.
+      for (const name of reservedFor(await this.#storages.readMap(), principal))
+        await this.#moveAll(this.#storages.named(name), stored, { withStep: outbox.withStep })
+      await outbox.adopted()
+      await files.load()
+    }
     const names = new Set(this.#takenOverNames())
     names.delete(stored.name)
     if (names.size === 0) return

@@ -92,7 +92,36 @@ export function selectByPrincipal(
   const next = owned || (own !== undefined && !busy) ? (own ?? unused(storageMap, base)) : name
   // A node may treat an expired token as anonymous; keep it mapped to its principal.
   const remembered = holder === '' && owned ? {} : { [key]: next }
-  return pruned({ ...storageMap, ...remembered, [`h${holder}`]: own ?? next, last: next })
+  const chosen = pruned({ ...storageMap, ...remembered, [`h${holder}`]: own ?? next, last: next })
+  if (owned || own === undefined) return chosen
+  // The token may be replaced, or the move may fail, before the user's own storage has the work of this one.
+  const isOfToken =
+    holder !== '' && key !== NO_TOKEN && key !== LAST_USER && storageMap[key] === name
+  return isOfToken || isAbandoned(chosen, name)
+    ? { ...chosen, [reservationPrefix(holder) + name]: name }
+    : chosen
+}
+
+function reservationPrefix(holder: string): string {
+  return `d${JSON.stringify(holder)}`
+}
+
+/** Lists the temporary storages whose work belongs in this user's own. */
+export function reservedFor(storageMap: StorageMap, holder: string): string[] {
+  return Object.entries(storageMap).flatMap(([key, name]) =>
+    key.startsWith(reservationPrefix(holder)) && !isOwned(storageMap, name) ? name : [],
+  )
+}
+
+export function withoutReservation(storageMap: StorageMap, name: string): StorageMap {
+  return Object.fromEntries(
+    Object.entries(storageMap).filter(([key, value]) => key[0] !== 'd' || value !== name),
+  )
+}
+
+/** True if no token or user opens this storage any more. */
+export function isAbandoned(storageMap: StorageMap, name: string): boolean {
+  return !Object.values(withoutReservation(storageMap, name)).includes(name)
 }
 
 /** Forgets all but the newest 100 access tokens. Only tokens whose database is also listed by user name are removed. */

@@ -4,6 +4,7 @@ import { BrowserDatabases } from '../storage/browser.ts'
 import { storageOf } from '../storage/open.ts'
 import { ENCRYPTED_KEY, STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
 import { type Connect, Storage, type WithEviction } from '../storage/storage.ts'
+import { withoutReservation } from './storage-map.ts'
 import { UserStorage } from './user-storage.ts'
 
 /** Limit on the wait for databases that are still opening, since a browser may never open one. */
@@ -62,6 +63,11 @@ export class Storages {
   async select(change: (map: StorageMap) => StorageMap): Promise<UserStorage> {
     await this.#update((before) => (this.#map = change(before)))
     return this.named(this.#map['last']!)
+  }
+
+  async endReservation(name: string): Promise<void> {
+    this.#map = withoutReservation(this.#map, name)
+    await this.#update((map) => withoutReservation(map, name))
   }
 
   /** Removes a storage's user from the map. On a full device with other users, the user's names are kept. */

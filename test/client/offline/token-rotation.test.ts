@@ -1,0 +1,90 @@
+/** Until a node has named the user of a new opaque token, that token has a temporary storage. */
+import { writeFileSync } from 'node:fs'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
+import { FileTransport } from '../../../src/client/files/transport.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { runningNode } from '../../server/running.ts'
+import { connected } from '../connected.ts'
+import { Quota } from './quota.ts'
+import { lineTo, tablet } from './tablet.ts'
+
+const as = (name: string, serial = 1) => ({ token: `token-number-${serial}-of-${name}` })
+
+/** A device that knows Ada, and has one unsent write under her second token. */
+async function rotated(path: string) {
+  const rights = [{ verbs: ['read', 'write'], paths: ['sales/*', 'shared/*'] }]
+  const tokens = [
+    ...[1, 2, 3].map((serial) => ({ name: 'ada', ...as('ada', serial), rights })),
+    { name: 'bob', ...as('bob'), rights: [{ verbs: ['read', 'write'] }] },
+  ]
+  const tokenFile = `${scratchDir()}/tokens.json`
+  writeFileSync(tokenFile, JSON.stringify({ tokens }))
+  const [node, quota] = [await runningNode({ tokenFile }), new Quota(Infinity)]
+  const device = tablet({ storage: quota.storage })
+  await device.visit(node, as('ada'))
+  await (await device.start(undefined, as('ada', 2))).set(path, 'x'.repeat(20_000))
+  return { node, quota, device }
+}
+
+/** A socket that holds its deliveries back. */
+function stalling() {
+  const held: (() => void)[] = []
+  class Stalling extends WebSocket {
+    override send(text: string): void {
+      if (text.includes('"op":"deliver"')) held.push(() => super.send(text))
+      else super.send(text)
+    }
+  }
+  return { held, WebSocket: Stalling }
+}
+
+test("a write of a token that a node has seen is delivered under its user's next token, and no other", async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  const [{ held, WebSocket }, line] = [stalling(), await lineTo(node)]
+  await device.start(line, { ...as('ada', 2), WebSocket })
+  await expect.poll(() => held).toHaveLength(1)
+  line.cut()
+  await device.visit(node, as('bob'))
+  expect(await node.state.list('sales/*')).toEqual([])
+  const client = await device.visit(node, as('ada', 3))
+  expect(await node.state.list('sales/*')).toHaveLength(1)
+  await expect.poll(() => client.sync.state.stranded).toEqual([])
+  await client.erase()
+  expect(quota.rows.filter((row) => /ada\\?"|sales/.test(row))).toEqual([])
+})
+
+test("a refused write that finds no room in its user's storage waits for that user", async () => {
+  const { node, quota, device } = await rotated('refunds/1')
+  quota.bytes = quota.used + 10_000
+  const full = await device.start(node, as('ada', 2))
+  await expect.poll(() => full.sync.state.lastError?.code).toBe('SKERRY_STORAGE_FAILED')
+  await full.close()
+  quota.bytes = Infinity
+  await device.visit(node, as('bob'))
+  expect(await node.state.list('refunds/*')).toEqual([])
+  const { sync } = await device.visit(node, as('ada', 2))
+  expect(sync.state.refused).toMatchObject([{ write: { path: 'refunds/1' } }])
+})
+
+test('a download that outlasts a temporary storage is not stored there', async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  const office = connected(node.url, as('bob'))
+  const content = new Blob(['a photo'])
+  await office.set('shared/1', { photo: await office.files.put(content) })
+  let finish = () => {}
+  const download = vi
+    .spyOn(FileTransport.prototype, 'download')
+    .mockReturnValueOnce(new Promise((resolve) => (finish = () => resolve(content))))
+  onTestFinished(() => download.mockRestore())
+  const { held, WebSocket } = stalling()
+  const client = await device.start(node, { ...as('ada', 2), WebSocket, keep: ['shared/*'] })
+  await expect.poll(() => [held.length, download.mock.calls.length]).toEqual([1, 1])
+  held[0]!()
+  await expect.poll(() => download).toHaveResolvedTimes(1)
+  finish()
+  await client.get('sales/2')
+  await client.sync.caughtUp()
+  await client.erase()
+  expect(quota.rows.filter((row) => row.includes(btoa('a photo')))).toEqual([])
+})
