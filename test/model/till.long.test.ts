@@ -29,12 +29,15 @@ const sha = async (blob: Blob) =>
 /** Matches the stored rows that a node could give again: entries, delivered writes and files, and fetched files. */
 const SPARE = /^\["copies"|"landed":true|^\["record","file .*"isUnsent":false/
 
+const UNSENT = /^\["outbox"(?!.*"landed":true)|"isUnsent":true/
+
 class Till extends SocketCaller {
   /** The data of the writes that this till has accepted, by path. */
   readonly accepted = new Map<string, unknown>()
   readonly folder: string
   sales = 0
   readonly #options: ClientOptions
+  readonly #quota: Quota
   /** The rows that could have been evicted when an unsent write or file last found no room. */
   #spare: string[] = []
   #steps = Promise.resolve()
@@ -51,6 +54,7 @@ class Till extends SocketCaller {
     }
     super(name, node, options)
     this.#options = options
+    this.#quota = quota
     this.folder = wire.prefix + name
     quota.onRefusal = (storage, rows) => {
       const isUnsent = (row: string) => /^\["outbox"(?!.*"landed":true)|"isCached":false/.test(row)
@@ -96,8 +100,8 @@ class Till extends SocketCaller {
   override async settle(): Promise<void> {
     this.isAway = false
     // After a change of token, `pending` leaves out the writes of the former one for a moment.
-    await expect.poll(() => this.client.sync.state.online, PATIENT).toBe(true)
-    await this.client.sync.caughtUp()
+    const unsent = () => this.#quota.rows.filter((row) => UNSENT.test(row))
+    await expect.poll(unsent, PATIENT).toEqual([])
     const done = { online: true, pending: 0, refused: [], overruled: [], files: { unsent: 0 } }
     await expect.poll(() => this.client.sync.state, PATIENT).toMatchObject(done)
   }
