@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { FileTransport } from '../../../src/client/files/transport.ts'
+import { selectByPrincipal } from '../../../src/client/offline/session/storage-map.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
@@ -10,12 +11,14 @@ import { Quota } from './quota.ts'
 import { lineTo, tablet } from './tablet.ts'
 
 const as = (name: string, serial = 1) => ({ token: `token-number-${serial}-of-${name}` })
+const sue = { token: `header.${Buffer.from('{"sub":"sue"}').toString('base64url')}.signature` }
 
 /** A device that knows Ada, and has one unsent write under her second token. */
 async function rotated(path: string) {
   const rights = [{ verbs: ['read', 'write'], paths: ['sales/*', 'shared/*'] }]
   const tokens = [
     ...[1, 2, 3].map((serial) => ({ name: 'ada', ...as('ada', serial), rights })),
+    { name: 'sue', ...sue, rights: [{ verbs: ['read', 'write'] }] },
     { name: 'bob', ...as('bob'), rights: [{ verbs: ['read', 'write'] }] },
   ]
   const tokenFile = `${scratchDir()}/tokens.json`
@@ -40,11 +43,7 @@ function stalling() {
 }
 
 test("a write of a token that a node has seen is delivered under its user's next token, and no other", async () => {
-  const { node, quota, device } = await rotated('sales/1')
-  const [{ held, WebSocket }, line] = [stalling(), await lineTo(node)]
-  await device.start(line, { ...as('ada', 2), WebSocket })
-  await expect.poll(() => held).toHaveLength(1)
-  line.cut()
+  const { node, quota, device } = await interrupted()
   await device.visit(node, as('bob'))
   expect(await node.state.list('sales/*')).toEqual([])
   const client = await device.visit(node, as('ada', 3))
@@ -87,4 +86,73 @@ test('a download that outlasts a temporary storage is not stored there', async (
   await client.sync.caughtUp()
   await client.erase()
   expect(quota.rows.filter((row) => row.includes(btoa('a photo')))).toEqual([])
+})
+
+/** The device of `rotated`, after a node has named the token's user and the connection has ended before the delivery. */
+async function interrupted() {
+  const scene = await rotated('sales/1')
+  const [{ held, WebSocket }, line] = [stalling(), await lineTo(scene.node)]
+  await scene.device.start(line, { ...as('ada', 2), WebSocket })
+  await expect.poll(() => held).toHaveLength(1)
+  line.cut()
+  return scene
+}
+
+test("an erase covers the writes of the user's other token", async () => {
+  const { quota, device } = await interrupted()
+  const client = await device.start(undefined, as('ada'))
+  await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
+  await client.erase({ unsent: true })
+  expect(quota.rows.filter((row) => /ada\\?"|sales/.test(row))).toEqual([])
+})
+
+test('a write waits for its user if a node then treats its token as anonymous', async () => {
+  const { node, device } = await interrupted()
+  const open = await runningNode()
+  await device.visit(open, as('ada', 2))
+  await device.visit(node, as('bob'))
+  for (const { state } of [open, node]) expect((await state.list('sales/*')).length).toBe(0)
+  await device.visit(node, as('ada', 3))
+  expect(await node.state.list('sales/*')).toHaveLength(1)
+})
+
+test('a tab that changes its user leaves a write that another tab could not move', async () => {
+  const { node, quota, device } = await rotated('refunds/1')
+  await (await device.visit(node, as('bob'))).close()
+  const engines = new Map<string, ReturnType<Quota['storage']>>()
+  const storage = (name: string) =>
+    engines.get(name) ?? engines.set(name, quota.storage(name)).get(name)!
+  let { token } = as('ada', 2)
+  const tab = await tablet({ storage }).start(undefined, { token: () => token })
+  await tab.get('refunds/1')
+  quota.bytes = quota.used + 10_000
+  const full = await device.start(node, { ...as('ada', 2), storage })
+  await expect.poll(() => full.sync.state.lastError?.code).toBe('SKERRY_STORAGE_FAILED')
+  quota.bytes = Infinity
+  token = as('bob').token
+  await expect.poll(() => tab.sync.state.principal).toBe('bob')
+  await tab.close()
+  await device.visit(node, as('bob'))
+  expect((await node.state.list('refunds/*')).length).toBe(0)
+  const { sync } = await device.visit(node, as('ada', 2))
+  expect(sync.state.refused).toMatchObject([{ write: { path: 'refunds/1' } }])
+})
+
+test('no storage is reserved for an anonymous visitor, since nobody would drain it', () => {
+  const before = { holder: '', name: 'app 2', busy: false }
+  const map = selectByPrincipal({ h: 'app', t1: 'app 2' }, { base: 'app', key: 't1' }, before)
+  expect(map).toEqual({ h: 'app', t1: 'app', last: 'app' })
+})
+
+test("with `device`, a refused write that waits for its user is not retried with another's rights", async () => {
+  const { node, quota, device } = await rotated('refunds/1')
+  quota.bytes = quota.used + 10_000
+  const full = await device.start(node, { ...as('ada', 2), device: true })
+  await expect.poll(() => full.sync.state.lastError?.code).toBe('SKERRY_STORAGE_FAILED')
+  await full.close()
+  quota.bytes = Infinity
+  await device.visit(node, { ...sue, device: true })
+  expect((await node.state.list('refunds/*')).length).toBe(0)
+  const { sync } = await device.visit(node, { ...as('ada', 2), device: true })
+  expect(sync.state.refused).toMatchObject([{ write: { path: 'refunds/1' } }])
 })

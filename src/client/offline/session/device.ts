@@ -25,6 +25,7 @@ import {
   ownerOf,
   principalOf,
   reservedFor,
+  reserverOf,
   selectByPrincipal,
   selectByToken,
   storagesOfNobody,
@@ -327,7 +328,11 @@ export class Device implements Users {
     return this.withSession(async (session) => {
       const later = await this.#storageAfter(session.stored)?.storage.read(WRITE_TABLES, unsentIn)
       const copies = this.#host.strict ? await session.stored.copies.count() : 0
-      return (await session.countUnsent()) + (later ?? 0) + copies
+      const { map } = this.#storages
+      let reserved = 0
+      for (const name of reservedFor(map, ownerOf(map, session.stored.name)))
+        reserved += await this.#storages.named(name).storage.read(WRITE_TABLES, unsentIn)
+      return (await session.countUnsent()) + (later ?? 0) + reserved + copies
     })
   }
 
@@ -412,7 +417,9 @@ export class Device implements Users {
   async #eraseFor(own: UserStorage, { unsent }: EraseOptions): Promise<void> {
     const map = await this.#storages.readMap()
     const isOwn = (author: string) => this.#mayErase(map, own, author)
-    let isComplete = await this.#erase(own, { unsent, isOwn })
+    let isComplete = true
+    for (const name of [...reservedFor(map, ownerOf(map, own.name)), own.name])
+      if (!(await this.#erase(this.#storages.named(name), { unsent, isOwn }))) isComplete = false
     const ofNobody = storagesOfNobody(map)
     for (const name of new Set(ofNobody.includes(own.name) ? Object.values(map) : [])) {
       if (name === own.name) continue
@@ -554,7 +561,11 @@ export class Device implements Users {
         choose(map, user, { name: stored.name, busy }),
       )
       if (next === stored && !open.isClosed) return open
-      const isDrained = isAbandoned(this.#storages.map, stored.name)
+      const { map } = this.#storages
+      // Another tab may have left the storage with work that belongs to the previous user.
+      const reserver = reserverOf(map, stored.name)
+      const isDrained =
+        isAbandoned(map, stored.name) && (!reserver || map[`h${reserver}`] === next.name)
       const closing = open.close()
       // Both closing and opening may wait for a load.
       if (!isDrained) this.#withdraw()
@@ -658,7 +669,8 @@ export class Device implements Users {
   ): Promise<number> {
     const { platform } = this.#host
     const { map } = this.#storages
-    const [author, taker] = [authorOf(map, from.name), ownerOf(map, into.name)]
+    const [reserver, taker] = [reserverOf(map, from.name), ownerOf(map, into.name)]
+    const author = authorOf(map, from.name) ?? (reserver === taker ? undefined : reserver)
     const isDevice = this.#isOfDevice(map, into)
     return takeOver(from.storage, into.storage, { platform, author, taker, isDevice, ...how })
   }

@@ -88,15 +88,14 @@ export function selectByPrincipal(
   { holder, name, busy }: { holder: string; name: string; busy: boolean },
 ): StorageMap {
   const own = storageMap[`h${holder}`]
-  const owned = isOwned(storageMap, name)
+  const owned = isOwned(storageMap, name) || (reserverOf(storageMap, name) ?? holder) !== holder
   const next = owned || (own !== undefined && !busy) ? (own ?? unused(storageMap, base)) : name
   // A node may treat an expired token as anonymous; keep it mapped to its principal.
   const remembered = holder === '' && owned ? {} : { [key]: next }
   const chosen = pruned({ ...storageMap, ...remembered, [`h${holder}`]: own ?? next, last: next })
-  if (owned || own === undefined) return chosen
+  if (owned || own === undefined || holder === '') return chosen
   // The token may be replaced, or the move may fail, before the user's own storage has the work of this one.
-  const isOfToken =
-    holder !== '' && key !== NO_TOKEN && key !== LAST_USER && storageMap[key] === name
+  const isOfToken = key !== NO_TOKEN && key !== LAST_USER && storageMap[key] === name
   return isOfToken || isAbandoned(chosen, name)
     ? { ...chosen, [reservationPrefix(holder) + name]: name }
     : chosen
@@ -106,8 +105,14 @@ function reservationPrefix(holder: string): string {
   return `d${JSON.stringify(holder)}`
 }
 
+/** Returns the user for whom a temporary storage is reserved. */
+export function reserverOf(storageMap: StorageMap, name: string): string | undefined {
+  const key = Object.keys(storageMap).find((key) => key[0] === 'd' && storageMap[key] === name)
+  return key && (JSON.parse(/"(\\.|[^"\\])*"/s.exec(key)![0]) as string)
+}
+
 /** Lists the temporary storages whose work belongs in this user's own. */
-export function reservedFor(storageMap: StorageMap, holder: string): string[] {
+export function reservedFor(storageMap: StorageMap, holder = ''): string[] {
   return Object.entries(storageMap).flatMap(([key, name]) =>
     key.startsWith(reservationPrefix(holder)) && !isOwned(storageMap, name) ? name : [],
   )
