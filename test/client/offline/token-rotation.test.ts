@@ -156,3 +156,23 @@ test("with `device`, a refused write that waits for its user is not retried with
   const { sync } = await device.visit(node, { ...as('ada', 2), device: true })
   expect(sync.state.refused).toMatchObject([{ write: { path: 'refunds/1' } }])
 })
+
+test('a tab that changes its user keeps a late write to a drained storage for its author', async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  await (await device.visit(node, as('bob'))).close()
+  const engines = new Map<string, ReturnType<Quota['storage']>>()
+  const storage = (name: string) =>
+    engines.get(name) ?? engines.set(name, quota.storage(name)).get(name)!
+  let { token } = as('ada', 2)
+  const tab = await tablet({ storage }).start(undefined, { token: () => token })
+  await tab.get('sales/1')
+  await (await device.visit(node, { ...as('ada', 2), storage })).close()
+  await tab.set('refunds/1', 1)
+  token = as('bob').token
+  await expect.poll(() => tab.sync.state.principal).toBe('bob')
+  await tab.close()
+  await device.visit(node, as('bob'))
+  expect((await node.state.list('refunds/*')).length).toBe(0)
+  const { sync } = await device.visit(node, as('ada', 2))
+  expect(sync.state.refused).toMatchObject([{ write: { path: 'refunds/1' } }])
+})

@@ -24,6 +24,7 @@ import {
   isPersonal,
   ownerOf,
   principalOf,
+  reservedAgain,
   reservedFor,
   reserverOf,
   selectByPrincipal,
@@ -557,8 +558,9 @@ export class Device implements Users {
     const { stored } = open
     try {
       const busy = (await stored.writes.outgoing()).writes.length > 0 || open.files.isSending
+      const known = this.#storages.map
       const next = await this.#storages.select((map) =>
-        choose(map, user, { name: stored.name, busy }),
+        choose(reservedAgain(map, known, stored.name), user, { name: stored.name, busy }),
       )
       if (next === stored && !open.isClosed) return open
       const { map } = this.#storages
