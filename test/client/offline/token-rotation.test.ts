@@ -176,3 +176,20 @@ test('a tab that changes its user keeps a late write to a drained storage for it
   const { sync } = await device.visit(node, as('ada', 2))
   expect(sync.state.refused).toMatchObject([{ write: { path: 'refunds/1' } }])
 })
+
+test("an offline tab leaves a storage that another tab has drained, so its writes stay its user's", async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  const engines = new Map<string, ReturnType<Quota['storage']>>()
+  const storage = (name: string) =>
+    engines.get(name) ?? engines.set(name, quota.storage(name)).get(name)!
+  const tab = await tablet({ storage }).start(undefined, as('ada', 2))
+  await tab.get('sales/1')
+  await (await device.visit(node, { ...as('ada', 2), storage })).close()
+  await expect.poll(() => tab.sync.state.principal).toBe('ada')
+  await tab.set('sales/2', 1)
+  await tab.close()
+  await device.visit(node, as('bob'))
+  expect(await node.state.list('sales/*')).toHaveLength(1)
+  await device.visit(node, as('ada', 2))
+  expect(await node.state.list('sales/*')).toHaveLength(2)
+})

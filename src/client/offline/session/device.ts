@@ -568,6 +568,7 @@ export class Device implements Users {
       const reserver = reserverOf(map, stored.name)
       const isDrained =
         isAbandoned(map, stored.name) && (!reserver || map[`h${reserver}`] === next.name)
+      if (isDrained) tellTabs(this.#host.platform, stored.name)
       const closing = open.close()
       // Both closing and opening may wait for a load.
       if (!isDrained) this.#withdraw()
@@ -583,6 +584,16 @@ export class Device implements Users {
       await open.close()
       throw error
     }
+  }
+
+  /** Follows the token to its user's storage if another tab has drained this one, which the next user may get. */
+  async #leaveIfDrained({ name }: UserStorage): Promise<void> {
+    const [{ map }, { key }, opening] = [this.#storages, this.#scope, this.#opening]
+    const isTemporary = !ownerOf(map, name) && !storagesOfNobody(map).includes(name)
+    if (!isTemporary || key === LAST_USER || map[key] !== name) return
+    const current = (await this.#storages.readMap())[key] ?? name
+    if (current !== name && opening === this.#opening && !this.#isClosed)
+      await this.#switch(selectByToken)
   }
 
   /** Moves all that is left in a temporary storage into its user's own. */
@@ -606,6 +617,7 @@ export class Device implements Users {
       quota: this.#quota,
       observe: (timestamp) => this.#observe(timestamp),
       changed: () => this.#current && this.#sync?.changed(this.#current),
+      changedElsewhere: () => this.#leaveIfDrained(stored),
       failed: (error) => this.failed(error),
       erased: () => this.#isClosed || this.#host.erased(),
     })

@@ -27,6 +27,8 @@ import { basesOf } from './write-bases.ts'
 const RECHECK_MS = 5000
 
 export interface SessionHost extends OfflineHost {
+  /** Called when another tab has changed the storage. It may close this session. */
+  readonly changedElsewhere?: () => Promise<void>
   readonly quota: Quota
   /** Called with each timestamp that was read from a node. */
   readonly observe: (timestamp: bigint) => void
@@ -84,9 +86,11 @@ export class UserSession {
       onAcknowledged: (writes, isBacklog) => this.replica.onAcknowledged(writes, isBacklog),
       rebase: (writes) => this.replica.rebase(writes),
       onConflict: (writes) => void this.replica.reread(writes).catch(failed),
-      changedElsewhere: () => {
+      changedElsewhere: async () => {
+        await host.changedElsewhere?.()
+        if (this.isClosed) return
         this.#followLists()
-        return this.files.load().catch(failed)
+        await this.files.load().catch(failed)
       },
       changed: (change) => {
         this.replica.showWrites(change)
