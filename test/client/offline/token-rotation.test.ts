@@ -193,3 +193,23 @@ test("an offline tab leaves a storage that another tab has drained, so its write
   await device.visit(node, as('ada', 2))
   expect(await node.state.list('sales/*')).toHaveLength(2)
 })
+
+test('a late answer to a delivery stores nothing in a storage that another tab has drained', async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  const engines = new Map<string, ReturnType<Quota['storage']>>()
+  const storage = (name: string) =>
+    engines.get(name) ?? engines.set(name, quota.storage(name)).get(name)!
+  const { held, WebSocket } = stalling()
+  const tab = await tablet({ storage }).start(node, { ...as('ada', 2), WebSocket })
+  await expect.poll(() => held).toHaveLength(1)
+  await (await device.visit(node, { ...as('ada', 2), storage })).close()
+  await tab.sync.caughtUp()
+  held[0]!()
+  const written = tab.set('sales/2', 1)
+  await expect.poll(() => held).toHaveLength(2)
+  held[1]!()
+  await written
+  await tab.sync.caughtUp()
+  await tab.erase()
+  expect(quota.rows.filter((row) => row.includes('sales/1')).length).toBe(0)
+})

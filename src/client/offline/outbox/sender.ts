@@ -147,9 +147,17 @@ export class Sender {
         // A new measurement of the node's time may have changed the writes. It wakes this sender again.
         if (this.#hello !== hello) return
         const isBacklog = writes.at(-1) !== outgoing.writes.at(-1)
-        await this.#settle(writes, await this.#send(delivery, receipts), { mustSync, isBacklog })
+        const answer = await this.#send(delivery, receipts)
+        // Another tab may have drained a temporary storage meanwhile. Its next user must not find these writes there.
+        if (this.#isClosed && !(await this.#isAnyPending(writes))) return
+        await this.#settle(writes, answer, { mustSync, isBacklog })
       }
     }
+  }
+
+  async #isAnyPending(writes: readonly PendingWrite[]): Promise<boolean> {
+    const timestamps = new Set(writes.map(({ stamp }) => stamp))
+    return (await this.#store.outgoing()).writes.some(({ stamp }) => timestamps.has(stamp))
   }
 
   async #send({ client, texts }: Delivery, receipts: readonly Receipt[]): Promise<DeliveryAnswer> {
