@@ -3,7 +3,9 @@ import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { FileTransport } from '../../../src/client/files/transport.ts'
+import { tellTabs } from '../../../src/client/offline/outbox/outbox.ts'
 import { selectByPrincipal } from '../../../src/client/offline/session/storage-map.ts'
+import { system } from '../../../src/client/system.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
@@ -28,6 +30,11 @@ async function rotated(path: string) {
   await device.visit(node, as('ada'))
   await (await device.start(undefined, as('ada', 2))).set(path, 'x'.repeat(20_000))
   return { node, quota, device }
+}
+
+function sharedByTabs(quota: Quota): Quota['storage'] {
+  const engines = new Map<string, ReturnType<Quota['storage']>>()
+  return (name) => engines.get(name) ?? engines.set(name, quota.storage(name)).get(name)!
 }
 
 /** A socket that holds its deliveries back. */
@@ -119,9 +126,7 @@ test('a write waits for its user if a node then treats its token as anonymous', 
 test('a tab that changes its user leaves a write that another tab could not move', async () => {
   const { node, quota, device } = await rotated('refunds/1')
   await (await device.visit(node, as('bob'))).close()
-  const engines = new Map<string, ReturnType<Quota['storage']>>()
-  const storage = (name: string) =>
-    engines.get(name) ?? engines.set(name, quota.storage(name)).get(name)!
+  const storage = sharedByTabs(quota)
   let { token } = as('ada', 2)
   const tab = await tablet({ storage }).start(undefined, { token: () => token })
   await tab.get('refunds/1')
@@ -160,9 +165,7 @@ test("with `device`, a refused write that waits for its user is not retried with
 test('a tab that changes its user keeps a late write to a drained storage for its author', async () => {
   const { node, quota, device } = await rotated('sales/1')
   await (await device.visit(node, as('bob'))).close()
-  const engines = new Map<string, ReturnType<Quota['storage']>>()
-  const storage = (name: string) =>
-    engines.get(name) ?? engines.set(name, quota.storage(name)).get(name)!
+  const storage = sharedByTabs(quota)
   let { token } = as('ada', 2)
   const tab = await tablet({ storage }).start(undefined, { token: () => token })
   await tab.get('sales/1')
@@ -179,9 +182,7 @@ test('a tab that changes its user keeps a late write to a drained storage for it
 
 test("an offline tab leaves a storage that another tab has drained, so its writes stay its user's", async () => {
   const { node, quota, device } = await rotated('sales/1')
-  const engines = new Map<string, ReturnType<Quota['storage']>>()
-  const storage = (name: string) =>
-    engines.get(name) ?? engines.set(name, quota.storage(name)).get(name)!
+  const storage = sharedByTabs(quota)
   const tab = await tablet({ storage }).start(undefined, as('ada', 2))
   await tab.get('sales/1')
   await (await device.visit(node, { ...as('ada', 2), storage })).close()
@@ -196,9 +197,7 @@ test("an offline tab leaves a storage that another tab has drained, so its write
 
 test('a late answer to a delivery stores nothing in a storage that another tab has drained', async () => {
   const { node, quota, device } = await rotated('sales/1')
-  const engines = new Map<string, ReturnType<Quota['storage']>>()
-  const storage = (name: string) =>
-    engines.get(name) ?? engines.set(name, quota.storage(name)).get(name)!
+  const storage = sharedByTabs(quota)
   const { held, WebSocket } = stalling()
   const tab = await tablet({ storage }).start(node, { ...as('ada', 2), WebSocket })
   await expect.poll(() => held).toHaveLength(1)
@@ -212,4 +211,22 @@ test('a late answer to a delivery stores nothing in a storage that another tab h
   await tab.sync.caughtUp()
   await tab.erase()
   expect(quota.rows.filter((row) => row.includes('sales/1')).length).toBe(0)
+})
+
+test('a tab that hears of a drain only after an erase keeps only its later writes', async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  const storage = sharedByTabs(quota)
+  const tab = await tablet({ storage }).start(undefined, as('ada', 2))
+  await tab.get('sales/1')
+  const frozen = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
+  onTestFinished(() => frozen.mockRestore())
+  await (await device.visit(node, { ...as('ada', 2), storage })).erase()
+  await tab.set('sales/2', 1)
+  frozen.mockRestore()
+  tellTabs(system, 'skerry app 2')
+  await expect.poll(() => quota.rows.some((row) => row.includes('"places"'))).toBe(true)
+  await tab.close()
+  expect(quota.rows.filter((row) => row.includes('sales/1'))).toEqual([])
+  await device.visit(node, as('ada', 2))
+  expect(await node.state.list('sales/*')).toHaveLength(2)
 })

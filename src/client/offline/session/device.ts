@@ -587,11 +587,12 @@ export class Device implements Users {
   }
 
   /** Follows the token to its user's storage if another tab has drained this one, which the next user may get. */
-  async #leaveIfDrained({ name }: UserStorage): Promise<void> {
+  async #leaveIfDrained({ name, storage }: UserStorage): Promise<void> {
     const [{ map }, { key }, opening] = [this.#storages, this.#scope, this.#opening]
     const isTemporary = !ownerOf(map, name) && !storagesOfNobody(map).includes(name)
     if (!isTemporary || key === LAST_USER || map[key] !== name) return
-    const current = (await this.#storages.readMap())[key] ?? name
+    // The token is missing if its user has erased their storage since. An erase of this one closes the client instead.
+    const current = storage.mayBeErased ? name : (await this.#storages.readMap())[key]
     if (current !== name && opening === this.#opening && !this.#isClosed)
       await this.#switch(selectByToken)
   }
