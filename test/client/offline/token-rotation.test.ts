@@ -3,9 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { FileTransport } from '../../../src/client/files/transport.ts'
-import { tellTabs } from '../../../src/client/offline/outbox/outbox.ts'
 import { selectByPrincipal } from '../../../src/client/offline/session/storage-map.ts'
-import { system } from '../../../src/client/system.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
@@ -213,20 +211,91 @@ test('a late answer to a delivery stores nothing in a storage that another tab h
   expect(quota.rows.filter((row) => row.includes('sales/1')).length).toBe(0)
 })
 
-test('a tab that hears of a drain only after an erase keeps only its later writes', async () => {
+/** A tab in the temporary storage that has not heard that another tab, `other`, has drained it. */
+async function unaware(token = () => as('ada', 2).token) {
+  const scene = await rotated('sales/1')
+  const storage = sharedByTabs(scene.quota)
+  const tab = await tablet({ storage }).start(undefined, { token })
+  await tab.get('sales/1')
+  const muted = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
+  onTestFinished(() => muted.mockRestore())
+  const other = await scene.device.visit(scene.node, { ...as('ada', 2), storage })
+  return { ...scene, tab, other }
+}
+
+test('a write of a tab that closes before it hears of a drain waits for its user', async () => {
+  const { node, device, tab } = await unaware()
+  await tab.set('sales/2', 1)
+  await tab.close()
+  await device.visit(node, as('bob'))
+  expect((await node.state.list('sales/*')).length).toBe(1)
+  await device.visit(node, as('ada', 3))
+  expect((await node.state.list('sales/*')).length).toBe(2)
+})
+
+test('a file that a tab adds to a drained storage is hidden from the next user', async () => {
+  const { device, tab } = await unaware()
+  const photo = await tab.files.put(new Blob(['a photo']))
+  await tab.close()
+  const bob = await device.start(undefined, as('bob'))
+  await expect(bob.files.get('sales/2', photo)).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
+})
+
+test('a tab that changes its user before it hears of a drain shows nothing of the former', async () => {
+  let { token } = as('ada', 2)
+  const { tab } = await unaware(() => token)
+  let shown = 0
+  tab.watch('sales/*', (entries) => void (shown = entries.length))
+  await expect.poll(() => shown).toBe(1)
+  token = as('bob').token
+  await expect.poll(() => shown).toBe(0)
+})
+
+test('an erase refuses to discard a late write to a drained storage', async () => {
+  const { tab, other } = await unaware()
+  await tab.set('sales/2', 1)
+  await expect(other.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
+})
+
+test('after an erase, a tab that has not heard of the drain stores nothing', async () => {
+  const { quota, tab, other } = await unaware()
+  await other.erase()
+  await expect(tab.set('sales/2', 1)).rejects.toMatchObject({ code: 'SKERRY_CLIENT_ERASED' })
+  await tab.close()
+  expect(quota.rows.filter((row) => row.includes('sales/'))).toEqual([])
+})
+
+test('an erase ignores a drained storage that another tab has given to the next user', async () => {
   const { node, quota, device } = await rotated('sales/1')
   const storage = sharedByTabs(quota)
-  const tab = await tablet({ storage }).start(undefined, as('ada', 2))
-  await tab.get('sales/1')
-  const frozen = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
-  onTestFinished(() => frozen.mockRestore())
-  await (await device.visit(node, { ...as('ada', 2), storage })).erase()
-  await tab.set('sales/2', 1)
-  frozen.mockRestore()
-  tellTabs(system, 'skerry app 2')
-  await expect.poll(() => quota.rows.some((row) => row.includes('"places"'))).toBe(true)
-  await tab.close()
-  expect(quota.rows.filter((row) => row.includes('sales/1'))).toEqual([])
-  await device.visit(node, as('ada', 2))
-  expect(await node.state.list('sales/*')).toHaveLength(2)
+  const ada = await device.visit(node, { ...as('ada', 2), storage })
+  const bob = await tablet({ storage }).start(undefined, as('bob'))
+  await bob.set('sales/2', 1)
+  await bob.close()
+  await ada.erase()
+  await device.visit(node, as('bob'))
+  expect((await node.state.list('sales/*')).length).toBe(2)
+})
+
+test('an erase on a full device removes the name of its only user', async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  const client = await device.visit(node, as('ada', 2))
+  quota.bytes = 0
+  await client.erase()
+  expect(quota.rows.filter((row) => row.includes('ada'))).toEqual([])
+})
+
+test('new tokens reuse one temporary storage', async () => {
+  const { node, quota, device } = await rotated('refunds/1')
+  const storage = vi.fn(quota.storage)
+  for (const user of [as('ada', 2), as('ada', 3), as('bob')]) {
+    const options = { ...user, storage, keep: ['sales/*'] }
+    const client = await device.start(undefined, options)
+    await client.set('sales/1', { photo: await client.files.put(new Blob([user.token])) })
+    const { sync } = await device.visit(node, options)
+    await expect.poll(() => sync.state.files.unsent).toBe(0)
+    await sync.caughtUp()
+  }
+  const names = storage.mock.calls.flat().filter((name) => !name.includes('bytes'))
+  expect(new Set(names)).toEqual(new Set(['skerry app', 'skerry app 2']))
 })

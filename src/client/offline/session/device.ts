@@ -24,7 +24,6 @@ import {
   isPersonal,
   ownerOf,
   principalOf,
-  reservedAgain,
   reservedFor,
   reserverOf,
   selectByPrincipal,
@@ -329,7 +328,7 @@ export class Device implements Users {
     return this.withSession(async (session) => {
       const later = await this.#storageAfter(session.stored)?.storage.read(WRITE_TABLES, unsentIn)
       const copies = this.#host.strict ? await session.stored.copies.count() : 0
-      const { map } = this.#storages
+      const map = await this.#storages.readMap()
       let reserved = 0
       for (const name of reservedFor(map, ownerOf(map, session.stored.name)))
         reserved += await this.#storages.named(name).storage.read(WRITE_TABLES, unsentIn)
@@ -558,10 +557,8 @@ export class Device implements Users {
     const { stored } = open
     try {
       const busy = (await stored.writes.outgoing()).writes.length > 0 || open.files.isSending
-      const known = this.#storages.map
-      const next = await this.#storages.select((map) =>
-        choose(reservedAgain(map, known, stored.name), user, { name: stored.name, busy }),
-      )
+      const before = { name: stored.name, busy }
+      const next = await this.#storages.select((map) => choose(map, user, before), stored.name)
       if (next === stored && !open.isClosed) return open
       const { map } = this.#storages
       // Another tab may have left the storage with work that belongs to the previous user.
@@ -591,7 +588,7 @@ export class Device implements Users {
     const [{ map }, { key }, opening] = [this.#storages, this.#scope, this.#opening]
     const isTemporary = !ownerOf(map, name) && !storagesOfNobody(map).includes(name)
     if (!isTemporary || key === LAST_USER || map[key] !== name) return
-    // The token is missing if its user has erased their storage since. An erase of this one closes the client instead.
+    // An erase closes the client instead.
     const current = storage.mayBeErased ? name : (await this.#storages.readMap())[key]
     if (current !== name && opening === this.#opening && !this.#isClosed)
       await this.#switch(selectByToken)
@@ -608,8 +605,6 @@ export class Device implements Users {
     await into.copies.add(await from.copies.all())
     await into.lists.copyFrom(from.lists)
     await from.recycle()
-    if ((await from.storage.read(WRITE_TABLES, unsentIn)) === 0)
-      await this.#storages.endReservation(from.name)
   }
 
   async #open(stored: UserStorage): Promise<UserSession> {
@@ -648,10 +643,12 @@ export class Device implements Users {
     const { map } = this.#storages
     // The open storage may be one that is only being emptied, or already that of the next user.
     if (principal !== undefined && map[`h${principal}`] !== stored.name) return
-    if (principal && reservedFor(map, principal).length > 0) {
-      // Another tab may have finished the move, and given the storage to the next user.
-      for (const name of reservedFor(await this.#storages.readMap(), principal))
-        await this.#moveAll(this.#storages.named(name), stored, { withStep: outbox.withStep })
+    for (const name of reservedFor(map, principal)) {
+      const temporary = this.#storages.named(name)
+      if (await temporary.isEmpty()) continue
+      // Another tab may have given the storage to the next user while it was empty.
+      if (reserverOf(await this.#storages.readMap(), name) !== principal) continue
+      await this.#moveAll(temporary, stored, { withStep: outbox.withStep })
       await outbox.adopted()
       await files.load()
     }

@@ -101,14 +101,6 @@ export function selectByPrincipal(
     : chosen
 }
 
-/** Reserves a storage that another tab has drained since `known` was read: this tab may have written to it later. */
-export function reservedAgain(storageMap: StorageMap, known: StorageMap, name: string): StorageMap {
-  if (Object.values(storageMap).includes(name) || isOwned(known, name)) return storageMap
-  const key = Object.keys(known).find((key) => /^[tj]/.test(key) && known[key] === name)
-  const holder = key && key !== NO_TOKEN && ownerOf(storageMap, storageMap[key] ?? '')
-  return holder ? { ...storageMap, [reservationPrefix(holder) + name]: name } : storageMap
-}
-
 function reservationPrefix(holder: string): string {
   return `d${JSON.stringify(holder)}`
 }

@@ -4,7 +4,7 @@ import { BrowserDatabases } from '../storage/browser.ts'
 import { storageOf } from '../storage/open.ts'
 import { ENCRYPTED_KEY, STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
 import { type Connect, Storage, type WithEviction } from '../storage/storage.ts'
-import { withoutReservation } from './storage-map.ts'
+import { isAbandoned, withoutReservation } from './storage-map.ts'
 import { UserStorage } from './user-storage.ts'
 
 /** Limit on the wait for databases that are still opening, since a browser may never open one. */
@@ -18,6 +18,8 @@ export class Storages {
   readonly #connect: ((name: string) => Connect) | undefined
   readonly #databases = new Map<string, Storage>()
   readonly #users = new Map<string, UserStorage>()
+  /** The erased storages that are still in the map, since a full device has refused its update. */
+  readonly #erased = new Set<string>()
   #map: StorageMap = {}
 
   /** @param connect opens the databases, if these are not the host's plain ones */
@@ -59,30 +61,47 @@ export class Storages {
 
   /**
    * Updates the map, and returns the storage that it names under `last`. If the save fails, the choice still applies.
+   * @param inUse the storage of the open session, which must not pass to another token
    */
-  async select(change: (map: StorageMap) => StorageMap): Promise<UserStorage> {
-    await this.#update((before) => (this.#map = change(before)))
+  async select(change: (map: StorageMap) => StorageMap, inUse?: string): Promise<UserStorage> {
+    let drained: string[] = []
+    await this.#update((before) => {
+      const [names, after] = [Object.values(before), change(before)]
+      const needsStorage = !names.includes(after['last']!)
+      drained = names.filter((name) => needsStorage && name !== inUse && isAbandoned(before, name))
+      return drained.length > 0 ? before : (this.#map = after)
+    })
+    if (drained.length > 0) {
+      await this.#releaseOne(drained)
+      await this.#update((before) => (this.#map = change(before)))
+    }
     return this.named(this.#map['last']!)
   }
 
-  async endReservation(name: string): Promise<void> {
-    this.#map = withoutReservation(this.#map, name)
-    await this.#update((map) => withoutReservation(map, name))
+  /** Ends the reservation of an empty storage. A drain can't do that, since other tabs write until they hear of it. */
+  async #releaseOne(drained: readonly string[]): Promise<void> {
+    for (const name of drained) {
+      if (!(await this.named(name).isEmpty())) continue
+      await this.#update((map) => (isAbandoned(map, name) ? withoutReservation(map, name) : map))
+      return
+    }
   }
 
   /** Removes a storage's user from the map. On a full device with other users, the user's names are kept. */
   async unassign(name: string): Promise<void> {
     const base = this.#database(this.#host.name)
+    this.#erased.add(name)
     const others = (map: StorageMap): StorageMap =>
-      Object.fromEntries(Object.entries(map).filter(([, each]) => each !== name))
+      Object.fromEntries(Object.entries(map).filter(([, each]) => !this.#erased.has(each)))
     let isShared = false
     await base.purge(['record'], async (tables) => {
       isShared = Object.keys(others(await mapIn(tables))).length > 0
       if (!isShared) tables.storageMap.delete(STORAGE_MAP_KEY)
     })
+    if (isShared && !(await this.#update(others))) return
+    this.#erased.clear()
     // A purge wipes the replaced row from the disk.
-    if (isShared && (await this.#update(others)))
-      await base.purge(['record'], () => Promise.resolve())
+    if (isShared) await base.purge(['record'], () => Promise.resolve())
   }
 
   async close(): Promise<void> {

@@ -12,6 +12,18 @@ import type { Storage } from '../storage/storage.ts'
 import { SavedLists } from './saved-lists.ts'
 import { SavedRoles } from './saved-roles.ts'
 
+const USER_ROWS = [
+  'outbox',
+  'refused',
+  'files',
+  'overruled',
+  'conflicts',
+  'setAside',
+  'roles',
+  'keep',
+  'copies',
+] as const
+
 export interface EraseOptions {
   /** True to erase undelivered writes and files too. */
   readonly unsent: boolean
@@ -66,11 +78,22 @@ export class UserStorage implements Evictable {
       await this.writes.dismiss((kept) => 'partly' in kept)
       await this.writes.conflicts.remove(() => true)
       await this.entries.clear()
+      await this.storage.purge(['outbox'], async ({ outbox }) => {
+        for (const { key, landed } of await outbox.all()) if (landed) outbox.delete(key)
+      })
       await this.copies.remove(await this.copies.all())
       await this.roles.clear()
       await this.lists.clear()
     }
     await Promise.all([forget(), this.files.eraseSpare()])
+  }
+
+  /** True if the storage has neither undelivered work nor anything that {@link recycle} removes. */
+  isEmpty(): Promise<boolean> {
+    return this.storage.read([...WRITE_TABLES, 'copies'], async (tables) => {
+      for (const kind of USER_ROWS) if ((await tables[kind].all()).length > 0) return false
+      return true
+    })
   }
 
   /**

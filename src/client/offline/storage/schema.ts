@@ -37,7 +37,7 @@ export const STORAGE_MAP_KEY = 'places'
 /**
  * Maps each user of this device to the name of their offline storage. A key starts with `t` for a token, `j` for a JWT
  * subject, or `h` for a user name reported by the server. The special key `last` names the most recently used storage.
- * A key with `d` reserves a temporary storage for a user until it is drained into their own.
+ * A key with `d` reserves a temporary storage for a user, until it is empty and a new token needs a storage.
  */
 export type StorageMap = Readonly<Record<string, string>>
 
