@@ -4,6 +4,10 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { FileTransport } from '../../../src/client/files/transport.ts'
 import { selectByPrincipal } from '../../../src/client/offline/session/storage-map.ts'
+import { UserStorage } from '../../../src/client/offline/session/user-storage.ts'
+import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import { Storage } from '../../../src/client/offline/storage/storage.ts'
+import { system } from '../../../src/client/system.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
@@ -82,10 +86,13 @@ test('a download that outlasts a temporary storage is not stored there', async (
     .mockReturnValueOnce(new Promise((resolve) => (finish = () => resolve(content))))
   onTestFinished(() => download.mockRestore())
   const { held, WebSocket } = stalling()
-  const client = await device.start(node, { ...as('ada', 2), WebSocket, keep: ['shared/*'] })
+  const storage = sharedByTabs(quota)
+  const options = { ...as('ada', 2), WebSocket, storage, keep: ['shared/*'] }
+  const client = await device.start(node, options)
   await expect.poll(() => [held.length, download.mock.calls.length]).toEqual([1, 1])
   held[0]!()
   await expect.poll(() => download).toHaveResolvedTimes(1)
+  await tablet({ storage }).visit(node, as('bob'))
   finish()
   await client.get('sales/2')
   await client.sync.caughtUp()
@@ -201,6 +208,7 @@ test('a late answer to a delivery stores nothing in a storage that another tab h
   await expect.poll(() => held).toHaveLength(1)
   await (await device.visit(node, { ...as('ada', 2), storage })).close()
   await tab.sync.caughtUp()
+  await device.visit(node, { ...as('bob'), storage })
   held[0]!()
   const written = tab.set('sales/2', 1)
   await expect.poll(() => held).toHaveLength(2)
@@ -215,12 +223,14 @@ test('a late answer to a delivery stores nothing in a storage that another tab h
 async function unaware(token = () => as('ada', 2).token) {
   const scene = await rotated('sales/1')
   const storage = sharedByTabs(scene.quota)
-  const tab = await tablet({ storage }).start(undefined, { token })
+  const line = await lineTo(scene.node)
+  line.cut()
+  const tab = await tablet({ storage }).start(line, { token })
   await tab.get('sales/1')
   const muted = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
   onTestFinished(() => muted.mockRestore())
   const other = await scene.device.visit(scene.node, { ...as('ada', 2), storage })
-  return { ...scene, tab, other }
+  return { ...scene, storage, line, tab, other }
 }
 
 test('a write of a tab that closes before it hears of a drain waits for its user', async () => {
@@ -282,7 +292,7 @@ test('an erase on a full device removes the name of its only user', async () => 
   const client = await device.visit(node, as('ada', 2))
   quota.bytes = 0
   await client.erase()
-  expect(quota.rows.filter((row) => row.includes('ada'))).toEqual([])
+  expect(quota.rows.filter((row) => /ada\\?"/.test(row))).toEqual([])
 })
 
 test('new tokens reuse one temporary storage', async () => {
@@ -299,3 +309,96 @@ test('new tokens reuse one temporary storage', async () => {
   const names = storage.mock.calls.flat().filter((name) => !name.includes('bytes'))
   expect(new Set(names)).toEqual(new Set(['skerry app', 'skerry app 2']))
 })
+
+test("a full device delivers its user's writes under a new token", async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  await device.visit(node, as('ada', 2))
+  const offline = await device.start(undefined, as('ada', 2))
+  await offline.set('sales/2', 1)
+  await offline.close()
+  quota.bytes = 0
+  await device.start(node, as('ada', 3))
+  await expect.poll(async () => (await node.state.list('sales/*')).length).toBe(2)
+})
+
+test('a tab that follows the next user into its drained storage shows nothing of the former', async () => {
+  let { token } = as('ada', 2)
+  const { node, device, storage, tab } = await unaware(() => token)
+  let shown = 0
+  tab.watch('sales/*', (entries) => void (shown = entries.length))
+  await expect.poll(() => shown).toBe(1)
+  await device.visit(node, { ...as('bob'), storage })
+  token = as('bob').token
+  await expect.poll(() => shown).toBe(0)
+})
+
+test("a tab that connects before it hears of a drain does not deliver the next user's writes", async () => {
+  const { node, device, storage, tab, line } = await unaware()
+  await (await device.start(undefined, { ...as('bob'), storage })).set('sales/2', 1)
+  line.heal()
+  await expect.poll(() => tab.sync.state.online).toBe(true)
+  await tab.sync.caughtUp()
+  expect((await node.state.list('sales/*')).length).toBe(1)
+  await device.visit(node, { ...as('bob'), storage })
+  expect((await node.state.list('sales/*')).length).toBe(2)
+})
+
+test('a connection adopts nothing from a drained storage that has just passed to the next user', async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  await (await device.visit(node, as('ada', 2))).close()
+  const storage = sharedByTabs(quota)
+  const isEmpty = vi.spyOn(UserStorage.prototype, 'isEmpty').mockImplementationOnce(async () => {
+    await (await tablet({ storage }).start(undefined, as('bob'))).set('sales/2', 1)
+    return false
+  })
+  onTestFinished(() => isEmpty.mockRestore())
+  const { sync } = await device.visit(node, { ...as('ada', 2), storage })
+  await sync.caughtUp()
+  expect((await node.state.list('sales/*')).length).toBe(1)
+  await device.visit(node, { ...as('bob'), storage })
+  expect((await node.state.list('sales/*')).length).toBe(2)
+})
+
+test.for([
+  ['outbox', { landed: true }, true],
+  ['refused', {}, false],
+  ['files', { file: {}, isUnsent: true }, false],
+  ['overruled', { partly: false }, true],
+  ['conflicts', { conflict: '{}' }, true],
+  ['setAside', { lost: null }, true],
+  ['roles', { roles: [] }, true],
+  ['keep', { named: [] }, true],
+  ['copies', { pattern: 'sales/*' }, true],
+] as const)('a row of %s keeps a storage from the next user', async ([kind, row, isRecycled]) => {
+  const open = () => new Storage(system, (begin) => begin(new MemoryEngine()))
+  const stored = new UserStorage(system, 'app', open(), { own: open(), cache: open() })
+  await stored.storage.change(['record', 'outbox', 'refused', 'copies'], async (tables) =>
+    tables[kind].put({ key: kind, ...row } as never),
+  )
+  expect(await stored.isEmpty()).toBe(false)
+  await stored.recycle()
+  expect(await stored.isEmpty()).toBe(isRecycled)
+})
+
+test('a late write stays with its user through the conversion, and their erase frees the key', async () => {
+  const { node, device, tab } = await unaware()
+  await tab.set('sales/2', 1)
+  await tab.close()
+  const keyOf = (byte: number) => ({ encryption: { key: () => new Uint8Array(32).fill(byte) } })
+  const client = await device.visit(node, { ...as('ada', 3), ...keyOf(1) })
+  expect((await node.state.list('sales/*')).length).toBe(2)
+  await client.erase()
+  await device.visit(node, { ...as('bob'), ...keyOf(2) })
+})
+
+test.for([false, true])(
+  'an erase without a token removes a reservation, with allUsers: %s',
+  async (allUsers) => {
+    const { node, quota, device } = await rotated('sales/1')
+    await device.visit(node, as('ada', 2))
+    await (
+      await device.start(undefined, { token: () => undefined })
+    ).erase({ unsent: true, allUsers })
+    expect(quota.rows.filter((row) => /ada\\?"|sales/.test(row))).toEqual([])
+  },
+)

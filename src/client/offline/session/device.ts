@@ -21,6 +21,7 @@ import type { EncryptedDatabases } from './encrypted-databases.ts'
 import {
   authorOf,
   isAbandoned,
+  isDrainedSince,
   isPersonal,
   ownerOf,
   principalOf,
@@ -464,11 +465,11 @@ export class Device implements Users {
   /** Switches to the storage that `choose` selects, once all earlier switches have ended. */
   async #switch(choose: Choice): Promise<void> {
     // Another user may sign in meanwhile, whose token must not be mapped to this user's storage.
-    const user = userOf(this.#host, this.#scope)
+    const [user, holder] = [userOf(this.#host, this.#scope), holderOf(this.#scope)]
     const before = this.#opening.catch(() => undefined)
     this.#current = this.#failure = undefined
     this.#opening = before.then(async (open) =>
-      this.#openChosen(open ?? (await this.#openForToken(user)), user, choose),
+      this.#openChosen(open ?? (await this.#openForToken(user, holder)), user, choose),
     )
     const session = await this.#activate(this.#opening)
     if (session === undefined || session === (await before)) return
@@ -548,8 +549,12 @@ export class Device implements Users {
     if (this.#current !== undefined && !this.#isClosed) this.#host.reconnect()
   }
 
-  async #openForToken(user: StorageUser): Promise<UserSession> {
-    const stored = await this.#storages.select((map) => selectByToken(map, user))
+  async #openForToken(user: StorageUser, holder?: string): Promise<UserSession> {
+    const stored = await this.#storages.select((map) => {
+      // A known user's new token needs no temporary storage, for which a full device has no room.
+      const own = holder && !map[user.key] && map[`h${holder}`]
+      return selectByToken(own ? { ...map, [user.key]: own } : map, user)
+    })
     return this.#open(stored)
   }
 
@@ -557,9 +562,14 @@ export class Device implements Users {
     const { stored } = open
     try {
       const busy = (await stored.writes.outgoing()).writes.length > 0 || open.files.isSending
-      const before = { name: stored.name, busy }
-      const next = await this.#storages.select((map) => choose(map, user, before), stored.name)
-      if (next === stored && !open.isClosed) return open
+      const known = this.#storages.map
+      let isStale = false
+      const next = await this.#storages.select((map) => {
+        // The storage may have the next user's writes by now, while the session still has the former's entries.
+        isStale = isDrainedSince(known, map, stored.name)
+        return choose(map, user, { name: stored.name, busy: busy && !isStale })
+      }, stored.name)
+      if (next === stored && !open.isClosed && !isStale) return open
       const { map } = this.#storages
       // Another tab may have left the storage with work that belongs to the previous user.
       const reserver = reserverOf(map, stored.name)

@@ -129,6 +129,16 @@ export function isAbandoned(storageMap: StorageMap, name: string): boolean {
   return !Object.values(withoutReservation(storageMap, name)).includes(name)
 }
 
+/** True if another tab has moved the token of a temporary storage to its user's own since `known` was read. */
+export function isDrainedSince(known: StorageMap, storageMap: StorageMap, name: string): boolean {
+  const hasMoved = (key: string) =>
+    /^[tj]/.test(key) &&
+    key !== NO_TOKEN &&
+    known[key] === name &&
+    (storageMap[key] ?? name) !== name
+  return !isOwned(known, name) && Object.keys(known).some(hasMoved)
+}
+
 /** Forgets all but the newest 100 access tokens. Only tokens whose database is also listed by user name are removed. */
 function pruned(storageMap: StorageMap): StorageMap {
   const tokens = Object.keys(storageMap).filter(
