@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { FileTransport } from '../../../src/client/files/transport.ts'
 import { selectByPrincipal } from '../../../src/client/offline/session/storage-map.ts'
+import { Storages } from '../../../src/client/offline/session/storages.ts'
 import { UserStorage } from '../../../src/client/offline/session/user-storage.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
@@ -253,12 +254,14 @@ test('a file that a tab adds to a drained storage is hidden from the next user',
 
 test('a tab that changes its user before it hears of a drain shows nothing of the former', async () => {
   let { token } = as('ada', 2)
-  const { tab } = await unaware(() => token)
+  const { quota, tab } = await unaware(() => token)
   let shown = 0
   tab.watch('sales/*', (entries) => void (shown = entries.length))
   await expect.poll(() => shown).toBe(1)
   token = as('bob').token
   await expect.poll(() => shown).toBe(0)
+  // A closing session saves its entries, so the next user needs another storage.
+  await expect.poll(() => quota.rows.join()).toContain('"last":"skerry app 3"')
 })
 
 test('an erase refuses to discard a late write to a drained storage', async () => {
@@ -396,9 +399,38 @@ test.for([false, true])(
   async (allUsers) => {
     const { node, quota, device } = await rotated('sales/1')
     await device.visit(node, as('ada', 2))
-    await (
-      await device.start(undefined, { token: () => undefined })
-    ).erase({ unsent: true, allUsers })
+    await (await device.start()).erase({ unsent: true, allUsers })
     expect(quota.rows.filter((row) => /ada\\?"|sales/.test(row))).toEqual([])
   },
 )
+
+test('a new token keeps the reservation that another tab has just made', async () => {
+  const { node, quota, device } = await rotated('sales/1')
+  await (await device.visit(node, as('ada', 2))).close()
+  const [storage, { held, WebSocket }, line] = [sharedByTabs(quota), stalling(), await lineTo(node)]
+  const tab = tablet({ ...as('ada', 3), storage, WebSocket })
+  const isEmpty = vi.spyOn(UserStorage.prototype, 'isEmpty').mockImplementationOnce(async () => {
+    await (await tab.start()).set('sales/2', 1)
+    await tab.start(line)
+    await expect.poll(() => held).toHaveLength(1)
+    line.cut()
+    return true
+  })
+  onTestFinished(() => isEmpty.mockRestore())
+  await device.visit(node, { ...as('bob'), storage })
+  await device.visit(node, { ...as('ada'), storage })
+  expect((await node.state.list('sales/*')).length).toBe(2)
+})
+
+test('a tab in a temporary storage closes when it hears of an erase', async () => {
+  const { quota, tab, other } = await unaware()
+  vi.restoreAllMocks()
+  await other.erase()
+  const readMap = vi.spyOn(Storages.prototype, 'readMap')
+  onTestFinished(() => readMap.mockRestore())
+  await expect.poll(() => tab.sync.state.lastError?.code).toBe('SKERRY_CLIENT_ERASED')
+  // That could reopen an encrypted database, and so store the erased key again.
+  expect(readMap).not.toHaveBeenCalled()
+  await tab.close()
+  expect(quota.rows.filter((row) => /places|sales/.test(row))).toEqual([])
+})
