@@ -483,6 +483,7 @@ export class Client {
    * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost, or under `strict` the entries of
    * `sync.state.setAside`. The client then stays open, unless they arose during this call.
    * @throws SKERRY_ERASE_INCOMPLETE if data stays because of another user's unsent work; the client is closed
+   * @throws SKERRY_ERASE_USER_UNKNOWN under `strict`, if no node has named the token's user; the client is closed
    * @throws SKERRY_USER_CHANGED, SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
    */
   async erase({

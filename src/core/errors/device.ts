@@ -23,6 +23,11 @@ export const deviceErrors = {
     message: () =>
       "data stays on this device, since it includes another user's unsent writes or files; have them delivered, or erase with that user's token",
   },
+  ERASE_USER_UNKNOWN: {
+    status: 409,
+    message: () =>
+      "no node has named this token's user, so the data of their earlier tokens stays on this device; erase again while connected, or without a token",
+  },
   STORAGE_ENCRYPTED: {
     status: 403,
     message: () => "this device's storage is encrypted; connect with the option encryption",

@@ -60,7 +60,7 @@ test("a write of a token that a node has seen is delivered under its user's next
   expect(await node.state.list('sales/*')).toHaveLength(1)
   await expect.poll(() => client.sync.state.stranded).toEqual([])
   await client.erase()
-  expect(quota.rows.filter((row) => /ada\\?"|sales/.test(row))).toEqual([])
+  expect(quota.rows.filter((row) => /"h?ada\\?"|sales/.test(row))).toEqual([])
 })
 
 test("a refused write that finds no room in its user's storage waits for that user", async () => {
@@ -111,12 +111,26 @@ async function interrupted() {
   return scene
 }
 
-test("an erase covers the writes of the user's other token", async () => {
+test.for([1, 2])("an offline erase with token %i covers the user's other token", async (serial) => {
   const { quota, device } = await interrupted()
-  const client = await device.start(undefined, as('ada'))
+  const client = await device.start(undefined, { ...as('ada', serial), strict: true })
   await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
   await client.erase({ unsent: true })
-  expect(quota.rows.filter((row) => /ada\\?"|sales/.test(row))).toEqual([])
+  expect(quota.rows.filter((row) => /"h?ada\\?"|sales/.test(row))).toEqual([])
+})
+
+test('an erase with a token that no node has seen warns, or fails under strict', async () => {
+  const { quota, device } = await rotated('sales/1')
+  const warn = vi.spyOn(console, 'warn').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  await (await device.start(undefined, as('ada', 2))).erase({ unsent: true })
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('earlier tokens stays'))
+  const eraseAs = async (user: object) =>
+    (await device.start(undefined, { ...user, strict: true })).erase()
+  await expect(eraseAs(as('ada', 2))).rejects.toMatchObject({ code: 'SKERRY_ERASE_USER_UNKNOWN' })
+  // A JWT names its user, no token means all users, and then no user is left.
+  for (const user of [sue, {}, as('ada', 2)]) await eraseAs(user)
+  expect(quota.rows.filter((row) => row.includes('hada'))).toEqual([])
 })
 
 test('a write waits for its user if a node then treats its token as anonymous', async () => {
@@ -295,7 +309,7 @@ test('an erase on a full device removes the name of its only user', async () => 
   const client = await device.visit(node, as('ada', 2))
   quota.bytes = 0
   await client.erase()
-  expect(quota.rows.filter((row) => /ada\\?"/.test(row))).toEqual([])
+  expect(quota.rows.filter((row) => /"h?ada\\?"/.test(row))).toEqual([])
 })
 
 test('new tokens reuse one temporary storage', async () => {
@@ -400,7 +414,7 @@ test.for([false, true])(
     const { node, quota, device } = await rotated('sales/1')
     await device.visit(node, as('ada', 2))
     await (await device.start()).erase({ unsent: true, allUsers })
-    expect(quota.rows.filter((row) => /ada\\?"|sales/.test(row))).toEqual([])
+    expect(quota.rows.filter((row) => /"h?ada\\?"|sales/.test(row))).toEqual([])
   },
 )
 

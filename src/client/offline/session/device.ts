@@ -23,6 +23,7 @@ import {
   isAbandoned,
   isDrainedSince,
   isPersonal,
+  mayBeKnownUser,
   ownerOf,
   principalOf,
   reservedFor,
@@ -364,8 +365,11 @@ export class Device implements Users {
       await session.close()
       const later = this.#storageAfter(session.stored)
       if (erase) {
+        const mayLeaveData =
+          !this.#scope.isGreeted && mayBeKnownUser(this.#storages.map, session.stored.name)
         await this.#eraseFor(session.stored, erase)
         if (later) await this.#eraseFor(later, erase)
+        else if (mayLeaveData) this.#reportUnknownUser()
       } else if (later) {
         const { writes, refused } = await later.writes.outgoing()
         this.unloadedWrites = writes.length + refused.length
@@ -384,8 +388,9 @@ export class Device implements Users {
 
   /** Returns the user's own storage, if the open one is that of their new token and is only being emptied. */
   #storageAfter(open: UserStorage): UserStorage | undefined {
-    const holder = holderOf(this.#scope)
-    const name = holder && this.#storages.map[`h${holder}`]
+    const { map } = this.#storages
+    const holder = holderOf(this.#scope) ?? reserverOf(map, open.name)
+    const name = holder && map[`h${holder}`]
     return name && name !== open.name ? this.#storages.named(name) : undefined
   }
 
@@ -433,6 +438,13 @@ export class Device implements Users {
       }
     }
     if (!isComplete) throw deviceError('ERASE_INCOMPLETE')
+  }
+
+  /** Only warns without `strict`, since the erase is complete if the user is new to this device. */
+  #reportUnknownUser(): void {
+    const error = deviceError('ERASE_USER_UNKNOWN')
+    if (this.#host.strict) throw error
+    this.#host.warn(error.message)
   }
 
   async #eraseAllUsers(): Promise<void> {

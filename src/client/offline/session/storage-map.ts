@@ -67,6 +67,15 @@ export function isPersonal(storageMap: StorageMap, name: string): boolean {
   return Object.entries(storageMap).some(([key, value]) => key[0] === 'j' && value === name)
 }
 
+/** True if this is the storage of an opaque token that may belong to the user of another storage. */
+export function mayBeKnownUser(storageMap: StorageMap, name: string): boolean {
+  return (
+    !authorOf(storageMap, name) &&
+    !storagesOfNobody(storageMap).includes(name) &&
+    Object.values(storageMap).some((other) => ownerOf(storageMap, other))
+  )
+}
+
 /** Lists the storages that were used without a token or as an anonymous visitor, and belong to no named user. */
 export function storagesOfNobody(storageMap: StorageMap): string[] {
   const { h: anonymous, ...named } = storageMap
