@@ -9,6 +9,7 @@ import { UserStorage } from '../../../src/client/offline/session/user-storage.ts
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { system } from '../../../src/client/system.ts'
+import type { Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
@@ -235,10 +236,10 @@ test('a late answer to a delivery stores nothing in a storage that another tab h
 })
 
 /** A tab in the temporary storage that has not heard that another tab, `other`, has drained it. */
-async function unaware(token = () => as('ada', 2).token) {
+async function unaware(token = () => as('ada', 2).token, nodeOfTab?: Server) {
   const scene = await rotated('sales/1')
   const storage = sharedByTabs(scene.quota)
-  const line = await lineTo(scene.node)
+  const line = await lineTo(nodeOfTab ?? scene.node)
   line.cut()
   const tab = await tablet({ storage }).start(line, { token })
   await tab.get('sales/1')
@@ -447,4 +448,51 @@ test('a tab in a temporary storage closes when it hears of an erase', async () =
   expect(readMap).not.toHaveBeenCalled()
   await tab.close()
   expect(quota.rows.filter((row) => /places|sales/.test(row))).toEqual([])
+})
+
+test("a tab that erases before it hears of a drain erases its user's storage, not the next user's", async () => {
+  const { node, quota, device, storage, tab } = await unaware()
+  await (await device.start(undefined, { ...as('bob'), storage })).set('sales/2', 1)
+  await tab.erase({ unsent: true })
+  await device.visit(node, { ...as('bob'), storage })
+  expect((await node.state.list('sales/*')).length).toBe(2)
+  expect(quota.rows.filter((row) => row.includes('hada'))).toEqual([])
+})
+
+test("a tab that has missed its user's erase spares the next user of their storage", async () => {
+  const { node, quota, device } = await interrupted()
+  await (await device.start(undefined, as('ada', 2))).close()
+  const storage = sharedByTabs(quota)
+  const tab = await tablet({ storage }).start(undefined, as('ada', 2))
+  await tab.get('sales/1')
+  const muted = vi.spyOn(BroadcastChannel.prototype, 'postMessage').mockReturnValue()
+  onTestFinished(() => muted.mockRestore())
+  await (await device.start(undefined, { ...as('ada'), storage })).erase({ unsent: true })
+  await (await device.start(undefined, { ...as('bob'), storage })).set('sales/2', 1)
+  await tab.erase({ unsent: true })
+  await device.visit(node, { ...as('bob'), storage })
+  expect((await node.state.list('sales/*')).length).toBe(1)
+})
+
+test("an erase from a temporary storage counts the writes of the user's other ones first", async () => {
+  const { node, device } = await interrupted()
+  await (await device.start(undefined, as('ada', 3))).set('sales/2', 1)
+  const [{ held, WebSocket }, line] = [stalling(), await lineTo(node)]
+  await device.start(line, { ...as('ada', 3), WebSocket })
+  await expect.poll(() => held).toHaveLength(1)
+  line.cut()
+  const client = await device.start(undefined, as('ada', 3))
+  await expect(client.erase()).rejects.toThrow(/\b2\b/)
+})
+
+test("a tab that is greeted as anonymous before it hears of a drain leaves the next user's writes", async () => {
+  const open = await runningNode()
+  const { node, device, storage, tab, line } = await unaware(undefined, open)
+  await (await device.start(undefined, { ...as('bob'), storage })).set('sales/2', 1)
+  line.heal()
+  await expect.poll(() => tab.sync.state.online).toBe(true)
+  await tab.sync.caughtUp()
+  expect((await open.state.list('sales/*')).length).toBe(0)
+  await device.visit(node, { ...as('bob'), storage })
+  expect((await node.state.list('sales/*')).length).toBe(2)
 })

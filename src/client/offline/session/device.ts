@@ -20,8 +20,8 @@ import { eraseAllUsers } from './bare-databases.ts'
 import type { EncryptedDatabases } from './encrypted-databases.ts'
 import {
   authorOf,
+  drainedInto,
   isAbandoned,
-  isDrainedSince,
   isPersonal,
   mayBeKnownUser,
   ownerOf,
@@ -328,13 +328,20 @@ export class Device implements Users {
   /** Counts the current user's undelivered writes and files, and under `strict` their set-aside copies. */
   countUnsent(): Promise<number> {
     return this.withSession(async (session) => {
-      const later = await this.#storageAfter(session.stored)?.storage.read(WRITE_TABLES, unsentIn)
-      const copies = this.#host.strict ? await session.stored.copies.count() : 0
+      const open = session.stored
       const map = await this.#storages.readMap()
-      let reserved = 0
-      for (const name of reservedFor(map, ownerOf(map, session.stored.name)))
-        reserved += await this.#storages.named(name).storage.read(WRITE_TABLES, unsentIn)
-      return (await session.countUnsent()) + (later ?? 0) + reserved + copies
+      const own = this.#storageAfter(open, map) ?? open
+      let count = 0
+      for (const name of new Set([
+        open.name,
+        own.name,
+        ...reservedFor(map, ownerOf(map, own.name)),
+      ])) {
+        const { storage, copies } = this.#storages.named(name)
+        if (name !== open.name) count += await storage.read(WRITE_TABLES, unsentIn)
+        if (this.#host.strict) count += await copies.count()
+      }
+      return (await session.countUnsent()) + count
     })
   }
 
@@ -364,13 +371,8 @@ export class Device implements Users {
       const session = this.#current ?? (await this.withSession((last) => last))
       await session.close()
       const later = this.#storageAfter(session.stored)
-      if (erase) {
-        const mayLeaveData =
-          !this.#scope.isGreeted && mayBeKnownUser(this.#storages.map, session.stored.name)
-        await this.#eraseFor(session.stored, erase)
-        if (later) await this.#eraseFor(later, erase)
-        else if (mayLeaveData) this.#reportUnknownUser()
-      } else if (later) {
+      if (erase) await this.#eraseUser(session.stored, erase)
+      else if (later) {
         const { writes, refused } = await later.writes.outgoing()
         this.unloadedWrites = writes.length + refused.length
       }
@@ -387,9 +389,12 @@ export class Device implements Users {
   }
 
   /** Returns the user's own storage, if the open one is that of their new token and is only being emptied. */
-  #storageAfter(open: UserStorage): UserStorage | undefined {
-    const { map } = this.#storages
-    const holder = holderOf(this.#scope) ?? reserverOf(map, open.name)
+  #storageAfter(open: UserStorage, map = this.#storages.map): UserStorage | undefined {
+    const known = this.#storages.map
+    const moved = drainedInto(known, map, open.name)
+    // A newer reservation may be that of the storage's next user.
+    const holder =
+      holderOf(this.#scope) ?? (moved ? ownerOf(map, moved) : reserverOf(known, open.name))
     const name = holder && map[`h${holder}`]
     return name && name !== open.name ? this.#storages.named(name) : undefined
   }
@@ -414,6 +419,23 @@ export class Device implements Users {
       call.reject(clientError('USER_CHANGED'))
     }
     return true
+  }
+
+  /** Erases the open storage and its user's own. Another tab may have given either to the next user. */
+  async #eraseUser(open: UserStorage, options: EraseOptions): Promise<void> {
+    const [known, map] = [this.#storages.map, await this.#storages.readMap()]
+    const later = this.#storageAfter(open, map)
+    // A drained storage that is still reserved for this user is erased with their own.
+    const isLeft =
+      later && drainedInto(known, map, open.name) && Object.values(map).includes(open.name)
+    if (!isLeft) await this.#eraseFor(open, options)
+    if (later) await this.#eraseFor(later, options)
+    else if (
+      !this.#scope.isGreeted &&
+      !reserverOf(known, open.name) &&
+      mayBeKnownUser(known, open.name)
+    )
+      this.#reportUnknownUser()
   }
 
   /**
@@ -578,8 +600,9 @@ export class Device implements Users {
       let isStale = false
       const next = await this.#storages.select((map) => {
         // The storage may have the next user's writes by now, while the session still has the former's entries.
-        isStale = isDrainedSince(known, map, stored.name)
-        return choose(map, user, { name: stored.name, busy: busy && !isStale })
+        const moved = drainedInto(known, map, stored.name)
+        isStale = moved !== undefined
+        return choose(map, user, { name: moved ?? stored.name, busy: busy && !isStale })
       }, stored.name)
       if (next === stored && !open.isClosed && !isStale) return open
       const { map } = this.#storages

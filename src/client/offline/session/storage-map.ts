@@ -138,14 +138,19 @@ export function isAbandoned(storageMap: StorageMap, name: string): boolean {
   return !Object.values(withoutReservation(storageMap, name)).includes(name)
 }
 
-/** True if another tab has moved the token of a temporary storage to its user's own since `known` was read. */
-export function isDrainedSince(known: StorageMap, storageMap: StorageMap, name: string): boolean {
+/** Returns the storage to which another tab has moved the token of a temporary one since `known` was read. */
+export function drainedInto(
+  known: StorageMap,
+  storageMap: StorageMap,
+  name: string,
+): string | undefined {
   const hasMoved = (key: string) =>
     /^[tj]/.test(key) &&
     key !== NO_TOKEN &&
     known[key] === name &&
     (storageMap[key] ?? name) !== name
-  return !isOwned(known, name) && Object.keys(known).some(hasMoved)
+  const key = isOwned(known, name) ? undefined : Object.keys(known).find(hasMoved)
+  return key && storageMap[key]
 }
 
 /** Forgets all but the newest 100 access tokens. Only tokens whose database is also listed by user name are removed. */
