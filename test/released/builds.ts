@@ -18,7 +18,11 @@ export const RELEASES = [
   '26987e77',
   'f2f22282',
   '5e9ff9c4',
+  '4de540a1',
 ] as const
+
+/** A release from 0.2.0 on. */
+export type LaterRelease = Exclude<(typeof RELEASES)[number], (typeof FIRST_RELEASES)[number]>
 
 /** The builds lie among the packages, where they find their dependencies. */
 const folder = fileURLToPath(new URL('../../node_modules/skerry-released', import.meta.url))
@@ -26,7 +30,7 @@ const folder = fileURLToPath(new URL('../../node_modules/skerry-released', impor
 /** Unpacks the bundled builds; vitest does so before each run. */
 export default function unpackReleases(): void {
   mkdirSync(folder, { recursive: true })
-  for (const parent of ['.', 'd35538e8', '26987e77', 'f2f22282', '5e9ff9c4']) {
+  for (const parent of ['.', 'd35538e8', '26987e77', 'f2f22282', '5e9ff9c4', '4de540a1']) {
     const archive = fileURLToPath(new URL(`${parent}/builds.tar.gz`, import.meta.url))
     execFileSync('tar', ['xzf', archive, '-C', folder])
   }
@@ -38,9 +42,7 @@ export async function releasedBuild(commit: (typeof RELEASES)[number] = '2a2224f
 }
 
 /** Loads `skerry/client` of a release from 0.2.0 on. */
-export async function releasedClient(
-  commit: 'af1b43ed' | 'd35538e8' | '26987e77' | 'f2f22282' | '5e9ff9c4' = 'af1b43ed',
-) {
+export async function releasedClient(commit: LaterRelease = 'af1b43ed') {
   return (await import(`${folder}/client-${commit}.mjs`)) as typeof client
 }
 
@@ -49,12 +51,14 @@ export async function releasedRedis(commit: (typeof RELEASES)[number]) {
   return (await import(`${folder}/redis-${commit}.mjs`)) as typeof redis
 }
 
-/** Loads `skerry/postgres` of 0.2.0, the first release that has it, or of 0.4.0 or 0.5.0. */
-export async function releasedPostgres(commit: 'd35538e8' | 'f2f22282' | '5e9ff9c4' = 'd35538e8') {
+/** Loads `skerry/postgres` of 0.2.0, the first release that has it, or of one from 0.4.0 on. */
+export async function releasedPostgres(
+  commit: 'd35538e8' | 'f2f22282' | '5e9ff9c4' | '4de540a1' = 'd35538e8',
+) {
   return (await import(`${folder}/postgres-${commit}.mjs`)) as typeof postgres
 }
 
-/** Loads `skerry/cluster` of 0.2.0 or 0.5.0. */
-export async function releasedCluster(commit: 'd35538e8' | '5e9ff9c4' = 'd35538e8') {
+/** Loads `skerry/cluster` of 0.2.0, or of a release from 0.5.0 on. */
+export async function releasedCluster(commit: 'd35538e8' | '5e9ff9c4' | '4de540a1' = 'd35538e8') {
   return (await import(`${folder}/cluster-${commit}.mjs`)) as typeof cluster
 }

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gunzipSync } from 'node:zlib'
 import { scratchDir } from '../cli/command.ts'
+import type { LaterRelease } from './builds.ts'
 
 const fixture = (name: string) => fileURLToPath(new URL(name, import.meta.url))
 
@@ -35,8 +36,8 @@ export function expected(name: string, folder = ''): Promise<string> {
 
 /** A copy of a folder that a release wrote, such as a data directory or a client's storage. By default in format 4. */
 export async function countingDirectory(
-  name: 'data' | 'backup' | 'till' | 'phones' | 'people' | 'fleet' | 'tablets',
-  commit: 'af1b43ed' | 'd35538e8' | '26987e77' | 'f2f22282' | '5e9ff9c4' = 'af1b43ed',
+  name: 'data' | 'backup' | 'till' | 'phones' | 'people' | 'fleet' | 'tablets' | 'devices',
+  commit: LaterRelease = 'af1b43ed',
 ): Promise<string> {
   const parent = scratchDir()
   await promisify(execFile)('tar', ['xzf', fixture(`${commit}/${name}.tar.gz`), '-C', parent])

@@ -16,6 +16,7 @@ for (const file of [
   '26987e77/surface.json',
   'f2f22282/surface.json',
   '5e9ff9c4/surface.json',
+  '4de540a1/surface.json',
 ]) {
   const offered = JSON.parse(read(`test/released/${file}`)) as typeof surface
   for (const [kind, names] of Object.entries(offered))

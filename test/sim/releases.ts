@@ -26,6 +26,7 @@ const EXPORTS: Readonly<Record<(typeof RELEASES)[number], string>> = {
   '26987e77': '',
   f2f22282: '',
   '5e9ff9c4': '',
+  '4de540a1': '',
 }
 
 /** The options of the office, and of its shops that run this version. */
