@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Deferred } from '../../src/core/deferred.ts'
 import { sleep } from '../../src/core/sleep.ts'
@@ -179,4 +180,49 @@ test('the finding of a stuck batch names its range, and blames no single event',
   expect(finding.says).toContain(`a batch of 3 events, from ${key(0)} to ${key(2)}`)
   expect(finding.advice).toContain('batchSize: 1')
   expect(finding.command).toBeUndefined()
+})
+
+test.each<[string, (signal: AbortSignal) => Promise<unknown>, string[]]>([
+  ['its reason', (signal) => once(signal, 'abort').then(() => signal.throwIfAborted()), []],
+  ['an AbortError of Node', (signal) => once(new EventTarget(), 'answer', { signal }), []],
+  [
+    'another error',
+    (signal) => once(signal, 'abort').then(() => Promise.reject(new Error('down'))),
+    ['down'],
+  ],
+])('a handler that the signal ends with %s gets its event again', async (_, wait, reported) => {
+  const { coordinator, pass } = await withEvents()
+  const errors: string[] = []
+  coordinator.on('error', ({ message }) => errors.push(message))
+  const consumer = coordinator.consume(
+    'c',
+    ({ event }): unknown => event === 1 && wait(consumer.signal),
+  )
+  await pass()
+  expect(consumer.signal.aborted).toBe(false)
+  await Promise.all([consumer.close(), pass()])
+  expect(errors).toEqual(reported)
+
+  const handled: unknown[] = []
+  coordinator.consume('c', ({ event }) => handled.push(event))
+  await pass()
+  expect(handled).toEqual([1, 2])
+})
+
+test("the stop of a node aborts its consumers' signals before it waits for them", async () => {
+  const server = await runningNode({
+    cluster: { name: 'one', leaseMs: LONG_LEASE_MS, handoverTimeoutMs: 3_600_000 },
+    events: { ...PATIENT_EVENTS, replicationFactor: 1 },
+  })
+  await server.joined()
+  await server.events.put(generateKey(), 'bill')
+  const began = new Deferred<void>()
+  const consumer = server.events.consume('c', (): unknown => {
+    began.resolve()
+    return once(new EventTarget(), 'answer', { signal: consumer.signal })
+  })
+  await began.promise
+  await server.close()
+  await consumer.ended
+  expect(consumer.signal.aborted).toBe(true)
 })

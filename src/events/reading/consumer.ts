@@ -136,6 +136,17 @@ export class Consumer {
   }
 
   /**
+   * Aborts as soon as the consumer or its node begins to stop. Pass it to what the handler waits for, so that the stop
+   * need not wait. If the handler then throws, its events are delivered again at the next start.
+   *
+   * @example
+   * const consumer = events.consume('billing', ({ key }) => bill(key, { signal: consumer.signal }))
+   */
+  get signal(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  /**
    * Stops the consumer once the current event or batch is handled. A later consumer with the same name
    * resumes from there. If the handler itself awaits this, it does not wait for that handler.
    */
@@ -288,6 +299,7 @@ export class Consumer {
         await this.#progress.add(keys, counted)
         break
       } catch (error) {
+        if (this.#stop.hasCaused(error)) break
         this.#host.failed(error)
         if (++current.failures === STUCK_FAILURES) this.#host.stuck(this.name, first, error)
         await sleep(env, backoffMs(current.failures, env.random()), this.#closing.signal)

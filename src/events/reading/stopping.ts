@@ -23,6 +23,13 @@ export class ConsumerStop {
     return this.#tracker ? this.#tracker.run(handle) : handle()
   }
 
+  /** Returns true for the error of a call that the signal aborted. `fetch` throws its reason, and Node's modules wrap it. */
+  hasCaused(error: unknown): boolean {
+    const { signal } = this.controller
+    const cause = error instanceof Error ? error.cause : undefined
+    return signal.aborted && [error, cause].includes(signal.reason)
+  }
+
   /** Resolves to true once the handler awaits the caller, or to false when `end` settles or the checks run out. */
   async isAwaitedByHandler(end: Promise<unknown>): Promise<boolean> {
     const ended = new AbortController()
