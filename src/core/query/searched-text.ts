@@ -1,5 +1,6 @@
+import { joined } from './joining.ts'
 import { normalised } from './spelling.ts'
-import { isInsideWord, joined, spaced } from './tokenizer.ts'
+import { isInsideWord, spaced } from './tokenizer.ts'
 
 /** Only so much of a text is split into words, which bounds time and memory. The rest is searched as by `contains`. */
 export const MAX_ANALYSED_CHARACTERS = 65_536

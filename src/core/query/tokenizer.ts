@@ -54,9 +54,13 @@ export function spaced(text: string): string {
   return ` ${text.replace(SIGN, ' ')} `
 }
 
-/** Joins the parts of words such as `wi-fi`. May leave the punctuation of a text that has no such word. */
-export function joined(text: string): string {
-  return PUNCTUATION_BEFORE_LETTER.test(text) ? text.replace(PUNCTUATION, '') : text
+/** False only if the text has no word such as `wi-fi`. */
+export function hasInnerPunctuation(text: string): boolean {
+  return PUNCTUATION_BEFORE_LETTER.test(text)
+}
+
+export function withoutPunctuation(text: string): string {
+  return text.replace(PUNCTUATION, '')
 }
 
 /** True if the offset lies between two characters of one word. */
