@@ -319,10 +319,11 @@ export class Client {
    * were deleted, use {@link Client.batch}, whose results have `deleted`.
    * @throws ClientError
    */
-  async delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome> {
+  delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome>
+  async delete(pattern: string, options?: WriteOptions, array?: unknown): Promise<WriteOutcome> {
     if (typeof options === 'function')
       throw clientError('CLIENT_OPTION_INVALID', 'options', "use 'where', not a function")
-    this.#report(deleteMistake(pattern, options))
+    this.#report(deleteMistake(pattern, options, array))
     return (await this.#write({ op: 'delete', path: pattern }, options)).outcome
   }
 

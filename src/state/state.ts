@@ -248,10 +248,15 @@ export class State extends Queries {
   }
 
   /** Deletes the entry at a path, or all matches of a glob in one atomic step. Returns the number deleted. */
-  async delete(pattern: string, options: WriteOptions & Matching = {}): Promise<number> {
+  delete(pattern: string, options?: WriteOptions & Matching): Promise<number>
+  async delete(
+    pattern: string,
+    options: WriteOptions & Matching = {},
+    array?: unknown,
+  ): Promise<number> {
     if (typeof options === 'function')
       throw skerryError('CONDITION_INVALID', "a function selects nothing; use 'where'")
-    reportMistake(deleteMistake(pattern, options), this.parts.doubt)
+    reportMistake(deleteMistake(pattern, options, array), this.parts.doubt)
     const result = await this.#write({ op: 'delete', path: pattern }, options)
     return 'deleted' in result ? result.deleted : 0
   }

@@ -254,8 +254,10 @@ export class ValueState {
    * @throws SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED, SKERRY_WRITE_FAILED, SKERRY_RANGE_INVALID
    * @example await state.delete('todos/*', { where: { done: true } })
    */
-  delete(pattern: string, options: WriteOptions & Matching = {}): Promise<number> {
-    return this.text.delete(pattern, snapshotOf(options))
+  delete(pattern: string, options?: WriteOptions & Matching): Promise<number>
+  delete(pattern: string, options: WriteOptions & Matching = {}, ...rest: []): Promise<number> {
+    // The further arguments tell `deleteMistake` of a call by `map`.
+    return this.text.delete(pattern, snapshotOf(options), ...rest)
   }
 
   /**

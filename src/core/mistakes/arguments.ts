@@ -17,14 +17,22 @@ export function dateMistake(patch: unknown): Mistake | undefined {
   return undefined
 }
 
-/** Finds options of a delete that are meant to narrow it, but don't. */
-export function deleteMistake(pattern: unknown, options: unknown = {}): Mistake | undefined {
+/**
+ * Finds options of a delete that are meant to narrow it, but don't.
+ * @param array the call's third argument. From `map` or `forEach`, it shows that `options` is an index, and no id.
+ */
+export function deleteMistake(
+  pattern: unknown,
+  options: unknown = {},
+  array?: unknown,
+): Mistake | undefined {
   const isBulk = isGlob(String(pattern))
   const type = Object.prototype.toString.call(options)
   if (type !== '[object Object]') {
+    const isIndex = Array.isArray(array) && array[options as number] === pattern
     return {
       message: "a delete ignores options that are no object; put an id in the path, or use 'where'",
-      isCertain: isBulk && / (Number|BigInt|Array|Set|Map|Promise)]/.test(type),
+      isCertain: isBulk && !isIndex && / (Number|BigInt|Array|Set|Map|Promise)]/.test(type),
     }
   }
   return isBulk && isObject(options) && 'where' in options && options['where'] === undefined

@@ -68,7 +68,9 @@ function indexMistake(changes: object, array: readonly unknown[]): Mistake | und
     message:
       'a patch with indexes as keys replaces the whole array by an object; send the whole array, ' +
       'or keep the items of a checklist in an object by id: { items: { oil: { done: true } } }',
-    isCertain: fields.every(([name, change]) => isRecord(change) && isRecord(fieldAt(array, name))),
+    isCertain:
+      fields.every(([name, change]) => isRecord(change) && isRecord(fieldAt(array, name))) &&
+      losesField({ ...array }, changes),
   }
 }
 
