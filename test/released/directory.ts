@@ -48,3 +48,10 @@ export async function countingDirectory(
 export async function unzipped(name: string): Promise<string> {
   return gunzipSync(await readFile(fixture(name))).toString()
 }
+
+/** A folder with the type declarations of a release. */
+export async function releasedTypes(commit: '4de540a1'): Promise<string> {
+  const folder = scratchDir()
+  await promisify(execFile)('tar', ['xzf', fixture(`${commit}/types.tar.gz`), '-C', folder])
+  return folder
+}
