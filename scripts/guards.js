@@ -48,6 +48,25 @@ export const GUARDS = {
       'test/features/users/revocation.test.ts',
     ],
   },
+  claims: {
+    files: ['src/server/tokens/claims.ts'],
+    tests: ['test/server/tokens/claims.test.ts'],
+  },
+  teams: {
+    files: ['src/server/tokens/teams.ts'],
+    tests: ['test/server/tokens/{teams,claims}.test.ts', 'test/client/teams.test.ts'],
+  },
+  identity: {
+    files: ['src/client/identity.ts'],
+    tests: [
+      'test/client/{identity,user-change}.test.ts',
+      'test/client/offline/{token-rotation,sign-out}.test.ts',
+    ],
+  },
+  postponed: {
+    files: ['src/sync/stream/postponed.ts'],
+    tests: ['test/sync/postponed.test.ts'],
+  },
   users: {
     files: [
       'src/features/users/server/{passwords,removals,signer}.ts',

@@ -2,6 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { ClientOptions } from '../../src/client.ts'
 import { MemoryEngine } from '../../src/client/offline/storage/engine.ts'
 import { fileStore } from '../../src/client/stores.ts'
+import { Deferred } from '../../src/core/deferred.ts'
 import { entry, pass, scriptedClient, snapshot } from './scripted.ts'
 
 await import('../../src/client/files/transfers.ts')
@@ -468,4 +469,44 @@ test("a return to an earlier user's opaque token ends the present user without a
   track(client.refreshUser())
   await pass()
   expect(sue.state).toBe('ended')
+})
+
+test("a write made while the storage opens stays its user's, although the next user's token comes first", async () => {
+  const warn = vi.spyOn(console, 'warn').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  const engines = new Map<string, MemoryEngine>()
+  let [token, opened] = ['ada-1', Promise.resolve()]
+  const storage = async (name: string) => {
+    await opened
+    return engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+  }
+  const start = () => scriptedClient({ offline: true, token: () => token, storage })
+  const deliveredAs = async (
+    principal: string,
+    { client, socket }: Awaited<ReturnType<typeof start>>,
+  ) => {
+    await pass(1000)
+    await socket().greet({ principal })
+    await pass(500)
+    const writes = socket()
+      .all('deliver')
+      .flatMap(({ data }) => data as { path: string }[])
+    await socket().end()
+    await Promise.all([client.close(), pass(10_000)])
+    return writes.map(({ path }) => path)
+  }
+  await deliveredAs('ada', await start())
+
+  const slowDisk = new Deferred<void>()
+  opened = slowDisk.promise
+  const till = await start()
+  track(till.client.set('sales/1', 1))
+  token = 'bob-1'
+  track(till.client.refreshUser())
+  await pass()
+  slowDisk.resolve()
+  expect(await deliveredAs('bob', till)).toEqual([])
+
+  token = 'ada-1'
+  expect(await deliveredAs('ada', await start())).toEqual(['sales/1'])
 })

@@ -85,6 +85,8 @@ export async function scriptedClient(options: ClientOptions = {}, urls = ['127.0
   }
   const client = connect(urls, { WebSocket, ...options })
   onTestFinished(async () => {
+    // The test has closed this client and started another, whose cleanup came first.
+    if (!vi.isFakeTimers()) return
     await Promise.all([client.close(), pass(5000)])
     random.mockRestore()
     vi.useRealTimers()

@@ -16,3 +16,13 @@ test('the acknowledgement of a version does not cover a later version of its pat
   postponed.acknowledged(second)
   expect(postponed.lacks('a', 2)).toBe(false)
 })
+
+test('a version that is written while an earlier one is sent stays queued, and holds the checkpoint', () => {
+  const postponed = new PostponedEntries()
+  postponed.add('a', 1)
+  postponed.add('a', 2)
+  postponed.drop('a', 1)
+  expect([postponed.next, postponed.isEmpty]).toEqual([['a', 2], false])
+  postponed.drop('a', 2)
+  expect(postponed.isEmpty).toBe(true)
+})
