@@ -22,4 +22,11 @@ jobs:
           persist-credentials: false
       # The checkout belongs to the runner's user, not to root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # The tests against Go's pivot fetch and build it.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
       - run: npm ci && npm run test:soak
+        env:
+          REQUIRE_GO: '1'

@@ -7,8 +7,11 @@ import { fileURLToPath } from 'node:url'
 const MODULE = 'github.com/benitogf/pivot'
 const SOURCE = fileURLToPath(new URL('./go', import.meta.url))
 
+/** Set where Go was installed for these tests, so that a failed build does not pass as a skip. */
+export const IS_GO_REQUIRED = process.env['REQUIRE_GO'] === '1'
+
 /** How long fetching and building one version may take in all. */
-const BUILD_LIMIT_MS = 60_000
+const BUILD_LIMIT_MS = IS_GO_REQUIRED ? 280_000 : 60_000
 
 /** The program in `go/`, built against one version of pivot; or why it could not be. */
 export type GoProgram =

@@ -3,7 +3,7 @@ import type { Server } from '../../../../src/index.ts'
 import { runningNode } from '../../../server/running.ts'
 import { Gate } from './gate.ts'
 import { bundledProgram } from '../../../support/programs.ts'
-import { goProgram } from './go-program.ts'
+import { goProgram, IS_GO_REQUIRED } from './go-program.ts'
 import { Peer } from './peer.ts'
 
 // The same scenarios with each kind of peer, each in a process of its own: Skerry by the pivot protocol alone,
@@ -105,6 +105,7 @@ for (const kind of KINDS) {
   describe(kind.name, { timeout: TEST_LIMIT_MS }, () => {
     beforeEach((context) => {
       const why = kind.version && goProgram(kind.version).why
+      if (why && IS_GO_REQUIRED) throw new Error(why)
       if (why) context.skip(`the Go module can't be built here: ${why}`)
     }, TEST_LIMIT_MS)
     for (const role of ROLES) describe(`as ${role.role}`, () => scenarios(kind, role))
