@@ -10,6 +10,8 @@ const SOAK = 'test/**/*.soak.test.ts'
 /** Each tier runs these, with more seeds than the one before. */
 const SEEDS = 'test/**/*.seeds.test.ts'
 
+const SETUP_FILES = ['./test/support/properties.ts']
+
 const GLOBAL_SETUP = [
   './scripts/programs.js',
   './test/support/outside-calls.ts',
@@ -39,7 +41,7 @@ const everyRun: TestUserConfig = {
   include: ['test/**/*.test.ts'],
   reporters: ['minimal', './test/support/reporter.ts'],
   globalSetup: GLOBAL_SETUP,
-  setupFiles: ['./test/support/properties.ts'],
+  setupFiles: SETUP_FILES,
   provide: { tier: 'short' },
   allowOnly: false,
   sequence: { sequencer: SeedsFirst },
@@ -75,6 +77,7 @@ const laterTiers: TestUserConfig = {
 const modes: Record<string, TestUserConfig> = {
   short: {
     exclude: [LONG, SOAK],
+    setupFiles: [...SETUP_FILES, './test/support/cpu-time.ts'],
     globalSetup: ['./test/support/install.ts', ...GLOBAL_SETUP, './test/support/memory-disk.ts'],
   },
   long: { ...laterTiers, include: [LONG, SEEDS], provide: { tier: 'long' } },

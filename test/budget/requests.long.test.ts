@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { skipWithoutAddress } from '../support/free-port.ts'
 import { CappedNode, members, PATIENCE, scaled } from './node.ts'
 import { many } from './shapes.ts'
 
@@ -96,7 +97,7 @@ test('a long patch of a name that an entry repeats very often is refused', PATIE
   }
 })
 
-test.each([
+test.for<[string, number, (at: number) => string]>([
   [
     'long lists of values',
     2,
@@ -106,7 +107,8 @@ test.each([
 ])(
   'watches of %s are refused before they exhaust the heap',
   PATIENCE,
-  async (_, sockets, pathOf) => {
+  async ([, sockets, pathOf], context) => {
+    await skipWithoutAddress(context, '127.0.0.2')
     const node = await CappedNode.scaled()
     let [answered, refused] = [0, 0]
     for (let opened = 0; opened < sockets && refused === 0;) {

@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import { transformSync } from 'esbuild'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { run } from '../cli/command.ts'
-import { freePort } from '../support/free-port.ts'
+import { freePort, skipWithoutAddress } from '../support/free-port.ts'
 import { root } from '../repo/sources.ts'
 import { type Block, blocks } from './blocks.ts'
 
@@ -72,7 +72,8 @@ test('each program compiles under tsc --strict, and has a test below', async () 
   await compiled
 }, 300_000)
 
-test('the program for alldata copies an event to both peers, and takes theirs', async () => {
+test('the program for alldata copies an event to both peers, and takes theirs', async (context) => {
+  await skipWithoutAddress(context, '127.0.0.3')
   const [port, peerPort] = [await freePort(), await freePort()]
   const got: Record<string, unknown> = {}
   for (const host of ['127.0.0.2', '127.0.0.3']) {

@@ -101,6 +101,7 @@ function isEntry(path: string): boolean {
     /^test\/.*\/pages\//.test(path) || // bundled for a browser by a test
     path === 'test/dashboard/picture.ts' || // npm run picture
     /^test\/operation\/day\./.test(path) || // npm run day
+    path === 'test/support/cpu-time.ts' || // named in vitest.config.ts
     path === 'test/support/install.ts' || // named in vitest.config.ts
     path === 'test/support/memory-disk.ts' || // named in vitest.config.ts
     path === 'test/support/reporter.ts' || // named in vitest.config.ts

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, SkerryError, type ServerOptions } from '../../src/index.ts'
 import { resolveOptions } from '../../src/assembly/options.ts'
+import { skipWithoutAddress } from '../support/free-port.ts'
 import { runningNode } from './running.ts'
 
 async function directory(): Promise<string> {
@@ -89,9 +90,10 @@ test('an invalid node id is refused, and the data directory is unlocked again', 
   await server.close()
 })
 
-test.each(['127.0.0.2', '::1', 'localhost'])(
+test.for(['127.0.0.2', '::1', 'localhost'])(
   'listening on the loopback address %s needs no extra option',
-  async (host) => {
+  async (host, context) => {
+    await skipWithoutAddress(context, host)
     const { url } = await runningNode({ host })
     expect((await fetch(`${url}/healthz`)).status).toBe(200)
   },

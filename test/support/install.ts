@@ -8,5 +8,12 @@ export default function install(): void {
     if (why !== undefined) console.warn(why)
   }
   const why = whyNoPostgres()
-  if (why !== undefined && process.env['CI']) throw new Error(why)
+  if (why === undefined) return
+  console.warn(why)
+  if (!process.env['CI']) return
+  // Vitest would report a thrown error as "No test files found", and lose its message.
+  console.error(
+    'With CI set, the tests need PostgreSQL. Install it, or unset CI to skip its tests.',
+  )
+  process.exit(1)
 }

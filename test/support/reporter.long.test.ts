@@ -30,19 +30,37 @@ async function runTests(files: Record<string, string>): Promise<{ code: unknown;
   })
 }
 
-test('skipped tests are named with their reason, before the closing line', async () => {
+test('skipped tests are grouped by their reason, before the closing line', async () => {
   const { code, end } = await runTests({
     'one.test.js': `
       test('holds', () => expect(1).toBe(1))
       test('needs Redis', ({ skip }) => skip('Redis is not installed'))
+      test('needs it too', ({ skip }) => skip('Redis is not installed'))
       test.skip('is silent', () => {})
     `,
+    'two.test.js': `test('reads', ({ skip }) => skip('Redis is not installed'))`,
   })
   expect(code).toBe(0)
+  expect(end.slice(-6)).toEqual([
+    'SKIPPED 3: Redis is not installed',
+    '  one.test.js > needs Redis (and 1 more)',
+    '  two.test.js > reads',
+    'SKIPPED 1: NO REASON GIVEN',
+    '  one.test.js > is silent',
+    '1 passed, 0 failed, 4 skipped',
+  ])
+})
+
+test('a file over the budget of CPU time is listed, and does not fail', async () => {
+  const using = (seconds: number) => `
+    import ${JSON.stringify(here('cpu-time.ts'))}
+    test('works', () => { process.cpuUsage = () => ({ user: ${seconds}e6, system: 1e6 }) })`
+  const { code, end } = await runTests({ 'quick.test.js': using(1), 'slow.test.js': using(8) })
+  expect(code).toBe(0)
   expect(end.slice(-3)).toEqual([
-    'SKIPPED one.test.js > needs Redis: Redis is not installed',
-    'SKIPPED one.test.js > is silent: NO REASON GIVEN',
-    '1 passed, 0 failed, 2 skipped',
+    expect.stringContaining('Over the budget'),
+    '    9 s  slow.test.js',
+    '2 passed, 0 failed, 0 skipped',
   ])
 })
 

@@ -1,13 +1,22 @@
 import { writeSync } from 'node:fs'
-import type { Reporter, SerializedError, TestModule, TestSpecification } from 'vitest/node'
+import type {
+  Reporter,
+  SerializedError,
+  TestCase,
+  TestModule,
+  TestSpecification,
+} from 'vitest/node'
 import { outsideCalls } from './outside-calls.ts'
 
 /** The number of lines of progress, and the fewest files of a run that shows any. */
 const PROGRESS_LINES = 10
 const SLOWEST_FILES = 5
 
+/** The CPU time above which a file of `npm test` is listed. Machines differ, so it fails no run. */
+const SHORT_BUDGET_MS = 3000
+
 /**
- * Shows the progress, names the slowest files and every skipped test with its reason, and ends the run with the
+ * Shows the progress, names the slowest files and the skipped tests by their reasons, and ends the run with the
  * closing line `N passed, N failed, N skipped`, alone on the last line.
  *
  * A file that could not be loaded, a hook that broke and an error that no test caught count as
@@ -38,6 +47,7 @@ export default class ClosingLine implements Reporter {
     const lines = closingLines(modules, unhandledErrors.length + outside.length)
     for (const address of outside) lines.unshift(`CALLED ${address}, which no test has set up`)
     if (reason === 'interrupted') lines.unshift('INTERRUPTED: not every test ran')
+    lines.unshift(...overBudget(modules))
     if (modules.length > SLOWEST_FILES) lines.unshift('The slowest files:', ...slowest(modules))
     lines.unshift(`The tests took ${Math.round(process.uptime())} s`)
     // The other reporters write at the end of the run too; at exit, nothing comes after this.
@@ -46,16 +56,26 @@ export default class ClosingLine implements Reporter {
 }
 
 function slowest(modules: readonly TestModule[]): string[] {
+  return timeLines(modules, (module) => module.diagnostic().duration).slice(0, SLOWEST_FILES)
+}
+
+function overBudget(modules: readonly TestModule[]): string[] {
+  const cpuMsOf = (module: TestModule) => module.meta().cpuMs ?? 0
+  const over = modules.filter((module) => cpuMsOf(module) > SHORT_BUDGET_MS)
+  const heading = `Over the budget of ${SHORT_BUDGET_MS / 1000} s of CPU time (see test/README.md):`
+  return over.length === 0 ? [] : [heading, ...timeLines(over, cpuMsOf)]
+}
+
+function timeLines(modules: readonly TestModule[], msOf: (module: TestModule) => number): string[] {
   return modules
-    .map((module) => ({ name: module.relativeModuleId, ms: module.diagnostic().duration }))
+    .map((module) => ({ name: module.relativeModuleId, ms: msOf(module) }))
     .sort((one, other) => other.ms - one.ms)
-    .slice(0, SLOWEST_FILES)
     .map(({ name, ms }) => `${String(Math.round(ms / 1000)).padStart(5)} s  ${name}`)
 }
 
 function closingLines(modules: readonly TestModule[], unhandled: number): string[] {
   const count = { passed: 0, failed: unhandled, skipped: 0 }
-  const skips: string[] = []
+  const skips = new Map<string, TestCase[]>()
   for (const module of modules) {
     count.failed += brokenOutsideTests(module)
     for (const test of module.children.allTests()) {
@@ -65,11 +85,24 @@ function closingLines(modules: readonly TestModule[], unhandled: number): string
       if (result.state !== 'skipped') continue
       // `-t NAME` skips all others.
       if (result.note === undefined && module.project.globalConfig.testNamePattern) continue
-      const name = `${module.relativeModuleId} > ${test.fullName}`
-      skips.push(`SKIPPED ${name}: ${result.note ?? 'NO REASON GIVEN'}`)
+      const reason = result.note ?? 'NO REASON GIVEN'
+      skips.set(reason, [...(skips.get(reason) ?? []), test])
     }
   }
-  return [...skips, `${count.passed} passed, ${count.failed} failed, ${count.skipped} skipped`]
+  return [
+    ...[...skips].flatMap(skipLines),
+    `${count.passed} passed, ${count.failed} failed, ${count.skipped} skipped`,
+  ]
+}
+
+/** Gives a reason once, and one line for each file. */
+function skipLines([reason, tests]: [string, TestCase[]]): string[] {
+  const files = [...new Set(tests.map(({ module }) => module))].map((file) => {
+    const [first, ...others] = tests.filter(({ module }) => module === file)
+    const more = others.length > 0 ? ` (and ${others.length} more)` : ''
+    return `  ${file.relativeModuleId} > ${first!.fullName}${more}`
+  })
+  return [`SKIPPED ${tests.length}: ${reason}`, ...files.sort()]
 }
 
 /** Errors of the file and of its suites, which belong to no single test. */
