@@ -1,10 +1,6 @@
-import { execFile, execFileSync } from 'node:child_process'
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
-import { promisify } from 'node:util'
-import { gunzipSync } from 'node:zlib'
-import { generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { expect, test } from 'vitest'
 import { encryptionTo } from '../../src/server/backup/age.ts'
 import {
@@ -12,40 +8,11 @@ import {
   restingBackup,
   writeEncryptedBackup,
 } from '../../src/server/backup/backup.ts'
-import { connected } from '../client/connected.ts'
-import { blocks, isNamed } from '../guides/blocks.ts'
 import { markersIn } from '../support/markers.ts'
-import { whyMissing } from '../support/packages.ts'
-import { root } from '../repo/sources.ts'
 import { runningNode } from '../server/running.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'
-
-const noAge = whyMissing('age')
-const MARKERS = ['marker-of-the-path', 'marker-of-the-entry', 'marker-of-the-photo']
-const PATH = `visits/${MARKERS[0]}`
-const HARDWARE_KEY = 'age1tag1qd06wyswn52382css8x6rv9r72uq4l7a40stzh8gymafalqzu2tny9rxvga'
-const FILE = 'records.msgpack.gz.age'
-
-async function keyPair() {
-  const [secret, file] = [await generateX25519Identity(), `${scratchDir()}/backup.key`]
-  writeFileSync(file, `# a comment\r\n${secret}\r\n`)
-  return { secret, file, recipient: await identityToRecipient(secret) }
-}
-
-async function office() {
-  const data = scratchDir()
-  const node = await runningNode({ id: 'office', memory: false, data })
-  const client = connected(node.url)
-  const photo = await client.files.put(new Blob([MARKERS[2]!.repeat(50), randomBytes(200_000)]))
-  await client.set(PATH, { text: MARKERS[1], photo })
-  const backUp = async (recipients: string[], dir = scratchDir(), ...more: string[]) => {
-    const flags = recipients.flatMap((recipient) => ['--encrypt-to', recipient])
-    const result = await run(['backup', dir, '--url', node.url, ...flags, ...more])
-    return { ...result, ...(JSON.parse(result.stdout || '{}') as { dir: string }) }
-  }
-  return { node, data, photo, backUp }
-}
+import { FILE, MARKERS, PATH, keyPair, office } from './encrypted-office.ts'
 
 test('a backup hides entries, paths and photos only with --encrypt-to, and each recipient restores it', async () => {
   const [{ backUp, photo }, keys] = [await office(), [await keyPair(), await keyPair()]]
@@ -59,24 +26,6 @@ test('a backup hides entries, paths and photos only with --encrypt-to, and each 
     const { url } = await runningNode({ id: 'office', memory: false, data })
     expect(await (await fetch(`${url}/_skerry/files/${PATH}`)).text()).toContain(MARKERS[2])
   }
-})
-
-test("the manual's commands work, and the program age opens the file", async (context) => {
-  if (noAge) context.skip(noAge)
-  const [{ node }, cwd] = [await office(), scratchDir()]
-  const { code } = blocks.find((block) =>
-    isNamed(block, ['docs/operate/backup.md', '--encrypt-to', '']),
-  )!
-  const script = `skerry() { "${process.execPath}" "${root}/dist/src/cli/main.js" "$@"; }\n${code}`
-  await promisify(execFile)('bash', ['-ec', script], {
-    cwd,
-    env: { ...process.env, SKERRY_URL: node.url },
-  })
-  expect(markersIn(`${cwd}/restored`, MARKERS)).toEqual(MARKERS)
-  const records = gunzipSync(
-    execFileSync('age', ['-d', '-i', 'backup.key', `encrypted/${FILE}`], { cwd }),
-  )
-  expect(MARKERS.filter((marker) => records.includes(marker))).toEqual(MARKERS)
 })
 
 test('a wrong identity or a cut file restores nothing, and the error says which it is', async () => {
@@ -149,29 +98,6 @@ test('an identity file may be in UTF-16, and may also list a hardware key', asyn
   expect(stderr).toBe('')
   writeFileSync(file, `\ufeff# created\r\nAGE-PLUGIN-YUBIKEY-1QQ\r\n${secret}\r\n`, 'utf16le')
   expect((await run(['restore', dir, '--data', scratchDir(), '--identity', file])).code).toBe(0)
-})
-
-test('a backup to a hardware key warns, and restores after the command that the warning gives', async (context) => {
-  if (noAge) context.skip(noAge)
-  const [{ node, backUp }, key, data] = [await office(), await keyPair(), scratchDir()]
-  const earlier = await backUp([])
-  await node.state.set('visits/2', {})
-  const { dir, stderr } = await backUp([HARDWARE_KEY, key.recipient])
-  const restore = () => run(['restore', dir, '--data', data])
-  const [command] = /age -d [^']+/.exec(stderr)!
-  expect((await restore()).stderr).toContain(command)
-
-  execFileSync('sh', ['-c', command.replace('KEY_FILE', key.file)], { cwd: dir })
-  const file = `${dir}/records.msgpack.gz`
-  const whole = readFileSync(file)
-  for (const wrong of ['', whole.subarray(0, -1), readFileSync(file.replace(dir, earlier.dir))]) {
-    writeFileSync(file, wrong)
-    expect((await restore()).stderr).toContain("this backup can't be used")
-    expect(readdirSync(data)).toEqual([])
-  }
-  writeFileSync(file, whole)
-  expect((await restore()).code).toBe(0)
-  expect(markersIn(data, MARKERS)).toEqual(MARKERS)
 })
 
 test('decrypted records of another node are refused, although their number fits', async () => {

@@ -1,61 +1,12 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { addArticles, article } from '../../../bench/lib/articles.ts'
-import type { Client, ListOptions } from '../../../src/client.ts'
 import { HashTree } from '../../../src/core/hash-tree.ts'
-import type { Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
-import { releasedBuild, RELEASES } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
-import { connected, untilOnline } from '../connected.ts'
-import { dataOf, lineTo, tablet } from './tablet.ts'
-
-const keep = ['articles/*']
-
-const QUERIES: ListOptions[] = [
-  {},
-  { where: { barcode: article(7).barcode } },
-  { where: { name: { contains: 'cafe no. 1' } }, orderBy: 'name', collate: 'de', limit: 5 },
-  { where: { cents: { in: [1, 101] } }, orderBy: '$updated' },
-]
-
-async function expectSameAnswers(client: Client, { state }: Server): Promise<void> {
-  for (const query of QUERIES) {
-    const found = await client.list('articles/*', query)
-    expect([found.source, found.complete]).toEqual(['device', true])
-    expect(await state.list('articles/*', query)).toMatchObject(found)
-  }
-}
-
-test('a synced glob loads in pages, resumes after a disconnect, and then fetches only what differs', async () => {
-  const node = await runningNode()
-  await addArticles(node, 3000)
-  const [line, device] = [await lineTo(node), tablet({ keep })]
-  const first = await device.start(line)
-  for await (const { loading } of first.sync.watch()) {
-    if (loading && loading.loaded > 2000) break
-  }
-  line.cut()
-  const { bytes } = device.line
-  expect(first.sync.state).toMatchObject({ complete: false, loading: { total: 3000 } })
-  expect((await (await device.start()).list('articles/*')).complete).toBe(false)
-  expect((await device.visit(node)).sync.state).toMatchObject({
-    complete: true,
-    loading: undefined,
-  })
-  expect(device.line.bytes).toBeLessThan(bytes / 2)
-
-  await device.start()
-  for (let n = 0; n < 5; n++) {
-    await node.state.patch(`articles/${n}`, { cents: 1 })
-    await node.state.delete(`articles/${100 + n}`)
-  }
-  const rule = { waitFor: [], expired: 0n, keys: ['**'], linked: false }
-  expect(await node.store.collect(rule)).toBe(5)
-  await device.visit(node)
-  expect(device.line.bytes).toBeLessThan(10_000)
-  await expectSameAnswers(await device.start(), node)
-})
+import { connected } from '../connected.ts'
+import { dataOf, tablet } from './tablet.ts'
+import { expectSameAnswers, keep } from './keep-scene.ts'
 
 test('watches and indexes of a synced glob follow changes and large deletes, over one subscription', async () => {
   const node = await runningNode()
@@ -153,20 +104,6 @@ test('a user lists, watches and syncs what the token may read, and loses it with
   expect([dataOf(left), left.complete]).toEqual([{ ada: { n: 1 } }, true])
   await expect(away.get('jobs/crew/crew')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
   await expect(device.visit(await nodeFor('other'))).rejects.toMatchObject({ status: 403 })
-})
-
-test.each(RELEASES)('a glob is synced from a node of %s too', async (commit) => {
-  const node = await (await releasedBuild(commit)).createServer({ memory: true, port: 0 })
-  await node.listen()
-  const ask = (method: string, id: string) =>
-    fetch(`${node.url}/articles/${id}`, { method, body: '{}' })
-  for (const id of 'ab') await ask('POST', id)
-  const client = await tablet({ keep }).visit(node)
-  await ask('DELETE', 'a')
-  await expect.poll(() => client.get('articles/a')).toBeNull()
-  await node.close()
-  await untilOnline(client, false)
-  expect(dataOf(await client.list('articles/*'))).toEqual({ b: {} })
 })
 
 test('the hashes stay those that other releases compute', () => {

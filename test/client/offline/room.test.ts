@@ -1,43 +1,13 @@
-import { rmSync, writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { Client } from '../../../src/client.ts'
 import { FileStore } from '../../../src/client/offline/files/file-store.ts'
 import { Replica } from '../../../src/client/offline/replica/replica.ts'
 import { system } from '../../../src/client/system.ts'
-import { smallDisk } from '../../faults/small-disk.ts'
 import { arrives, outcome, PATIENT, photo, stored, tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { Quota } from './quota.ts'
 import { tablet } from './tablet.ts'
-
-const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
-const KEEP = ['articles/*']
-
-const files = (client: Client) => expect.poll(() => client.sync.state.files, PATIENT)
-
-/** A node with five articles that have pictures, and five notes. */
-async function shop(options = {}, size = 3000) {
-  const node = await runningNode(options)
-  for (let n = 0; n < 5; n++) {
-    await stored(node, `articles/${n}`, size)
-    await node.state.patch(`articles/${n}`, { text: 'a'.repeat(size) })
-    await node.state.set(`notes/${n}`, 'n'.repeat(size))
-  }
-  return node
-}
-
-/** Sells until the device refuses. Returns the sales, and each thing that gave way in its order. */
-async function sellUntilFull(client: Client, size = 1000) {
-  const [sales, gaveWay] = [[] as string[], new Set<string>()]
-  for (;;) {
-    const sale = await client.push('sales/*', 's'.repeat(size)).catch((error: Error) => error)
-    if (sale instanceof Error) expect(sale).toMatchObject(FAILED)
-    for (const what of client.sync.state.noRoomFor) gaveWay.add(what)
-    if (sale instanceof Error) return { sales, gaveWay: [...gaveWay] }
-    sales.push(sale.path)
-  }
-}
+import { FAILED, KEEP, files, sellUntilFull, shop } from './room-scene.ts'
 
 test('files, cached entries and synced entries are evicted for writes in that order, and are fetched again', async () => {
   const [node, quota] = [await shop(), new Quota(70_000)]
@@ -203,26 +173,3 @@ test('a write that waits for room is not overtaken, and one that never fits fail
   ])
   expect(await client.get('cart')).toMatchObject({ data: 'c' })
 })
-
-test(
-  'on a disk that another program has filled, files and entries are evicted',
-  PATIENT,
-  async (context) => {
-    const directory = smallDisk(6) ?? context.skip('no file system can be mounted')
-    const node = await shop({}, 250_000)
-    const device = tablet({ keep: KEEP, directory })
-    await files(await device.visit(node)).toMatchObject({ missing: 0 })
-    const client = await device.start()
-    await client.get('articles/1')
-    expect(() => writeFileSync(`${directory}/foreign`, Buffer.alloc(6 << 20))).toThrow('ENOSPC')
-    const { sales, gaveWay } = await sellUntilFull(client, 100_000)
-    expect(gaveWay).toEqual(['files', 'entries', 'keep'])
-    expect(sales.length).toBeGreaterThan(25)
-    const back = await device.start(node)
-    await expect.poll(() => back.sync.state, PATIENT).toMatchObject({ online: true, pending: 0 })
-    expect(await node.state.keys('sales/*')).toEqual(sales)
-    rmSync(`${directory}/foreign`)
-    await back.sync.caughtUp()
-    expect(back.sync.state.complete).toBe(true)
-  },
-)

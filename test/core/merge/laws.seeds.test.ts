@@ -18,7 +18,7 @@ import { PATH, type Shop, shop, Till } from './shop.ts'
 // Random histories of four stores and a client that wanders between them. Time stands still, so that timestamps
 // collide.
 
-const RUNS = runCount(20, { long: 30, soak: 200 })
+const RUNS = runCount(8, { long: 30, soak: 200 })
 const NODES = ['n0', 'n1', 'n2', 'n3']
 const FIRST = '{ "a": 1, "left": 40, "b": "x" }'
 const { hash } = new VirtualEnv()

@@ -1,18 +1,12 @@
-import { rmSync, statSync, writeFileSync } from 'node:fs'
+import { statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { createServer, type Feature, type Server, type ServerOptions } from '../../../src/index.ts'
+import { createServer, type Feature, type ServerOptions } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { Line } from '../files/line.ts'
 import { onDisk, PATIENT, stored, tokenOf } from '../files/scene.ts'
-
-const WELL = 'All is well. All 2 nodes are linked and in step.\n'
-
-const ask = ({ url }: Server, ...args: string[]) =>
-  run([...args, '--url', url, '--token', tokenOf('operator')])
-const check = async (node: Server) => (await ask(node, 'status', '--check')).stdout
-const says = (node: Server, text: string) => expect.poll(() => check(node), PATIENT).toContain(text)
+import { WELL, ask, check, says } from './asking.ts'
 
 function fileOf(text: string): string {
   const file = join(scratchDir(), 'file')
@@ -146,26 +140,6 @@ test('retire waits for an unsent file, and then succeeds', PATIENT, async () => 
   expect(await ask(office, 'retire', 'shop')).toMatchObject({ code: 0 })
   expect(statSync(join(data, 'files', file.$file)).size).toBe(2_000_000)
 })
-
-test.for(['FILE_TOO_LARGE', 'FILE_FAILED'])(
-  'a file that fails with %s is a finding until nothing refers to it',
-  PATIENT,
-  async (code) => {
-    const office = await onDisk({ id: 'office', maxFileBytes: 1000 })
-    const data = scratchDir()
-    const before = await onDisk({ id: 'shop', data, leader: 'http://127.0.0.1:9' })
-    const { $file } = await stored(before, 'checks/1', code === 'FILE_FAILED' ? 10 : 1001)
-    await before.close()
-    if (code === 'FILE_FAILED') rmSync(join(data, 'files', $file))
-    const shop = await onDisk({ id: 'shop', data, leader: office.url })
-    await says(office, `shop has 1 file that its leader does not get: SKERRY_${code} at checks/1.`)
-    expect((await ask(office, 'retire', 'shop')).stdout).toMatch(
-      /only copy of 1 file.*Waiting does not help/,
-    )
-    await shop.state.delete('checks/1')
-    await says(office, WELL)
-  },
-)
 
 test(
   'retire fails for a node with unshared entries, and for an unknown node',

@@ -1,10 +1,9 @@
 import { expect, test } from 'vitest'
-import { decodeFrame } from '../../../../src/sim/frames.ts'
 import { MemoryEngine } from '../../../../src/store/memory.ts'
 import { diagnoseSync } from '../../../../src/sync/findings.ts'
 import { FEATURES } from '../../../../src/sync/protocol/messages.ts'
 import { disk } from '../../absence.ts'
-import { alone, entry, many } from '../../alone.ts'
+import { alone, entry } from '../../alone.ts'
 import { Chain, directions, restored } from '../../chain.ts'
 import { Loop, type LoopNode, loopNode, put } from '../../loop.ts'
 
@@ -98,32 +97,6 @@ test("a recovery lists and skips the follower's own write, and a drop clears the
   expect([await chain.shown(chain.office), chain.surplus]).toEqual([BACKED_UP, 1])
   await sync.recover({ from: 'shop', drop: true })
   await expectEverywhere(chain, BACKED_UP)
-})
-
-test('one recovery fetches more entries than a report lists, also after a disconnect', async () => {
-  const chain = await Chain.open()
-  const entries = many(11_000, (n) => entry(`prices/${n}`, '1', 'office'))
-  await chain.office.store.merge(entries, { peer: '' }).then(() => chain.pass())
-  await chain.startOffice(new MemoryEngine())
-  expect(chain.surplus).toBe(11_003)
-  const plan = await chain.office.sync.recover({ from: 'shop', dryRun: true })
-  expect([plan.counts.added, plan.changes.length]).toEqual([11_003, 10_000])
-
-  let requests = 0
-  chain.loop.watcher = (frame) => {
-    if (decodeFrame(frame).message.kind === 'recover' && ++requests === 12)
-      void chain.shop.sync.stop()
-  }
-  await expect(chain.office.sync.recover({ from: 'shop' })).rejects.toMatchObject({
-    code: 'SKERRY_LINK_CLOSED',
-  })
-  await chain.startShop(chain.shop.engine.copy())
-  await chain.office.sync.recover({ from: 'shop' })
-  await chain.pass()
-  expect([(await chain.office.store.list('prices/*')).entries.length, chain.surplus]).toEqual([
-    11_003,
-    undefined,
-  ])
 })
 
 test('a node that recovers from its follower reports to its own leader, which recovers in turn', async () => {
