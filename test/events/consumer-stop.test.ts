@@ -193,7 +193,7 @@ test.each<[string, (signal: AbortSignal) => Promise<unknown>, string[]]>([
 ])('a handler that the signal ends with %s gets its event again', async (_, wait, reported) => {
   const { coordinator, pass } = await withEvents()
   const errors: string[] = []
-  coordinator.on('error', ({ message }) => errors.push(message))
+  coordinator.on('error', (error) => errors.push((error as Error).message))
   const consumer = coordinator.consume(
     'c',
     ({ event }): unknown => event === 1 && wait(consumer.signal),
