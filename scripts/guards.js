@@ -105,7 +105,7 @@ export const GUARDS = {
     tests: ['test/state/reverter.test.ts', 'test/server/history/revert.test.ts'],
   },
   backups: {
-    files: ['src/cli/admin/{rotation,unfinished-backups}.ts'],
+    files: ['src/server/backup/{rotation,unfinished-backups}.ts'],
     tests: ['test/cli/{rotation,encrypted-backup}.test.ts'],
   },
   encryption: {

@@ -79,7 +79,7 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
   }
   const encryption = await encryptionOf(flags)
   const { gapsIn } = await import('../../server/backup/backup.ts')
-  const { datedName, removeIfEmpty, rotate } = await import('./rotation.ts')
+  const { datedName, removeIfEmpty, rotate } = await import('../../server/backup/rotation.ts')
   const name = datedName(new Date())
   const dir = keep === undefined ? target : join(target, name)
   const progress = new Progress('records copied so far', undefined)
@@ -145,7 +145,8 @@ async function encryptionOf(flags: BackupFlags): Promise<BackupEncryption | unde
 
 /** Writes the folder of a run with `--keep`. Cleans up after interrupted runs first, since it may need their space. */
 async function writeDated(dir: string, write: () => Promise<AnyManifest>): Promise<AnyManifest> {
-  const { removeInterrupted, whileLocked } = await import('./unfinished-backups.ts')
+  const { removeInterrupted, whileLocked } =
+    await import('../../server/backup/unfinished-backups.ts')
   try {
     const unfinished = await removeInterrupted(dirname(dir))
     if (unfinished.length > 0)

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { MANIFEST_FILE, RECORDS_FILES } from '../../server/backup/backup.ts'
+import { MANIFEST_FILE, RECORDS_FILES } from './backup.ts'
 import { LOCK, makePrivateDirectory } from '../../store/sqlite/files.ts'
 import { lockDirectory } from '../../store/sqlite/lock.ts'
 import { datedFolders, removeIfEmpty } from './rotation.ts'

@@ -1,11 +1,6 @@
 import { readdir, readFile, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import {
-  type AnyManifest,
-  gapsIn,
-  MANIFEST_FILE,
-  RECORDS_FILES,
-} from '../../server/backup/backup.ts'
+import { type AnyManifest, gapsIn, MANIFEST_FILE, RECORDS_FILES } from './backup.ts'
 import { LOCK } from '../../store/sqlite/files.ts'
 
 const NAME = /^skerry-\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z$/
