@@ -109,6 +109,8 @@ const BACKED_UP = {
   receipts: 'applied/',
   /** The position of each webhook in the feed. */
   webhook: 'webhook/',
+  /** The sequence number up to which versions keep the `webhook-id` of release 0.6.0. */
+  legacyWebhookIds: 'legacy webhook ids',
   /** The trial of each setting. */
   trial: 'trial/',
   /** The digest of the token file of the server that runs the links. */

@@ -1,4 +1,4 @@
-import { type Entry, fingerprint, type Hash, timestampOf } from '../../core/entry.ts'
+import { type Entry, timestampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import { pathJson } from '../../core/path.ts'
 import type { TextChange } from '../../state/feed/feed.ts'
@@ -24,7 +24,7 @@ export class ResponseError extends Error {
 }
 
 /** Formats a change as Standard Webhooks recommends. Its data is not parsed, which would round large numbers. */
-export function messageFor({ entry, isDeferred }: TextChange, hash: Hash): Message {
+export function messageFor({ entry, isDeferred }: TextChange, id: string): Message {
   const type = entry.data === null ? 'entry.deleted' : 'entry.updated'
   // eslint-disable-next-line no-restricted-globals -- formats a given time, and reads no clock
   const timestamp = new Date(writtenMs(entry)).toISOString()
@@ -32,7 +32,7 @@ export function messageFor({ entry, isDeferred }: TextChange, hash: Hash): Messa
   if (entry.data !== null) fields.push(`"data":${entry.data}`)
   if (isDeferred) fields.push('"deferred":true')
   return {
-    id: `msg_${fingerprint(entry, hash).slice(0, 32)}`,
+    id,
     body: `{"type":"${type}","timestamp":"${timestamp}","data":{${fields.join()}}}`,
   }
 }

@@ -11,6 +11,7 @@ import { serial } from '../../core/serial.ts'
 import { sleep } from '../../core/sleep.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { ChangeFeed, PageRequest, TextChange } from '../../state/feed/feed.ts'
+import type { IdOf, MessageIds } from './ids.ts'
 import type { WebhookMemory } from './memory.ts'
 import { messageFor, ResponseError, type Send, writtenMs } from './message.ts'
 import type { Position, StoredPosition } from './position.ts'
@@ -39,6 +40,7 @@ export interface WebhookParts {
   readonly query: Query
   readonly send: Send
   readonly stored: StoredPosition
+  readonly ids: MessageIds
   readonly feed: ChangeFeed
   readonly memory: WebhookMemory
   readonly env: Env
@@ -196,16 +198,22 @@ export class Webhook {
   async #sendNext(signal: AbortSignal, reserved = 0): Promise<number | undefined> {
     await this.#saveProgress()
     const position = await this.#load()
+    const idOf = await this.#parts.ids.forFeed(position.path)
     const page = await this.#pageAfter(position, signal, this.#failure || reserved ? 0 : IDLE_MS)
     if (page === undefined) return undefined
     this.#logHints()
     const needed = this.#parts.memory.neededFor(page.changes)
     if (needed > reserved) return needed
-    await this.#sendBatch(position, page, signal)
+    await this.#sendBatch(position, page, idOf, signal)
     return undefined
   }
 
-  async #sendBatch(position: Position, page: FeedAnswer<TextChange>, signal: AbortSignal) {
+  async #sendBatch(
+    position: Position,
+    page: FeedAnswer<TextChange>,
+    idOf: IdOf,
+    signal: AbortSignal,
+  ) {
     const { env, send, query } = this.#parts
     const untilMs = env.monotonicMs() + BATCH_MS
     let { cursor } = position
@@ -214,7 +222,7 @@ export class Webhook {
         if (signal.aborted) return
         const retired = change.entry.data && retiredFieldIn(change.entry, query.members)
         if (retired) throw new Error(`its 'where' names the retired field '${retired}'`)
-        await send(messageFor(change, env.hash), signal).catch((error: unknown) => {
+        await send(messageFor(change, idOf(change)), signal).catch((error: unknown) => {
           if (!signal.aborted) this.#stuck = pendingOf(change)
           throw error
         })

@@ -2,6 +2,7 @@ import { FairSemaphore } from '../../../src/core/fair-semaphore.ts'
 import { WebhookMemory } from '../../../src/features/webhooks/memory.ts'
 import { Query } from '../../../src/core/query/query.ts'
 import type { Where } from '../../../src/core/query/options.ts'
+import { MessageIds } from '../../../src/features/webhooks/ids.ts'
 import { StoredPosition } from '../../../src/features/webhooks/position.ts'
 import { findingsOf } from '../../../src/features/webhooks/status.ts'
 import { Webhook } from '../../../src/features/webhooks/webhook.ts'
@@ -48,10 +49,12 @@ export class SimulatedNode {
     this.store = await env.pass(LocalStore.open(this.disk, env, {}))
     this.state = new State({ store: this.store, env })
     if (prepare) await env.pass(prepare())
+    const ids = new MessageIds(this.store, env)
+    await env.pass(ids.open())
     const stored = new StoredPosition(this.store, this.name, path)
     await env.pass(stored.open(from, [this.name, ...this.otherNames]))
     this.hook = new Webhook({
-      ...{ name: this.name, host: 'books.example', path, stored, env, feed: this.state.feed },
+      ...{ name: this.name, host: 'books.example', path, stored, ids, env, feed: this.state.feed },
       query: new Query({ where }, invalid),
       memory: this.memory,
       warn: (fields) => this.warnings.push(fields),

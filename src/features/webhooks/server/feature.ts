@@ -6,6 +6,7 @@ import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
 import { invalid } from '../../../server/options/kinds.ts'
 import type { ChangeFeed } from '../../../state/feed/feed.ts'
+import { MessageIds } from '../ids.ts'
 import { WebhookMemory } from '../memory.ts'
 import { StoredPosition } from '../position.ts'
 import { findingsOf, undelivered, type WebhookStatus } from '../status.ts'
@@ -18,6 +19,8 @@ import type { WebhookOptions } from './table.ts'
 export async function webhooksFeature(context: NodeContext): Promise<BuiltInFeature> {
   const { store, options, metrics } = context
   const configured = Object.entries(options.webhooks).map((hook) => partsOf(...hook, context))
+  const ids = new MessageIds(store, context.env)
+  if (configured.length > 0) await ids.open()
   for (const { stored, from } of configured) await stored.open(from, Object.keys(options.webhooks))
   const hooks = new Map<string, Webhook>()
   const each = <T>(call: (hook: Webhook) => T) => Array.from(hooks.values(), call)
@@ -33,7 +36,7 @@ export async function webhooksFeature(context: NodeContext): Promise<BuiltInFeat
     setup({ state }) {
       const memory = new WebhookMemory(context.accessControl.capacity.answers)
       for (const parts of configured)
-        hooks.set(parts.name, new Webhook({ ...parts, memory, feed: state.text.feed }))
+        hooks.set(parts.name, new Webhook({ ...parts, ids, memory, feed: state.text.feed }))
     },
     async start({ state }) {
       // A program's own store may expect the links as the only listener of `lead`.
