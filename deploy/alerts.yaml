@@ -141,6 +141,18 @@ groups:
           summary: '{{ or $labels.peer $labels.instance }} needs attention: {{ $labels.kind }}.'
           description: '`skerry status --check` says what it is, and what to do.'
 
+      # Without a schedule, it takes repeated backups, so that a single one before an upgrade raises no alert.
+      - alert: SkerryBackupOld
+        expr: |
+          skerry_backup_age_seconds > 2 * skerry_backup_interval_seconds + 120
+            or (skerry_backup_age_seconds > 2 * 86400 and resets(skerry_backup_age_seconds[30d]) > 1
+              unless skerry_backup_interval_seconds)
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.instance }} has had no backup for {{ $value | humanizeDuration }}.'
+          description: With the option backup, `skerry status` names the cause. Otherwise check the timer that runs `skerry backup`.
+
       - alert: SkerryWebhookFailing
         expr: skerry_findings{from="", kind="webhook"}
         for: 1m

@@ -105,8 +105,8 @@ export const GUARDS = {
     tests: ['test/state/reverter.test.ts', 'test/server/history/revert.test.ts'],
   },
   backups: {
-    files: ['src/server/backup/{rotation,unfinished-backups}.ts'],
-    tests: ['test/cli/{rotation,encrypted-backup}.test.ts'],
+    files: ['src/server/backup/{rotation,unfinished-backups,users}.ts'],
+    tests: ['test/cli/{rotation,encrypted-backup}.test.ts', 'test/server/backup/users.test.ts'],
   },
   encryption: {
     files: [

@@ -13,6 +13,7 @@ import { FolderVolume } from '../store/folder-volume.ts'
 import { FILES } from '../store/volume.ts'
 import { stepsOf } from '../store/items.ts'
 import { LocalStore } from '../store/local.ts'
+import { RECORD } from '../store/records.ts'
 import { openForCopy } from '../store/sqlite.ts'
 import { makePrivateDirectory } from '../store/sqlite/files.ts'
 import type { StoreEngine } from '../store/store-engine.ts'
@@ -27,6 +28,12 @@ import {
   markRestored,
   RECORDS_FILE,
 } from '../server/backup/backup.ts'
+import {
+  assertNoUserFiles,
+  createUserFiles,
+  readFromBackup,
+  type UserFiles,
+} from '../server/backup/users.ts'
 import { assertVacant, directoryOf, STORE, STORES } from '../store/backup/directory.ts'
 import { lockDirectory } from '../store/sqlite/lock.ts'
 
@@ -47,16 +54,25 @@ export async function restoreBackup(
   return (await restoreNode(dir, data, progress)).manifest as BackupManifest
 }
 
+interface RestoreOptions {
+  /** The file with the secret key of an encrypted backup. */
+  readonly identity?: string
+  /** The token file to create from the backup's users. */
+  readonly tokenFile?: string
+}
+
 /** Restores as {@link restoreBackup} does, and also reports whether other nodes may follow the restored one. */
 export async function restoreNode(
   dir: string,
   data: string,
   progress: BackupProgress,
-  identityFile?: string,
+  { identity, tokenFile }: RestoreOptions = {},
 ): Promise<{ manifest: AnyManifest; hasFollowers: boolean }> {
   const manifest = await readManifest(dir)
   await assertVacant(data)
-  const { file, decrypt } = await recordsFileOf(dir, manifest, identityFile)
+  const { file, decrypt } = await recordsFileOf(dir, manifest, identity)
+  const users =
+    tokenFile === undefined ? undefined : await usersFor(tokenFile, dir, manifest, decrypt)
   const isThere = await readdir(data).then(
     () => true,
     () => false,
@@ -76,7 +92,8 @@ export async function restoreNode(
     try {
       // A node may have been started there meanwhile.
       await assertVacant(data)
-      await commitMove(data)
+      const commit = () => commitMove(data)
+      await (users ? createUserFiles(tokenFile!, users, commit) : commit())
       await finishMove(data)
     } finally {
       unlock()
@@ -90,13 +107,30 @@ export async function restoreNode(
   }
 }
 
+/** Reads the users of a backup, and checks that they can be restored to `tokenFile`. */
+function usersFor(
+  tokenFile: string,
+  dir: string,
+  { users, format }: AnyManifest,
+  decrypt: ByteTransform | undefined,
+): Promise<UserFiles> {
+  if (users === undefined) {
+    const why =
+      'this backup has no users, so nothing was restored. Name a scheduled backup that was taken with withUsers, or leave out --token-file'
+    throw skerryError('OPTION_INVALID', '--token-file', tokenFile, why)
+  }
+  assertNoUserFiles(tokenFile)
+  return readFromBackup(dir, users, format === 3 ? (decrypt ?? 'by hand') : undefined)
+}
+
 /** Picks the file to restore from, and verifies it against the manifest. */
 async function recordsFileOf(
   dir: string,
   manifest: AnyManifest,
   identityFile: string | undefined,
-): Promise<{ file: string; decrypt: ByteTransform }> {
-  let [name, decrypt]: [string, ByteTransform] = [RECORDS_FILE, (bytes) => bytes]
+): Promise<{ file: string; decrypt: ByteTransform | undefined }> {
+  let name = RECORDS_FILE
+  let decrypt: ByteTransform | undefined
   if (manifest.format === 3) {
     const canDecrypt = identityFile !== undefined && existsSync(join(dir, ENCRYPTED_FILE))
     // The manifest has no hash of what `age -d` writes. The checksums of gzip and of each frame detect damage.
@@ -136,6 +170,8 @@ async function restoreRecords(
     }
     const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
     const { hasFollowers } = await markRestored(store, Date.parse(manifest.taken))
+    if (store.beganEmpty && !manifest.beforeEmptyStart)
+      await store.saveNotes([{ name: RECORD.restoredWithoutEntries, value: Uint8Array.of(1) }])
     for (const plugin of plugins) await plugin.restored?.(engines)
     await store.close()
     if (manifest.format === 3 && (records !== manifest.records || store.nodeId !== manifest.node))
@@ -149,7 +185,10 @@ async function restoreRecords(
   }
 }
 
-async function* piecesIn(file: string, decrypt: ByteTransform): AsyncGenerator<BackupPiece> {
+async function* piecesIn(
+  file: string,
+  decrypt: ByteTransform = (bytes) => bytes,
+): AsyncGenerator<BackupPiece> {
   const stored = createReadStream(file)
   // An error of either stream surfaces in the iteration below.
   const bytes = pipeline(decrypt(stored), createGunzip(), () => stored.destroy())
@@ -174,7 +213,7 @@ export async function readManifest(dir: string): Promise<AnyManifest> {
   } catch (error) {
     const why =
       (error as NodeJS.ErrnoException).code === 'ENOENT'
-        ? `'${dir}' has no ${MANIFEST_FILE}, so it is no finished backup; after backup --keep, name one of the dated folders`
+        ? `'${dir}' has no ${MANIFEST_FILE}, so it is no finished backup; after backup --keep or a schedule, name one of the dated folders`
         : `${MANIFEST_FILE}: ${messageOf(error)}`
     throw skerryErrorFrom(error, 'BACKUP_INVALID', why)
   }

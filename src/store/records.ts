@@ -139,8 +139,10 @@ const BACKED_UP = {
   pivotRemoved: 'pivot/removed/',
 } as const
 
-/** A backup has these records too, and a restore adds them for the peers that it finds. */
+/** A backup has these records too, and a restore adds them. */
 const ADDED_BY_RESTORE = {
+  /** Set if the backup had no entries, so that the restored node does not count as having begun empty. */
+  restoredWithoutEntries: 'restored without entries',
   /** The backup's time, for each pushing follower that has not linked since the restore. */
   backupTime: 'restored to/',
   /** The time of each peer's last link before the backup. */

@@ -3,11 +3,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { basename } from 'node:path'
 import { expect, test } from 'vitest'
 import { encryptionTo } from '../../src/server/backup/age.ts'
-import {
-  MANIFEST_FILE,
-  restingBackup,
-  writeEncryptedBackup,
-} from '../../src/server/backup/backup.ts'
+import { MANIFEST_FILE, restingBackup, writeAnyBackup } from '../../src/server/backup/backup.ts'
 import { markersIn } from '../support/markers.ts'
 import { runningNode } from '../server/running.ts'
 import { scratchDir } from './command.ts'
@@ -68,7 +64,7 @@ test('a bad recipient or a stream that ends early leaves no file', async () => {
       if (piece.length > 100_000) return
     }
   }
-  const written = writeEncryptedBackup(dir, cut(), () => undefined, encryptionTo([key.recipient]))
+  const written = writeAnyBackup(dir, cut(), { encryption: encryptionTo([key.recipient]) })
   await expect(written).rejects.toMatchObject({ code: 'SKERRY_BACKUP_INVALID' })
   expect(readdirSync(dir)).toEqual([])
 })

@@ -58,6 +58,7 @@ export const RUN_ELSEWHERE = [
 
 /** Blocks that no test runs as printed, and why. Their `skerry` commands are parsed all the same. */
 export const NOT_RUN = [
+  ['docs/operate/backup.md', 'rclone copy', 'needs rclone and a bucket'],
   ['README.md', 'npm run demo', 'installs packages; test/cli/demo.long.test.ts runs the demo'],
   ['docs/performance.md', 'npm run bench', 'measures for minutes'],
   ['docs/start.md', 'npm init', 'installs packages; .ci/smoke takes the same steps'],

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { dirname, join, resolve } from 'node:path'
-import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { join, resolve } from 'node:path'
+import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { naming } from '../../core/errors/excerpt.ts'
 import { counted } from '../../core/fleet/format.ts'
 import { CONFIRM_HEADER } from '../../core/headers.ts'
@@ -29,12 +29,13 @@ interface BackupFlags extends RemoteFlags, AnswerFlags {
 interface RestoreFlags extends AnswerFlags {
   readonly data: string
   readonly identity?: string
+  readonly tokenFile?: string
 }
 
 const JSON_FLAG = ['--json', 'answer in JSON on a terminal too'] as const
 
 const LACKS =
-  'A backup has no token file, secrets, certificates or configuration. Keep copies of these apart from it.'
+  'A backup has no token file, secrets, certificates or configuration. Keep copies of these apart from it. Only scheduled backups can have users: see --backup-with-users of skerry serve.'
 
 const OLD_FOLLOWERS =
   'Nodes of version 0.3.0 that pull from it are rolled back to this backup once it starts. If you have such nodes, run skerry export --key at one of them now, and import that here afterwards.'
@@ -67,6 +68,7 @@ export function addBackup(program: Command): void {
     .argument('<dir>', 'the backup')
     .option('--data <dir>', 'where to; must be empty or not there', 'skerry-data')
     .option('--identity <file>', 'the secret key of an encrypted backup, from age-keygen')
+    .option('--token-file <file>', 'also restore the users of a scheduled backup, to this new file')
     .option(...JSON_FLAG)
     .action(restore)
 }
@@ -79,7 +81,8 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
   }
   const encryption = await encryptionOf(flags)
   const { gapsIn } = await import('../../server/backup/backup.ts')
-  const { datedName, removeIfEmpty, rotate } = await import('../../server/backup/rotation.ts')
+  const { datedName, rotate } = await import('../../server/backup/rotation.ts')
+  const { writeDated } = await import('../../server/backup/unfinished-backups.ts')
   const name = datedName(new Date())
   const dir = keep === undefined ? target : join(target, name)
   const progress = new Progress('records copied so far', undefined)
@@ -91,12 +94,9 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
   }
   const write = () =>
     take(dir, { ...flags, encryption }, (records) => progress.reach(records), lost)
-  const manifest = await (keep === undefined ? write() : writeDated(dir, write))
-    .finally(() => progress.end())
-    .catch(async (error: unknown) => {
-      if (keep !== undefined) await removeIfEmpty(dir)
-      throw error
-    })
+  const manifest = await (
+    keep === undefined ? write() : writeDated(dir, write, listUnfinished)
+  ).finally(() => progress.end())
   const rotation =
     keep === undefined
       ? undefined
@@ -122,6 +122,8 @@ async function backup(target: string, flags: BackupFlags): Promise<void> {
       `These backups have other recipients, or none: ${naming(otherRecipients)}. Remove them by hand, once you have restored a newer one.\n`,
     )
   }
+  if (rotation?.withUsers)
+    writeErr(`These backups stay, since they have users: ${naming(rotation.withUsers)}.\n`)
   const gaps = gapsIn(manifest)
   const listing = encryption ? 'skerry check' : `the manifest in ${dir}`
   if (gaps.files > 0) {
@@ -143,21 +145,10 @@ async function encryptionOf(flags: BackupFlags): Promise<BackupEncryption | unde
   return (await import('../../server/backup/age.ts')).encryptionTo(flags.encryptTo)
 }
 
-/** Writes the folder of a run with `--keep`. Cleans up after interrupted runs first, since it may need their space. */
-async function writeDated(dir: string, write: () => Promise<AnyManifest>): Promise<AnyManifest> {
-  const { removeInterrupted, whileLocked } =
-    await import('../../server/backup/unfinished-backups.ts')
-  try {
-    const unfinished = await removeInterrupted(dirname(dir))
-    if (unfinished.length > 0)
-      writeErr(
-        `These folders hold no finished backup, but may be in use or have other files: ${naming(unfinished)}. Remove by hand those that stay after tomorrow's run.\n`,
-      )
-    return await whileLocked(dir, write)
-  } catch (error) {
-    if (error instanceof SkerryError) throw error
-    throw skerryErrorFrom(error, 'BACKUP_FAILED', dir, messageOf(error))
-  }
+function listUnfinished(unfinished: readonly string[]): void {
+  writeErr(
+    `These folders hold no finished backup, but may be in use or have other files: ${naming(unfinished)}. Remove by hand those that stay after tomorrow's run.\n`,
+  )
 }
 
 /** Takes a backup from the data directory if that is not in use, otherwise through the running node. */
@@ -168,12 +159,9 @@ async function take(
   lost: (why: string) => void,
 ) {
   const { data, for: version, encryption } = flags
-  const { restingBackup, writeBackup, writeEncryptedBackup } =
-    await import('../../server/backup/backup.ts')
+  const { restingBackup, writeAnyBackup } = await import('../../server/backup/backup.ts')
   const write = (bytes: AsyncIterable<Uint8Array>): Promise<AnyManifest> =>
-    encryption
-      ? writeEncryptedBackup(dir, bytes, reached, encryption)
-      : writeBackup(dir, bytes, reached)
+    writeAnyBackup(dir, bytes, { progress: reached, encryption })
   if (version !== undefined) {
     const why = 'the only one is 0.1.0, and it needs --data with the directory of a stopped node'
     if (version !== '0.1.0' || data === undefined) {
@@ -201,32 +189,63 @@ async function take(
 }
 
 async function restore(dir: string, flags: RestoreFlags): Promise<void> {
-  const { data } = flags
+  const { data, tokenFile } = flags
   const { readManifest, restoreNode } = await import('../../assembly/restore.ts')
   const progress = new Progress('records restored', (await readManifest(dir)).records)
   const { manifest, hasFollowers } = await restoreNode(
     dir,
     data,
     (records) => progress.reach(records),
-    flags.identity,
+    flags,
   ).finally(() => progress.end())
   const { gapsIn } = await import('../../server/backup/backup.ts')
   const { records, files } = gapsIn(manifest)
   const lacking = records + files
   const listing = manifest.format === 3 ? '' : `; backup.json in ${dir} lists which`
   const gaps = `The backup lacks ${counted(lacking, 'record or file', 'records or files')}${listing}.`
-  answer(flags, { event: 'restored', data, ...manifest }, [
-    `Restored ${contentsOf(manifest)} to ${data}, as of ${new Date(manifest.taken).toLocaleString()}.`,
+  const warnings = [
     ...(lacking > 0 ? [gaps] : []),
+    ...emptyStartWarning(dir, manifest),
+    ...usersWarning(manifest, tokenFile),
+  ]
+  const paths = `--data ${shellWord(data)}${tokenFile ? ` --token-file ${shellWord(tokenFile)}` : ''}`
+  answer(flags, { event: 'restored', data, tokenFile, ...manifest }, [
+    `Restored ${contentsOf(manifest)} to ${data}, as of ${new Date(manifest.taken).toLocaleString()}.`,
+    ...warnings,
     OLD_FOLLOWERS,
-    'If the token file is an older copy too, first repeat the changes of users and roles since.',
-    `Start the node with its usual options and --data ${shellWord(data)}. Then do what skerry status says.`,
+    ...(tokenFile
+      ? []
+      : [
+          'If the token file is an older copy too, first repeat the changes of users and roles since.',
+        ]),
+    `Start the node with its usual options and ${paths}. Then do what skerry status says.`,
     'Never run its old data directory beside it: both would claim to be the same node.',
   ])
   // Over ssh or in a container, an operator often has no terminal.
   if (isForTerminal(flags)) return
-  if (lacking > 0) writeErr(`${gaps}\n`)
+  for (const warning of warnings) writeErr(`${warning}\n`)
   if (hasFollowers) writeErr(`${OLD_FOLLOWERS}\n`)
+}
+
+function emptyStartWarning(dir: string, { beforeEmptyStart = [] }: AnyManifest): string[] {
+  const [first, second] = beforeEmptyStart.map((name) => join(dir, '..', name))
+  if (first === undefined) return []
+  const between = second ? `, and the last after an earlier empty start is ${second}` : ''
+  return [
+    `This backup is of a node that began empty, so it may lack your data. The last backup of the earlier data is ${first}${between}.`,
+  ]
+}
+
+function usersWarning({ users }: AnyManifest, tokenFile: string | undefined): string[] {
+  if (users === undefined) return []
+  if (tokenFile === undefined)
+    return [
+      'The users in this backup were not restored. If the token file is lost, restore again into an empty directory, with --token-file FILE.',
+    ]
+  return [
+    `${tokenFile} has the users of the backup: removed users, revoked tokens and old passwords work again, as do used invitations. Repeat the changes of users and roles since, before you start the node.`,
+    `Newer users need their old id to get their data: skerry person add NAME --id ID --role ROLE --token-file ${shellWord(tokenFile)}`,
+  ]
 }
 
 function isForTerminal({ json }: AnswerFlags): boolean {

@@ -18,6 +18,7 @@ export const FINDINGS = {
   'not-ready': row('is not ready for requests', 'SkerryNotReady'),
   'lost-writes': row('has lost acknowledged writes', 'SkerryWritesLost'),
   'began-empty': row('has started without its data'),
+  backup: row('has scheduled backups that fail, are overdue, or may lack its data'),
   'lacks-evicted': row('lacks entries that a follower has evicted'),
   'leader-lacks': row('keeps pulled entries that its leader lacks'),
   'devices-ahead': row('has lost entries that its devices keep'),

@@ -20,7 +20,7 @@ function hardwareKeyAdvice(recipients: readonly string[]): string | undefined {
 }
 
 /** @throws SKERRY_OPTION_INVALID if one of them is no public key */
-export function encryptionTo(given: readonly string[]): BackupEncryption {
+export function encryptionTo(given: readonly string[], option = 'encrypt-to'): BackupEncryption {
   const recipients = [...new Set(given)].sort()
   const encrypter = new Encrypter()
   for (const recipient of recipients) {
@@ -29,7 +29,7 @@ export function encryptionTo(given: readonly string[]): BackupEncryption {
     } catch {
       const shown = /^age1\w*$/.test(recipient) ? recipient : '…'
       const why = 'use a public key that begins with age1, exactly as age-keygen -y prints it'
-      throw skerryError('OPTION_INVALID', 'encrypt-to', shown, why)
+      throw skerryError('OPTION_INVALID', option, shown, why)
     }
   }
   return {

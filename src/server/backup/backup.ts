@@ -27,6 +27,12 @@ import { syncUpwards } from '../../runtime/fsync.ts'
 
 export { markRestored } from '../../sync/retention/recovery/restore.ts'
 
+/** The SHA-256 of a backup's copies of the token file and its state, in hex. */
+export interface UserChecksums {
+  readonly tokens: string
+  readonly state?: string
+}
+
 /** The contents of `backup.json`. */
 export interface BackupManifest {
   /** The version of the backup format. Format 1 has only the entries; format 2 adds the databases of features. */
@@ -46,6 +52,13 @@ export interface BackupManifest {
   readonly faultyFiles?: readonly FaultyFile[]
   /** Set if the node reported `began-empty`, so that the backup may lack most of its data. */
   readonly beganEmpty?: true
+  /**
+   * Set in a scheduled backup if its node began empty: the folder of the last backup before that. After several empty
+   * starts, it has the one before the first start and the one before the last.
+   */
+  readonly beforeEmptyStart?: readonly string[]
+  /** Set if the backup has the token file. Only a scheduled backup can. */
+  readonly users?: UserChecksums
   /** The SHA-256 of the backup's compressed record file, in hex. */
   readonly sha256: string
   /** The time of completion, in RFC 3339. */
@@ -85,8 +98,13 @@ export function gapsIn(manifest: AnyManifest): { records: number; files: number 
 export const MANIFEST_FILE = 'backup.json'
 export const RECORDS_FILE = 'records.msgpack.gz'
 export const ENCRYPTED_FILE = `${RECORDS_FILE}.age`
-/** A backup has one of these. */
-export const RECORDS_FILES = [RECORDS_FILE, ENCRYPTED_FILE]
+export const TOKEN_FILE = 'tokens.json'
+export const STATE_FILE = `${TOKEN_FILE}.state`
+/** The files that a backup may have beside its manifest. */
+export const CONTENT_FILES = [RECORDS_FILE, TOKEN_FILE, STATE_FILE].flatMap((name) => [
+  name,
+  `${name}.age`,
+])
 
 /** The gzip settings. Level 3 takes less than half the time of the default, for a tenth more bytes. */
 const COMPRESSION = { level: 3, chunkSize: 256 * 1024 }
@@ -110,31 +128,35 @@ export async function writeBackup(
   bytes: AsyncIterable<Uint8Array>,
   progress: BackupProgress = () => undefined,
 ): Promise<BackupManifest> {
-  return writeFolder<BackupManifest>(dir, async () => {
-    const found = await writeRecords(join(dir, RECORDS_FILE), bytes, progress)
-    return { format: 2, ...found, taken: new Date().toISOString() }
-  })
+  return (await writeAnyBackup(dir, bytes, { progress })) as BackupManifest
 }
 
-/** Like {@link writeBackup}, but encrypts the records before they reach the disk. */
-export function writeEncryptedBackup(
+interface WriteOptions {
+  readonly progress?: BackupProgress
+  /** Encrypts the records before they reach the disk. */
+  readonly encryption?: BackupEncryption | undefined
+  /** Runs once the records are written. It may add files, and resolves to more fields of the manifest. */
+  readonly finish?: () => Promise<Pick<BackupManifest, 'users' | 'beforeEmptyStart'>>
+}
+
+/** Like {@link writeBackup}, with the options of the command and the schedule. */
+export function writeAnyBackup(
   dir: string,
   bytes: AsyncIterable<Uint8Array>,
-  progress: BackupProgress,
-  { recipients, encrypt }: BackupEncryption,
-): Promise<EncryptedManifest> {
-  return writeFolder<EncryptedManifest>(dir, async () => {
-    const found = await writeRecords(join(dir, ENCRYPTED_FILE), bytes, progress, encrypt)
+  { progress = () => undefined, encryption, finish }: WriteOptions,
+): Promise<AnyManifest> {
+  return writeFolder(dir, async () => {
+    const file = join(dir, encryption ? ENCRYPTED_FILE : RECORDS_FILE)
+    const found = await writeRecords(file, bytes, progress, encryption?.encrypt)
+    const ending = { ...(await finish?.()), taken: new Date().toISOString() }
+    if (!encryption) return { format: 2, ...found, ...ending }
     const { damaged = [], faultyFiles = [], ...facts } = found
     const gaps = { damagedCount: damaged.length, faultyFileCount: faultyFiles.length }
-    return { format: 3, ...facts, ...gaps, recipients, taken: new Date().toISOString() }
+    return { format: 3, ...facts, ...gaps, recipients: encryption.recipients, ...ending }
   })
 }
 
-async function writeFolder<M extends AnyManifest>(
-  dir: string,
-  write: () => Promise<M>,
-): Promise<M> {
+async function writeFolder(dir: string, write: () => Promise<AnyManifest>): Promise<AnyManifest> {
   await assertVacant(dir)
   try {
     makePrivateDirectory(dir)
@@ -146,7 +168,7 @@ async function writeFolder<M extends AnyManifest>(
     await syncUpwards(dir)
     return manifest
   } catch (error) {
-    for (const name of [MANIFEST_FILE, ...RECORDS_FILES]) await rm(join(dir, name), { force: true })
+    for (const name of [MANIFEST_FILE, ...CONTENT_FILES]) await rm(join(dir, name), { force: true })
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'BACKUP_FAILED', dir, causeOf(error))
   }

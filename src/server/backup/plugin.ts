@@ -1,5 +1,4 @@
 import { realpath } from 'node:fs/promises'
-import { nothingToReport } from '../../core/fleet/findings.ts'
 import { skerryError } from '../../core/errors.ts'
 import { CONFIRM_HEADER } from '../../core/headers.ts'
 import { EVERYTHING } from '../../core/path.ts'
@@ -10,6 +9,7 @@ import type { Operation } from '../operation.ts'
 import { readBodiesAsJson } from '../rest/body.ts'
 import type { BackupManifest, BackupProgress } from './backup.ts'
 import { recordBackup } from './last.ts'
+import { type BackupOptions, backupOptions } from './table.ts'
 
 interface BackupRoute {
   Querystring: { data?: string }
@@ -35,7 +35,11 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-export type { BackupManifest, BackupProgress }
+export type { BackupManifest, BackupOptions, BackupProgress }
+
+declare module '../options/resolve.ts' {
+  interface OptionTable extends Readonly<typeof backupOptions> {}
+}
 
 declare module '../feature.ts' {
   interface FeatureNode {
@@ -48,9 +52,15 @@ declare module '../feature.ts' {
   }
 }
 
-/** Adds the route and the method for a backup of the running node: its store, and the databases of its features. */
+/** Adds the route, the method and the schedule for backups of the running node: its store and its features' data. */
 export const backup: Plugin = {
-  open(context) {
+  options: backupOptions,
+  adjust(all) {
+    if (all.backup?.withUsers && all.tokenFile === undefined)
+      throw skerryError('OPTION_INVALID', 'backup.withUsers', true, "name the 'tokenFile' too")
+    return { ...all, privatePaths: [...all.privatePaths, all.backup?.dir] }
+  },
+  async open(context) {
     const { store, options } = context
     let features: readonly BuiltInFeature[] = []
     async function* bytes(): AsyncGenerator<Uint8Array> {
@@ -59,9 +69,19 @@ export const backup: Plugin = {
       const parts = features.toReversed().flatMap((feature) => feature.backup?.() ?? [])
       yield* joinedBackup([...parts, ['store', store.backup!()]])
     }
+    const schedule =
+      options.backup &&
+      (await (await import('./schedule.ts')).BackupSchedule.open(context, options.backup, bytes))
+    const { addBackupMetrics } = await import('./metrics.ts')
+    addBackupMetrics(context, schedule)
     return {
       name: 'backup',
-      diagnose: nothingToReport,
+      diagnose: () => ({ findings: schedule?.findings }),
+      ...(schedule && {
+        start: () => schedule.start(),
+        inquire: () => schedule.inquire(),
+        leave: () => schedule.stop(),
+      }),
       members: {
         async backupTo(dir, progress) {
           if (store.backup === undefined) throw skerryError('BACKUP_UNAVAILABLE')

@@ -1,13 +1,12 @@
 import { covers, intersect } from '../../core/path.ts'
+import { DURATION, durationMs } from './duration.ts'
 import type { ResolvedKey } from './keys.ts'
 import { byPath, invalid, text } from './kinds.ts'
-
-const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /** The option type of `evict`. An age needs its unit, so that 90 days are not misread as 90 milliseconds. */
 export const ages = byPath(
   '<glob=age>',
-  text('<age>', 'an age with the unit s, m, h or d, such as 90d', /^[1-9]\d{0,6}[smhd]$/),
+  text('<age>', 'an age with the unit s, m, h or d, such as 90d', DURATION),
 )
 
 /**
@@ -24,7 +23,7 @@ export function evictionAges(
       invalid('evict', glob, 'only entries under a pattern of --push-key can be evicted')
     const other = [...result.keys()].find((each) => intersect(each, glob) !== undefined)
     if (other !== undefined) invalid('evict', glob, `'${other}' overlaps with it`)
-    result.set(glob, parseInt(age) * UNIT_MS[age.at(-1) as keyof typeof UNIT_MS])
+    result.set(glob, durationMs(age))
   }
   return result
 }

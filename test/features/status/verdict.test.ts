@@ -451,6 +451,7 @@ test('the table covers each kind of finding, except those tested on real nodes',
   const said = new Set(table.flatMap(([, given]) => judge(given).items.map(({ kind }) => kind)))
   // Real nodes show these, in findings.test.ts and in the tests of their features.
   expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual([
+    'backup',
     'lacks-evicted',
     'devices-ahead',
     'jobs',

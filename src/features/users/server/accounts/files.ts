@@ -7,10 +7,11 @@ import { PRIVATE_FILE } from '../../../../core/mode.ts'
 import { syncUpwards } from '../../../../runtime/fsync.ts'
 import { readSecretFile } from '../../../../server/access/secret-file.ts'
 import type { PasswordCost } from '../../../../server/tokens/password.ts'
+import { stateFileOf } from '../../../../server/tokens/state-file.ts'
 import { checkTokenFile, parseTokenFile } from '../../../../server/tokens/token-file.ts'
 import { Accounts } from './accounts.ts'
 import { withLock } from './lock.ts'
-import { readState, stateFileOf } from './state.ts'
+import { readState } from './state.ts'
 
 /**
  * Edits a token file and its state, or creates them. Nothing is written if the file is invalid before or after.

@@ -1,6 +1,7 @@
-import { existsSync, realpathSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
+import { stateFileOf } from '../../../../server/tokens/state-file.ts'
 import { parseSecretJson } from '../../../../server/tokens/token-file.ts'
 import { ajv } from '../../../../server/tokens/ajv.ts'
 import type { InvitationRecord } from './invitations.ts'
@@ -33,10 +34,6 @@ const isState = ajv.compile<AccountState>({
     },
   },
 })
-
-export function stateFileOf(tokenFile: string): string {
-  return `${existsSync(tokenFile) ? realpathSync(tokenFile) : tokenFile}.state`
-}
 
 /** @throws SKERRY_FILE_FAILED if the file is damaged; taking it for empty would reuse ids */
 export async function readState(tokenFile: string): Promise<AccountState> {

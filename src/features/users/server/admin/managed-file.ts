@@ -11,7 +11,8 @@ import type { TokenFile } from '../../../../server/tokens/schema.ts'
 import type { Accounts } from '../accounts/accounts.ts'
 import { editAccounts } from '../accounts/files.ts'
 import type { InvitationRecord } from '../accounts/invitations.ts'
-import { readState, stateFileOf } from '../accounts/state.ts'
+import { stateFileOf } from '../../../../server/tokens/state-file.ts'
+import { readState } from '../accounts/state.ts'
 import { boundedQueue } from './queue.ts'
 
 const MAX_WAITING_EDITS = 32
