@@ -28,7 +28,7 @@ async function create(starter: string, dir: string): Promise<void> {
   const root = dirname(createRequire(import.meta.url).resolve('skerry/package.json'))
   await cp(join(root, 'starters', starter), dir, { recursive: true })
   // npm leaves files of this name out of packages.
-  await writeFile(join(dir, '.gitignore'), 'node_modules/\n/data/\n/dist/\n')
+  await writeFile(join(dir, '.gitignore'), 'node_modules/\n/backups/\n/data/\n/dist/\n')
   await copyPackage(root, join(dir, 'vendor', 'skerry'))
 }
 

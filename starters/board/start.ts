@@ -28,13 +28,14 @@ const node = await createServer({
   tokenFile,
   managePeople: true,
   app: 'dist',
+  backup: { dir: 'backups', every: '1d', keep: 14, withUsers: true },
 })
 if (isFirstStart) await addSamples(node)
 await node.listen()
 
 console.log(`Board:     ${node.url} (sign in as ada or bob)
-Dashboard: ${node.url}/_skerry/dashboard/ (sign in as manager)
-The passwords are in data/passwords.txt.`)
+Dashboard: ${node.url}/_skerry/dashboard/ (sign in as manager)`)
+if (existsSync('data/passwords.txt')) console.log('The passwords are in data/passwords.txt.')
 
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => node.close().then(() => process.exit()))

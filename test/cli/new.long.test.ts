@@ -7,7 +7,9 @@ test('a new project in a fresh repository gets a copy of Skerry that npm need no
   const dir = await directory()
   await mkdir(`${dir}/.git`)
   expect(await run(['new', 'till', dir])).toMatchObject({ code: 0, stderr: '' })
-  expect(await readFile(`${dir}/.gitignore`, 'utf8')).toBe('node_modules/\n/data/\n/dist/\n')
+  expect(await readFile(`${dir}/.gitignore`, 'utf8')).toBe(
+    'node_modules/\n/backups/\n/data/\n/dist/\n',
+  )
   const copy = `${dir}/vendor/skerry`
   expect((await readdir(copy)).sort()).toEqual([
     'LICENSE',
