@@ -133,7 +133,7 @@ groups:
         expr: |
           skerry_findings{from="", kind!~"disk-.*|damaged|not-ready|lost-writes|space-low|away|cut-off|no-rights|flapping|slow|clock|access-files|events|keeper|standby|webhook"}
             or max by (kind, peer) (skerry_findings{kind=~"disk-.*|damaged", peer!=""})
-            or skerry_findings{from="", kind="clock"} == 2
+            or skerry_findings{from="", kind=~"clock|events"} == 2
             or (max by (kind, peer) (skerry_findings{from!="", kind!="no-rights"}) unless on (kind) skerry_findings{from=""})
         for: 5m
         labels: { severity: ticket }

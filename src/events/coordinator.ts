@@ -508,6 +508,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const [consumers, peerConsumers] = [this.consumers, this.#conditions.consumers]
     const isRestoring =
       this.#antiEntropy.isRestoring || (this.#antiEntropy.isFilling && !this.#store?.isRefilling)
+    const { maxUnderReplicated } = this.#options
+    const underReplicated = this.#antiEntropy.underReplicated.size
     return {
       peers: this.#peers.size,
       ...(!this.#peers.isComplete && { awaitsMembers: true }),
@@ -519,7 +521,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       ...(leavingPeers.length > 0 && { leavingPeers }),
       inFlight: this.#puts.size,
       hints: this.#antiEntropy.hints.total,
-      underReplicated: this.#antiEntropy.underReplicated.size,
+      underReplicated,
+      ...(underReplicated > 0 && maxUnderReplicated < Infinity && { maxUnderReplicated }),
       puts: this.#puts.total,
       repair: this.#antiEntropy.repaired,
       handedOff: this.#handedOff,

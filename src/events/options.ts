@@ -37,7 +37,10 @@ export interface CoordinatorOptions {
    * 100,000.
    */
   readonly maxHints?: number | undefined
-  /** Maximum number of under-replicated events; at the limit, puts are refused. Default 1,000,000. */
+  /**
+   * Maximum number of under-replicated events; at the limit, puts are refused. Default: no limit if their list is on a
+   * disk, and 1,000,000 if it is in memory.
+   */
   readonly maxUnderReplicated?: number | undefined
   /**
    * Maximum time that a write is kept for an absent peer (hinted handoff), in milliseconds; default 3 hours. Older
@@ -98,13 +101,16 @@ export type ResolvedOptions = Readonly<
   readonly subject: string | undefined
 }
 
+/** The most under-replicated events that are listed in memory, unless `maxUnderReplicated` is set. */
+export const MAX_LISTED_IN_MEMORY = 1_000_000
+
 const COUNTS = {
   replicationFactor: { preset: 1, least: 1 },
   putTimeoutMs: { preset: 5_000, least: 1 },
   replicaTimeoutMs: { preset: 1_000, least: 1 },
   maxInFlight: { preset: 100_000, least: 1 },
   maxHints: { preset: 100_000, least: 0 },
-  maxUnderReplicated: { preset: 1_000_000, least: 0 },
+  maxUnderReplicated: { preset: MAX_LISTED_IN_MEMORY, least: 0 },
   hintWindowMs: { preset: 3 * 3_600_000, least: 0 },
   hintsPerSecond: { preset: 2_000, least: 1 },
   retryIntervalMs: { preset: 10_000, least: 1 },
@@ -152,6 +158,7 @@ export function resolveOptions(options: CoordinatorOptions): ResolvedOptions {
     )
   }
   const counts = resolveCounts(options)
+  if (engine?.durable) counts.maxUnderReplicated = options.maxUnderReplicated ?? Infinity
   return Object.freeze({
     ...{ id, commitLevel, engine, transport, env, beforeDrop, subject, ...counts },
     requireReplicationFactor,

@@ -51,6 +51,8 @@ export interface CoordinatorStatus {
   readonly inFlight: number
   readonly hints: number
   readonly underReplicated: number
+  /** The value of `underReplicated` at which puts are refused; absent without a limit, or while that is 0. */
+  readonly maxUnderReplicated?: number
   readonly puts: PutCounts
   /** Counts of anti-entropy repairs since startup, both requested and automatic. */
   readonly repair: RepairCounts

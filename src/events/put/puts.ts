@@ -3,7 +3,7 @@ import type { Attempt, LocalNode, WriteNode } from '../peers/attempt.ts'
 import type { ReplicaSender } from './replica-sender.ts'
 import { COMMIT_LEVELS, isCommitLevel, type CommitLevel } from '../placement/commit.ts'
 import { Deadlines } from './deadlines.ts'
-import type { ResolvedOptions } from '../options.ts'
+import { MAX_LISTED_IN_MEMORY, type ResolvedOptions } from '../options.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
 import { Batch } from './batch.ts'
 import { Planner, type Plan } from './plan.ts'
@@ -163,8 +163,11 @@ export class Puts implements WriteHost {
     const { store, options, antiEntropy } = this.#host
     if (typeof key !== 'string' || key === '') throw skerryError('EVENTS_KEY_INVALID', String(key))
     if (!isCommitLevel(level)) throw skerryError('EVENTS_LEVEL_INVALID', String(level))
-    const listed = antiEntropy.underReplicated.size
-    const isFull = listed > 0 && listed >= options.maxUnderReplicated
+    const { size: listed, unsaved } = antiEntropy.underReplicated
+    const isFull =
+      options.maxUnderReplicated === Infinity
+        ? unsaved >= MAX_LISTED_IN_MEMORY
+        : listed > 0 && listed >= options.maxUnderReplicated
     if (isFull || size >= options.maxInFlight) throw skerryError('EVENTS_OVERLOADED', size, listed)
     return store?.checkReplica(key, text)
   }

@@ -283,7 +283,8 @@ export class AntiEntropy {
   }
 
   async #noteDelivered(target: string, keys: readonly string[]): Promise<void> {
-    for (const key of keys) if (this.underReplicated.has(key)) await this.list(key, [target], '')
+    const listed = keys.filter((key) => this.underReplicated.has(key))
+    await Promise.all(listed.map((key) => this.list(key, [target], '')))
   }
 
   async #abandon(target: string, { key, text }: Hint, reason: string): Promise<void> {
@@ -329,8 +330,8 @@ export class AntiEntropy {
   async #repairUnderReplicated(): Promise<void> {
     await this.#handoff.settled()
     if (!this.#host.nodes) return this.#repairFromTexts()
-    const span = this.underReplicated.span()
-    if (span) await this.repair({ from: span.first, to: `${span.last}\0` })
+    const range = this.underReplicated.range()
+    if (range) await this.repair(range)
   }
 
   async #repairFromTexts(): Promise<void> {

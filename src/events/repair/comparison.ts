@@ -41,8 +41,11 @@ export interface ComparisonOptions {
   readonly to?: string | undefined
   /** True passes every event to the inspector. */
   readonly full?: boolean | undefined
-  /** The keys of events that are passed to the inspector in any case. */
-  readonly including?: Iterable<string>
+  /**
+   * The number of events that are listed as under-replicated, by hour. Such an hour is passed to the inspector even if
+   * its digests agree, unless it is unchanged and waits for an unreachable node.
+   */
+  readonly listed?: ReadonlyMap<string, number>
 }
 
 /** The digests of one prefix, by the id of each node that has events there. */
@@ -63,7 +66,8 @@ export class Comparison {
   /** The peers at the start. Nothing is remembered once they have changed. */
   readonly #peerList: readonly PlacedPeer[]
   readonly #topology: string
-  readonly #included = new Set<string>()
+  /** The number of listed events in each month, day and hour. */
+  readonly #listed = new Map<string, number>()
   #sources: readonly WalkSource[] = []
 
   constructor(host: ComparisonHost, inspector: Inspector, options: ComparisonOptions = {}) {
@@ -76,8 +80,9 @@ export class Comparison {
       return [id, zone, region, zoneInRegion, peers.isLeaving(id)]
     })
     this.#topology = JSON.stringify([peers.isLeaving(nodes.localId), places])
-    for (const key of options.including ?? []) {
-      for (const length of PREFIX_LENGTHS) this.#included.add(key.slice(0, length))
+    for (const [hour, events] of options.listed ?? []) {
+      for (const prefix of PREFIX_LENGTHS.map((length) => hour.slice(0, length)))
+        this.#listed.set(prefix, (this.#listed.get(prefix) ?? 0) + events)
     }
   }
 
@@ -111,8 +116,8 @@ export class Comparison {
       return undefined
     }
     const { findings, options, peers } = this.#host
-    const fingerprint = this.#fingerprintOf(digests)
-    const known = this.#included.has(prefix) ? undefined : this.#known(prefix, digests, fingerprint)
+    const fingerprint = this.#fingerprintOf(prefix, digests)
+    const known = this.#known(prefix, digests, fingerprint)
     if (known) {
       this.#inspector.skipped?.(known)
       return known
@@ -129,7 +134,9 @@ export class Comparison {
 
   #known(prefix: string, digests: Digests, fingerprint: string): Tally | undefined {
     const found = this.#host.findings.get(prefix)
-    if (found?.fingerprint === fingerprint) return found
+    const isListed = this.#listed.has(prefix)
+    if (found?.fingerprint === fingerprint && (!isListed || found.unconfirmed > 0)) return found
+    if (isListed) return undefined
     const [[, events, digest], ...others] = [...digests.values()] as [
       PrefixDigest,
       ...PrefixDigest[],
@@ -139,15 +146,17 @@ export class Comparison {
     return isSettled ? { events, unconfirmed: 0 } : undefined
   }
 
-  #fingerprintOf(digests: Digests): string {
+  #fingerprintOf(prefix: string, digests: Digests): string {
     const held = this.#sources.map(({ id }) => [id, digests.get(id)])
-    return this.#host.options.env.hash(this.#topology + JSON.stringify(held))
+    return this.#host.options.env.hash(
+      this.#topology + JSON.stringify([held, this.#listed.get(prefix)]),
+    )
   }
 
   async #isUnchanged(prefix: string, fingerprint: string): Promise<boolean> {
     const parent = prefix.slice(0, PREFIX_LENGTHS.findLast((length) => length < prefix.length) ?? 0)
     const digests = (await this.#partsOf(parent))?.get(prefix)
-    return digests !== undefined && this.#fingerprintOf(digests) === fingerprint
+    return digests !== undefined && this.#fingerprintOf(prefix, digests) === fingerprint
   }
 
   /** Fetches the digests within a prefix from all nodes; undefined if a node has none. */

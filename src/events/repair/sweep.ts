@@ -79,7 +79,7 @@ export class Sweep {
     }
     // A decommission must not rest on digests, which may be older than damage.
     const full = options.full === true || this.#scope === 'own'
-    const range = { from: options.from, to: options.to, full, including: underReplicated.keys }
+    const range = { from: options.from, to: options.to, full, listed: underReplicated.countsByHour }
     await new Comparison(this.#host, inspector, range).run()
     return { ...this.#counts, unreachable: [...this.#unreachable] }
   }
@@ -122,10 +122,9 @@ export class Sweep {
     const plan = await nodes.reading(key, REPAIR, (read) => this.#copy(key, read, holders, reasons))
     if (plan.unconfirmed > 0) this.#counts.unconfirmed++
     if (plan.missing > 0) this.#counts.missing++
-    else if (!underReplicated.has(key))
-      return holders.length === stored.length && plan.unconfirmed > 0
-    await this.#host.list(key, holders, reasons.join('; ') || this.#whyMissing(plan))
-    return false
+    if (plan.missing > 0 || underReplicated.has(key))
+      await this.#host.list(key, holders, reasons.join('; ') || this.#whyMissing(plan))
+    return plan.missing === 0 && holders.length === stored.length && plan.unconfirmed > 0
   }
 
   /**

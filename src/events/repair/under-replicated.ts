@@ -1,4 +1,6 @@
 import { NS_PER_MS, type Env } from '../../core/env.ts'
+import { HOUR_LENGTH } from '../log/digests.ts'
+import { keyTimeMs } from '../log/key.ts'
 import { segment, under, unsegment, type Records } from '../log/records.ts'
 
 export interface UnderReplicated {
@@ -13,59 +15,78 @@ export interface UnderReplicated {
   readonly text?: string | undefined
 }
 
+/** The number of listed events in one hour, and bounds on their keys. */
+interface ListedHour {
+  events: number
+  first: string
+  last: string
+}
+
 const PREFIX = 'shortfall/'
 
+/**
+ * The durable list of events that lack replicas. It grows by every event of an outage, so memory holds only a summary
+ * of each hour, and the changes that are not on the disk.
+ */
 export class UnderReplicatedEvents {
   readonly #records: Records
   readonly #env: Pick<Env, 'now'>
-  readonly #keys = new Set<string>()
+  readonly #hours = new Map<string, ListedHour>()
+  /** The changes that are being written or have failed. An event is repaired even if a full disk can't list it. */
+  readonly #unsaved = new Map<string, { readonly isListed: boolean }>()
+  #size = 0
 
   constructor(records: Records, env: Pick<Env, 'now'>) {
     this.#records = records
     this.#env = env
   }
 
-  /** Loads the stored list. Await this before any other call. */
+  /** Counts the stored list. Await this before any other call. */
   async open(): Promise<void> {
     for await (const records of this.#records.pages(under(PREFIX))) {
-      for (const [record] of records) this.#keys.add(unsegment(record.slice(PREFIX.length)))
+      for (const [record] of records) this.#count(keyOf(record), 1)
     }
   }
 
   get size(): number {
-    return this.#keys.size
+    return this.#size
   }
 
-  get keys(): Iterable<string> {
-    return this.#keys
+  /** An upper bound on the number of events that are listed only in memory. */
+  get unsaved(): number {
+    return Math.min(this.#unsaved.size, this.#size)
+  }
+
+  /** The number of listed events, by the key prefix of their hour. */
+  get countsByHour(): Map<string, number> {
+    return new Map([...this.#hours].map(([hour, { events }]) => [hour, events]))
   }
 
   has(key: string): boolean {
-    return this.#keys.has(key)
+    return this.#unsaved.get(key)?.isListed ?? this.#read(key) !== undefined
   }
 
   async set(event: Omit<UnderReplicated, 'sinceMs'>): Promise<UnderReplicated> {
     const { key, ...rest } = event
     const sinceMs = this.get(key)?.sinceMs ?? Number(this.#env.now() / NS_PER_MS)
-    this.#keys.add(key)
-    await this.#records.write([
-      { key: PREFIX + segment(key), value: JSON.stringify({ sinceMs, ...rest }) },
-    ])
+    const value = JSON.stringify({ sinceMs, ...rest })
+    if (this.#unsaved.has(key) || value !== this.#read(key)) await this.#write(key, value)
     return { ...event, sinceMs }
   }
 
   async remove(key: string): Promise<void> {
-    if (!this.#keys.delete(key)) return
-    await this.#records.write([{ key: PREFIX + segment(key) }])
+    if (this.has(key)) await this.#write(key, undefined)
   }
 
   async removeBefore(start: string): Promise<void> {
-    for (const key of [...this.#keys]) if (key < start) await this.remove(key)
+    const removeAll = (keys: string[]) => Promise.all(keys.map((key) => this.remove(key)))
+    await removeAll([...this.#unsaved.keys()].filter((key) => key < start))
+    for await (const page of this.#records.pages({ from: PREFIX, below: PREFIX + segment(start) }))
+      await removeAll(page.map(([record]) => keyOf(record)))
   }
 
   get(key: string): UnderReplicated | undefined {
-    if (!this.#keys.has(key)) return undefined
-    const value = this.#records.latest(PREFIX + segment(key))
+    const value = this.#read(key)
     return value === undefined ? undefined : parse(key, value)
   }
 
@@ -73,21 +94,52 @@ export class UnderReplicatedEvents {
     const { below } = under(PREFIX)
     const from = after === undefined ? PREFIX : `${PREFIX}${segment(after)}\0`
     const records = await this.#records.range({ from, below, limit, isBounded: true })
-    return records.map(([key, value]) => parse(unsegment(key.slice(PREFIX.length)), value))
+    return records.map(([record, value]) => parse(keyOf(record), value))
   }
 
-  /**
-   * Returns the lowest and highest key of the under-replicated events; undefined if there are none.
-   */
-  span(): { readonly first: string; readonly last: string } | undefined {
-    let span: { first: string; last: string } | undefined
-    for (const key of this.#keys) {
-      span ??= { first: key, last: key }
-      if (key < span.first) span.first = key
-      if (key > span.last) span.last = key
-    }
-    return span
+  /** Returns a range of keys that includes all listed events; undefined if there are none. */
+  range(): { readonly from: string; readonly to: string } | undefined {
+    const bounds = [...this.#hours.values()].flatMap(({ first, last }) => [first, last]).sort()
+    const [first] = bounds
+    if (first === undefined) return undefined
+    // A sweep can skip only whole hours, and would read the first one of an outage at each retry.
+    return { from: this.#hours.size > 1 ? hourOf(first) : first, to: `${bounds.at(-1)}\0` }
   }
+
+  #read(key: string): string | undefined {
+    if (this.#size === 0 || this.#unsaved.get(key)?.isListed === false) return undefined
+    const hour = this.#hours.get(hourOf(key))
+    if (hour === undefined || key < hour.first || key > hour.last) return undefined
+    return this.#records.latest(PREFIX + segment(key))
+  }
+
+  async #write(key: string, value: string | undefined): Promise<void> {
+    const change = { isListed: value !== undefined }
+    if (change.isListed !== this.has(key)) this.#count(key, change.isListed ? 1 : -1)
+    this.#unsaved.set(key, change)
+    await this.#records.write([{ key: PREFIX + segment(key), value }])
+    if (this.#unsaved.get(key) === change) this.#unsaved.delete(key)
+  }
+
+  #count(key: string, change: 1 | -1): void {
+    const prefix = hourOf(key)
+    const hour = this.#hours.get(prefix) ?? { events: 0, first: key, last: key }
+    if (key < hour.first) hour.first = key
+    if (key > hour.last) hour.last = key
+    hour.events += change
+    this.#size += change
+    if (hour.events > 0) this.#hours.set(prefix, hour)
+    else this.#hours.delete(prefix)
+  }
+}
+
+/** A storage other than an event log may have keys without a time. They share the empty prefix. */
+function hourOf(key: string): string {
+  return keyTimeMs(key) === undefined ? '' : key.slice(0, HOUR_LENGTH)
+}
+
+function keyOf(record: string): string {
+  return unsegment(record.slice(PREFIX.length))
 }
 
 function parse(key: string, value: string): UnderReplicated {

@@ -1,10 +1,13 @@
 import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
-import { counted, listed, spanOf } from '../../core/fleet/format.ts'
+import { counted, countOf, listed, spanOf } from '../../core/fleet/format.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { CoordinatorStatus } from '../status.ts'
 
 /** The time for which expired events that a consumer has missed are a finding. */
 const MISSED_MS = 86_400_000
+
+/** The share of `maxUnderReplicated` from which missing replicas are urgent. */
+const WARNING_SHARE = 0.5
 
 const HOLD_ON = 'Stop or replace no other member until this is over. It needs all members to run.'
 
@@ -18,7 +21,7 @@ export function diagnoseEvents(
   nowMs: number,
   displaced: readonly string[] = [],
 ): Diagnosis {
-  const { underReplicated: count, awaitsMembers } = status
+  const { underReplicated: count, maxUnderReplicated: limit = Infinity, awaitsMembers } = status
   const findings = [
     ...refilling(node, status),
     ...leaving(node, status),
@@ -33,7 +36,13 @@ export function diagnoseEvents(
       advice: 'Start the registry, and as many members as an event has replicas.',
     })
   }
-  if (count > 0) {
+  if (count > 0 && count >= limit * WARNING_SHARE) {
+    findings.push({
+      ...{ kind: 'events', urgency: 'now', node, command: 'skerry events under-replicated' },
+      says: `${count < limit ? 'will refuse' : 'refuses'} all puts at its limit of ${counted(limit, 'under-replicated event')}, and has ${countOf(count)}.`,
+      advice: 'Start the members that are down, add a node, or raise events.maxUnderReplicated.',
+    })
+  } else if (count > 0) {
     findings.push({
       ...{ kind: 'events', urgency: 'later', action: 'Copy them now' },
       says: `${counted(count, 'event')} ${count === 1 ? 'has' : 'have'} fewer copies than ${count === 1 ? 'it' : 'they'} should.`,
