@@ -7,6 +7,7 @@ import type { Coordinator } from '../coordinator.ts'
 import type { KeyGenerator } from '../log/key.ts'
 import { type CommitLevel, isCommitLevel } from '../placement/commit.ts'
 import { type BatchEvent, readBatch } from './bodies.ts'
+import { keyGeneratorFor, PUBLISHERS, redactedError } from './publishers.ts'
 
 /** The most events of a batch whose puts start in one turn of the event loop. */
 const EVENTS_IN_TURN = 1000
@@ -14,6 +15,7 @@ const EVENTS_IN_TURN = 1000
 export interface BatchOptions {
   readonly coordinator: Coordinator
   readonly generateKey: KeyGenerator
+  readonly warn: (message: string) => void
 }
 
 /**
@@ -21,23 +23,25 @@ export interface BatchOptions {
  * optional `"key"` per event makes retries safe. The response lists the events' keys and the positions of failed
  * events.
  */
-export function batchRoute(app: FastifyInstance, { coordinator, generateKey }: BatchOptions): void {
+export function batchRoute(app: FastifyInstance, options: BatchOptions): void {
+  const { coordinator, warn } = options
   const bodyLimit = BATCH_CHARACTERS_MAX
   app.post<{ Querystring: { level?: string }; Body: string }>(
     '/batch',
-    { bodyLimit },
+    { bodyLimit, config: { access: PUBLISHERS } },
     async (request, reply) => {
       const { level } = request.query
       if (level !== undefined && !isCommitLevel(level)) {
         throw skerryError('EVENTS_LEVEL_INVALID', level)
       }
+      const generateKey = keyGeneratorFor(request, options.generateKey, warn)
       const events = readBatch(request.body ?? '', generateKey, coordinator.doubt)
       const results = await putInTurns(coordinator, events, level)
       const keys = events.map(({ key }) => key)
       const failed = events.flatMap(({ line }, index) => {
         const result = results[index]!
         if (result.status === 'fulfilled') return []
-        const reason: unknown = result.reason
+        const reason = redactedError(request, keys[index]!, result.reason)
         const code = reason instanceof SkerryError ? reason.code : 'INTERNAL'
         return { index, line, key: keys[index]!, code, message: messageOf(reason) }
       })

@@ -128,7 +128,8 @@ export class EventNode {
 
   routes(app: FastifyInstance, streams: Streams): void {
     const { coordinator, log } = this
-    eventRoutes(app, { coordinator, log, generateKey: this.#generateKey })
+    const warn = (message: string) => warnOperator(this.#parts.logger, {}, message)
+    eventRoutes(app, { coordinator, log, generateKey: this.#generateKey, warn })
     app.get<{ Querystring: TailQuery }>('/_skerry/events/tail', async (request, reply) => {
       await refuseRepeats(request)
       const { env, logger } = this.#parts

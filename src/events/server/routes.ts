@@ -4,6 +4,8 @@ import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import { MEMBERS_HEADER } from '../../core/headers.ts'
 import { scanData } from '../../core/json-scan.ts'
 import { checkOptions } from '../../core/mistakes/options.ts'
+import { warningOnce } from '../../core/strictness.ts'
+import { warnProcess } from '../../server/log.ts'
 import { NARROWINGS } from '../../state/writes/narrowing.ts'
 import { isCommitLevel } from '../placement/commit.ts'
 import { type Coordinator, SCAN_OPTIONS } from '../coordinator.ts'
@@ -20,12 +22,15 @@ import { machineEnv } from '../../server/machine/env.ts'
 import { namedPlugin } from '../../server/http/plugin.ts'
 import { batchRoute } from './batch.ts'
 import { readEvent } from './bodies.ts'
+import { keyGeneratorFor, PUBLISHERS, redactedError, redactedResult } from './publishers.ts'
 import { callerOf, makeRoom, paged, asScan } from './shares.ts'
 
 export interface EventRoutesOptions {
   readonly coordinator: Coordinator
   readonly log: EventLog
   readonly generateKey: KeyGenerator
+  /** Gets each warning about a request once. Default: a process warning. */
+  readonly warn?: ((message: string) => void) | undefined
 }
 
 const MAX_PAGE_ROWS = 5_000
@@ -74,15 +79,20 @@ type Query = Readonly<Record<string, string | undefined>>
 
 function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   const { coordinator, generateKey } = options
-  app.post<{ Querystring: Query; Body: string }>('/', async (request, reply) => {
-    const { level, key = generateKey() } = request.query
+  const warn = warningOnce(options.warn ?? warnProcess)
+  const config = { access: PUBLISHERS }
+  app.post<{ Querystring: Query; Body: string }>('/', { config }, async (request, reply) => {
+    const { level, key = keyGeneratorFor(request, generateKey, warn)() } = request.query
     if (level !== undefined && !isCommitLevel(level))
       throw skerryError('EVENTS_LEVEL_INVALID', level)
     const text = readEvent(request.body ?? '')
-    const { replicas, hinted } = await coordinator.putText(key, text, level)
+    const result = await coordinator.putText(key, text, level).catch((error: unknown) => {
+      throw redactedError(request, key, error)
+    })
+    const { replicas, hinted } = redactedResult(request, result)
     return reply.code(201).send({ key, replicas, hinted })
   })
-  batchRoute(app, options)
+  batchRoute(app, { coordinator, generateKey, warn })
   app.get<{ Params: { key: string } }>('/:key', async (request, reply) => {
     const { key } = request.params
     const text = await coordinator.getText(key, callerOf(reply))

@@ -52,17 +52,21 @@ function staleList({ node, asOfMs }: FollowerList, nowMs: number): Finding {
   }
 }
 
-function oldRelease({ node, lacksTeamRoles, lacksSetKeys }: FollowerList): Finding {
+function oldRelease(follower: FollowerList): Finding {
   return {
-    ...{ kind: 'people', urgency: 'now', node },
-    says: lacksTeamRoles
-      ? 'lacks the roles of some teams, since its release accepts only 1,000 roles.'
-      : lacksSetKeys
-        ? "gets no permission with ':keys', since it runs release 0.5.0 or older."
-        : "gets no permission with 'where' or 'fields', since it runs release 0.3.0.",
+    ...{ kind: 'people', urgency: 'now', node: follower.node },
+    says: missingPermissions(follower),
     advice:
       'Its users, and those of the nodes below it, have only their other permissions. Upgrade it.',
   }
+}
+
+function missingPermissions({ lacksTeamRoles, lacksSetKeys, lacksPublish }: FollowerList): string {
+  if (lacksTeamRoles)
+    return 'lacks the roles of some teams, since its release accepts only 1,000 roles.'
+  if (lacksSetKeys) return "gets no permission with ':keys', since it runs release 0.5.0 or older."
+  if (lacksPublish) return "gets no permission 'publish', since it runs release 0.6.0 or older."
+  return "gets no permission with 'where' or 'fields', since it runs release 0.3.0."
 }
 
 function withoutIds({ node }: FollowerList): Finding {

@@ -43,6 +43,8 @@ export interface FollowerList {
   readonly lacksTeamRoles?: true
   /** Set with `lacksRights` if a missing permission has a condition on `FIELD:keys`. */
   readonly lacksSetKeys?: true
+  /** Set with `lacksRights` if a missing permission is `publish`. */
+  readonly lacksPublish?: true
   /** Set if the follower does not get users whose id differs from their name, which its release does not support. */
   readonly lacksPeople?: true
   /** The reason why the follower is not sent a list, or does not accept it. */
@@ -107,6 +109,7 @@ export class Handout implements SyncExtension {
           outdated,
           ...(parts?.omitsPermissions(follower) && { lacksRights: true }),
           ...(parts?.omitsSets(follower) && { lacksRights: true, lacksSetKeys: true }),
+          ...(parts?.omitsPublish(follower) && { lacksRights: true, lacksPublish: true }),
           ...(parts?.omitsRoles(follower) && { lacksRights: true, lacksTeamRoles: true }),
           ...(parts?.omitsUsers(follower) && { lacksPeople: true }),
           fault: fault ?? asker?.fault,
@@ -220,6 +223,7 @@ function recipientOf({ place, peer }: Link): Recipient {
     lacksConditions: !supports(peer!, 'conditions'),
     lacksIds: !supports(peer!, 'user-ids'),
     lacksSets: !supports(peer!, 'set-keys'),
+    knowsPublish: supports(peer!, 'publish'),
     limitsRoles: !supports(peer!, 'team-roles'),
   }
 }

@@ -25,6 +25,8 @@ export interface Recipient {
   readonly lacksIds?: boolean | undefined
   /** True for a release that would refuse a whole list with a condition on `FIELD:keys`. */
   readonly lacksSets?: boolean | undefined
+  /** Unless true, the release would refuse a whole list with the verb `publish`. Older saved records lack this. */
+  readonly knowsPublish?: boolean | undefined
   /** True for a release that would refuse a whole list with more than {@link OLD_MAX_ROLES} roles. */
   readonly limitsRoles?: boolean | undefined
 }
@@ -71,11 +73,13 @@ export class Parts {
   }
 
   /** Returns a recipient's part as JSON, unaffected by changes at other places. Without a place, it has no users. */
-  textOf({ place, lacksConditions, lacksIds, lacksSets, limitsRoles }: Recipient): string {
+  textOf(recipient: Recipient): string {
+    const { place, lacksConditions, lacksIds, lacksSets, knowsPublish, limitsRoles } = recipient
     const usable = (permissions: readonly object[] | undefined) =>
       permissions
         ?.filter((right) => !(lacksConditions && ('where' in right || 'fields' in right)))
         .filter((right: { where?: Where }) => !(lacksSets && testsSet(right.where)))
+        .flatMap((right) => (knowsPublish ? right : withoutPublish(right)))
     const known = new Map<string, boolean>()
     const isReached = (pattern: string): boolean => {
       if (!known.has(pattern)) known.set(pattern, place !== undefined && reaches(pattern, place))
@@ -114,6 +118,7 @@ export class Parts {
       lacksIds,
       limitsRoles,
       !recipient.lacksSets,
+      !recipient.knowsPublish,
     ])
     if (!this.#digests.has(key)) this.#digests.set(key, this.#hash(this.textOf(recipient)))
     return this.#digests.get(key)!
@@ -128,6 +133,11 @@ export class Parts {
   omitsSets(recipient: Recipient): boolean {
     const newer = { ...recipient, lacksConditions: false }
     return this.digestOf(newer) !== this.digestOf({ ...newer, lacksSets: false })
+  }
+
+  /** True if the recipient's part lacks the permission to post events. */
+  omitsPublish(recipient: Recipient): boolean {
+    return this.digestOf(recipient) !== this.digestOf({ ...recipient, knowsPublish: true })
   }
 
   /** True if the recipient's part lacks team roles that a newer release would get. */
@@ -148,6 +158,12 @@ function withOnlyRoles(record: Placed, sent: ReadonlySet<string>): Placed[] {
   const roles = record.roles?.filter((name) => sent.has(name))
   if (roles?.length !== 0) return [{ ...record, roles }]
   return record.rights?.length ? [{ ...record, roles: undefined }] : []
+}
+
+function withoutPublish(permission: { readonly verbs?: readonly string[] }): object[] {
+  if (!permission.verbs?.includes('publish')) return [permission]
+  const verbs = permission.verbs.filter((verb) => verb !== 'publish')
+  return verbs.length > 0 ? [{ ...permission, verbs }] : []
 }
 
 function hasOwnId({ name, id = name }: Placed): boolean {

@@ -40,6 +40,8 @@ export interface Principal {
   readonly place?: string | undefined
   /** True once the token or user is gone, or its permissions have changed. Default: never. */
   readonly isWithdrawn?: (() => boolean) | undefined
+  /** True if the caller has the permission `publish`. It allows posting events, as `admin` on everything does. */
+  readonly mayPublish?: boolean | undefined
   /** True if the verb is allowed on every path that the pattern can match. Conditional permissions don't count. */
   may(verb: Verb, pattern: string): boolean
   /** Lists the paths and globs on which `verb` is allowed. Present only on principals that come from a token. */

@@ -65,7 +65,7 @@ function assertAll(principal: Principal, demands: readonly Demand[]): void {
 }
 
 /** The text shown in place of a node's id or address, to callers without the permission `monitor`. */
-const UNNAMED = 'a node'
+export const UNNAMED = 'a node'
 
 /** Anonymises the node names in a write's commit result, unless the caller has the `monitor` permission. */
 export function redactedCommitment<T extends Pick<Commitment, 'committed' | 'missing'>>(

@@ -207,6 +207,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
       expiresMs,
       nodes,
       place,
+      mayPublish: [holder, anonymous].some((one) => one.mayPublish),
       may,
       paths,
       conditions,
@@ -226,8 +227,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
       if (anonymous.may(...asked)) return true
       throw error
     }
-    const { name, isWithdrawn } = anonymous
-    return { name, authenticated: false, anonymous: true, may, isWithdrawn }
+    const { name, mayPublish, isWithdrawn } = anonymous
+    return { name, authenticated: false, anonymous: true, may, mayPublish, isWithdrawn }
   }
 
   protected async load(): Promise<void> {

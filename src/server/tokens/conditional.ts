@@ -14,7 +14,7 @@ export const PLACEHOLDER = /\{\s*[\w.]+\s*\}/
 
 /** A permission that has `where` or `fields`, as it is written. */
 interface Template {
-  readonly verbs: readonly Verb[]
+  readonly verbs: readonly (Verb | 'publish')[]
   readonly where?: Where
   readonly fields?: readonly string[]
 }
@@ -33,7 +33,7 @@ export function conditionalPermission(
   paths: readonly string[],
   subject: string | undefined,
 ): ConditionalPermission | undefined {
-  const verb = verbs.find((each) => each === 'admin' || each === 'monitor')
+  const verb = verbs.find((each) => ['admin', 'monitor', 'publish'].includes(each))
   if (verb !== undefined) throw new Error(`'${verb}' takes no 'where' or 'fields'`)
   if (fields !== undefined && !verbs.includes('write'))
     throw new Error("'fields' limits writes and hides nothing, so it needs the verb 'write'")

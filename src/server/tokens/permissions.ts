@@ -7,7 +7,8 @@ import { conditionalPermission, isConditional } from './conditional.ts'
 
 /** A grant of permissions (`verbs`) on paths and globs. */
 export interface Permission {
-  readonly verbs: readonly Verb[]
+  /** `publish` allows posting events, which have no paths. */
+  readonly verbs: readonly (Verb | 'publish')[]
   /**
    * The paths and globs to which the permission applies. `users/**` means everything below `users`, and `**` means all
    * paths. A segment `{sub}` is replaced by the token holder's user id. A segment `{node}` is replaced by each node id
@@ -32,7 +33,7 @@ export const permissionsSchema = {
     additionalProperties: false,
     required: ['verbs'],
     properties: {
-      verbs: { type: 'array', items: { enum: VERBS }, uniqueItems: true },
+      verbs: { type: 'array', items: { enum: [...VERBS, 'publish'] }, uniqueItems: true },
       paths: { type: 'array', items: { type: 'string' }, maxItems: MAX_PERMISSIONS },
       where: {
         description: 'only the entries that meet these conditions, such as { "owner": "{sub}" }',
@@ -77,13 +78,14 @@ export class Holder implements Principal {
   readonly nodes: readonly string[] | undefined
   readonly place: string | undefined
   readonly isWithdrawn: (() => boolean) | undefined
+  readonly mayPublish: boolean = false
   readonly #paths: Readonly<Record<Verb, readonly string[]>>
-  readonly #conditional: { verbs: readonly Verb[]; permission: ConditionalPermission }[] = []
+  readonly #conditional: { verbs: Permission['verbs']; permission: ConditionalPermission }[] = []
 
   /**
    * Creates a principal. `permissions` must already be validated against {@link permissionsSchema}.
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if a permission has an invalid path or glob
-   * @throws Error if it has a mistake in `where` or `fields`
+   * @throws Error if it has a mistake in `where` or `fields`, or limits `publish`
    */
   constructor(
     name: string,
@@ -121,7 +123,11 @@ export class Holder implements Principal {
         if (permission !== undefined) this.#conditional.push({ verbs, permission })
         continue
       }
-      for (const verb of verbs) paths[verb].push(...named)
+      for (const verb of verbs) {
+        if (verb !== 'publish') paths[verb].push(...named)
+        else if (templates.includes(EVERYTHING)) this.mayPublish = true
+        else throw new Error("'publish' covers all events; give it a permission without 'paths'")
+      }
       if (verbs.includes('admin')) paths.monitor.push(...named)
     }
     this.#paths = paths

@@ -90,6 +90,8 @@ export function assertTeamUse(roles: Roles, name: string): void {
   if (base !== name) throw new Error(`a role with ${TEAM} has no colon in its name`)
   if (template.some(({ verbs }) => verbs.includes('admin') || verbs.includes('monitor')))
     throw new Error(`'admin' and 'monitor' reach beyond a team; use a role without ${TEAM}`)
+  if (template.some(({ verbs }) => verbs.includes('publish')))
+    throw new Error(`'publish' reaches beyond a team; use a role without ${TEAM}`)
   if (isTeamRole(withTeam(template, SAMPLE_TEAM)))
     throw new Error(
       `${TEAM} must be a whole path segment, or a whole operand of ${TEAM_OPERATORS.join(', ')}`,

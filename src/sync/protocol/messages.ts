@@ -31,6 +31,7 @@ export const OLDEST_PROTOCOL = 1
  * - `team-roles`: a list of users may have more than 1,000 roles
  * - `set-keys`: the permissions in a list of users may have conditions on `FIELD:keys`
  * - `overwrites`: an inquiry can ask for the writes that were replaced before they were passed on
+ * - `publish`: the permissions in a list of users may have the verb `publish`
  */
 export const FEATURES = [
   'withheld',
@@ -52,6 +53,7 @@ export const FEATURES = [
   'team-roles',
   'set-keys',
   'overwrites',
+  'publish',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be notified of its leader's address changes. */

@@ -13,6 +13,7 @@ const CALLERS = {
   guest: [{ verbs: ['read'], paths: ['public/*'] }],
   reader: [{ verbs: ['read'] }],
   writer: [{ verbs: ['write'], paths: ['users/*'] }],
+  sensor: [{ verbs: ['publish'] }],
   scraper: [{ verbs: ['monitor'] }],
   caretaker: [{ verbs: ['admin'] }],
   edge: [
@@ -24,10 +25,11 @@ const CALLERS = {
 const NAMES = ['nobody', ...Object.keys(CALLERS)]
 
 // The expected access is written out, not derived: a change here changes the promises of SECURITY.md.
-const ALL = 'nobody guest reader writer scraper caretaker edge operator'
-const KNOWN = 'guest reader writer scraper caretaker edge operator'
+const ALL = 'nobody guest reader writer sensor scraper caretaker edge operator'
+const KNOWN = 'guest reader writer sensor scraper caretaker edge operator'
 const MONITORS = 'scraper caretaker operator'
 const OPERATORS = 'caretaker operator'
+const PUBLISHERS = 'sensor caretaker operator'
 const READERS = 'reader edge operator'
 const WRITERS = 'writer edge operator'
 const DELETERS = 'edge operator'
@@ -97,6 +99,8 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'POST /_skerry/pivot/release': ['operator'],
   'POST /_skerry/pivot/drop': ['operator'],
   'POST /_skerry/pivot/retry': [OPERATORS],
+  'POST /_skerry/events': [PUBLISHERS],
+  'POST /_skerry/events/batch': [PUBLISHERS],
   'GET /_pivot/version': [ALL],
   'GET /_pivot/pivot': [ALL],
   'GET /_pivot/synchronize/pivot': [ALL],
@@ -126,9 +130,8 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
         'decommission',
         'audit',
       ].map((name) => `GET /_skerry/events/${name}`),
-      ...['GET /_skerry/cluster', 'GET /_skerry/events', 'POST /_skerry/events'],
+      ...['GET /_skerry/cluster', 'GET /_skerry/events'],
       ...[
-        'POST /_skerry/events/batch',
         'POST /_skerry/events/repair',
         'POST /_skerry/events/replicas',
         'POST /_skerry/events/decommission',

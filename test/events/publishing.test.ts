@@ -1,0 +1,95 @@
+import { writeFile } from 'node:fs/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { generateKey } from '../../src/events.ts'
+import { EventLog } from '../../src/events/log/log.ts'
+import type { Server } from '../../src/index.ts'
+import { checkTokenFile } from '../../src/server/tokens/token-file.ts'
+import { run } from '../cli/in-process.ts'
+import { directory } from '../server/directory.ts'
+import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
+
+const events = PATIENT_EVENTS
+
+async function post({ url }: Server, target: string, body: unknown, headers = {}) {
+  const asked = { method: 'POST', headers, body: JSON.stringify(body) }
+  const response = await fetch(`${url}/_skerry/events${target}`, asked)
+  return { status: response.status, text: await response.text() }
+}
+
+async function withTokens() {
+  const tokenFile = `${await directory()}/tokens.json`
+  const add = async (line: string) => {
+    const { stdout } = await run(['token', 'add', ...line.split(' '), '--token-file', tokenFile])
+    return { authorization: `Bearer ${stdout.trim()}` }
+  }
+  const [sensor, admin] = [await add('sensor --publish'), await add('operator --admin')]
+  const app = await add('app --read ** --write ** --delete ** --monitor')
+  return { sensor, admin, app, node: await runningNode({ id: 'north', tokenFile, events }) }
+}
+
+test('a publisher gets a conflict for a used key, and learns neither its event nor the nodes', async () => {
+  const { node, sensor, admin, app } = await withTokens()
+  const key = generateKey()
+  expect((await post(node, `?key=${key}`, 'secret', admin)).text).toContain('["north"]')
+  expect((await post(node, '', 1, sensor)).text).toContain('"replicas":["a node"]')
+  expect((await post(node, '', 1, app)).text).toContain("lacks the permission to 'publish'")
+  const both = async (key: string) => [
+    await post(node, `?key=${key}`, 1, sensor),
+    await post(node, '/batch', [{ key, event: 1 }], sensor),
+  ]
+  for (const { text } of await both(key)) {
+    expect(text).toContain('SKERRY_EVENTS_CONFLICT')
+    expect(text).not.toContain('secret')
+  }
+  onTestFinished(() => void vi.restoreAllMocks())
+  for (const method of ['writeReplica', 'writeReplicas'] as const)
+    vi.spyOn(EventLog.prototype, method).mockRejectedValue(new Error('the disk is full'))
+  for (const { text } of await both(generateKey())) {
+    expect(text).toContain('SKERRY_EVENTS_FAILED')
+    expect(text).not.toContain('north')
+  }
+})
+
+test('the visitor of a static node may not post events', async () => {
+  const node = await runningNode({ static: true, events })
+  for (const target of ['', '/batch'])
+    expect((await post(node, target, [{ event: 1 }])).status).toBe(403)
+})
+
+test.for([
+  ['publish', 201],
+  ['write', 401],
+] as const)("an anonymous '%s' answers a post with %i", async ([verb, status]) => {
+  const tokenFile = `${await directory()}/tokens.json`
+  await writeFile(tokenFile, JSON.stringify({ tokens: [], anonymous: [{ verbs: [verb] }] }))
+  const node = await runningNode({ tokenFile, events })
+  for (const headers of [{}, { authorization: 'Bearer unknown' }])
+    expect((await post(node, '', 1, headers)).status).toBe(status)
+})
+
+test.for([
+  [[{ verbs: ['publish'], paths: ['sensors/*'] }], 'covers all events'],
+  [[{ verbs: ['publish'], paths: [] }], 'covers all events'],
+  [[{ verbs: ['publish'], where: { device: '{sub}' } }], "takes no 'where'"],
+  [[{ verbs: ['publish'] }, { verbs: ['read'], paths: ['teams/{team}/**'] }], 'beyond a team'],
+] as const)("a 'publish' that looks limited is refused: %j", ([role, why]) => {
+  expect(() => checkTokenFile({ roles: { role } })).toThrow(why)
+})
+
+test.for(['', '/batch'])(
+  'POST /_skerry/events%s warns once of an Idempotency-Key without an event key, and never refuses it',
+  async (target) => {
+    const warn = vi.fn()
+    const logger = { info() {}, warn, error() {} }
+    const node = await runningNode({ strict: true, events, logger })
+    const headers = { 'idempotency-key': 'receipt-1042' }
+    const warnings = () => warn.mock.calls.filter(([, text]) => /Idempotency/.test(`${text}`))
+    const key = generateKey()
+    await post(node, target || `?key=${key}`, [{ key, event: 1 }], headers)
+    await post(node, target, [{ event: 1 }])
+    expect(warnings()).toEqual([])
+    for (const event of [2, 3])
+      expect((await post(node, target, [{ event }], headers)).status).toBe(201)
+    expect(warnings()).toHaveLength(1)
+  },
+)
