@@ -111,6 +111,7 @@ test.each([
 
 test.each([
   ['set-keys', 'staff:keys'],
+  ['publish', '"publish"'],
   ['team-roles', 'editor:1000'],
 ])(
   'a follower without the feature %s gets no %s, for which it would refuse the whole list',
@@ -120,7 +121,7 @@ test.each([
     const accept = office.sync.accept.bind(office.sync)
     office.sync.accept = (channel) => accept(channel, { place: 'north' })
     const names = Array.from({ length: 1001 }, (_, n) => `editor:${n}`)
-    const permissions = [{ where: { 'staff:keys': { has: 'ada' } } }]
+    const permissions = [{ where: { 'staff:keys': { has: 'ada' } } }, { verbs: ['publish'] }]
     const roles = Object.fromEntries(names.map((name) => [name, permissions]))
     const parts = new Parts({ roles, people: [{ at: ['**'], roles: names }] }, office.env.hash)
     const source = { parts: () => parts, asOfMs: () => undefined, failed: () => undefined }

@@ -85,6 +85,16 @@ test('an old follower gets no part of a permission on a set', () => {
   expect([parts.omitsSets(old), parts.omitsSets({ place: old.place })]).toEqual([true, false])
 })
 
+test("an old follower gets its permissions without the verb 'publish', and its leader knows", () => {
+  const rights = [{ verbs: ['publish'] }, { verbs: ['monitor', 'publish'] }]
+  const parts = new Parts({ tokens: [{ name: 'sensor', at: ['**'], rights }] }, machineEnv.hash)
+  const [old, current] = [{ place: 'north' }, { place: 'north', knowsPublish: true }]
+  expect(JSON.parse(parts.textOf(old))).toMatchObject({
+    tokens: [{ rights: [{ verbs: ['monitor'] }] }],
+  })
+  expect([parts.omitsPublish(old), parts.omitsPublish(current)]).toEqual([true, false])
+})
+
 test('an old follower gets a valid list with all plain roles, also through a region', async () => {
   const teams = Array.from({ length: 1001 }, (_, n) => `editor:${n}`)
   const user = await account('clerk', '**', 'shop:clerk')
