@@ -16,6 +16,7 @@ import {
   type EventHandler,
 } from './reading/consumer.ts'
 import { Nodes } from './reading/nodes.ts'
+import type { Poll } from './reading/walk.ts'
 import { keyBound } from './log/bounds.ts'
 import { wallMs } from './log/key.ts'
 import { Records } from './log/records.ts'
@@ -169,7 +170,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       env: this.#options.env,
       records: new Records(this.#options.engine ?? new MemoryEngine(), 'consumers/'),
       peers,
-      scan: (range, marks) => this.#scan(range, marks),
+      scan: (range, poll) => this.#scan(range, poll),
       newSearch: () => searchByDigests({ options: this.#options, nodes: nodes!, peers }),
       closedUpTo: () =>
         isDroppingStore(storage) ? storage.startFor(wallMs(this.#options.env)) : '',
@@ -567,9 +568,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     else this.#opening.then(() => this.#put(request)).catch(request.reject)
   }
 
-  async *#scan(options: ScanOptions, marks?: Map<string, string>) {
+  async *#scan(options: ScanOptions, poll?: Poll) {
     await this.#opening
-    yield* this.#readerFor('scan').scan(options, marks)
+    yield* this.#readerFor('scan').scan(options, poll)
   }
 
   /** Converts times in a range into keys. A storage other than an event log may have keys of any form. */

@@ -83,7 +83,7 @@ describe('the position of a consumer', () => {
   ])('stays if a node fails only during %s', async (_, digests) => {
     const { coordinator, transport, logs, key, pass } = await trio()
     const { handled, take } = collector()
-    await logs.a.put(key(1), 'prompt')
+    await logs.a.put(key(60_000), 'prompt')
     const first = coordinator.consume('c', take)
     await pass()
     await first.close()

@@ -7,7 +7,7 @@ import { all, trio } from './trio.ts'
 const HOUR_MS = 3_600_000
 
 describe('a consumer', () => {
-  test('gets new events each second, and those over 10 s late after ten minutes', async () => {
+  test('gets new events each second, however old their keys are', async () => {
     const { coordinator, logs, key, pass } = await trio()
     const handled: unknown[] = []
     coordinator.consume('c', ({ event }) => handled.push(event))
@@ -17,10 +17,7 @@ describe('a consumer', () => {
     await pass(999)
     expect(handled).toEqual([])
     await pass(1)
-    await pass(578_000, 578_000)
-    expect(handled).toEqual(['a little late'])
-    await pass(1000)
-    expect(handled).toEqual(['a little late', 'late'])
+    expect(handled).toEqual(['late', 'a little late'])
   })
 
   test('gets nothing from before its first key, even if that lies ahead', async () => {

@@ -127,6 +127,7 @@ export class HttpTransport implements PeerTransport {
     if (most !== undefined) query.set('most', String(most))
     if (summarize !== undefined) query.set('summarize', summarize)
     if (since !== undefined) query.set('since', since)
+    if (range.lateFrom !== undefined) query.set('lateFrom', range.lateFrom)
     if (unless !== undefined) query.set('unless', unless)
     const { status, body } = await this.#ask(peer, 'GET', `${PATH}?${query.toString()}`)
     return readPage(JSON.parse(bodyOf(status, body)))
@@ -271,8 +272,8 @@ function bodyOf(status: number, body: string): string {
 }
 
 function readPage(value: unknown): ReplicaPage {
-  const { rows, more, summary, log, isRefilling, isLeaving, consumers, members, mark } = (value ??
-    {}) as Readonly<Record<keyof ReplicaPage, unknown>>
+  const page = (value ?? {}) as Readonly<Record<keyof ReplicaPage, unknown>>
+  const { rows, more, summary, log, isRefilling, isLeaving, consumers, members, mark } = page
   const isRow = (row: unknown): row is ReplicaRow =>
     Array.isArray(row) && typeof row[0] === 'string' && typeof row[1] === 'string'
   if (!Array.isArray(rows) || !rows.every(isRow) || typeof more !== 'boolean') {
@@ -288,6 +289,7 @@ function readPage(value: unknown): ReplicaPage {
     ...(Array.isArray(consumers) && { consumers: consumers.filter(isConsumerStatus) }),
     ...(isMemberList(members) && { members }),
     ...(typeof mark === 'string' && { mark }),
+    ...(page.hasGap === true && { hasGap: true }),
   }
 }
 

@@ -254,7 +254,8 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   async rangeReplicas(range: ReplicaRange): Promise<ReplicaPage> {
-    const { below = LAST, limit, digests = false, since } = range
+    const { below = LAST, limit, digests = false, since, lateFrom } = range
+    const written = since === undefined ? undefined : this.#marks.keysSince(since)
     const { start, isRefilling, isLeaving, memberList } = this
     const about = {
       log: { start, droppable: this.#droppable },
@@ -262,14 +263,15 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
       ...(isLeaving && { isLeaving }),
       ...(memberList && { members: memberList }),
       ...(since !== undefined && { mark: this.#marks.mark() }),
+      ...(lateFrom !== undefined && !written && { hasGap: true }),
     }
     const summary =
       range.summarize === undefined ? undefined : this.#digests.within(range.summarize)
     if (summary) return { rows: [], more: false, summary, ...about }
-    const changed = since === undefined ? '' : this.#marks.lowestSince(since)
-    const from = [range.from, start, changed].reduce((a, b) => (a > b ? a : b))
+    const first = (written && lateFrom) ?? range.from
+    const from = first > start ? first : start
     if (this.#isSameRange(range)) return { rows: [], more: false, ...about }
-    const found = await this.#find({ ...range, from, below, limit: limit + 1 })
+    const found = await this.#find({ ...range, from, below, limit: limit + 1 }, written)
     const page = found
       .slice(0, limit)
       .map(([key, text]): ReplicaRow => [key.slice(EVENTS.length), text])
@@ -312,18 +314,36 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return latest
   }
 
-  /** Reads a page of events. It ends early once it has more than {@link PAGE_CHARACTERS}. */
-  async #find({ subject, from, below, limit }: ReplicaRange & { readonly below: string }) {
-    if (subject === undefined || !this.#subjects) {
-      const range = { from: EVENTS + from, below: EVENTS + below, limit, isBounded: true }
-      return this.#records.range(range)
-    }
+  /**
+   * Reads a page of events. It ends early once it has more than {@link PAGE_CHARACTERS}.
+   * @param written if given, events with other keys may be left out
+   */
+  async #find(range: ReplicaRange & { readonly below: string }, written?: readonly string[]) {
+    const { subject, from, below, limit } = range
+    if (subject !== undefined && this.#subjects)
+      return this.#readAll(await this.#subjects.keys(subject, from, below, limit), limit, '')
+    if (written)
+      return this.#readAll(written.filter((key) => key >= from && key < below).sort(), limit)
+    return this.#records.range({
+      from: EVENTS + from,
+      below: EVENTS + below,
+      limit,
+      isBounded: true,
+    })
+  }
+
+  /**
+   * Reads a page of events by their sorted keys, which may repeat.
+   * @param missing the text for a key without an event; by default, such a key is left out
+   */
+  #readAll(keys: readonly string[], limit: number, missing?: string): TextRecord[] {
     const found: TextRecord[] = []
     let characters = 0
-    for (const key of await this.#subjects.keys(subject, from, below, limit)) {
-      const text = this.#records.get(EVENTS + key) ?? ''
+    for (const [at, key] of keys.entries()) {
+      const text = this.#records.get(EVENTS + key) ?? missing
+      if (text === undefined || key === keys[at - 1]) continue
       found.push([EVENTS + key, text])
-      if ((characters += text.length) > PAGE_CHARACTERS) break
+      if ((characters += text.length) > PAGE_CHARACTERS || found.length === limit) break
     }
     return found
   }

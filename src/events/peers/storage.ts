@@ -49,6 +49,11 @@ export interface ReplicaRange {
    * already had at that mark.
    */
   readonly since?: string | undefined
+  /**
+   * A lower first key. It replaces `from` at a node that knows exactly which events it has stored after `since`.
+   * Nodes up to 0.6.0 ignore it.
+   */
+  readonly lateFrom?: string | undefined
   /** The digest of the reader's own events in this range. A node with exactly those may answer with no rows. */
   readonly unless?: string | undefined
 }
@@ -97,6 +102,8 @@ export interface ReplicaPage {
   readonly members?: MemberList | undefined
   /** The answer to `since`: names the state of the node's log just before this page was read. */
   readonly mark?: string | undefined
+  /** True if the node could not apply `lateFrom`, since it does not know the mark, as after its restart. */
+  readonly hasGap?: boolean
 }
 
 export interface StoredReplica {

@@ -16,6 +16,7 @@ import {
   progressKeys,
   UnreadEvents,
 } from './unread.ts'
+import type { Poll } from './walk.ts'
 import { sleep } from '../../core/sleep.ts'
 
 /** Handles one event. Events are delivered sequentially, and an event is redelivered if the handler fails. */
@@ -29,7 +30,7 @@ export interface ConsumeOptions {
   readonly from?: string | undefined
   /** Polling interval for new events, in milliseconds; default 1,000. */
   readonly pollMs?: number | undefined
-  /** Interval between scans for late events, in milliseconds; default 600,000. */
+  /** Interval between rechecks for events that the polls have missed, in milliseconds; default 600,000. */
   readonly lateMs?: number | undefined
 }
 
@@ -53,7 +54,7 @@ export interface ConsumerHost {
   /** Stores the consumers' positions and the keys of handled events. */
   readonly records: Records
   readonly peers: PeerBook
-  scan(options: ScanOptions, marks?: Map<string, string>): AsyncIterable<readonly StoredText[]>
+  scan(options: ScanOptions, poll?: Poll): AsyncIterable<readonly StoredText[]>
   newSearch(): ChangeSearch
   /** Returns the key below which the event log accepts no new events. */
   closedUpTo(): string
@@ -68,7 +69,8 @@ export interface ConsumerHost {
   runInBackground(work: () => Promise<unknown>): void
 }
 
-/** Overlap between consecutive polls for new events. It catches events that arrive a little late. */
+const POLL_MS = 1_000
+/** Overlap between consecutive polls of a node that can't tell which events are new, and after a restart. */
 const OVERLAP_MS = 10_000
 /** Pause between two scans for late events while a node or the registry is unreachable. */
 const INCOMPLETE_MS = 60_000
@@ -80,8 +82,8 @@ const MAX_BATCH_SIZE = 10_000
 const MAX_BATCH_CHARACTERS = 4 << 20
 
 /**
- * Passes each event of a cluster to a handler once, and resumes after a restart. Rescans recent events to catch late
- * arrivals. Stores the keys of handled events, so that a rescan skips them.
+ * Passes each event of a cluster to a handler once, and resumes after a restart. Polls for the events that each node
+ * has newly stored, and rechecks the open intervals for any others. Stores the keys of handled events, to skip them.
  */
 export class Consumer {
   readonly name: string
@@ -92,14 +94,16 @@ export class Consumer {
   readonly #options: ConsumeBatchesOptions
   readonly #progress: Progress
   readonly #search: ChangeSearch
-  /** The state of each node's log at the last poll. */
-  readonly #marks = new Map<string, string>()
+  readonly #poll: Poll = { marks: new Map(), recent: '', gaps: 0 }
   /** Resolves once the consumer has stopped. */
   readonly ended: Promise<void>
   #isOpen = false
   /** A first event below this key may have been handled on another disk. Empty if no check is due. */
   #replayBelow = ''
-  #recent = ''
+  #hasResumed = false
+  #pollAt = -Infinity
+  /** The number of gaps in the polls when the last finished scan for late events began. */
+  #scannedGaps = 0
   #lateScanAt = -Infinity
   /** The peers of the last scan for late events, if that may have missed some. It is repeated once they change. */
   #incompleteWith: readonly PlacedPeer[] | undefined
@@ -185,16 +189,15 @@ export class Consumer {
       try {
         if (!this.#isOpen) await this.#open()
         if (this.#isClosed) return
-        if (this.#isLateScanDue) await this.#scanForLate()
-        else await this.#handleAll({ from: this.#recent }, this.#marks)
-        const [recent, { position }] = [keyAt(beganMs - OVERLAP_MS), this.#progress]
-        this.#recent = recent > position ? recent : position
+        await (this.#hasResumed ? this.#handleNew() : this.#resume())
+        if (this.#isLateScanDue && !this.#isClosed) await this.#scanForLate()
+        this.#hasResumed = true
         this.#behindSinceMs = undefined
       } catch (error) {
         this.#behindSinceMs ??= beganMs
         this.#host.failed(error)
       }
-      await sleep(this.#host.env, this.#options.pollMs ?? 1_000, this.#closing.signal)
+      await sleep(this.#host.env, this.#options.pollMs ?? POLL_MS, this.#closing.signal)
     } while (!this.#isClosed)
   }
 
@@ -211,10 +214,48 @@ export class Consumer {
     this.#isOpen = true
   }
 
+  /** Handles the backlog, from the newest handled key on. Earlier keys are left to the scan for late events. */
+  async #resume(): Promise<void> {
+    const { position } = this.#progress
+    const nowMs = wallMs(this.#host.env)
+    // An empty poll takes the marks first, so that the next one has each event that arrives during the scans.
+    await this.#handleAll({ from: position, to: position }, this.#poll)
+    // A key from a fast clock says nothing about how far the consumer had come.
+    const newest = await this.#progress.newestBelow(keyAt(nowMs + OVERLAP_MS))
+    const newestMs = keyTimeMs(newest ?? '')
+    this.#poll.recent = keyAt(nowMs - OVERLAP_MS)
+    // The scan for late events then reads the whole backlog, which no poll must overtake.
+    if (newestMs === undefined) return
+    const from = keyAt(newestMs - OVERLAP_MS)
+    await this.#handleAll({ from: from > position ? from : position })
+    this.#polled(nowMs)
+    this.#hasResumed = true
+  }
+
+  /** Handles the events that the nodes have stored since the last poll, whatever the age of their keys. */
+  async #handleNew(): Promise<void> {
+    const beganMs = wallMs(this.#host.env)
+    await this.#handleAll({ from: this.#progress.position }, this.#poll)
+    this.#polled(beganMs)
+  }
+
+  #polled(beganMs: number): void {
+    this.#poll.recent = keyAt(beganMs - OVERLAP_MS)
+    this.#pollAt = this.#host.env.monotonicMs() + (this.#options.pollMs ?? POLL_MS)
+    this.#behindSinceMs = undefined
+  }
+
+  /** Keeps new events from waiting for a long scan. That scan waits instead, so calls of the handler never overlap. */
+  async #pollIfDue(): Promise<void> {
+    const isDue = this.#hasResumed && this.#host.env.monotonicMs() >= this.#pollAt
+    if (isDue && !this.#isClosed) await this.#handleNew()
+  }
+
   get #isLateScanDue(): boolean {
     const { env, peers } = this.#host
     const havePeersChanged = (this.#incompleteWith ?? peers.list) !== peers.list
-    return havePeersChanged || env.monotonicMs() >= this.#lateScanAt
+    const hasGap = this.#poll.gaps > this.#scannedGaps
+    return hasGap || havePeersChanged || env.monotonicMs() >= this.#lateScanAt
   }
 
   /**
@@ -225,7 +266,7 @@ export class Consumer {
     const { env, peers } = this.#host
     const { lateMs = 600_000 } = this.#options
     const [closedUpTo, list, wasCurrent] = [this.#host.closedUpTo(), peers.list, peers.isCurrent()]
-    const { position, newest = '' } = this.#progress
+    const [{ position, newest = '' }, { gaps }] = [this.#progress, this.#poll]
     // All events after the hour of the newest handled one are needed, so digests would save nothing there.
     const hourEnd = newest && newest.slice(0, HOUR_LENGTH) + PREFIX_END
     const isSearched = hourEnd <= position || (await this.#handleChanged(position, hourEnd))
@@ -234,6 +275,7 @@ export class Consumer {
     if (this.#isClosed) return
     const knewAll = wasCurrent && peers.isCurrent() && peers.list === list
     const isComplete = isSearched && reachedAll && knewAll
+    this.#scannedGaps = gaps
     this.#incompleteWith = isComplete ? undefined : list
     this.#lateScanAt = env.monotonicMs() + (isComplete ? lateMs : Math.min(lateMs, INCOMPLETE_MS))
     if (isComplete) await this.#progress.advance(closedUpTo)
@@ -244,8 +286,13 @@ export class Consumer {
     // An empty scan fails if too few nodes answer. Without it, each retry during an outage would search again.
     await this.#handleAll({ from: to, to })
     const handle = async (keys: readonly string[]) => {
+      await this.#pollIfDue()
       const late = keys.filter((key) => !this.#progress.has(key))
-      if (late.length > 0) await this.#handleAll({ from: late[0], to: `${late.at(-1)}0` })
+      if (late.length === 0) return true
+      for await (const batch of this.#batches({ from: late[0], to: `${late.at(-1)}0` })) {
+        await this.#handle(batch)
+        await this.#pollIfDue()
+      }
       return late.every((key) => this.#progress.has(key))
     }
     return this.#search({ from, to }, handle, this.#closing.signal)
@@ -264,21 +311,26 @@ export class Consumer {
     }
   }
 
-  async #handleAll(range: ScanOptions, marks?: Map<string, string>): Promise<void> {
+  async #handleAll(range: ScanOptions, poll?: Poll): Promise<void> {
+    for await (const batch of this.#batches(range, poll)) await this.#handle(batch)
+  }
+
+  /** Yields the unhandled events of a range. Each batch is chosen only once the one before it is done. */
+  async *#batches(range: ScanOptions, poll?: Poll): AsyncGenerator<readonly StoredText[], void> {
     const { batchSize = BATCH_SIZE } = this.#options
     const batch: StoredText[] = []
     let characters = 0
-    for await (const page of this.#host.scan(range, marks)) {
+    for await (const page of this.#host.scan(range, poll)) {
       for (const event of page) {
         if (this.#isClosed) return
         if (this.#progress.has(event.key)) continue
         characters += event.text.length
         if (batch.push(event) < batchSize && characters < MAX_BATCH_CHARACTERS) continue
-        await this.#handle(batch.splice(0))
+        yield batch.splice(0)
         characters = 0
       }
     }
-    if (batch.length > 0) await this.#handle(batch)
+    if (batch.length > 0) yield batch
   }
 
   async #handle(batch: readonly StoredText[]): Promise<void> {

@@ -43,6 +43,12 @@ export class Progress {
     if (isAtStart && from < this.#position) await this.#startAt(from)
   }
 
+  /** Finds the highest handled key below `below`. */
+  newestBelow(below: string): Promise<string | undefined> {
+    const { handled } = this.#keys
+    return this.#firstHandled({ from: handled, below: handled + below, reverse: true })
+  }
+
   has(key: string): boolean {
     if (this.#newest === undefined || key > this.#newest) return false
     return this.#records.get(this.#keys.handled + key) !== undefined
@@ -59,7 +65,7 @@ export class Progress {
   async advance(below: string): Promise<void> {
     const { handled } = this.#keys
     const range = { from: handled, below: handled + below }
-    const last = await this.#firstHandled({ ...range, reverse: true })
+    const last = await this.newestBelow(below)
     if (last === undefined) return
     if (last >= this.#position) await this.#moveTo(`${last}0`, [{ key: this.#keys.start }])
     for await (const page of this.#records.pages(range))

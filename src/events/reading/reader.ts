@@ -7,7 +7,7 @@ import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import { PAGE_CHARACTERS } from '../log/records.ts'
 import { isStandIn, type ReplicaPage, standInFor } from '../peers/storage.ts'
 import { walkByDigests } from './digest-walk.ts'
-import { walk, type WalkedRow, type WalkOptions } from './walk.ts'
+import { type Poll, walk, type WalkedRow, type WalkOptions } from './walk.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { PeerBook } from '../peers/peers.ts'
 import { quorum } from '../placement/commit.ts'
@@ -187,13 +187,10 @@ export class Reader {
 
   /**
    * Yields the events of the whole cluster in key order, without duplicates.
-   * @param marks lets each node leave out the events of the last finished scan with this map; updated at the end
+   * @param poll lets each node leave out the events that it had at the last poll; its marks are updated at the end
    * @throws SKERRY_EVENTS_INCOMPLETE if more than `maxUnreachable` members are unreachable or unknown here
    */
-  async *scan(
-    options: ScanOptions,
-    marks?: Map<string, string>,
-  ): AsyncGenerator<readonly StoredText[], void> {
+  async *scan(options: ScanOptions, poll?: Poll): AsyncGenerator<readonly StoredText[], void> {
     const { nodes } = this.#host
     const { from = '', to, maxUnreachable = minReplicas(this.#host.options) - 1 } = options
     const subject = subjectText(options.subject)
@@ -224,14 +221,14 @@ export class Reader {
     for (const id of down) unreachable(id)
     const range = { from, below: to, limit: this.#host.options.pageRows, subject }
     const isFullyReplicated = this.#host.peers.size < this.#host.options.replicationFactor
-    const usesDigests = isFullyReplicated && sources.length > 1 && subject === undefined && !marks
+    const usesDigests = isFullyReplicated && sources.length > 1 && subject === undefined && !poll
     for await (const batch of (usesDigests ? walkByDigests : walk)(sources, {
       ...range,
       most: PAGE_CHARACTERS,
       unreachable,
       refilling,
       began,
-      marks,
+      poll,
     })) {
       for (const part of partsOf(batch)) {
         const rows = hasStandIn(part[0]!) ? await this.#withTexts(part[0]!, unreachable) : part
@@ -239,8 +236,7 @@ export class Reader {
         yield rows.map((row) => ({ key: row.key, text: leastText(row) })).filter(isWanted)
       }
     }
-    marks?.clear()
-    for (const [id, mark] of newMarks) if (!missed.has(id)) marks?.set(id, mark)
+    for (const [id, mark] of newMarks) if (!missed.has(id)) poll?.marks.set(id, mark)
   }
 
   /**

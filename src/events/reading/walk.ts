@@ -23,6 +23,16 @@ export function hasOneDigest(holders: readonly Held[]): boolean {
   return holders.every(({ value }) => value === holders[0]?.value)
 }
 
+/** The state of a reader that asks each node only for the events that it has stored since the last poll. */
+export interface Poll {
+  /** The mark of each node at the last poll that it has answered in full. */
+  readonly marks: Map<string, string>
+  /** The first key at a node that can't tell which events are new. */
+  recent: string
+  /** Counts the pages that may have left out new events below `recent`. */
+  gaps: number
+}
+
 export interface WalkOptions extends ReplicaRange {
   /** Called once for each node that fails during the scan. May throw to abort the scan. */
   unreachable(id: string, error: unknown): void
@@ -30,8 +40,8 @@ export interface WalkOptions extends ReplicaRange {
   readonly refilling?: (id: string) => void
   /** Called with the first page of each node, before any row is yielded. It may throw to end the walk. */
   readonly began?: (id: string, page: ReplicaPage) => void
-  /** The value of `since` for each node. Default: nodes are asked for no marks. */
-  readonly marks?: ReadonlyMap<string, string> | undefined
+  /** Default: nodes send all events of the range. */
+  readonly poll?: Poll | undefined
 }
 
 /** Number of attempts to fetch a page of events from a node before that node counts as unreachable. */
@@ -135,8 +145,7 @@ class Cursor {
   }
 
   async #fetch(): Promise<ReplicaPage | undefined> {
-    const { below, limit, digests, subject, most, marks, unless } = this.#options
-    const since = marks && (marks.get(this.id) ?? '')
+    const { below, limit, digests, subject, most, poll, unless } = this.#options
     const range: ReplicaRange = {
       from: this.#from,
       below,
@@ -144,14 +153,19 @@ class Cursor {
       digests,
       subject,
       most,
-      since,
       unless,
+      ...(poll && {
+        from: poll.recent > this.#from ? poll.recent : this.#from,
+        since: poll.marks.get(this.id) ?? '',
+        lateFrom: this.#from,
+      }),
     }
     let failure: unknown
     for (let attempt = 0; attempt < PAGE_ATTEMPTS; attempt++) {
       try {
         const page = await this.#source.range(range)
-        assertPage(page, range)
+        assertPage(page, { ...range, from: range.lateFrom ?? range.from })
+        if (poll && page.hasGap) poll.gaps++
         return page
       } catch (error) {
         failure = error

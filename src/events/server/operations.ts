@@ -57,6 +57,7 @@ export const operations: Record<string, Operation> = {
     'most',
     'summarize',
     'since',
+    'lateFrom',
     'unless',
   ),
   'GET /_skerry/events/replicas/:key': look(

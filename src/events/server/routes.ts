@@ -162,7 +162,7 @@ function replicaRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesOp
     },
   )
   app.get<{ Querystring: Query }>('/replicas', async (request, reply) => {
-    const { from = '', below, digests, subject, summarize, since, unless } = request.query
+    const { from = '', below, digests, subject, summarize, since, lateFrom, unless } = request.query
     const asked = Math.floor(Number(request.query['limit']))
     const limit = asked > 0 ? Math.min(asked, MAX_PAGE_ROWS) : MAX_PAGE_ROWS
     const range = {
@@ -173,6 +173,7 @@ function replicaRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesOp
       subject,
       summarize,
       since,
+      lateFrom,
       unless,
     }
     const most = Number(request.query['most'])
