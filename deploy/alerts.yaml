@@ -185,6 +185,15 @@ groups:
           summary: '{{ $value }} events lack copies.'
           description: '`skerry events under-replicated` names them with the reason.'
 
+      # Leave out a consumer that runs only at night, as in {consumer!="archive"}, and give it a rule of its own.
+      - alert: SkerryConsumerBehind
+        expr: skerry_events_consumer_lag_seconds > 3600
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The consumer {{ $labels.consumer }} is {{ $value | humanizeDuration }} behind.'
+          description: '`skerry status` shows whether it runs. If it is no longer needed, call `events.forgetConsumer`.'
+
       - alert: SkerryErrors
         expr: |
           sum by (instance) (rate(skerry_http_requests_total{status=~"5..", route!="/readyz"}[5m]))

@@ -187,6 +187,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       if (this.#state === 'opening') this.#state = 'open'
       this.#retention?.check()
     })
+    if (nodes) this.#antiEntropy.runInBackground(() => this.#consumers.stopped.open())
     this.#opening.catch((error: unknown) => this.#failed(error))
   }
 
@@ -504,9 +505,18 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return this.#consumers.status
   }
 
+  /** The consumers that have saved progress on this node, but don't run. */
+  get stoppedConsumers(): readonly ConsumerStatus[] {
+    return this.#consumers.stopped.status
+  }
+
   status(): CoordinatorStatus {
     const { refilling: refillingPeers, leaving: leavingPeers, unchecked } = this.#conditions
-    const [consumers, peerConsumers] = [this.consumers, this.#conditions.consumers]
+    const [consumers, peerConsumers] = [this.consumers, this.#conditions.consumers('consumers')]
+    const stoppedConsumers = [
+      ...this.stoppedConsumers.map((one) => ({ ...one, node: this.#local.id })),
+      ...this.#conditions.consumers('stoppedConsumers'),
+    ]
     const isRestoring =
       this.#antiEntropy.isRestoring || (this.#antiEntropy.isFilling && !this.#store?.isRefilling)
     const { maxUnderReplicated } = this.#options
@@ -532,6 +542,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       log: this.#retention?.status,
       ...(consumers.length > 0 && { consumers }),
       ...(peerConsumers.length > 0 && { peerConsumers }),
+      ...(stoppedConsumers.length > 0 && { stoppedConsumers }),
     }
   }
 

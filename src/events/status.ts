@@ -67,4 +67,6 @@ export interface CoordinatorStatus {
   readonly consumers?: readonly ConsumerStatus[]
   /** The consumers of the peers that are up, as those last reported them; absent if there are none. */
   readonly peerConsumers?: readonly (ConsumerStatus & { readonly node: string })[]
+  /** The consumers with saved progress that don't run, here or on a peer that is up; absent if there are none. */
+  readonly stoppedConsumers?: readonly (ConsumerStatus & { readonly node: string })[]
 }

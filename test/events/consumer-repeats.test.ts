@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { keyAt } from '../../src/events/log/key.ts'
+import { keyAt, wallMs } from '../../src/events/log/key.ts'
 import { Records } from '../../src/events/log/records.ts'
 import { namesWithProgress } from '../../src/events/reading/unread.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
@@ -41,7 +41,7 @@ test.for(['consumer', 'node'])(
     await until(() => handler.mock.calls.length > 0 && alsoOn(a)?.length === 1)
     expect(handler).toHaveReturnedWith(1)
     // A program may want every event on each node, so this is no finding.
-    expect((await skerry(a, 'status')).stdout).not.toContain('billing')
+    expect((await skerry(a, 'status --check')).stdout).not.toContain('billing')
     expect(alsoOn(b)).toEqual(['a'])
     await (what === 'node' ? b : second).close()
     await until(() => alsoOn(a)?.length === 0)
@@ -59,6 +59,42 @@ test('retire and decommission name the progress of a stopped consumer', async ()
   const { code, stdout } = await skerry(a, 'retire b')
   expect([code, stdout]).toEqual([1, expect.stringContaining(`progress of the consumer 'billing'`)])
   expect((await skerry(a, 'cluster decommission b')).stderr).toContain(`'billing' stays on b`)
+})
+
+test('a stopped consumer has a lag in the metrics and in the status of each member, but is no finding', async () => {
+  const { a, b } = await pair()
+  await b.events.consume('billing', vi.fn(), FAST).close()
+  await until(() => b.events.stoppedConsumers.some(({ lagMs }) => lagMs >= 60_000))
+  const metrics = await (await fetch(`${b.url}/metrics`)).text()
+  expect(metrics).toMatch(/consumer_lag_seconds\{consumer="billing".*\} [1-9]\d/)
+  expect(metrics).toMatch(/consumer_running\{consumer="billing".*\} 0/)
+  for (const node of [a, b]) {
+    expect((await skerry(node, 'status')).stdout).toMatch(/billing on b: not running, .+ behind/)
+    expect((await skerry(node, 'status --check')).stdout).not.toContain('billing')
+  }
+})
+
+test('the lag of a stopped consumer is the age of its next event, until it runs or is forgotten', async () => {
+  const site = await Site.of({}, 'a1', 'a2')
+  const stoppedAfter = async (ms: number) => {
+    await site.env.advance(ms)
+    return site.at('a1').status().stoppedConsumers
+  }
+  const behind = (lagMs: number) => [{ name: 'billing', node: 'a1', lagMs }]
+  await site.put('a2', 3)
+  await site.at('a2').put(keyAt(wallMs(site.env) + 3_000_000), 'from a fast clock')
+  site.at('a1').consume('billing', vi.fn())
+  expect(await stoppedAfter(1000)).toBeUndefined()
+  await site.start('a1')
+  expect(await stoppedAfter(60_000)).toEqual(behind(0))
+  await site.put('a2', 3)
+  expect(await stoppedAfter(3_600_000)).toEqual(behind(3_600_000))
+  const consumer = site.at('a1').consume('billing', vi.fn())
+  expect(await stoppedAfter(1000)).toBeUndefined()
+  await site.env.pass(consumer.close())
+  expect(await stoppedAfter(1000)).toEqual(behind(0))
+  await site.at('a1').forgetConsumer('billing')
+  expect(await stoppedAfter(60_000)).toBeUndefined()
 })
 
 test('retire passes once a stopped consumer is forgotten, and its name starts over', async () => {

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { consumerRows } from '../../core/fleet/consumers.ts'
 import { listed } from '../../core/fleet/format.ts'
 import { type Item, type Verdict, verdictOf } from '../../features/status/verdict.ts'
 import type { NodeStatus } from '../../index.ts'
@@ -78,6 +79,9 @@ function statusLines(status: NodeStatus): string[] {
         },
       ),
       ...(status.fileTransfers ? [['files', fileWords(status.fileTransfers)]] : []),
+      ...consumerRows(id, status.events).map((one) => {
+        return ['consumer', `${one.name} on ${one.node}: ${one.state}, ${one.lag}`]
+      }),
       ...decisionRows(sync),
       ...conflictRows('overruled', status.overruled),
       ...conflictRows('device conflict', status.deviceConflicts),

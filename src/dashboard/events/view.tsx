@@ -1,5 +1,6 @@
 import { useRef } from 'preact/hooks'
 import type { Member } from '../cluster/status.ts'
+import type { KnownConsumers } from '../../core/fleet/consumers.ts'
 import { countOf, counted } from '../../features/status/format.ts'
 import { CopyEvents } from '../fleet/items.tsx'
 import { Facts, Failure, Panel, Table } from '../parts.tsx'
@@ -8,6 +9,7 @@ import { usePermissions } from '../permissions.ts'
 import { bodyOf, type Session } from '../session.ts'
 import type { ViewProps } from '../status.ts'
 import { momentMs, shortMoment } from '../time.ts'
+import { Consumers } from './consumers.tsx'
 import { EventCurve, LatestEvents } from './latest.tsx'
 
 const MAX_LISTED = 100
@@ -20,7 +22,7 @@ interface UnderReplicatedEvent {
   readonly sinceMs: number
 }
 
-interface EventsStatus {
+interface EventsStatus extends KnownConsumers {
   readonly peers: number
   readonly refilling?: boolean
   readonly refillingPeers?: readonly string[]
@@ -77,6 +79,7 @@ export function Events(props: ViewProps) {
         <EventCurve session={session} />
       </section>
       {underReplicated > 0 && <UnderReplicated {...props} />}
+      <Consumers id={status.id} events={events} />
       {isAdmin && <LatestEvents {...{ session, tick }} />}
       <Places members={status.cluster?.members ?? []} />
     </>

@@ -287,6 +287,9 @@ function readPage(value: unknown): ReplicaPage {
     ...(isRefilling === true && { isRefilling }),
     ...(isLeaving === true && { isLeaving }),
     ...(Array.isArray(consumers) && { consumers: consumers.filter(isConsumerStatus) }),
+    ...(Array.isArray(page.stoppedConsumers) && {
+      stoppedConsumers: page.stoppedConsumers.filter(isConsumerStatus),
+    }),
     ...(isMemberList(members) && { members }),
     ...(typeof mark === 'string' && { mark }),
     ...(page.hasGap === true && { hasGap: true }),

@@ -14,15 +14,17 @@ export interface ConditionsHost {
   readonly ask: ((peer: PlacedPeer) => Promise<unknown>) | undefined
 }
 
+type PeerConsumers = Readonly<Record<'consumers' | 'stoppedConsumers', readonly ConsumerStatus[]>>
+
 const FIRST_PAUSE_MS = 250
 
 /**
- * Tracks and polls the peers that are refilling, leaving or running consumers. Each page of results reports that state.
+ * Tracks and polls the peers that are refilling or leaving, or have consumers. Each page of results reports that.
  */
 export class PeerConditions {
   readonly #host: ConditionsHost
   readonly #refilling = new Set<string>()
-  readonly #consumers = new Map<string, readonly ConsumerStatus[]>()
+  readonly #consumers = new Map<string, PeerConsumers>()
   /** The peers that have not answered since {@link check} was called for them; true once a request has failed. */
   readonly #unanswered = new Map<string, boolean>()
   #polls = 0
@@ -47,20 +49,22 @@ export class PeerConditions {
     return peers.list.flatMap(({ id }) => (peers.isLeaving(id) ? id : []))
   }
 
-  get consumers(): (ConsumerStatus & { readonly node: string })[] {
+  consumers(kind: keyof PeerConsumers): (ConsumerStatus & { readonly node: string })[] {
     return this.#host.peers.up.flatMap(({ id }) =>
-      (this.#consumers.get(id) ?? []).map((consumer) => ({ ...consumer, node: id })),
+      (this.#consumers.get(id)?.[kind] ?? []).map((consumer) => ({ ...consumer, node: id })),
     )
   }
 
-  note(id: string, { isRefilling, isLeaving, consumers = [] }: Partial<ReplicaPage>): void {
+  note(id: string, page: Partial<ReplicaPage>): void {
+    const { isRefilling, isLeaving, consumers = [], stoppedConsumers = [] } = page
     const { peers } = this.#host
     if (peers.get(id) === undefined) return
     this.#unanswered.delete(id)
     if (isRefilling) this.#refilling.add(id)
     else this.#refilling.delete(id)
     peers.setLeaving(id, isLeaving === true)
-    if (consumers.length > 0) this.#consumers.set(id, consumers)
+    if (consumers.length + stoppedConsumers.length > 0)
+      this.#consumers.set(id, { consumers, stoppedConsumers })
     else this.#consumers.delete(id)
     if (this.#isWatched(id)) this.#schedule()
   }

@@ -14,7 +14,7 @@ export interface ConsumerStatus {
   readonly name: string
   /**
    * How far the consumer is behind, in milliseconds: the age of the event that it handles, or the time since it could
-   * last read. 0 once it has handled all events.
+   * last read. 0 once it has handled all events. For a stopped consumer, it is the age of its next event.
    */
   readonly lagMs: number
   /** The event at which the handler has failed three times, or has been for a minute. No later one is handled. */

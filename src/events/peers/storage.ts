@@ -98,6 +98,8 @@ export interface ReplicaPage {
   readonly isLeaving?: boolean
   /** The consumers that run on the node. Nodes up to 0.3.0 don't send them. */
   readonly consumers?: readonly ConsumerStatus[] | undefined
+  /** The consumers that have saved progress on the node, but don't run. Nodes up to 0.6.0 don't send them. */
+  readonly stoppedConsumers?: readonly ConsumerStatus[] | undefined
   /** The members that the node knows; absent if it follows no cluster, or does not report them. */
   readonly members?: MemberList | undefined
   /** The answer to `since`: names the state of the node's log just before this page was read. */

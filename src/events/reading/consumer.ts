@@ -8,6 +8,7 @@ import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
 import { Progress } from './progress.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
+import { StoppedConsumers } from './stopped.ts'
 import { ConsumerStop } from './stopping.ts'
 import {
   consumerNames,
@@ -366,6 +367,7 @@ export class Consumer {
 }
 
 export class Consumers {
+  readonly stopped: StoppedConsumers
   readonly #host: ConsumerHost
   readonly #running = new Map<string, Consumer>()
   readonly #stops = new Map<Consumer, ConsumerStop>()
@@ -377,6 +379,8 @@ export class Consumers {
 
   constructor(host: ConsumerHost) {
     this.#host = host
+    const isInUse = (name: string) => this.#running.has(name) || this.#forgetting.has(name)
+    this.stopped = new StoppedConsumers(host, isInUse)
   }
 
   /**
@@ -396,9 +400,11 @@ export class Consumers {
     const consumer = new Consumer({ ...this.#host, unread, alsoOn, stop }, name, handler, options)
     this.#stops.set(consumer, stop)
     this.#running.set(name, consumer)
+    this.stopped.delete(name)
     this.#duplicates.set(name, peers)
     void consumer.ended.then(() => {
       this.#running.delete(name)
+      this.stopped.add(name)
       this.#stops.delete(consumer)
       this.#duplicates.delete(name)
     })
@@ -430,6 +436,7 @@ export class Consumers {
       for await (const page of records.pages(under(handled)))
         await records.write(page.map(([key]) => ({ key })))
       await records.write([{ key: start }, { key: position }])
+      this.stopped.delete(name)
       return hadProgress
     } finally {
       this.#unread.delete(name)
@@ -485,6 +492,7 @@ export class Consumers {
   /** Stops all consumers. Resolves to the names of those that neither end in time nor await the shutdown. */
   async closeWithin(timeoutMs: number): Promise<string[]> {
     this.#isShuttingDown = true
+    this.stopped.close()
     const overdue = new Set(this.#running.keys())
     const ends = [...this.#stops].map(async ([{ name, ended }, stop]) => {
       stop.controller.abort()
@@ -504,6 +512,7 @@ export class Consumers {
   }
 
   async close(): Promise<void> {
+    this.stopped.close()
     const ends = [...this.#stops].map(([consumer, stop]) => {
       stop.controller.abort()
       // A node closes the log next, so even a handler that awaits the shutdown must save its progress first.

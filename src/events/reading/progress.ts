@@ -26,11 +26,17 @@ export class Progress {
   /** Loads the progress. Without a saved position, saves `from`, or the oldest handled key if that is lower. */
   async open(from: string): Promise<void> {
     const { position, handled } = this.#keys
-    const saved = this.#records.get(position)
-    if (saved === undefined) {
+    if (this.#records.get(position) === undefined) {
       const oldest = (await this.#firstHandled(under(handled))) ?? from
       await this.#startAt(oldest < from ? oldest : from)
-    } else this.#position = saved
+    }
+    await this.load()
+  }
+
+  /** Loads the progress, and saves nothing. */
+  async load(): Promise<void> {
+    const { position, handled } = this.#keys
+    this.#position = this.#records.get(position) ?? ''
     this.#newest = await this.#firstHandled({ ...under(handled), reverse: true })
   }
 

@@ -33,16 +33,25 @@ const COUNTERS: readonly StatusMetric[] = [
   ['errors', 'Failures of work in the background; it is tried again.', ({ errors }) => errors],
 ]
 
-const CONSUMER_GAUGES: readonly (readonly [string, string, (status: ConsumerStatus) => number])[] =
+type ConsumerMetric = readonly [
+  name: string,
+  help: string,
+  read: (status: ConsumerStatus) => number,
+  readStopped?: (status: ConsumerStatus) => number,
+]
+
+const lagSeconds = ({ lagMs }: ConsumerStatus) => lagMs / 1_000
+
+const CONSUMER_GAUGES: readonly ConsumerMetric[] = [
+  ['lag_seconds', 'How far a consumer is behind, whether it runs or not.', lagSeconds, lagSeconds],
+  ['running', '1 while a consumer runs, and 0 if only its progress is saved.', () => 1, () => 0],
+  ['stuck', '1 while a consumer does not get past an event.', ({ stuck }) => (stuck ? 1 : 0)],
   [
-    ['lag_seconds', 'How far a consumer is behind.', ({ lagMs }) => lagMs / 1_000],
-    ['stuck', '1 while a consumer does not get past an event.', ({ stuck }) => (stuck ? 1 : 0)],
-    [
-      'expired',
-      'Events that expired before a consumer read them.',
-      ({ expired }) => expired?.events ?? 0,
-    ],
-  ]
+    'expired',
+    'Events that expired before a consumer read them.',
+    ({ expired }) => expired?.events ?? 0,
+  ],
+]
 
 export function eventMetrics(registry: Registry, coordinator: Coordinator): void {
   const registers = [registry]
@@ -51,11 +60,14 @@ export function eventMetrics(registry: Registry, coordinator: Coordinator): void
     const collect = () => gauge.set(read(coordinator.status()))
     const gauge: Gauge = new Gauge({ name: `skerry_events_${what}`, help, registers, collect })
   }
-  for (const [what, help, read] of CONSUMER_GAUGES) {
+  for (const [what, help, read, readStopped] of CONSUMER_GAUGES) {
     const collect = () => {
       gauge.reset()
       for (const one of coordinator.status().consumers ?? [])
         gauge.set({ consumer: one.name }, read(one))
+      if (!readStopped) return
+      for (const one of coordinator.stoppedConsumers)
+        gauge.set({ consumer: one.name }, readStopped(one))
     }
     const name = `skerry_events_consumer_${what}`
     const gauge: Gauge = new Gauge({ name, help, labelNames: ['consumer'], registers, collect })

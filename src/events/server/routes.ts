@@ -182,8 +182,13 @@ function replicaRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesOp
       const rows: ReplicaRow[] = []
       for (const [key, text] of page.rows)
         rows.push([key, text.length > most ? standInFor(text, machineEnv) : text])
-      const { consumers } = coordinator
-      return { ...page, rows, ...(consumers.length > 0 && { consumers }) }
+      const { consumers, stoppedConsumers } = coordinator
+      return {
+        ...page,
+        rows,
+        ...(consumers.length > 0 && { consumers }),
+        ...(stoppedConsumers.length > 0 && { stoppedConsumers }),
+      }
     })
   })
 }

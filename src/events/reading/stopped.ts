@@ -1,0 +1,97 @@
+import type { CancelTimer, Env } from '../../core/env.ts'
+import { serial } from '../../core/serial.ts'
+import { keyAt, keyTimeMs, wallMs } from '../log/key.ts'
+import type { Records } from '../log/records.ts'
+import type { ConsumerStatus } from '../peers/consumer-status.ts'
+import { Progress } from './progress.ts'
+import type { ScanOptions, StoredText } from './reader.ts'
+import { namesWithProgress } from './unread.ts'
+
+export interface StoppedHost {
+  readonly env: Env
+  readonly records: Records
+  scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
+  /** Returns the retention cutoff. */
+  start(): string
+  runInBackground(work: () => Promise<unknown>): void
+}
+
+const MEASURE_MS = 10_000
+
+/** Measures the lag of the consumers that have saved progress on this node, but don't run. */
+export class StoppedConsumers {
+  readonly #host: StoppedHost
+  readonly #isInUse: (name: string) => boolean
+  /** The key of each consumer's next event, if one waits. */
+  readonly #waiting = new Map<string, { next?: string | undefined }>()
+  readonly #inTurn = serial()
+  #cancelTimer: CancelTimer | undefined
+  #isClosed = false
+
+  /** @param isInUse true for a consumer that runs, or whose progress is being deleted */
+  constructor(host: StoppedHost, isInUse: (name: string) => boolean) {
+    this.#host = host
+    this.#isInUse = isInUse
+  }
+
+  get status(): ConsumerStatus[] {
+    const nowMs = wallMs(this.#host.env)
+    return [...this.#waiting].map(([name, { next = '' }]) => {
+      return { name, lagMs: Math.max(0, nowMs - (keyTimeMs(next) ?? nowMs)) }
+    })
+  }
+
+  /** Finds the consumers of earlier runs of this node. */
+  async open(): Promise<void> {
+    for (const name of await namesWithProgress(this.#host.records))
+      if (!this.#isInUse(name)) this.#waiting.set(name, {})
+    this.#measureSoon()
+  }
+
+  add(name: string): void {
+    this.#waiting.set(name, {})
+    this.#measureSoon()
+  }
+
+  delete(name: string): void {
+    this.#waiting.delete(name)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancelTimer?.()
+  }
+
+  #measureSoon(delayMs = 0): void {
+    this.#cancelTimer?.()
+    if (this.#isClosed || this.#waiting.size === 0) return
+    this.#cancelTimer = this.#host.env.setTimer(delayMs, () => {
+      this.#host.runInBackground(() =>
+        this.#inTurn(() => this.#measure()).finally(() => this.#measureSoon(MEASURE_MS)),
+      )
+    })
+  }
+
+  async #measure(): Promise<void> {
+    for (const [name, waiting] of this.#waiting) {
+      if (this.#isClosed) return
+      const { next } = waiting
+      const known = next !== undefined && next >= this.#host.start() ? next : undefined
+      waiting.next = (await this.#findNext(name, known)) ?? known
+    }
+  }
+
+  /** Finds the first unhandled event after the newest handled one. Any earlier one would take a scan of all keys. */
+  async #findNext(name: string, to: string | undefined): Promise<string | undefined> {
+    const { env, records } = this.#host
+    const progress = new Progress(records, name)
+    await progress.load()
+    const newest = (await progress.newestBelow(to ?? keyAt(wallMs(env)))) ?? ''
+    const from = newest > progress.position ? newest : progress.position
+    for await (const page of this.#host.scan({ from, to, maxUnreachable: Infinity })) {
+      const next = page.find(({ key }) => !progress.has(key))
+      if (next) return next.key
+    }
+    return undefined
+  }
+}
