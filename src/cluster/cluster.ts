@@ -19,6 +19,7 @@ import { ownerFirst, slotOf } from './ring/slots.ts'
 import { type ClusterStatus, healthOf, type NodeHealth, sorted, statusOf } from './status.ts'
 import { type Draft, rendezvousOf, type View } from './view/view.ts'
 import { type JobErrorListener, JobHealth } from './work/job-health.ts'
+import { KeyMarkers } from './work/key-markers.ts'
 import { Worker } from './work/worker.ts'
 import { Workload } from './work/workload.ts'
 
@@ -68,6 +69,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   #destroying: Promise<void> | undefined
   #rendezvous: { view: View; rendezvous: Rendezvous } | undefined
   #lastError = ''
+  /** The last life of the registry in which this process has recorded a call of `distribute`. */
+  #distributedIn: string | undefined
 
   constructor(parts: ClusterParts) {
     const { env, registry, options } = parts
@@ -213,9 +216,21 @@ export class Cluster extends EventStream<ClusterEvent> {
    */
   async distribute(keys: Iterable<string>): Promise<number> {
     this.#assertStarted()
-    const { count, change } = await this.#workload.add(keys)
+    const { count, change, life } = await this.#workload.add(keys)
+    if (life !== undefined && life !== this.#distributedIn) await this.#markDistributed(life)
     if (count > 0) await this.#rebalanceKeys(change)
     return count
+  }
+
+  /** Ends the finding of lost keys. Reports a failure as an event, since the caller's keys have been added. */
+  async #markDistributed(life: string): Promise<void> {
+    const { registry, options } = this.#parts
+    try {
+      await new KeyMarkers(registry, options.slots).add('distributed', life)
+      this.#distributedIn = life
+    } catch (error) {
+      this.#report(error)
+    }
   }
 
   /**

@@ -107,6 +107,8 @@ const BACKED_UP = {
   files: 'files/',
   /** The settings that each node has applied. */
   receipts: 'applied/',
+  /** The life of the registry in which the cluster had job keys, by node id and cluster name. */
+  jobKeysLife: 'job keys/',
   /** The position of each webhook in the feed. */
   webhook: 'webhook/',
   /** The sequence number up to which versions keep the `webhook-id` of release 0.6.0. */

@@ -41,7 +41,8 @@ export interface Registry extends Partial<Checkpoints> {
   restore(snapshot: Snapshot): Promise<void>
 
   /**
-   * Adds work keys (names of jobs), grouped by hash slot.
+   * Adds work keys (names of jobs), grouped by hash slot. Skerry keeps a few markers of its own in the slot after the
+   * last one.
    * @returns the number of new keys
    */
   addKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number>

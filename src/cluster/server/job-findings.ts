@@ -27,6 +27,16 @@ export function jobFindings(node: string, status: MembershipStatus, leaseMs: num
   ]
 }
 
+/** Names no node, so that the verdict lists it once for all members. */
+export function lostKeysFinding(cluster: string): Finding {
+  return {
+    ...{ kind: 'jobs', urgency: 'now' },
+    says: `The registry of the cluster '${cluster}' has lost data, so job keys may be missing, and their jobs don't run.`,
+    advice:
+      'Distribute all job keys again, by cluster.distribute or POST /_skerry/cluster/distribute. The next such call ends this finding.',
+  }
+}
+
 /** Hides the keys and errors of jobs from a caller with limited permissions, since they may contain any data. */
 export function statusFor(status: MembershipStatus, caller?: Principal): MembershipStatus {
   if (status.jobs === undefined || caller === undefined || caller.may('read', EVERYTHING))

@@ -65,6 +65,7 @@ const HEARTBEAT_PATH = '/readyz'
  */
 export class Membership {
   readonly eventCounts = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
+  readonly registry: Registry
   readonly #embedded: EmbeddedRegistry | undefined
   #keeper: LocalKeeper | undefined
   readonly #parts: MembershipParts
@@ -86,6 +87,7 @@ export class Membership {
     const { options, env, directory } = parts
     if (options.registry === undefined)
       this.#embedded = ownRegistry(env, directory, options.cluster.leaseMs)
+    this.registry = this.#newRegistry()
     this.#cluster = this.#newCluster()
     this.#cluster.on('error', ({ error }) => {
       this.#noteError(error)
@@ -265,7 +267,7 @@ export class Membership {
     const jobLog = new JobLog(env, logger)
     return new Cluster({
       env,
-      registry: this.#newRegistry(),
+      registry: this.registry,
       prober: new HttpProber(options.probe, {
         tls,
         reachFor: (url) => (this.#isOwnProbe(url) ? undefined : reach),

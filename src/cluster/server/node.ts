@@ -6,11 +6,13 @@ import { silent } from '../../server/log.ts'
 import { machineEnv } from '../../server/machine/env.ts'
 import { LocalStore } from '../../store/local.ts'
 import type { StoreEngine } from '../../store/store-engine.ts'
+import { INQUIRY_MS } from '../../sync/fleet/inquiries.ts'
 import { supersedeEpochs } from '../registry/embedded.ts'
 import { RowStore } from '../keepers/row-store.ts'
 import { namedPlugin } from '../../server/http/plugin.ts'
 import { auditCluster, diagnoseCluster } from './findings.ts'
-import { jobFindings, statusFor } from './job-findings.ts'
+import { jobFindings, lostKeysFinding, statusFor } from './job-findings.ts'
+import { LostKeys } from './lost-keys.ts'
 import { Membership } from './membership.ts'
 import { clusterMetrics } from './metrics.ts'
 import { resolveServerCluster, type ServerClusterOptions } from './options.ts'
@@ -40,6 +42,11 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
     options: resolveServerCluster(given, store.nodeId),
     directory: data === undefined ? undefined : join(data, 'cluster'),
   })
+  const lostKeys = new LostKeys({
+    ...{ env, store, registry: membership.registry, options: membership.uncheckedCluster.options },
+    failed: (err) => logger.warn({ err }, 'the check for lost job keys failed'),
+  })
+  membership.uncheckedCluster.on('started', () => lostKeys.start())
   const keepsEvents = options.events !== undefined
   return {
     name: 'cluster',
@@ -55,8 +62,10 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
       const status = membership.status()
       const { findings = [] } = diagnoseCluster(store.nodeId, status)
       const { leaseMs } = membership.uncheckedCluster.options
-      return { findings: [...findings, ...jobFindings(store.nodeId, status, leaseMs)] }
+      const lost = lostKeys.areLost ? [lostKeysFinding(status.name)] : []
+      return { findings: [...findings, ...lost, ...jobFindings(store.nodeId, status, leaseMs)] }
     },
+    inquire: () => new TimeBudget(env, INQUIRY_MS).within(INQUIRY_MS, lostKeys.refresh()),
     audit: async () => auditCluster(membership.status()),
     damage: () => (membership.damage ? [['cluster', membership.damage]] : []),
     backup() {
@@ -66,7 +75,9 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
     start: ({ url }) => new TimeBudget(env, JOIN_MS).within(JOIN_MS, membership.start(url)),
     leave: () => membership.announceStop(),
     finish: () => membership.uncheckedCluster.endJobs(),
-    stop: () => membership.close(),
+    async stop() {
+      await Promise.all([lostKeys.stop(), membership.close()])
+    },
   }
 }
 

@@ -2,7 +2,7 @@ import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { isWellFormed } from '../member.ts'
-import type { KeyChange, Registry } from '../registry/registry.ts'
+import type { Head, KeyChange, Registry } from '../registry/registry.ts'
 import { slotOf } from '../ring/slots.ts'
 
 /** The most work keys in one call of the registry. */
@@ -23,6 +23,8 @@ export interface KeysChanged {
   readonly count: number
   /** Undefined if the change was large, or another one may have happened at the same time. */
   readonly change: KeyChange | undefined
+  /** The registry's life before the change; undefined if unknown. */
+  readonly life: string | undefined
 }
 
 /** The set of work items that a cluster divides among its members. The registry stores their keys by hash slot. */
@@ -66,9 +68,7 @@ export class Workload {
   async usedSlots(): Promise<number[]> {
     const used: number[] = []
     let keys = 0
-    for (let from = 0, to = SAMPLE; from < this.#slots; from = to, to *= SAMPLE_GROWTH) {
-      const length = Math.min(to, this.#slots) - from
-      const slots = Array.from({ length }, (_, at) => from + at)
+    for (const slots of this.#samples()) {
       const found = await this.#registry.keysIn(slots)
       for (const slot of slots) {
         const count = found.get(slot)?.length ?? 0
@@ -78,6 +78,20 @@ export class Workload {
       if (keys * SLOTS_PER_KEY > this.#slots) return []
     }
     return used
+  }
+
+  async hasKeys(): Promise<boolean> {
+    for (const slots of this.#samples()) {
+      const found = await this.#registry.keysIn(slots)
+      if ([...found.values()].some((keys) => keys.length > 0)) return true
+    }
+    return false
+  }
+
+  /** Yields all slots in growing groups, so that a caller who stops early reads few keys. */
+  *#samples(): Iterable<number[]> {
+    for (let from = 0, to = SAMPLE; from < this.#slots; from = to, to *= SAMPLE_GROWTH)
+      yield Array.from({ length: Math.min(to, this.#slots) - from }, (_, at) => from + at)
   }
 
   async #inBatches(
@@ -91,7 +105,8 @@ export class Workload {
     const batches = await groupBySlot(all, this.#slots, new TimeSlice(this.#env))
     const slots = [...(batches[0]?.keys() ?? [])]
     const isSmall = batches.length === 1 && slots.length <= ANNOUNCED_SLOTS_MAX
-    const from = isSmall ? await this.#timestamp() : undefined
+    const { life, keysStamp } = (await this.#head()) ?? {}
+    const from = isSmall ? keysStamp : undefined
     let count = 0
     try {
       for (const batch of batches) count += await send(batch)
@@ -99,19 +114,17 @@ export class Workload {
       this.#isUncertain = true
       throw error
     }
-    if (count === 0) return { count, change: undefined }
-    const to = from !== undefined && !this.#isUncertain ? await this.#timestamp() : undefined
+    if (count === 0) return { count, life, change: undefined }
+    const to =
+      from !== undefined && !this.#isUncertain ? (await this.#head())?.keysStamp : undefined
     this.#isUncertain = false
     const isAlone = from !== undefined && to !== undefined && to === successorOf(from)
-    return { count, change: isAlone ? { from, to, slots } : undefined }
+    return { count, life, change: isAlone ? { from, to, slots } : undefined }
   }
 
   /** Undefined if the registry does not answer. That is not an error: workers then reload all their keys. */
-  #timestamp(): Promise<string | undefined> {
-    return this.#registry.head().then(
-      ({ keysStamp }) => keysStamp,
-      () => undefined,
-    )
+  #head(): Promise<Head | undefined> {
+    return this.#registry.head().catch(() => undefined)
   }
 }
 

@@ -29,7 +29,7 @@ export const FINDINGS = {
   'cut-off': row('is linked with no other node', 'SkerryPeerAway'),
   keeper: row('misses a keeper of the registry', 'SkerryKeeperMissing'),
   cluster: row('misses the registry or members of its cluster'),
-  jobs: row('has jobs that fail or are overdue'),
+  jobs: row('has jobs that fail, are overdue, or may be lost'),
   'jobs-waiting': row('waits for its registry before it starts jobs'),
   'cannot-merge': row('can’t pass counters and patches through its pivot peers'),
   'refused-writes': row('refuses writes that clients keep'),
