@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { workforceOf } from '../../cluster/member.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
 import { urlOf } from '../../events/members.ts'
 import type { DecommissionState } from '../../events/server/decommission.ts'
@@ -16,15 +17,17 @@ type Ask = (method: 'POST' | 'GET' | 'DELETE') => Promise<DecommissionState>
 
 const POLL_MS = 250
 
-/** Has a member hand over its events, then its work, and removes it. Each step may be repeated. */
+/** Has a member hand over its jobs, then its events, and removes it. Each step may be repeated. */
 export async function decommission(
   control: ClusterControl,
   flags: DecommissionFlags,
   id: string,
 ): Promise<void> {
   const ask = await askerOf(control, flags, id)
+  await assertJobsCanMove(control, id)
   let report = await untilVerified(ask, id, 'POST')
   if (await isMember(control, id)) {
+    // A member of 0.6.0 or older has not moved its jobs by itself.
     await control.drain(id)
     // A drain may take long. If the decommission was cancelled meanwhile, the member has new events.
     report = await untilVerified(ask, id, 'GET')
@@ -46,6 +49,10 @@ export async function decommission(
     `${id} is decommissioned: the other members have its ${count(events, 'event')} ` +
       `(${count(copied, 'copy', 'copies')} made). It may be stopped.`,
   )
+  await print(
+    `If its database is linked with other nodes, first run 'skerry retire ${id}' at one of them. ` +
+      `After the stop, run 'skerry forget ${id}' there, or writes at QUORUM and ALL still count it.`,
+  )
 }
 
 export async function cancelDecommission(
@@ -60,6 +67,14 @@ export async function cancelDecommission(
   const isWorking = member !== undefined && !member.draining
   const rest = isWorking ? '' : ` Run 'skerry cluster join' at ${id}, so that it is a full member.`
   await print(`${id} takes events again.${rest}`)
+}
+
+/** Refuses before the member stops taking events, since the command could not drain it in the end. */
+async function assertJobsCanMove(control: ClusterControl, id: string): Promise<void> {
+  const members = await control.members()
+  const hasWorker = members.some((member) => member.id === id && member.hasWorker)
+  if (hasWorker && workforceOf(members).every((member) => member.id === id))
+    throw skerryError('DRAIN_IMPOSSIBLE', id)
 }
 
 async function isMember(control: ClusterControl, id: string): Promise<boolean> {

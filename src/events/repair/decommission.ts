@@ -20,6 +20,8 @@ export interface DecommissionProgress {
 }
 
 export interface DecommissionOptions {
+  /** Awaited after the first checks, while the node still takes puts. Move the work that puts events here. */
+  readonly beforeLeaving?: (() => Promise<void>) | undefined
   /** Called once the node has stopped taking replicas, and then after each batch of events. */
   readonly onProgress?: ((progress: DecommissionProgress) => void) | undefined
 }
@@ -84,9 +86,9 @@ export class Decommission {
     await Promise.allSettled([this.#running ?? Promise.resolve()])
   }
 
-  async #run({ onProgress }: DecommissionOptions): Promise<DecommissionReport> {
+  async #run({ beforeLeaving, onProgress }: DecommissionOptions): Promise<DecommissionReport> {
     const { antiEntropy } = this.#host
-    await this.#begin()
+    await this.#begin(beforeLeaving)
     let copied = 0
     for (let pass = 1; ; pass++) {
       const phase = pass === 1 ? 'copying' : 'verifying'
@@ -110,9 +112,13 @@ export class Decommission {
     return removed.length === 0 ? undefined : `${listed(removed)} left meanwhile; run it again`
   }
 
-  async #begin(): Promise<void> {
+  async #begin(beforeLeaving: DecommissionOptions['beforeLeaving']): Promise<void> {
     const wasLeaving = this.#host.store.isLeaving === true
     await this.#assertOthersSuffice()
+    if (beforeLeaving) {
+      this.#assertNotStopped()
+      await beforeLeaving().finally(() => this.#assertNotStopped())
+    }
     await this.#setLeaving(true)
     try {
       await this.#assertOthersSuffice()

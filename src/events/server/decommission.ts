@@ -4,11 +4,14 @@ import type { MembershipStatus } from '../../cluster/server/membership.ts'
 import type { Coordinator } from '../coordinator.ts'
 import type { EventLog } from '../log/log.ts'
 import type { DecommissionProgress, DecommissionReport } from '../repair/decommission.ts'
+import type { JobDrain } from './job-drain.ts'
 import { isRegistryAway } from './membership.ts'
 
 /** How far the decommission of a node has come since the node started. */
 export type DecommissionState = { readonly id: string } & (
   | { readonly phase: 'none' }
+  // The commands of earlier releases show any unknown phase as progress, and need its fields.
+  | { readonly phase: 'draining'; readonly events: 0; readonly key: ''; readonly lastKey: string }
   | (DecommissionProgress & { readonly lastKey: string })
   | ({ readonly phase: 'verified'; readonly consumers: readonly string[] } & DecommissionReport)
   | { readonly phase: 'failed'; readonly code: string; readonly message: string }
@@ -19,11 +22,14 @@ export class DecommissionJob {
   readonly #id: string
   readonly #coordinator: Coordinator
   readonly #log: EventLog
+  readonly #drain: JobDrain
   #state: DecommissionState
   /** Resolves once the running job has passed its checks. */
   #begun: Promise<void> | undefined
+  #ended: Promise<void> | undefined
 
-  constructor(id: string, coordinator: Coordinator, log: EventLog) {
+  constructor(id: string, coordinator: Coordinator, log: EventLog, drain: JobDrain) {
+    this.#drain = drain
     this.#log = log
     this.#id = id
     this.#coordinator = coordinator
@@ -49,7 +55,14 @@ export class DecommissionJob {
   }
 
   async cancel(): Promise<DecommissionState> {
-    await this.#coordinator.cancelDecommission()
+    const isDraining = this.#state.phase === 'draining'
+    // The coordinator waits for the drain, which may take as long as the slowest job.
+    await Promise.all([
+      this.#coordinator.cancelDecommission(),
+      isDraining ? this.#drain.undo() : Promise.resolve(),
+    ])
+    await this.#ended
+    await this.#drain.undo()
     return (this.#state = { id: this.#id, phase: 'none' })
   }
 
@@ -61,12 +74,22 @@ export class DecommissionJob {
       this.#state = { id, lastKey, ...progress }
       begun.resolve()
     }
+    const beforeLeaving = async () => {
+      if (!this.#drain.hasWorker) return
+      this.#state = { id, lastKey, phase: 'draining', events: 0, key: '' }
+      begun.resolve()
+      await this.#drain.begin()
+    }
     const end = (state: DecommissionState) => {
       this.#state = state
       this.#begun = undefined
     }
-    this.#coordinator
-      .decommission({ onProgress })
+    this.#ended = this.#coordinator
+      .decommission({ beforeLeaving, onProgress })
+      .catch(async (error: unknown) => {
+        if (!this.#log.isLeaving) await this.#drain.undo()
+        throw error
+      })
       .then(async (report) => ({ consumers: await this.#coordinator.consumerNames(), ...report }))
       .then(
         (report) => {

@@ -36,7 +36,9 @@ export async function eventsFeature(
     isRegistryElsewhere: options.cluster?.registry !== undefined,
   })
   const failed = (error: unknown): void => {
-    const isStop = error instanceof SkerryError && error.code === 'SKERRY_CLUSTER_CLOSED'
+    const isStop =
+      error instanceof SkerryError &&
+      ['SKERRY_CLUSTER_CLOSED', 'SKERRY_DRAIN_CANCELLED'].includes(error.code)
     if (!isStop) logger.error({ err: error }, 'events do not follow the members of the cluster')
   }
   let retirement: Retirement
@@ -63,6 +65,7 @@ export async function eventsFeature(
       node
         .joined()
         .then(() => events.joined())
+        .then(() => retirement.joined())
         .catch(failed)
     },
     routes(app) {

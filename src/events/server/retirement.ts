@@ -10,6 +10,7 @@ import type { NodeParts } from '../../server/feature.ts'
 import type { Coordinator } from '../coordinator.ts'
 import type { EventLog } from '../log/log.ts'
 import { DecommissionJob } from './decommission.ts'
+import { JobDrain } from './job-drain.ts'
 import { relay, type RelayParts } from './relay.ts'
 import { refuseRepeats } from './routes.ts'
 
@@ -32,12 +33,19 @@ const AUDIT_MS = 3_600_000
 export class Retirement {
   readonly #parts: RetirementParts
   readonly #node: NodeParts
+  readonly #drain: JobDrain
   readonly #job: DecommissionJob
 
   constructor(parts: RetirementParts, node: NodeParts) {
     this.#parts = parts
     this.#node = node
-    this.#job = new DecommissionJob(parts.id, parts.coordinator, parts.log)
+    this.#drain = new JobDrain(parts.id, () => node.node.cluster)
+    this.#job = new DecommissionJob(parts.id, parts.coordinator, parts.log, this.#drain)
+  }
+
+  /** Drains a node that has restarted during its decommission, since its join has ended the earlier drain. */
+  async joined(): Promise<void> {
+    if (this.#parts.log.isLeaving) await this.#drain.begin()
   }
 
   routes(app: FastifyInstance): void {
