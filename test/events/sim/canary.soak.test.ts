@@ -11,6 +11,7 @@ import { UnderReplicatedEvents } from '../../../src/events/repair/under-replicat
 import { AgeingScenario } from './ageing.ts'
 import { ConsumingScenario } from './consuming.ts'
 import { MaintenanceScenario } from './maintenance.ts'
+import { OutageScenario } from './outage.ts'
 import { EventsScenario } from './scenario.ts'
 
 /** Runs a simulation with each seed, and returns the first violation found. */
@@ -114,6 +115,23 @@ test('a scan that ignores the members that its peers know is detected', async ()
 test('a consumer that forgets its handled keys is detected', async () => {
   vi.spyOn(Progress.prototype, 'has').mockReturnValue(false)
   expect(await consumed()).toContain('handled twice')
+})
+
+const inOutage = () => firstFault([1, 2, 3], (seed) => new OutageScenario(seed).run())
+
+test('a poll that leaves old keys to the recheck is detected', async () => {
+  vi.spyOn(EventLog.prototype, 'rangeReplicas').mockImplementation(function (
+    this: EventLog,
+    range,
+  ) {
+    return rangeReplicas.call(this, { ...range, lateFrom: undefined })
+  })
+  expect(await inOutage()).toContain('has waited for')
+})
+
+test('a list of under-replicated events that a restart forgets is detected', async () => {
+  vi.spyOn(UnderReplicatedEvents.prototype, 'open').mockResolvedValue()
+  expect(await inOutage()).toContain('still lack a replica')
 })
 
 const AGEING_SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]
