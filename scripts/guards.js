@@ -123,6 +123,10 @@ export const GUARDS = {
     files: ['src/events/repair/{decommission,handoff}.ts'],
     tests: ['test/events/{decommission*,repair,upkeep,edges}.test.ts'],
   },
+  publishers: {
+    files: ['src/events/server/publishers.ts'],
+    tests: ['test/events/publishing.test.ts'],
+  },
   consumer: {
     files: ['src/events/reading/{consumer,progress}.ts'],
     tests: ['test/events/consumer*.test.ts'],

@@ -78,8 +78,8 @@ export function Events(props: ViewProps) {
         />
         <EventCurve session={session} />
       </section>
-      {underReplicated > 0 && <UnderReplicated {...props} />}
       <Consumers id={status.id} events={events} />
+      {underReplicated > 0 && <UnderReplicated {...props} />}
       {isAdmin && <LatestEvents {...{ session, tick }} />}
       <Places members={status.cluster?.members ?? []} />
     </>
