@@ -85,7 +85,9 @@ async function partsOf({ code, dir, node }: Scene) {
   if (code.includes('checklists/7'))
     for (const position of ['a0', 'a1', 'a2']) await node.state.push('checklists/7/*', { position })
   const options = code.includes('sync.keep(') ? { offline: true } : {}
-  if (code.includes('.consume(')) await node.events.put(events.generateKey(), 21)
+  if (code.includes('`totals/')) await node.state.set('totals/d1', { wh: 0 })
+  if (code.includes('.consume('))
+    await node.events.put(events.generateKey(), { device: 'd1', wh: 21 })
   return {
     ...{ ...own, React, applySetting: client.applySetting },
     ...{ url: node.url, client: own.connect(node.url, options) },
@@ -121,6 +123,8 @@ testBlocks(blocksOf('snippet'), async (scene) => {
   const source = `async ({ ${Object.keys(scope).join()} }) => {{ ${script}; return ${component} }}`
   const made = await (runInThisContext(source) as (scope: object) => Promise<React.FC>)(scope)
   if (component) expect(renderToString(React.createElement(made))).toMatch(/^</)
+  if (code.includes('`totals/'))
+    await expect.poll(() => scene.node.state.get('totals/d1')).toMatchObject({ data: { wh: 21 } })
   for (const [name, called] of Object.entries(awaited)) {
     if (code.includes(`${name}(`))
       await expect.poll(() => called, { message: name }).toHaveBeenCalled()
