@@ -88,6 +88,12 @@ export const GUARDS = {
     ],
   },
   recovery: {
+    files: ['src/server/recovery/*.ts', 'src/client/offline/recovery/*.ts'],
+    tests: [
+      'test/server/recovery/{additions,advice,filters,guards,outage,permissions,recovery}.test.ts',
+    ],
+  },
+  'peer-recovery': {
     files: [
       'src/sync/retention/{recovery,mirror}/*.ts',
       'src/sync/repair/ahead.ts',
@@ -98,6 +104,7 @@ export const GUARDS = {
       'test/sync/retention/combinations.test.ts',
       'test/sync/late-answers.test.ts',
       'test/cli/{recover,after-restore}.test.ts',
+      'test/server/recovery/advice.test.ts',
     ],
   },
   revert: {

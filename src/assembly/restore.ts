@@ -8,6 +8,8 @@ import { plugins } from './plugins.ts'
 import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../core/errors.ts'
 import { PRIVATE_DIRECTORY } from '../core/mode.ts'
 import { machineEnv } from '../server/machine/env.ts'
+import { Restores } from '../server/recovery/restores.ts'
+import { markUnseen } from '../server/sockets/device-records.ts'
 import { BUILDING, commitMove, finishMove } from '../store/sqlite/building.ts'
 import { FolderVolume } from '../store/folder-volume.ts'
 import { FILES } from '../store/volume.ts'
@@ -24,6 +26,7 @@ import {
   type BackupProgress,
   type ByteTransform,
   ENCRYPTED_FILE,
+  gapsIn,
   MANIFEST_FILE,
   markRestored,
   RECORDS_FILE,
@@ -169,9 +172,13 @@ async function restoreRecords(
       progress(records)
     }
     const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
-    const { hasFollowers } = await markRestored(store, Date.parse(manifest.taken))
     if (store.beganEmpty && !manifest.beforeEmptyStart)
       await store.saveNotes([{ name: RECORD.restoredWithoutEntries, value: Uint8Array.of(1) }])
+    const isWhole = gapsIn(manifest).records === 0
+    const { hasFollowers } = await new Restores(store).record(engines.get(STORE)!, isWhole, () =>
+      markRestored(store, Date.parse(manifest.taken)),
+    )
+    await markUnseen(store)
     for (const plugin of plugins) await plugin.restored?.(engines)
     await store.close()
     if (manifest.format === 3 && (records !== manifest.records || store.nodeId !== manifest.node))

@@ -1,3 +1,5 @@
+import type { UnseenDevices } from './devices.ts'
+
 // What a lone node, its devices and `skerry recover --devices` exchange about the entries that the node has lost.
 
 /** How far a lone node's data had come when a device heard from it. */
@@ -49,7 +51,14 @@ export interface CopyChange {
   readonly user: string
   readonly why?: string | undefined
   /** For a conflict, also an overwritten one: the start of each value as JSON text, or null without an entry. */
-  readonly values?: { readonly node: string | null; readonly device: string | null } | undefined
+  readonly values?:
+    | {
+        readonly node: string | null
+        readonly device: string | null
+        /** The value that a write filter would make of the copy, if that differs. */
+        readonly filtered?: string | null
+      }
+    | undefined
 }
 
 /** The answer to `POST /_skerry/recover` with `devices`. */
@@ -62,4 +71,5 @@ export interface DeviceRecoveryReport {
   readonly absent: { readonly device: string; readonly user: string; readonly count: number }[]
   /** The copies that devices have erased. Only a dry run leaves these to be listed again. */
   readonly erased: { readonly user: string; readonly count: number }[]
+  readonly unseen?: UnseenDevices | undefined
 }

@@ -30,8 +30,17 @@ export interface ListedDevice {
   readonly appVersion: string | null
   readonly connected: boolean
   readonly lastSeenMs: number
+  /** Set if the node was restored from a backup, and the device has not connected since. */
+  readonly unseenSinceRestore?: true
   /** The number of refused writes that it keeps. */
   readonly refused: number
+}
+
+/** The devices in a restored backup that have not connected since. They may have entries that it lacks. */
+export interface UnseenDevices {
+  readonly count: number
+  /** The names of their users, up to 100. */
+  readonly users: readonly string[]
 }
 
 export interface VersionTotal {

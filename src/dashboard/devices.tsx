@@ -61,6 +61,7 @@ function Row(row: ListedDevice & { nowMs: number }) {
       <td>{appVersion ?? <i class="quiet">no version</i>}</td>
       <td title={dayAndTime(lastSeenMs)}>
         {connected ? <Pill tone="good">connected</Pill> : ago(nowMs - lastSeenMs)}
+        {row.unseenSinceRestore && ', before the restore'}
       </td>
       <td>
         <code class="quiet">{device}</code>

@@ -268,6 +268,7 @@ export class Server {
       ...this.#facts(),
       sync: this.#links.sync.status(),
       fleet: this.#links.sync.fleet.reports,
+      unseenDevices: this.#deviceRecovery.unseen,
     } satisfies Partial<NodeStatus>
     const added = this.#features.map((one) => one.status && { [one.name]: one.status() })
     const fields = this.#builtIn.map((one) => one.statusFields?.(caller))
@@ -485,6 +486,7 @@ export class Server {
       this.#builtIn.find((one) => 'hasFiles' in one)?.hasFiles?.(entry) ?? true
     return new DeviceRecovery(
       { state: this.#text, store: this.store, env: this.#env, failed, hasFiles },
+      this.#devices,
       () => isAlone(this.#links.sync.status()),
     )
   }

@@ -93,6 +93,10 @@ const BACKED_UP = {
   starts: 'starts',
   /** The lowest timestamp of the writes that a lone node took from before each start, by hash slot. */
   lateWrites: 'late writes ',
+  /** The lost versions that devices have replaced or deleted during an outage, by hash slot. */
+  superseded: 'superseded ',
+  /** The positions of the devices whose copies were recovered. */
+  recoveredFrom: 'recovered from',
   /** The last fetched keys of the identity provider. */
   jwks: 'jwks',
   /** The paths with uncertain counters, so that their finding outlasts a restart. */
@@ -149,6 +153,8 @@ const ADDED_BY_RESTORE = {
   backupTime: 'restored to/',
   /** The time of each peer's last link before the backup. */
   linkedBeforeRestore: 'linked before restore/',
+  /** The positions that the last restored backups include. */
+  restores: 'restores',
 } as const
 
 export const SECRET_PREFIX = 'secret/'

@@ -12,6 +12,7 @@ import { firstSeed, runCount } from '../support/tiers.ts'
 
 // A real node and three real devices, through restores, empty starts and the return of earlier disks. Each write
 // leaves a trace of its own in its entry: a set or patch a field, and an addition a digit of the counter in base 3.
+// All disks are the node's own, so the operator takes foreign copies too.
 
 const PATHS = ['a', 'b', 'c', 'd', 'e'].map((name) => `items/${name}`)
 const KINDS = ['set', 'set', 'patch', 'patch', 'add', 'add', 'add', 'delete'] as const
@@ -85,7 +86,7 @@ class Model {
     await this.#online([0, 1, 2], async () => {
       await this.#recoverAll()
       await expect.poll(() => this.#overwrite()).toEqual([])
-      expect(await node.recover('--drop')).toMatchObject({ code: 0 })
+      expect(await node.recover('--dismiss')).toMatchObject({ code: 0 })
       expect(await node.status()).not.toContain('set aside')
     })
   }
@@ -93,6 +94,11 @@ class Model {
   async #lose(): Promise<void> {
     const [node, way] = [this.#node, this.#random.below(this.#waysBack.length + 1)]
     const { data } = node
+    for (const [at, device] of this.#devices.entries()) {
+      if (!this.#random.chance(0.4)) continue
+      this.log.push(`outage ${at}`)
+      await this.#write(await device.start())
+    }
     this.log.push(`go back by way ${way} of ${this.#waysBack.length}`)
     await (this.#waysBack[way]?.() ?? node.startEmpty())
     this.#waysBack.push(() => node.start(data))
@@ -161,25 +167,26 @@ class Model {
 
   async #recoverInPart(): Promise<void> {
     this.#interrupts = this.#random.chance(0.5)
-    const { stdout } = await this.#node.recover()
+    const { stdout } = await this.#node.recover('--foreign')
     this.log.push(`recover, interrupted: ${this.#interrupts}`, stdout)
     this.#interrupts = false
   }
 
   /** Resolves to all that was listed, except the conflicts in which the node's later value stays. */
   async #overwrite(): Promise<object[]> {
-    const { stdout } = await this.#node.recover('--overwrite', '--json')
+    const { stdout } = await this.#node.recover('--overwrite', '--foreign', '--json')
     const { changes, absent, counts } = JSON.parse(stdout) as DeviceRecoveryReport
     // A poll would retry after a hard failure.
     expect.soft(counts.dropped).toBe(0)
     const open = changes.filter(
-      ({ outcome, why = '' }) => outcome !== 'conflict' || !/later set|different runs/.test(why),
+      ({ outcome, why = '' }) =>
+        outcome !== 'conflict' || !/later set|different runs|had not seen/.test(why),
     )
     return [...open, ...absent]
   }
 
   async #recoverAll(): Promise<void> {
-    const { code, stdout } = await this.#node.recover('--json')
+    const { code, stdout } = await this.#node.recover('--foreign', '--json')
     const { changes, absent } = JSON.parse(stdout) as DeviceRecoveryReport
     this.log.push('recover', ...changes.map((change) => JSON.stringify(change)))
     const listed = changes

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
@@ -180,6 +180,35 @@ test(
     await signIn(page, 'ada', passwordIn(dir, 'ada'))
     await texts('nav button').toHaveLength(3)
     expect(browser.failures).toEqual([])
+  },
+)
+
+test(
+  'in Chromium: an edit of a task that the node has lost waits, and has no Discard',
+  TIMEOUT,
+  async () => {
+    const dir = await newProject('board')
+    const env = { PORT: String(await freePort()) }
+    const [data, snapshot] = [join(dir, 'data'), join(dir, 'snapshot')]
+    const first = await start(dir, env)
+    const { page, press, enter, shows, texts } = await signedIn(dir, first.link, 'bob')
+    await shows(/^Online$/)
+    await first.kill()
+    cpSync(data, snapshot, { recursive: true })
+    const second = await start(dir, env)
+    await page.reload()
+    await enter('Add a task', 'Call back')
+    await texts('.card:not(.pending) strong').toContain('Call back')
+    await second.kill()
+    await press('Call back')
+    await enter('Title', 'Call back today', 'Escape')
+    await shows('Call back today')
+    rmSync(data, { recursive: true })
+    cpSync(snapshot, data, { recursive: true })
+    await start(dir, env)
+    await page.reload()
+    await shows('waits until the server has its lost data back')
+    await texts('[role=alert] button').toEqual([])
   },
 )
 

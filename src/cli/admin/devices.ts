@@ -30,7 +30,9 @@ function* linesOf({ devices, versions, unidentified, droppedUntilMs, nowMs }: De
     one.device,
     one.userName ?? (one.user || '-'),
     one.appVersion ?? '-',
-    one.connected ? 'connected' : ago(one.lastSeenMs),
+    one.connected
+      ? 'connected'
+      : ago(one.lastSeenMs) + (one.unseenSinceRestore ? ', before the restore' : ''),
     `${one.refused}`,
   ])
   if (rows.length === 0) yield 'No devices found at this node.'

@@ -3,12 +3,15 @@ import { COPY_OUTCOMES, type DeviceRecoveryReport } from '../../core/device-copi
 import { counted, countOf } from '../../core/fleet/format.ts'
 import { canAsk, confirm } from '../confirm.ts'
 import { escapeLine, writeErr, writeOut } from '../output.ts'
+import { unseenWords } from '../unseen-devices.ts'
 
 const POLL_MS = 1000
 
 export interface DeviceFlags {
   readonly dryRun?: true
   readonly drop?: true
+  readonly dismiss?: true
+  readonly foreign?: true
   readonly overwrite?: true
   readonly trust?: string[]
   readonly wait?: true
@@ -21,17 +24,26 @@ export async function recoverFromDevices(
   flags: DeviceFlags,
   post: (fields: object) => Promise<string>,
 ): Promise<void> {
-  const { dryRun, drop, overwrite, trust, wait, json } = flags
+  const { dryRun, drop, dismiss, foreign, overwrite, trust, wait, json } = flags
   const except: string[] = []
   const ask = async (isDryRun: true | undefined) =>
     JSON.parse(
-      await post({ devices: true, dryRun: isDryRun, drop, overwrite, trust, except }),
+      await post({
+        devices: true,
+        dryRun: isDryRun,
+        drop,
+        dismiss,
+        foreign,
+        overwrite,
+        trust,
+        except,
+      }),
     ) as DeviceRecoveryReport
   if (!dryRun && canAsk(flags)) {
     const preview = await ask(true)
     if (totalOf(preview) + preview.absent.length + preview.erased.length > 0) {
       writeErr(textOf(preview, flags, 'Planned'))
-      await confirm(drop ? 'Discard these copies for good?' : 'Recover these entries?')
+      await confirm((drop ?? dismiss) ? 'Discard these copies for good?' : 'Recover these entries?')
     }
   }
   for (let isFirst = true; ; isFirst = false) {
@@ -59,10 +71,13 @@ function totalOf({ counts }: DeviceRecoveryReport): number {
 
 function textOf(
   report: DeviceRecoveryReport,
-  { drop, overwrite, wait }: DeviceFlags,
+  { drop, dismiss, overwrite, wait }: DeviceFlags,
   heading: string,
 ): string {
-  const { counts, changes, absent, erased } = report
+  const { counts, changes, absent, erased, unseen } = report
+  const refiltered = changes.filter(
+    ({ outcome, values }) => outcome === 'conflict' && values?.filtered,
+  )
   const row = (...cells: (string | undefined)[]) =>
     cells
       .map((cell = '') => escapeLine(cell))
@@ -89,12 +104,19 @@ function textOf(
     parts.length > 0
       ? `${heading}: ${parts.join(', ')}.`
       : 'No connected device has a copy that this node lacks.',
-    counts.conflict > 0 &&
+    refiltered.length > 0 &&
+      `A write filter would change some copies. If you trust their device, write them unchanged with --overwrite --trust ${refiltered[0]!.user ? 'USER' : '""'}.`,
+    dismiss &&
+      counts.conflict + counts.skipped > 0 &&
+      'The devices keep the copies that had not been listed before, or can be recovered. Run the command without --dismiss first.',
+    !dismiss &&
+      counts.conflict > refiltered.length &&
       (overwrite
-        ? 'The devices keep the copies in conflict, since the node has later values. Enter what you need from them by hand. Once all else is recovered, discard them with --drop.'
-        : 'The devices keep the copies in conflict. See which of them --overwrite --dry-run would take, or discard all with --drop.'),
-    counts.skipped > 0 &&
-      'The devices keep the skipped copies. Remove the cause and try again; --trust USER takes those of a user who may not write them.',
+        ? 'The devices keep the copies in conflict, since the node has later values. Enter what you need from them by hand. Then discard them with --dismiss.'
+        : 'The devices keep the copies in conflict. See which of them --overwrite --dry-run would take, or discard them with --dismiss.'),
+    !dismiss &&
+      counts.skipped > 0 &&
+      'The devices keep the skipped copies. Remove the cause and try again; --trust USER takes those of a user who may not write them. --dismiss discards them.',
     counts['no file'] > 0 &&
       'Some files have not arrived. Keep the app open on the devices that have them, or put them again.',
     erased.length > 0 &&
@@ -103,6 +125,8 @@ function textOf(
       (drop
         ? 'After a drop, absent devices discard their copies when they connect.'
         : `Have the app opened on the absent devices${wait ? '; this command waits for them' : ', and try again or add --wait'}.`),
+    unseen !== undefined &&
+      `${unseenWords(unseen)} ${drop ? 'A drop discards those too; --dismiss does not.' : 'Have the app opened there, and run this command again.'}`,
   ]
-  return `${lines.filter((line) => line !== false).join('\n')}\n`
+  return `${lines.filter(Boolean).join('\n')}\n`
 }

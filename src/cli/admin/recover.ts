@@ -33,6 +33,18 @@ export function addRecover(program: Command): void {
     .option('--drop', "discard the kept versions instead, and keep the node's")
     .addOption(
       new Option(
+        '--dismiss',
+        'with --devices: discard only the copies that were listed as conflict or skipped',
+      ).conflicts(['drop', 'overwrite', 'foreign', 'trust']),
+    )
+    .addOption(
+      new Option(
+        '--foreign',
+        'with --devices: also take the copies that seem to be from another node',
+      ).conflicts('drop'),
+    )
+    .addOption(
+      new Option(
         '--overwrite',
         'with --devices: also take the copies in conflict, unless a later set has replaced them',
       ).conflicts('drop'),
@@ -58,7 +70,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   if (acceptLoss && !done)
     throw skerryError('OPTION_INVALID', '--accept-loss', true, 'it goes with --done')
   if (flags.devices) return recoverFromDevices(flags, (fields) => post(flags, fields))
-  for (const name of ['overwrite', 'trust', 'wait'] as const)
+  for (const name of ['overwrite', 'dismiss', 'foreign', 'trust', 'wait'] as const)
     if (flags[name])
       throw skerryError('OPTION_INVALID', `--${name}`, flags[name], 'it goes with --devices')
   if (done && drop) writeErr('--drop with --done is deprecated; use --accept-loss.\n')

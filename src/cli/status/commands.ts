@@ -9,6 +9,7 @@ import { userRows } from './users.ts'
 import { relocationRows } from './relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
+import { unseenWords } from '../unseen-devices.ts'
 import { migrationRows } from '../../core/fleet/migrations.ts'
 
 interface StatusFlags extends RemoteFlags {
@@ -38,7 +39,12 @@ async function showStatus(flags: StatusFlags): Promise<void> {
   const now = new Date()
   const verdict = verdictOf(status, now.getTime(), (ms) => momentOf(new Date(ms), now))
   const words = flags.check === true ? [] : ['', ...statusLines(status)]
-  const lines = [...verdictLines(verdict), ...unlinkedMemberLines(status, verdict), ...words]
+  const lines = [
+    ...verdictLines(verdict),
+    ...unlinkedMemberLines(status, verdict),
+    ...unseenLines(status),
+    ...words,
+  ]
   const shown = flags.json === true ? text : lines.join('\n')
   writeOut(`${shown}\n`, flags.json)
   if (flags.check === true && verdict.items.length > 0) process.exitCode = 1
@@ -310,6 +316,11 @@ function unlinkedMemberLines({ cluster }: NodeStatus, { overview }: Verdict): st
   const others = (cluster?.members ?? []).map(({ id }) => id).filter((id) => !covered.has(id))
   if (others.length === 0) return []
   return [`Not checked: the disks and jobs of cluster members without a link (${listed(others)}).`]
+}
+
+/** This is no finding, since the node may have lost nothing, and a device may never return. */
+function unseenLines({ unseenDevices }: NodeStatus): string[] {
+  return unseenDevices ? [`${unseenWords(unseenDevices)} Have the app opened there.`] : []
 }
 
 function itemLines({ urgency, node, says, advice, command, from }: Item): string[] {

@@ -76,7 +76,13 @@ export {
   timestampingNode,
 } from './device-writes.ts'
 export { overruledAdditions, overruledSet, replacedValues } from './device-losses.ts'
-export { recoveredIn, recoveringClient, START_ID_DIGITS } from './recovered.ts'
+export {
+  type Recovered,
+  RECOVERED_FORMS,
+  recoveredIn,
+  recoveringClient,
+  START_ID_DIGITS,
+} from './recovered.ts'
 export { type Replacement, unseenFields } from './unseen.ts'
 
 // Read JSON field by field.

@@ -8,16 +8,24 @@ const MARK = 'c0b1ec0b1e0'
 /** The number of hex digits by which a start of a node is named. */
 export const START_ID_DIGITS = 6
 
+/**
+ * The ways in which a copy is written. A client id has the index.
+ *
+ * - `exact`: as it is.
+ * - `redated`: dated at its recovery. Its `created` is then the timestamp of the copy.
+ * - `refiltered`: as raw input of a write filter, so the result may differ from the lost version.
+ */
+export const RECOVERED_FORMS = ['exact', 'redated', 'refiltered'] as const
+
 export interface Recovered {
-  /** True if the write is dated at its recovery. Its `created` is then the timestamp of the copy. */
-  readonly isRedated: boolean
+  readonly form: (typeof RECOVERED_FORMS)[number]
   /** The start of the node in which the device had the copy, and the one that recovered it. */
   readonly from: string
   readonly into: string
 }
 
-export function recoveringClient({ isRedated, from, into }: Recovered, randomId: string): string {
-  return `${MARK}${Number(isRedated)}${from}${into}${randomId}`.slice(0, 32)
+export function recoveringClient({ form, from, into }: Recovered, randomId: string): string {
+  return `${MARK}${RECOVERED_FORMS.indexOf(form)}${from}${into}${randomId}`.slice(0, 32)
 }
 
 /** Returns undefined for any write but a recovered copy. */
@@ -25,5 +33,9 @@ export function recoveredIn({ author: { origin } }: Timestamped): Recovered | un
   if (!origin.startsWith(CLIENT_ORIGIN + MARK)) return undefined
   const rest = origin.slice(CLIENT_ORIGIN.length + MARK.length)
   const idAt = (at: number) => rest.slice(at, at + START_ID_DIGITS)
-  return { isRedated: rest[0] === '1', from: idAt(1), into: idAt(1 + START_ID_DIGITS) }
+  return {
+    form: RECOVERED_FORMS[Number(rest[0])] ?? 'exact',
+    from: idAt(1),
+    into: idAt(1 + START_ID_DIGITS),
+  }
 }

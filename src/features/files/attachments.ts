@@ -78,6 +78,12 @@ export class Attachments {
     await this.settle([file])
   }
 
+  /** True if an entry that was recovered from a trusted device of the bearer still lacks this file. */
+  async isAwaitedFrom({ owner }: Bearer, file: string): Promise<boolean> {
+    const claims = await this.#context.ledger.list('claim', file)
+    return claims.some((claim) => claim.isTrusted && claim.owner === owner)
+  }
+
   /** True if the file is here, and the bearer may attach it to these paths without sending its bytes. */
   async mayAttach(bearer: Bearer, paths: readonly string[], file: string): Promise<boolean> {
     if ((await this.#context.volume.size(file)) === undefined) return false
@@ -267,7 +273,11 @@ export class Attachments {
     if (wasReported) changed()
   }
 
-  #claimsOf({ owner, reads, scopes }: Bearer, path: string, files: readonly string[]): Fact[] {
+  #claimsOf(
+    { owner, reads, scopes, isTrusted }: Bearer,
+    path: string,
+    files: readonly string[],
+  ): Fact[] {
     const { ledger, failed } = this.#context
     const room = Math.max(0, MAX_CLAIMS - ledger.claimsOf(owner))
     if (files.length > room)
@@ -276,7 +286,9 @@ export class Attachments {
           `${MAX_CLAIMS} references of one writer lack their files; put those of '${path}' with that path`,
         ),
       )
-    return files.slice(0, room).map((file) => ({ kind: 'claim', file, path, owner, reads, scopes }))
+    return files
+      .slice(0, room)
+      .map((file) => ({ kind: 'claim', file, path, owner, reads, scopes, isTrusted }))
   }
 }
 

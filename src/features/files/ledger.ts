@@ -33,6 +33,8 @@ export interface Fact {
   readonly wasShown?: boolean
   /** For `claim`: true once this node could not decide the claim, and so forwards it to linked nodes. */
   readonly isPassedOn?: boolean
+  /** For `claim`: true if `owner` may send the file without a permission to write. */
+  readonly isTrusted?: true | undefined
   /** For `wanted`: true if no reader has asked for it. */
   readonly isAhead?: boolean
   /** For `claim`: the running time that its writer has left to send the file, before the operator is warned. */

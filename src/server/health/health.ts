@@ -1,4 +1,5 @@
 import type { FastifyInstance } from 'fastify'
+import type { UnseenDevices } from '../../core/devices.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { NodeReport } from '../../core/fleet/report.ts'
 import type { Trouble } from '../../store/engine.ts'
@@ -51,6 +52,8 @@ export interface NodeStatus {
   readonly watched: number
   /** Offline writes that this node has rejected. Clients report them, and keep them for another attempt. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
+  /** Set while a restored node without peers has devices that have not connected since the restore. */
+  readonly unseenDevices?: UnseenDevices | undefined
   /** The state of replication. */
   readonly sync: SyncStatus
   /** The latest report of each known node, with its findings and what only it has. This node's is first. */

@@ -8,7 +8,7 @@ import type { Links } from '../links/links.ts'
 import type { DeviceRecovery } from '../recovery/recovery.ts'
 import { bodyFields } from './body.ts'
 
-const DEVICE_FIELDS = ['devices', 'overwrite', 'trust', 'except']
+const DEVICE_FIELDS = ['devices', 'overwrite', 'dismiss', 'foreign', 'trust', 'except']
 
 /** Adds `POST /_skerry/recover`, which `skerry recover` calls. */
 export function recoverRoute(app: FastifyInstance, links: Links, devices: DeviceRecovery): void {
@@ -60,7 +60,18 @@ function deviceOptionsIn(fields: Record<string, unknown>) {
       'REQUEST_INVALID',
       "'trust' goes without 'drop', which discards the copies of all users",
     )
-  return { overwrite, trust, except }
+  const { dismiss = false, foreign = false } = fields
+  if (typeof foreign !== 'boolean' || (foreign && drop))
+    throw skerryError('REQUEST_INVALID', "'foreign' must be true or false, and goes without 'drop'")
+  if (
+    typeof dismiss !== 'boolean' ||
+    (dismiss && (drop || overwrite || foreign || trust.length > 0))
+  )
+    throw skerryError(
+      'REQUEST_INVALID',
+      "'dismiss' must be true or false, and goes without 'drop', 'overwrite', 'foreign' and 'trust'",
+    )
+  return { overwrite, dismiss, foreign, trust, except }
 }
 
 function areTexts(given: unknown): given is string[] {

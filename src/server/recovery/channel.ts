@@ -1,9 +1,12 @@
 import type { NodePosition } from '../../core/device-copies.ts'
 import { randomId } from '../../core/env.ts'
+import type { DeliveryItem, DeliveryResult } from '../../state/writes/client-write.ts'
 import type { Principal } from '../access/access.ts'
 import { invalid, offerIn, reportIn, subscriptionIn } from './messages.ts'
 import { type Decision, Offer, type OfferParts } from './offer.ts'
+import { PendingEdits } from './pending-edits.ts'
 import { type DeviceReports, mayReport } from './reports.ts'
+import { readSources } from './sources.ts'
 import { runIdOf } from './starts.ts'
 import type { UploadParts } from './uploads.ts'
 
@@ -14,6 +17,8 @@ export interface ChannelParts extends OfferParts, UploadParts {
   readonly reports: DeviceReports
   readonly channels: Set<DeviceChannel>
   readonly failed: (error: unknown) => void
+  /** Called when copies that devices have reported may no longer be needed. */
+  readonly onSuperseded: () => void
 }
 
 export interface DeviceSocket {
@@ -38,18 +43,22 @@ export class DeviceChannel {
   device: string | undefined
   readonly #parts: ChannelParts
   readonly #socket: DeviceSocket
+  readonly #edits: PendingEdits
   #subscription: number | undefined
   #sent: NodePosition | undefined
   /** The conflicts among the copies offered since the last report. */
   #conflicts = 0
   /** The copies since then that the device erases, because a read permission was revoked. */
   #revoked = 0
+  /** The copies since then that the device keeps of foreign runs. */
+  #foreign = 0
   #asked: { ticket: string; decision: Decision; resolve(isComplete: boolean): void } | undefined
   #cancelTimeout: (() => void) | undefined
 
   constructor(parts: ChannelParts, socket: DeviceSocket) {
     this.#parts = parts
     this.#socket = socket
+    this.#edits = new PendingEdits(parts)
     this.#sent = socket.position
     parts.channels.add(this)
   }
@@ -72,6 +81,23 @@ export class DeviceChannel {
     if (!isSameRun && !starts.knows(sent)) return this.#socket.restart()
     this.#sent = position
     this.#socket.send(id, isSameRun ? `{"seq":${position.seq}}` : JSON.stringify(position))
+  }
+
+  /** Records the versions that a delivery has superseded. After a crash before that, the device repeats its writes. */
+  readonly onDelivered = async (
+    items: readonly DeliveryItem[],
+    results: readonly DeliveryResult[],
+  ) => {
+    const { superseded, onSuperseded, failed } = this.#parts
+    try {
+      const versions = await this.#edits.take(items, results)
+      if (versions.length === 0) return
+      await superseded.add(versions)
+      onSuperseded()
+    } catch (error) {
+      // The writes are committed, and without the record their drafts are merely listed.
+      failed(error)
+    }
   }
 
   /** Has the device offer its copies, and report what is left. */
@@ -106,21 +132,31 @@ export class DeviceChannel {
     }
     // The device may come from another server of the store, which was ahead of this one.
     if (!positions.every((position) => starts.knows(position))) await store.catchUp?.()
-    if (reports.byDevice.has(this.device)) this.prompt()
-    return JSON.stringify(positions.map((position) => starts.knows(position)))
+    const hasCopies = reports.byDevice.has(this.device)
+    if (hasCopies) this.prompt()
+    // A device with copies must hear of each restore, or an outdated token file would count as a revocation.
+    return JSON.stringify(
+      positions.map((each) => starts.knows(each) || (!hasCopies && starts.isInBackup(each))),
+    )
   }
 
   async #offer({ data, version }: Request): Promise<string> {
+    const { store, starts } = this.#parts
     const { run, copies, isBrief } = offerIn(data)
+    if (this.#mayReport) this.#edits.note(copies)
     const decision = this.#asked?.ticket === version ? this.#asked?.decision : undefined
     if (decision) this.#awaitPage()
     if ((await this.#parts.reports.droppedRuns()).includes(runIdOf(run)))
       return JSON.stringify(copies.map(() => 'reread'))
     const report = this.#parts.reports.byDevice.get(this.device ?? '')
     const isReported = report?.runs.includes(runIdOf(run)) === true
-    const offer = new Offer(this.#parts, this.#socket.principal, { run, isReported }, decision)
+    const [isForeign, sources] = [await starts.isForeign(run), await readSources(store)]
+    const offered = { run, isReported, isForeign, sources }
+    const offer = new Offer(this.#parts, this.#socket.principal, offered, decision)
     const answers = await offer.answer(copies)
     if (!isBrief) this.#conflicts += offer.conflicts
+    if (!isBrief && isForeign)
+      this.#foreign += answers.filter((each) => each === 'keep' || each === 'unreadable').length
     this.#revoked += offer.revoked
     return JSON.stringify(answers)
   }
@@ -132,6 +168,7 @@ export class DeviceChannel {
     const report = {
       ...{ device: (this.device = this.#idOf(device)), user: authenticated ? name : '' },
       ...{ ...counts, conflicts: Math.min(this.#conflicts, counts.count), runs: runs.map(runIdOf) },
+      foreign: Math.min(this.#foreign, counts.count),
     }
     // It has an id of its own, so that the device's later reports don't replace it.
     const revoked = {
@@ -140,7 +177,7 @@ export class DeviceChannel {
       count: this.#revoked,
       erased: true,
     }
-    this.#conflicts = this.#revoked = 0
+    this.#conflicts = this.#revoked = this.#foreign = 0
     // A full disk must not keep the device from reading.
     if (this.#mayReport) await reports.note(report).catch(failed)
     if (this.#mayReport && revoked.count > 0) await reports.note(revoked).catch(failed)

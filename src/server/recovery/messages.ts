@@ -14,6 +14,9 @@ import { RUN } from './starts.ts'
 
 const MAX_REPORT_CHARACTERS = 8192
 
+/** Stands for a sequence number that a device has not sent, as those of 0.6.0 don't. No later start includes it. */
+export const UNKNOWN_SEQ = Number.MAX_SAFE_INTEGER
+
 /** A device's version of an entry. */
 export interface Copy {
   readonly path: string
@@ -25,6 +28,12 @@ export interface Copy {
   readonly isCached: boolean
   /** True if the node may never have had exactly this data. */
   readonly isUnverified: boolean
+  /** True if the data includes a write of the device that it has not read back. */
+  readonly isRaw: boolean
+  /** The lost position at which the device had this version. */
+  readonly position: NodePosition
+  /** The first timestamp of the last set or delete that the device has made from this version. */
+  readonly editedUntil: bigint | undefined
   /** True if its user could read it when it was set aside. */
   readonly wasReadable: boolean
   /** A JSON array with the hashes of its files that the device lacks. */
@@ -53,19 +62,27 @@ export function offerIn(data: string): { run: string; copies: Copy[]; isBrief: b
   const [run, list = 'null'] = [textIn(fields.get('run')), fields.get('copies')]
   const texts = jsonKind(list) === 'array' ? splitElements(list) : undefined
   if (isRun(run) && texts && texts.length <= MAX_OFFERED_COPIES)
-    return { run, copies: texts.map(copyIn), isBrief: fields.get('brief') === 'true' }
+    return {
+      run,
+      copies: texts.map((text) => copyIn(text, run)),
+      isBrief: fields.get('brief') === 'true',
+    }
   return invalid(`a run and up to ${MAX_OFFERED_COPIES} copies`)
 }
 
-function copyIn(json: string): Copy {
+function copyIn(json: string, run: string): Copy {
   const fields = fieldsIn(json)
   const path = textIn(fields.get('path'))
   const created = parseInt64(fields.get('created') ?? '')
   const stamp = parseInt64(fields.get('stamp') ?? '')
   if (pathFault(path) !== undefined || isGlob(path) || created < 0n || stamp < (created || 1n))
     invalid('copies with a path, and a positive timestamp that is not below that of their creation')
+  const [seq, edited] = [Number(fields.get('seq')), fields.get('editedUntil')]
   return {
     ...{ path, created, stamp },
+    position: { run, seq: isCount(seq) ? seq : UNKNOWN_SEQ },
+    editedUntil: edited === undefined ? undefined : parseInt64(edited),
+    isRaw: fields.get('raw') === 'true',
     data: fields.get('deleted') === 'true' ? null : fields.get('data'),
     isCached: fields.get('cached') === 'true',
     isUnverified: fields.get('unverified') === 'true',

@@ -4,7 +4,8 @@ import {
   type DeviceRecoveryReport,
   type NodePosition,
 } from '../../core/device-copies.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import type { UnseenDevices } from '../../core/devices.ts'
+import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Diagnosis } from '../../core/fleet/findings.ts'
 import { MAX_RECOVERY_PATHS } from '../../core/fleet/recovery.ts'
@@ -13,15 +14,29 @@ import { serial } from '../../core/serial.ts'
 import type { ClientWrite } from '../../state/writes/client-write.ts'
 import type { Principal } from '../access/access.ts'
 import { type ChannelParts, DeviceChannel, type DeviceSocket } from './channel.ts'
+import { ListedCopies } from './listed.ts'
+import type { Copy } from './messages.ts'
 import type { Decision } from './offer.ts'
 import { type DeviceReport, DeviceReports } from './reports.ts'
 import { Starts } from './starts.ts'
+import { SupersededVersions } from './superseded.ts'
 import { awaitUploads, type Upload } from './uploads.ts'
 
 /** The interval at which a server reads the reports that other servers of its store have saved. */
 const REFRESH_MS = 10_000
 
-export interface DeviceRecoveryRequest extends Pick<Decision, 'dryRun' | 'drop' | 'overwrite'> {
+/** Devices offer their copies again once no version has been superseded for this long. */
+const SUPERSEDED_MS = 500
+
+interface KnownDevices {
+  readonly unseen: UnseenDevices | undefined
+  read(): Promise<unknown>
+}
+
+export interface DeviceRecoveryRequest extends Pick<
+  Decision,
+  'dryRun' | 'drop' | 'dismiss' | 'overwrite' | 'foreign'
+> {
   readonly by: Principal
   /** The users whose copies are written with the operator's permissions. */
   readonly trust: readonly string[]
@@ -35,22 +50,36 @@ export class DeviceRecovery {
   readonly #isAlone: () => boolean
   readonly #loading: PeriodicTask
   readonly #inOrder = serial()
+  readonly #devices: KnownDevices
+  #cancelPrompt: CancelTimer | undefined
 
   constructor(
     parts: Pick<ChannelParts, 'state' | 'store' | 'env' | 'failed' | 'hasFiles'>,
+    devices: KnownDevices,
     isAlone: () => boolean,
   ) {
     const { store, env, failed } = parts
     const [starts, reports] = [new Starts(store, failed), new DeviceReports(store)]
-    this.#parts = { ...parts, starts, reports, channels: new Set() }
+    this.#parts = {
+      ...parts,
+      starts,
+      reports,
+      channels: new Set(),
+      listed: new ListedCopies(env.hash),
+      superseded: new SupersededVersions(store, env),
+      onSuperseded: () => this.#promptSoon(),
+    }
+    this.#devices = devices
     this.#isAlone = isAlone
-    let hasStarts = false
+    let [hasStarts, mayHaveUnseen] = [false, true]
     this.#loading = new PeriodicTask(env, REFRESH_MS, async () => {
       if (store.available === false) return
       try {
         if (!hasStarts) await starts.load()
         hasStarts = true
         await reports.load()
+        if (mayHaveUnseen && starts.isRestored) await devices.read()
+        mayHaveUnseen = devices.unseen !== undefined
         // Only a shared store has other writers.
         if (store.lead === undefined) void this.#loading.stop()
       } catch (error) {
@@ -65,11 +94,17 @@ export class DeviceRecovery {
   }
 
   stop(): void {
+    this.#cancelPrompt?.()
     void this.#loading.stop()
   }
 
   get position(): NodePosition {
     return this.#parts.starts.position
+  }
+
+  get unseen(): UnseenDevices | undefined {
+    const { unseen } = this.#devices
+    return unseen && this.#isAlone() ? unseen : undefined
   }
 
   open(socket: DeviceSocket): DeviceChannel {
@@ -96,8 +131,8 @@ export class DeviceRecovery {
   }
 
   async #recover(request: DeviceRecoveryRequest): Promise<DeviceRecoveryReport> {
-    const { store, reports, channels } = this.#parts
-    const { dryRun, drop, except } = request
+    const { store, reports, channels, listed } = this.#parts
+    const { dryRun, drop, dismiss, except } = request
     if (!drop && !this.#isAlone()) {
       const why =
         'has peers, whose additions a copy of a device would erase; recover from the peers, as skerry status advises'
@@ -112,9 +147,12 @@ export class DeviceRecovery {
       absent: [],
       erased: [],
     } as unknown as DeviceRecoveryReport
-    const list = (change: CopyChange): void => {
+    listed.beginResponse()
+    const list = (change: CopyChange, copy?: Copy): void => {
       result.counts[change.outcome]++
-      if (result.changes.length < MAX_RECOVERY_PATHS) result.changes.push(change)
+      if (result.changes.length >= MAX_RECOVERY_PATHS) return
+      result.changes.push(change)
+      if (copy) listed.add(copy, change)
     }
     const reported = () =>
       [...reports.byDevice.values()].filter(
@@ -123,7 +161,7 @@ export class DeviceRecovery {
     const uploads: Upload[] = []
     const silent = new Set<string>()
     // One device's copy may settle another's conflict, so only a second round lists what is left.
-    for (const report of dryRun || drop ? [] : reported()) {
+    for (const report of dryRun || drop || dismiss ? [] : reported()) {
       const isComplete = await this.#ask(report, request, uploads, (change) => {
         if (change.outcome !== 'conflict' && change.outcome !== 'skipped') list(change)
       })
@@ -146,7 +184,16 @@ export class DeviceRecovery {
       result.erased.push({ user: report.user, count: report.count })
       if (!dryRun) await reports.note({ ...report, count: 0 })
     }
-    return result
+    listed.endResponse()
+    return { ...result, unseen: this.unseen }
+  }
+
+  #promptSoon(): void {
+    const { env, channels, reports } = this.#parts
+    this.#cancelPrompt?.()
+    this.#cancelPrompt = env.setTimer(SUPERSEDED_MS, () => {
+      for (const channel of channels) if (reports.byDevice.has(channel.device!)) channel.prompt()
+    })
   }
 
   /** Asks the tabs of a device, newest first, until one has answered. */
@@ -154,14 +201,14 @@ export class DeviceRecovery {
     { device, user }: DeviceReport,
     request: DeviceRecoveryRequest,
     uploads: Upload[],
-    list: (change: CopyChange) => void,
+    list: (change: CopyChange, copy: Copy) => void,
   ): Promise<boolean> {
     const { channels } = this.#parts
     const isConnected = () => [...channels].some((channel) => channel.device === device)
     const decision: Decision = {
       ...request,
       trustedBy: request.trust.includes(user) ? request.by : undefined,
-      list: (change) => list({ ...change, user }),
+      list: (change, copy) => list({ ...change, user }, copy),
       expectFiles: (path, maySend) =>
         uploads.push({ path, user, mayArrive: () => maySend && isConnected() }),
     }

@@ -13,12 +13,33 @@ const MAX_REPORTS = 10_000
 
 const MAX_DROPPED_RUNS = 1000
 
+/** The advice of the finding and the flag of its command, by the copies that are left. */
+const REMEDIES = {
+  peers: [
+    'A node with peers can’t recover from devices. Once it has its data back from the peers, discard the copies that are left.',
+    ' --drop',
+  ],
+  foreign: [
+    'Look at the copies. If this node ran without its data for a while, they are the work of that time: recover them with --foreign. If they are from a test node, discard them with --dismiss.',
+    '',
+  ],
+  conflicts: [
+    'Only conflicts are left. Compare their values, and see which copies --overwrite would take. Enter what you need from the others by hand, and then discard them with --dismiss.',
+    ' --overwrite',
+  ],
+  any: [
+    'First check that the node runs on the right disk, or from the newest backup. Then look at the copies, and recover them without --dry-run; --dismiss discards those that are listed as conflict or skipped. Only if you went back on purpose, discard the copies of all devices with --drop.',
+    '',
+  ],
+} as const
+
 export interface DeviceReport {
   readonly device: string
   /** Empty on a node without tokens. */
   readonly user: string
   readonly count: number
   readonly conflicts: number
+  readonly foreign?: number
   readonly unsaved: number
   /** The ids of the lost runs in which the device had its copies. */
   readonly runs: readonly string[]
@@ -92,30 +113,25 @@ export class DeviceReports {
     if (this.byDevice.size === 0) return {}
     const kept = [...this.byDevice.values()].filter((report) => !report.erased)
     const erased = [...this.byDevice.values()].filter((report) => report.erased)
-    const sum = (name: 'count' | 'conflicts' | 'unsaved', reports = kept) =>
-      reports.reduce((total, report) => total + report[name], 0)
+    const sum = (name: 'count' | 'conflicts' | 'foreign' | 'unsaved', reports = kept) =>
+      reports.reduce((total, report) => total + (report[name] ?? 0), 0)
     const unsaved =
       sum('unsaved') > 0
         ? ` Full devices have ${countOf(sum('unsaved'))} only in memory, until their app closes.`
         : ''
-    const [advice, flag] = !isAlone()
-      ? [
-          'A node with peers can’t recover from devices. Once it has its data back from the peers, discard the copies that are left.',
-          ' --drop',
-        ]
-      : kept.length > 0 && sum('conflicts') >= sum('count')
-        ? [
-            'Only conflicts are left. Compare their values, and see which copies --overwrite would take. Enter what you need from the others by hand, and then discard them with --drop.',
-            ' --overwrite',
-          ]
-        : [
-            'First check that the node runs on the right disk, or from the newest backup. Then look at the copies, and recover them without --dry-run. If you went back on purpose, discard them with --drop.',
-            '',
-          ]
+    const areAll = (name: 'conflicts' | 'foreign') => kept.length > 0 && sum(name) >= sum('count')
+    const isForeign = areAll('foreign')
+    const left = isForeign ? 'foreign' : areAll('conflicts') ? 'conflicts' : 'any'
+    const [advice, flag] = REMEDIES[isAlone() ? left : 'peers']
     const says = [
-      'has lost entries:',
+      isForeign && erased.length === 0
+        ? 'has devices with entries of another node:'
+        : 'has lost entries:',
       kept.length > 0 &&
         `${counted(sum('count'), 'copy is', 'copies are')} set aside on ${holdersOf(kept)}.${unsaved}`,
+      sum('foreign') > 0 &&
+        !isForeign &&
+        `${countOf(sum('foreign'))} of them may be from another node.`,
       erased.length > 0 &&
         `${counted(sum('count', erased), 'copy was', 'copies were')} erased on ${holdersOf(erased)}, at a sign-out or because a read permission was revoked.`,
     ]

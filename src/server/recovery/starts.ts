@@ -1,11 +1,15 @@
 import { pack, unpack } from '../../core/codec.ts'
 import type { NodePosition } from '../../core/device-copies.ts'
 import { NS_PER_MS } from '../../core/env.ts'
-import { START_ID_DIGITS } from '../../core/merge/merge.ts'
+import { recoveredIn, START_ID_DIGITS, versionIn } from '../../core/merge/merge.ts'
 import { STARTS_KEPT } from '../../store/feed/late-writes.ts'
 import { readMetadata } from '../../store/reading.ts'
 import { RECORD } from '../../store/records.ts'
-import type { Store } from '../../store/store.ts'
+import type { Position, Store } from '../../store/store.ts'
+import { Restores } from './restores.ts'
+
+/** The number of a store's oldest changes that tell since when it has had data. */
+const OLDEST_CHANGES = 100
 
 interface Start {
   readonly id: string
@@ -37,10 +41,34 @@ export function runIdOf(run: string): string {
   return run.split(' ')[1]!
 }
 
+function startsIn(run: string): Omit<Start, 'lastWriteMs'>[] {
+  return run
+    .split(' ')
+    .slice(2)
+    .map((text) => text.split('.') as [string, string, string])
+    .map(([id, seq, at]) => ({ id, seq: parseInt(seq, 36), atMs: parseInt(at, 36) }))
+}
+
+function storePosition({ run, seq }: NodePosition): Position {
+  return { epoch: run.split(' ')[0]!, run: runIdOf(run), seq }
+}
+
+/** True if a node got from one of these positions to the other without losing any of the earlier one's changes. */
+export function areOfOneHistory(a: NodePosition, b: NodePosition): boolean {
+  return leadsTo(a, b) || leadsTo(b, a)
+}
+
+function leadsTo(earlier: NodePosition, later: NodePosition): boolean {
+  const starts = startsIn(later.run)
+  const at = starts.findIndex(({ id }) => runIdOf(earlier.run).startsWith(id))
+  return at >= 0 && starts.slice(at + 1).every(({ seq }) => seq >= earlier.seq)
+}
+
 /** The last starts of a node's data. Unlike the store's own list of runs, this one outlasts a restore. */
 export class Starts {
   readonly #store: Store
   readonly #failed: (error: unknown) => void
+  readonly #restores: Restores
   #starts: Start[]
   #run: string | undefined
   /** False until a device has had a position, so that other nodes store nothing. */
@@ -50,10 +78,16 @@ export class Starts {
   constructor(store: Store, failed: (error: unknown) => void) {
     this.#store = store
     this.#failed = failed
+    this.#restores = new Restores(store)
     this.#starts = [this.#startNow(store.lastStampAtStart)]
   }
 
+  get isRestored(): boolean {
+    return this.#restores.isRestored
+  }
+
   async load(): Promise<void> {
+    await this.#restores.load()
     const bytes = await readMetadata(this.#store, RECORD.starts)
     if (bytes === undefined) return
     const stored = JSON.parse(unpack(bytes) as string) as Start[]
@@ -92,17 +126,35 @@ export class Starts {
       })
   }
 
-  knows({ run, seq }: NodePosition): boolean {
-    return this.#store.knows({ epoch: run.split(' ')[0]!, run: runIdOf(run), seq })
+  knows(position: NodePosition): boolean {
+    return this.#store.knows(storePosition(position))
+  }
+
+  isInBackup(position: NodePosition): boolean {
+    return this.#restores.include(storePosition(position))
+  }
+
+  /** True if a run shares no start with this node, which had data before that run began. */
+  async isForeign(run: string): Promise<boolean> {
+    const { epoch } = storePosition({ run, seq: 0 })
+    // A backup from before the first device has no starts.
+    const isOwn = epoch === this.#store.epoch || this.#restores.hadEpoch(epoch)
+    if (isOwn || this.forkOf(run).isRelated) return false
+    const beganMs = startsIn(run).at(-1)!.atMs
+    // Devices and imports bring old timestamps to a node that has started empty.
+    if (this.#starts.some(({ seq, atMs }) => seq === 0 && atMs >= beganMs)) return false
+    if (this.#starts.some(({ seq, atMs }) => seq > 0 && atMs < beganMs)) return true
+    const { changes } = await this.#store.changesAfter(0, OLDEST_CHANGES)
+    return changes.some(({ entry }) => {
+      const { whole } = versionIn(entry)
+      const since = entry.created || whole.stamp
+      return since > 0n && since / NS_PER_MS < beganMs && !recoveredIn(whole)
+    })
   }
 
   forkOf(run: string): Fork {
     const { current } = this
-    const theirs = run
-      .split(' ')
-      .slice(2)
-      .map((text) => text.split('.') as [string, string, string])
-      .map(([id, seq, at]) => ({ id, seq: parseInt(seq, 36), atMs: parseInt(at, 36) }))
+    const theirs = startsIn(run)
     const seen = theirs.map(({ id }) => id)
     const shared = this.#starts.findLastIndex(({ id }) => seen.includes(id))
     const own = this.#starts[shared + 1] ?? current

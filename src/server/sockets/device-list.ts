@@ -3,6 +3,7 @@ import {
   type DeviceReport,
   isAppVersion,
   type ListedDevice,
+  type UnseenDevices,
 } from '../../core/devices.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
@@ -37,6 +38,11 @@ export class DeviceList {
     this.#env = env
     this.#records = new DeviceRecords(store, env)
     this.#failed = failed
+  }
+
+  /** Undefined if there are none, and before the first {@link read}. */
+  get unseen(): UnseenDevices | undefined {
+    return this.#records.unseen
   }
 
   opened(socket: object): void {

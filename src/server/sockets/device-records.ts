@@ -1,11 +1,12 @@
 import { pack, unpack } from '../../core/codec.ts'
-import { type ListedDevice, MAX_DEVICES } from '../../core/devices.ts'
+import { type ListedDevice, MAX_DEVICES, type UnseenDevices } from '../../core/devices.ts'
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { serial } from '../../core/serial.ts'
 import { RECORD } from '../../store/records.ts'
 import type { Store } from '../../store/store.ts'
 
 const MAX_DEVICES_OF_USER = 1000
+const MAX_NAMED_USERS = 100
 const MAX_UNSEEN_MS = 90 * 86_400_000
 
 /** Limit on the rows that wait for a save, which may keep failing. */
@@ -20,13 +21,25 @@ const RELOAD_MS = 10_000
 /** The key of the record that holds `droppedUntilMs`. */
 const DROPPED = 'dropped'
 
-export type DeviceOwner = Pick<ListedDevice, 'user' | 'userName' | 'appVersion'>
+export type DeviceOwner = Pick<
+  ListedDevice,
+  'user' | 'userName' | 'appVersion' | 'unseenSinceRestore'
+>
 
 interface Row {
   readonly owner: DeviceOwner
   lastSeenMs: number
   /** `lastSeenMs` as the store has it. */
   savedMs: number
+}
+
+/** Marks all devices of a store that was just restored. A device's next report replaces its row, and so the mark. */
+export async function markUnseen(store: Store): Promise<void> {
+  const records = (await store.notes(RECORD.device)).map(({ name, value }) => {
+    const row = JSON.parse(unpack(value) as string) as ListedDevice
+    return { name, value: pack(JSON.stringify({ ...row, unseenSinceRestore: true })) }
+  })
+  if (records.length > 0) await store.saveNotes(records)
 }
 
 /** The devices that a node has seen. Changes take effect in memory, and are saved in batches. */
@@ -50,6 +63,16 @@ export class DeviceRecords {
 
   get hasUnsaved(): boolean {
     return this.#unsaved.size > 0
+  }
+
+  /** Counts only the rows that have been read. */
+  get unseen(): UnseenDevices | undefined {
+    const oldestMs = this.nowMs - MAX_UNSEEN_MS
+    const names = [...this.#rows.values()]
+      .filter(({ owner, lastSeenMs }) => owner.unseenSinceRestore && lastSeenMs >= oldestMs)
+      .map(({ owner }) => owner.userName ?? owner.user)
+    const users = [...new Set(names)].filter(Boolean).sort().slice(0, MAX_NAMED_USERS)
+    return names.length > 0 ? { count: names.length, users } : undefined
   }
 
   put(device: string, owner: DeviceOwner): void {

@@ -324,7 +324,18 @@ class LiveSocket {
     if (ofFeature !== undefined) return ofFeature(request, principal)
     const connection = this.#connection
     const protect = this.#position && recovery.protect
-    return perform(request, { state, store, principal, capacity, room, connection, doubt, protect })
+    const onDelivered = this.#recovery?.onDelivered
+    return perform(request, {
+      state,
+      store,
+      principal,
+      capacity,
+      room,
+      connection,
+      doubt,
+      protect,
+      onDelivered,
+    })
   }
 
   #recover(request: LiveRequest): Promise<string> | undefined {

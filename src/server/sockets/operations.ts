@@ -13,6 +13,7 @@ import { CHECKS_PATCH, DOUBT } from '../../state/writes/checks.ts'
 import type { CommitOptions } from '../../state/writes/commitment.ts'
 import {
   type ClientWrite,
+  type DeliveryItem,
   type DeliveryResult,
   readDelivery,
   resultsJson,
@@ -155,6 +156,10 @@ export interface Performer {
   readonly doubt: Doubt
   /** Called with the writes of a delivery before they are applied. */
   readonly protect?: ((writes: readonly ClientWrite[]) => void) | undefined
+  /** Awaited before a delivery is answered. */
+  readonly onDelivered?:
+    | ((items: readonly DeliveryItem[], results: readonly DeliveryResult[]) => Promise<void>)
+    | undefined
   /** Reserves memory for a response of this size. */
   readonly room: (characters: number) => Promise<void>
 }
@@ -282,6 +287,7 @@ async function deliver(
   performer.protect?.(allowed.flat())
   const conflicts = new Map<ClientWrite, string>()
   const delivered = await state.deliver(client, allowed, performer.connection, conflicts)
+  await performer.onDelivered?.(allowed, delivered)
   const results = items.map((item, at) => {
     const result = refusals[at] ?? delivered.shift()!
     return Array.isArray(item)

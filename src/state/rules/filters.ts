@@ -21,6 +21,11 @@ export interface WriteContext {
 export interface WriteFilterContext<T = unknown> extends WriteContext {
   /** The entry as it is stored before this write, whatever read filters hide; undefined if the write creates it. */
   readonly before: StateEntry<T> | undefined
+  /**
+   * True if `skerry recover --devices` brings back a version that the device says it had from this node. That data has
+   * passed the filter before, so the filter can keep an author or a time in it. `principal` need not be its author.
+   */
+  readonly recovery?: boolean
 }
 
 /**

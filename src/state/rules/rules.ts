@@ -120,18 +120,41 @@ export class Rules {
    */
   write(path: string, data: string, by: Writer | undefined, before?: Entry): string {
     if (this.#rules.length === 0) return data
-    const text = this.#filtered(path, data, by, before)
+    const text = this.#filtered(path, data, by, { before })
+    this.#assertSchema(path, text)
+    return text
+  }
+
+  /**
+   * Checks a recovered version, which is stored unchanged. Returns the JSON text that the write filter makes of it.
+   * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
+   */
+  checkRecovered(path: string, data: string, by: Writer | undefined, before?: Entry): string {
+    const text = this.#filtered(path, data, by, { before, recovery: true })
+    this.#assertSchema(path, data)
+    return text
+  }
+
+  #assertSchema(path: string, text: string): void {
     const fault = this.#schemaOf(path)?.faultOf(text)
     if (fault !== undefined) throw skerryError('SCHEMA_VIOLATED', path, fault)
-    return text
+  }
+
+  filtersWrites(path: string): boolean {
+    return this.#of('write').of(path)?.filter.write !== undefined
   }
 
   /** True if the path has a write filter or a schema. */
   judgesWrites(path: string): boolean {
-    return (this.#of('write').of(path)?.filter.write ?? this.#schemaOf(path)) !== undefined
+    return this.filtersWrites(path) || this.#schemaOf(path) !== undefined
   }
 
-  #filtered(path: string, data: string, by: Writer | undefined, before?: Entry): string {
+  #filtered(
+    path: string,
+    data: string,
+    by: Writer | undefined,
+    { before, recovery }: { before: Entry | undefined; recovery?: true },
+  ): string {
     const rule = this.#of('write').of(path)
     if (rule?.filter.write === undefined) return data
     const { write } = rule.filter
@@ -144,6 +167,7 @@ export class Rules {
         return before && (parsed ??= valueOf(before))
       },
     }
+    if (recovery) Object.assign(context, { recovery })
     const answer = this.#hooks.call('write', path, () => write(path, value, context))
     this.#reportMistake('write', rule.pattern, path, writeFilterMistake(data, value, answer))
     return answer === undefined

@@ -14,7 +14,16 @@ export const CHECKS_PATCH = Symbol('checksPatch')
 /** Set for a write from the outbox of a device, which may be of an earlier release. */
 export const FROM_OUTBOX = Symbol('fromOutbox')
 
+/** Set for a recovered version that has passed the write filter before. The filter can refuse it, but not change it. */
+export const RECOVERED = Symbol('recovered')
+
+export interface Recovery {
+  /** Called with the data that the filter would have stored instead. */
+  readonly onChanged?: (filtered: string) => void
+}
+
 export interface Checked {
+  readonly [RECOVERED]?: Recovery | undefined
   readonly [FROM_OUTBOX]?: boolean
   readonly [DOUBT]?: Doubt | undefined
   readonly [CHECKS_PATCH]?: boolean

@@ -53,7 +53,12 @@ export interface ClientWrite extends Pick<Delivery, 'place' | 'setBack' | 'step'
   /** Set if the client asks for a check of its patch. Clients of earlier releases don't. */
   readonly doubt?: Doubt | undefined
   /** Set for a recovered copy. It is overruled unless the entry still has the timestamp `over`, or is still missing. */
-  readonly recovered?: { readonly created: bigint; readonly over: bigint | undefined }
+  readonly recovered?: {
+    readonly created: bigint
+    readonly over: bigint | undefined
+    /** True if the data is a device's own input, which the write filter may change. */
+    readonly isRaw: boolean
+  }
   /** True to have an addition to a missing entry wait on the client. */
   needsEntry?: boolean
   /** See {@link Delivery.lateIn}. */

@@ -17,7 +17,7 @@ import type { Uniqueness } from '../indexes.ts'
 import type { StateOptions } from '../options.ts'
 import type { Rules } from '../rules/rules.ts'
 import { BatchError, DELETE, itemWrite, ofItem } from './batch.ts'
-import { CHECKS_PATCH, DOUBT, FROM_OUTBOX } from './checks.ts'
+import { CHECKS_PATCH, DOUBT, FROM_OUTBOX, RECOVERED } from './checks.ts'
 import {
   CLIENT_ID,
   type ClientWrite,
@@ -310,7 +310,8 @@ function guarded(decide: Decide, refused: (error: SkerryError) => void): Decide 
 }
 
 function outboxRequest(write: ClientWrite): WriteRequest {
-  return Object.assign(requestOf(write), { [FROM_OUTBOX]: true })
+  const recovery = write.recovered?.isRaw === false && { [RECOVERED]: {} }
+  return Object.assign(requestOf(write), { [FROM_OUTBOX]: true }, recovery)
 }
 
 export function requestOf({

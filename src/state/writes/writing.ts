@@ -38,7 +38,15 @@ import { isSuspectPatch, patchMistake } from '../../core/mistakes/patch.ts'
 import { meantField, unknownFieldMistake } from '../../core/mistakes/spelling.ts'
 import { deleteTimeMistake, hasEarlyTime } from '../../core/query/milliseconds.ts'
 import { report } from '../../core/strictness.ts'
-import { type Checked, CHECKS_PATCH, checkWriteOptions, DOUBT, FROM_OUTBOX } from './checks.ts'
+import {
+  type Checked,
+  CHECKS_PATCH,
+  checkWriteOptions,
+  DOUBT,
+  FROM_OUTBOX,
+  RECOVERED,
+  type Recovery,
+} from './checks.ts'
 import { mayRead, WriteGuard } from './guard.ts'
 import { assertReadsShown } from './hidden.ts'
 import { PatchEdit } from './patch-edit.ts'
@@ -253,7 +261,10 @@ export class Planner {
     const { path, data, by } = request
     const decide: Decide = (stored, isDamaged) => {
       this.#assertCondition(request, stored, isDamaged)
-      const admitted = this.#admitted(path, data, by, { before: stored })
+      const admitted = this.#admitted(path, data, by, {
+        before: stored,
+        recovery: request[RECOVERED],
+      })
       const isKnown = request[DOUBT] && stored && mayRead(by, path, stored)
       checkWriteOptions(request, HONOURED.set, isKnown ? [stored.data!, admitted] : undefined)
       const isSkipped =
@@ -486,14 +497,24 @@ export class Planner {
     path: string,
     data: string,
     by: Writer | undefined,
-    { before, edit }: { before?: Entry | undefined; edit?: Edit | undefined } = {},
+    {
+      before,
+      edit,
+      recovery,
+    }: {
+      before?: Entry | undefined
+      edit?: Edit | undefined
+      recovery?: Recovery | undefined
+    } = {},
   ): string {
     const { store, rules } = this.#options
-    const admitted = store.migrator
-      ? store.migrator.admit(path, data, { before, edit }, (text) =>
-          rules.write(path, text, by, before),
-        )
-      : rules.write(path, data, by, before)
+    const through = (filter: (text: string) => string): string =>
+      store.migrator?.admit(path, data, { before, edit }, filter) ?? filter(data)
+    const admitted = through((text) => (recovery ? text : rules.write(path, text, by, before)))
+    if (recovery) {
+      const filtered = through((text) => rules.checkRecovered(path, text, by, before))
+      if (!isSame(admitted, filtered, filtered)) recovery.onChanged?.(filtered)
+    }
     this.#assertSize(admitted)
     this.#options.uniqueness?.claim(path, admitted)
     return admitted

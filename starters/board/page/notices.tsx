@@ -46,7 +46,7 @@ export function Notices() {
 /** The refused writes of a task build on each other, so they are discarded together. */
 function Refused({ writes }: { writes: RefusedWrite[] }) {
   const [{ write, error }] = writes
-  const { roles } = useSync(client)
+  const { roles, setAside = 0 } = useSync(client)
   const task = useWatch(client, taskOf(write.path))
   const hasLeft = roles && !roles.includes(`member:${write.path.split('/')[1]}`)
   const reason = hasLeft ? 'you have no access to its team' : error.message
@@ -54,6 +54,15 @@ function Refused({ writes }: { writes: RefusedWrite[] }) {
   const isGone = hasLeft || (task.complete && !task.value)
   const paths = writes.map((each) => each.write.path).filter((path) => isGone || !isText(path))
   const discard = () => Promise.all(paths.map((path) => sync.dismiss(path, 'refused')))
+  // After a restore, the task may be among the lost entries. The edit is sent again once it is back.
+  if (setAside > 0 && writes.some((each) => each.error.code === 'SKERRY_NOT_FOUND'))
+    return (
+      <p role="alert">
+        <span>
+          Your change to <Title path={write.path} /> waits until the server has its lost data back.
+        </span>
+      </p>
+    )
   return (
     <p role="alert">
       <span>

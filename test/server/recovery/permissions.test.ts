@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { tablet } from '../../client/offline/tablet.ts'
 import { append, GLOB, textAt } from '../../client/yjs/editor.ts'
-import { tokenOf } from '../../features/files/scene.ts'
+import { stored, tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
-import { keep, LoneNode, said } from './scene.ts'
+import { EVERY_VERB, keep, LoneNode, said } from './scene.ts'
 
 const granting = async (paths: string[], verbs = ['read', 'write']) => ({
   tokenFile: await tokenFileOf({
@@ -52,4 +52,44 @@ test('the open app of a user who may only write keeps their lost write', async (
   await client.sync.caughtUp()
   expect(await node.recover()).toMatchObject(said(1, /^skipped\tnotes\/1/))
   expect(client.sync.state.setAside).toBe(1)
+})
+
+test.each([[['read']], [['read', 'write']]])(
+  '--trust brings back the fetched file of a user who may %j',
+  async (verbs) => {
+    const node = await LoneNode.open(await granting(keep, verbs))
+    const devices = [1, 2].map(() => tablet({ keep, token: tokenOf('ada') }))
+    const file = await stored(node.server, 'notes/photo')
+    for (const device of devices) {
+      const { sync } = await device.visit(node)
+      await expect.poll(() => sync.state.files.missing).toBe(0)
+    }
+    await node.startEmpty()
+    const clients = await Promise.all(devices.map((device) => device.visit(node)))
+    expect(await node.recover('--trust', 'ada')).toMatchObject(said(0, /1 added\./))
+    const headers = { authorization: `Bearer ${tokenOf('boss')}` }
+    const response = await fetch(`${node.url}/_skerry/files/notes/photo`, { headers })
+    expect((await response.arrayBuffer()).byteLength).toBe(file.size)
+    for (const { sync } of clients)
+      await expect.poll(() => sync.state.files).toMatchObject({ unsent: 0, error: undefined })
+  },
+)
+
+test('a trusted reader may send only the awaited file, and no other reader may', async () => {
+  const reader = [{ verbs: ['read'], paths: keep }]
+  const tokenFile = await tokenFileOf({ boss: EVERY_VERB, ada: reader, bob: reader })
+  const [node, device] = [await LoneNode.open({ tokenFile }), tablet({ token: tokenOf('ada') })]
+  const { $file, size } = await stored(node.server, 'notes/photo')
+  await (await device.visit(node)).get('notes/photo')
+  await node.startEmpty()
+  await device.visit(node)
+  const statusOf = async (user: string, query = `file=${$file}`) => {
+    const request = { method: 'POST', headers: { authorization: `Bearer ${tokenOf(user)}` } }
+    return (await fetch(`${node.url}/_skerry/files?size=${size}&${query}`, request)).status
+  }
+  expect(await statusOf('ada')).toBe(403)
+  expect(await node.recover('--trust', 'ada')).toMatchObject(said(1, /1 added, 1 no file/))
+  expect([await statusOf('ada'), await statusOf('bob')]).toEqual([200, 403])
+  for (const query of ['', `file=${'0'.repeat(64)}`, `file=${$file}&path=notes/other`])
+    expect(await statusOf('ada', query)).toBe(403)
 })

@@ -6,7 +6,7 @@ import { append, GLOB, open, textAt } from '../../client/yjs/editor.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { read } from '../../repo/sources.ts'
 import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
-import { emptied, keep, LoneNode, said } from './scene.ts'
+import { emptied, keep, later, LoneNode, said } from './scene.ts'
 
 test('the commands of the manual recover an entry', async () => {
   const { node, device } = await emptied()
@@ -52,6 +52,27 @@ test('a sale of a client of 0.5.0 arrives at once, and its addition after the re
   expect(await node.recover()).toMatchObject({ code: 0 })
   await till.sync.retry()
   await expect.poll(() => node.dataAt('notes/1')).toEqual({ n: 9 })
+})
+
+test('a client of 0.6.0 gives its copies back, and its delete during the outage is no conflict', async () => {
+  const { connect } = await releasedClient('4de540a1')
+  const [node, directory] = [await LoneNode.open(), scratchDir()]
+  const openAt = (url: string) => {
+    const client = connect(url, { offline: 'app', keep, directory, WebSocket })
+    onTestFinished(async () => void (await client.close()))
+    return client
+  }
+  const restore = await node.backup()
+  await later()
+  for (const id of [1, 2]) await node.state.set(`notes/${id}`, id)
+  const client = openAt(node.url)
+  await client.sync.caughtUp()
+  await node.server.close()
+  await client.delete('notes/2')
+  await client.close()
+  await restore()
+  await openAt(node.url).sync.caughtUp()
+  expect(await node.recover()).toMatchObject(said(0, /^added\tnotes\/1\nDone: 1 added\./))
 })
 
 test('a lost delete of many entries is listed, but not the entries that the node has lost', async () => {

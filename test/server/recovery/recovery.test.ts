@@ -312,9 +312,11 @@ test('a copy that is set aside stays when a set replaces the restored entry', as
   await device.visit(node)
   await node.state.set('notes/1', 'monday, wednesday')
   expect(await node.recover()).toMatchObject(said(1, /device: "monday, tuesday"/))
-  expect(await node.recover('--overwrite')).toMatchObject(said(1, /1 conflict.*by hand.*--drop/s))
-  expect(await node.status()).toMatch(/1 copy is set aside.*by hand.*--drop/)
-  expect(await node.recover('--drop')).toMatchObject(said(0, /1 dropped/))
+  expect(await node.recover('--overwrite')).toMatchObject(
+    said(1, /1 conflict.*by hand.*--dismiss/s),
+  )
+  expect(await node.status()).toMatch(/1 copy is set aside.*by hand.*--dismiss/)
+  expect(await node.recover('--dismiss')).toMatchObject(said(0, /1 dropped/))
   expect(await node.status()).not.toContain('set aside')
   expect(await node.dataAt('notes/1')).toBe('monday, wednesday')
 })

@@ -1,7 +1,7 @@
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { restoreBackup, type Server, type ServerOptions } from '../../../src/index.ts'
+import { type Filter, restoreBackup, type Server, type ServerOptions } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { tablet } from '../../client/offline/tablet.ts'
@@ -86,6 +86,23 @@ export class LoneNode {
 export async function later(): Promise<void> {
   const nowMs = Date.now()
   await expect.poll(() => Date.now()).toBeGreaterThan(nowMs + 40)
+}
+
+export const EVERY_VERB = [{ verbs: ['read', 'write', 'delete', 'admin'] }]
+
+/** Returns a write filter that gives each new entry its author, and a number that no other call gets. */
+export function stamping(keepsRecovered = false): NonNullable<Filter<Stamped>['write']> {
+  let calls = 0
+  return (_, data, { principal, before, recovery }) => {
+    if (recovery && keepsRecovered) return undefined
+    const { author = principal, serial = ++calls } = before?.data ?? {}
+    return { ...data, author, serial }
+  }
+}
+
+interface Stamped {
+  readonly author?: string
+  readonly serial?: number
 }
 
 export const keep = ['notes/*']

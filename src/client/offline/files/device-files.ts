@@ -476,13 +476,19 @@ export class DeviceFiles implements LocalFiles {
     }
     // A dismissed write may have left a path that the token can't write.
     const paths = tried.filter((path) => areCovered([path], this.#writable))
-    await transport.upload({
-      file: row.file,
-      // Without paths, the node attaches the file only where this user has added the reference.
-      paths: isCopied(row) ? [] : paths,
-      progressed,
-      read: (start, end) => this.store.read(row, start, end),
-    })
+    await transport
+      .upload({
+        file: row.file,
+        // Without paths, the node attaches the file only where this user has added the reference.
+        paths: isCopied(row) ? [] : paths,
+        progressed,
+        read: (start, end) => this.store.read(row, start, end),
+      })
+      .catch((error: ClientError) => {
+        // A reader offers the fetched files of recovered entries, of which the node takes only those that it awaits.
+        const isOffer = isCopied(row) && !isAhead && this.#writable.length === 0
+        if (!isOffer || error.status !== 403) throw error
+      })
     this.#sentAhead[isAhead ? 'add' : 'delete'](hash)
     if (isAhead) return progressed(row.file.size)
     await this.store.update([hash], (now) => {

@@ -119,7 +119,11 @@ function requestOf(step: string, data: string, ticket = ''): string {
 
 function copyJson(row: SetAsideRow, { isBrief, files }: OfferOptions): string {
   const { path, created, stamp, lost, isCached, isUnverified, wasReadable } = row
-  const head = `"path":${JSON.stringify(path)},"created":${created},"stamp":${stamp}${wasReadable ? ',"wasReadable":true' : ''}`
+  const { seq, isRaw: raw, editedUntil } = row
+  const optional = Object.entries({ seq, raw, editedUntil, wasReadable })
+    .map(([name, value = false]) => (value === false ? '' : `,"${name}":${value}`))
+    .join('')
+  const head = `"path":${JSON.stringify(path)},"created":${created},"stamp":${stamp}${optional}`
   if (lost === null) return `{${head},"deleted":true,"unverified":${isUnverified}}`
   if (isBrief) return `{${head}}`
   const lacks = JSON.stringify(filesIn(lost).filter((hash) => !files?.has(hash)))

@@ -11,12 +11,13 @@ import type { Outbox } from '../outbox/outbox.ts'
 import { claimsOf } from '../outbox/references.ts'
 import type { Replica } from '../replica/replica.ts'
 import { areCovered } from '../replica/table.ts'
-import type { Version } from '../replica/version.ts'
+import { isUnread, type Version } from '../replica/version.ts'
 import type { Positions } from '../storage/positions.ts'
 import type { SetAsideRow } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { Timer } from '../timer.ts'
 import type { CopyStore } from './copy-store.ts'
+import { editedAmong } from './edits.ts'
 import { RecoveryRequests } from './requests.ts'
 
 /** The pause between two offers of the copies, and the pause while some are only in memory. */
@@ -56,6 +57,8 @@ export class SetAside {
   readonly #inOrder = serial()
   #device = ''
   #count = 0
+  /** The copies from which sets or deletes were made. */
+  #edited: readonly SetAsideRow[] = []
   #link: Link | undefined
   #isClosed = false
 
@@ -93,7 +96,8 @@ export class SetAside {
     this.greeted(hello)
     const link = this.#link
     if (!link || link.isSyncing) return undefined
-    if (this.#needsCheck(link)) return this.#inOrder(() => this.#check(link, hello))
+    if (this.#needsCheck(link) || (hello.position && this.#edited.length > 0))
+      return this.#inOrder(() => this.#check(link, hello))
     this.#startSync(link, hello, this.#parts.positions.all)
     return undefined
   }
@@ -150,12 +154,13 @@ export class SetAside {
   }
 
   async #check(link: Link, hello: Hello): Promise<void> {
-    const [{ stored, positions, replica }, { requests }] = [this.#parts, link]
+    const [{ stored, positions, replica, outbox }, { requests }] = [this.#parts, link]
     const saved = positions.all
     requests.assertOpen()
     const known = await requests.subscribe(this.#device, saved)
     if (!Array.isArray(known)) throw known
     requests.assertOpen()
+    await this.#announce(link, this.#edited)
     const lost = saved.filter((_, at) => !known[at])
     if (lost.length === 0) return this.#startSync(link, hello, saved)
 
@@ -182,8 +187,11 @@ export class SetAside {
       kept.push(...page.keep.map((row) => ({ ...row, wasReadable: true })), ...page.unreadable)
       changed.push(...page.reread)
     }
-    await stored.copies.add(kept)
+    const edited = editedAmong(confirmed, outbox.writes)
+    await stored.copies.add(kept.map((row) => ({ ...edited.get(row.key), ...row })))
     stored.copies.uncompared = 0
+    // Other devices may have a copy of a version that this one need not keep.
+    await this.#announce(link, [...edited.values()])
     await this.#report(link)
     // The lost positions stay until the table has gone back, so that an interrupted check is repeated.
     this.#startSync(link, hello, [])
@@ -193,9 +201,19 @@ export class SetAside {
     await replica.trySave()
   }
 
+  /** Tells the node which versions the pending writes were made from. It must know that before their delivery. */
+  async #announce({ requests }: Link, rows: readonly SetAsideRow[]): Promise<void> {
+    // The answers are not acted on, so the node must count no copy as erased.
+    const pages = requests.offer(
+      rows.map((row) => ({ ...row, wasReadable: false })),
+      { isBrief: true },
+    )
+    while (!(await pages.next()).done);
+  }
+
   #rowOf(version: Version, lost: readonly NodePosition[]): SetAsideRow {
     const { path, created, data, mark } = version
-    const { run } = lost.at(-1)!
+    const { run, seq } = lost.at(-1)!
     // Such a tombstone has the timestamp of the version that it has to replace.
     const stamp = timestampOf(version) + (mark === 'missing' ? 1n : 0n)
     const isCached = data !== null && !this.#parts.replica.lists.accept(version)
@@ -210,6 +228,8 @@ export class SetAside {
         device: this.#device,
         isCached,
       },
+      ...(lost.length === 1 && { seq }),
+      isRaw: isUnread(version),
       isUnverified:
         mark === 'computed' ||
         mark === 'missing' ||
@@ -256,11 +276,11 @@ export class SetAside {
     const { replica, files, outbox } = this.#parts
     await replica.reread(rows)
     requests.assertOpen()
+    // An operator may have trusted the copies that a signed-in reader had set aside.
+    const maySend = ({ path, wasReadable }: SetAsideRow) =>
+      (wasReadable && hello.principal) || areCovered([path], hello.rights?.write ?? [EVERYTHING])
     const referring = rows
-      .filter(
-        ({ path, lost }) =>
-          filesIn(lost).length > 0 && areCovered([path], hello.rights?.write ?? [EVERYTHING]),
-      )
+      .filter((row) => filesIn(row.lost).length > 0 && maySend(row))
       .map(({ path, lost }) => ({ path, data: JSON.parse(lost!) as unknown }))
     if (referring.length > 0) {
       const hashes = await this.#fileHashes()
@@ -290,6 +310,7 @@ export class SetAside {
     const rows = await copies.all()
     if (this.#isClosed) return rows
     this.#count = rows.length
+    this.#edited = rows.filter((row) => row.editedUntil)
     this.#device = rows[0]?.device ?? this.#device
     if (rows.length !== status.state.setAside) status.change({ setAside: rows.length })
     const isUnsaved = copies.unsaved.size > 0

@@ -9,7 +9,7 @@ import { notedAt, unknownAt } from './own-writes.ts'
 import { candidates } from './search.ts'
 import type { Selector } from './selector.ts'
 import { areCovered, type EntryTable } from './table.ts'
-import { deletion, type OwnWrite, rankOf, type Version, versionIn } from './version.ts'
+import { deletion, isUnread, type OwnWrite, rankOf, type Version, versionIn } from './version.ts'
 import { type CheckAnswer, checkAnswerIn, checkRequest, type Requester } from '../node-requests.ts'
 
 /** The most paths that are checked at a time. */
@@ -285,8 +285,7 @@ export class Intake {
     this.#host.observe(timestampOf(version))
     if (stored && isSame(stored, version, isRounded)) {
       stored.atMs = version.atMs
-      if (stored.mark === 'computed')
-        this.#table.set(path, Object.assign(stored, { mark: undefined }))
+      if (isUnread(stored)) this.#table.set(path, Object.assign(stored, { mark: undefined }))
     } else
       this.#table.set(path, stored?.own ? Object.assign(version, { own: stored.own }) : version)
     if (this.#ahead.delete(path)) this.#host.arrived(path)

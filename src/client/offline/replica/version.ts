@@ -20,13 +20,19 @@ export interface Version extends Visible, Pick<Entry, 'pending' | 'refused'> {
    * `deleted`: a node has reported or acknowledged this delete, whereas other tombstones only hide a missing entry.
    * `missing`: a lone node that has lost nothing no longer lists the entry, so it was deleted at an unknown time.
    * `computed`: the device has applied its patch or addition to a version that may have been outdated.
+   * `raw`: the data of the device's own set, which a write filter may have changed.
    */
-  mark?: 'deleted' | 'missing' | 'computed' | undefined
+  mark?: 'deleted' | 'missing' | 'computed' | 'raw' | undefined
 }
 
 /** Orders the versions of a path: by their timestamps, and a delete after a write with the same timestamp. */
 export function rankOf(version: Visible | undefined): bigint {
   return version === undefined ? -1n : 2n * timestampOf(version) + (version.data === null ? 1n : 0n)
+}
+
+/** True if the version includes a write of this device that it has not read back from the node. */
+export function isUnread({ mark }: Version): boolean {
+  return mark === 'computed' || mark === 'raw'
 }
 
 export function isListed({ data, isUnlisted }: Version): boolean {

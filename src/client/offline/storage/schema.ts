@@ -137,6 +137,12 @@ export interface SetAsideRow {
   readonly lost: string | null
   /** The run of the lost position. */
   readonly run: string
+  /** The sequence number of that position; absent if the device had several. */
+  readonly seq?: number
+  /** True if the data includes a write of this device that it has not read back. */
+  readonly isRaw?: boolean
+  /** The first timestamp of the last set or delete of the entry that was pending when the copy was set aside. */
+  readonly editedUntil?: string
   /** The id under which it is reported. It stays when the storage is encrypted, and so gets a new client id. */
   readonly device: string
   /** True if no kept list had the entry. */

@@ -6,6 +6,7 @@ import { Query } from '../../../core/query/query.ts'
 import { invalidRange } from '../../../core/query/words.ts'
 import { assertMay, assertMayTry, EVERYONE, type Principal } from '../../../server/access/access.ts'
 import { allowedScopes } from '../../../server/access/readable.ts'
+import type { TrustedWriter } from '../../../server/recovery/trust.ts'
 import type { State } from '../../../state/state.ts'
 import type { Writer } from '../../../store/store.ts'
 import type { Bearer } from '../context.ts'
@@ -13,6 +14,8 @@ import { type Fact, queriesOf } from '../ledger.ts'
 
 /** Describes a writer. The node's own process counts as a caller of a node without tokens. */
 export function bearerOf(writer: Writer = EVERYONE): Bearer {
+  const { holder } = writer as TrustedWriter
+  if (holder) return { ...bearerOf(holder), isTrusted: true }
   const owner = `${writer.authenticated ? 'user' : 'guest'} ${writer.name}`
   const principal = writer as Principal
   const scopes = principal.conditions?.('read', EVERYTHING).map(({ scope }) => scope.options)

@@ -81,7 +81,7 @@ export async function fileFeature(context: NodeContext): Promise<BuiltInFeature>
         return volume.read($file, 0, size)
       },
     },
-    routes: (app, node) => fileRoutes(app, node.state.text, needed),
+    routes: (app, node) => fileRoutes(app, node.state.text, needed, files?.parts.attachments),
     diagnose: () => files?.diagnose() ?? {},
     audit: async () => (files?.parts.ledger.isUsed ? auditFiles(files.parts, isPulled) : []),
     statusFields: () => (files?.parts.ledger.isUsed ? { fileTransfers: files.status() } : {}),

@@ -12,6 +12,7 @@ import { unlessConditional } from '../../../server/access/policy.ts'
 import { targetPath, targetQuery } from '../../../server/http/address.ts'
 import type { Operation } from '../../../server/operation.ts'
 import type { State } from '../../../state/state.ts'
+import type { Attachments } from '../attachments.ts'
 import type { Files } from '../files.ts'
 import { assertMayUpload, bearerOf, referenceAt } from './access.ts'
 
@@ -37,8 +38,21 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/** @param files throws if file storage is off */
-export function fileRoutes(app: FastifyInstance, state: State, files: () => Files): void {
+/**
+ * @param files throws if file storage is off
+ * @param attachments undefined if it is off
+ */
+export function fileRoutes(
+  app: FastifyInstance,
+  state: State,
+  files: () => Files,
+  attachments: Attachments | undefined,
+): void {
+  const isAwaited = async ({ principal }: FastifyRequest, query: URLSearchParams) => {
+    const file = query.get('file') ?? ''
+    if (!principal.authenticated || query.has('path') || !FILE_HASH.test(file)) return false
+    return attachments?.isAwaitedFrom(bearerOf(principal), file)
+  }
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', (_request, payload, done) => done(null, payload))
   // The limit only sizes the memory that is reserved for a body.
@@ -48,7 +62,8 @@ export function fileRoutes(app: FastifyInstance, state: State, files: () => File
     async (request) => {
       try {
         const query = targetQuery(request.raw.url!)
-        assertMayUpload(state, request.principal, query.getAll('path'))
+        if (!(await isAwaited(request, query)))
+          assertMayUpload(state, request.principal, query.getAll('path'))
         return await upload(request, query, files())
       } finally {
         // Discard the rest of a refused body, since many clients read no answer before they have sent it.
