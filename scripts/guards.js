@@ -144,11 +144,20 @@ export const GUARDS = {
       'test/client/offline/{outbox,outbox-guards,delivery,refused,clock,storage,takeover}.test.ts',
     ],
   },
-  devices: {
+  sessions: {
     files: [
-      'src/client/offline/replica/eviction.ts',
-      'src/client/offline/session/{storages,takeover}.ts',
+      'src/client/offline/session/{device,erase,inherited-clock,reserved-work}.ts',
+      'src/client/offline/session/{storage-map,storages,user-storage}.ts',
+      'src/client/offline/storage/storage.ts',
     ],
+    tests: [
+      'test/client/identity.test.ts',
+      'test/client/offline/{token-rotation,reuse,tokens.seeds,storage,engines,device,erase}.test.ts',
+      'test/client/offline/{sign-out,former-user,waiting-calls,switching,reopening}.test.ts',
+    ],
+  },
+  devices: {
+    files: ['src/client/offline/replica/eviction.ts', 'src/client/offline/session/takeover.ts'],
     tests: [
       'test/client/offline/{table,storage,file-store,device,erase,takeover*,sign-out,stranded}.test.ts',
     ],

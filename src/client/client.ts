@@ -473,7 +473,7 @@ export class Client {
     // Closing waits for the storage to be read, so the counts below are complete.
     await this.#end()
     const { pending, refused } = this.sync.state
-    return pending + refused.length + (this.#offline?.unloadedWrites ?? 0)
+    return pending + refused.length
   }
 
   /**
@@ -550,6 +550,7 @@ export class Client {
     readonly allUsers: boolean
   }): Promise<void> | undefined {
     this.#connection.close()
+    this.#hello = undefined
     // An erase has to wait for the first token, which determines whose data to erase.
     if (!erase || this.#identity.current) this.#identity.close()
     // A later `close()` must not wait for a first connection.

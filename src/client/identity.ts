@@ -246,6 +246,8 @@ function joins(earlier: Scope, next: Scope): boolean | undefined {
   if (next.key === NO_TOKEN && earlier.key !== LAST_USER) return false
   const [name, nextName] = [nameOf(earlier), nameOf(next)]
   if (name === undefined) {
+    // Another tab may have learnt its user since, which the next look at the storage map shows.
+    if (isOpaque(earlier.key) && isOpaque(next.key) && !next.isLookedUp) return undefined
     // An app may replace a token before any node has seen it. Nothing would ever deliver from that token's storage.
     return earlier.isLookedUp ? !isOpaque(earlier.key) || isOpaque(next.key) : undefined
   }

@@ -28,6 +28,7 @@ import { carersScenario } from './tills/carers.ts'
 import { encryptedTillsScenario, tillsScenario } from './tills/season.ts'
 import { conflictsScenario } from './tills/conflicts.ts'
 import { reloadsScenario } from './tills/reloads.ts'
+import { tokensScenario } from './tills/tokens.ts'
 import { seasonScenario } from './season.ts'
 
 /** The randomised scenarios for each way of linking nodes. */
@@ -82,6 +83,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     reloadsScenario(),
     conflictsScenario(),
     carersScenario,
+    tokensScenario,
     replacementScenario(),
     rolloutScenario(),
     userScenario,

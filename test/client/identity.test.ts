@@ -321,15 +321,13 @@ test("caughtUp() waits for the writes of both a user's former and new token", as
   await client.set('sales/2', 1)
   const caughtUp = track(client.sync.caughtUp())
   await socket().greet({ principal: 'ada' })
-  await answer('deliver', { result: [{ outcome: 'written' }] })
-  await answer('ping', { result: null })
-  expect([sent().sort(), caughtUp()]).toEqual([['sales/1', 'sales/2'], 'waits'])
-  await answer('deliver', { result: [{ outcome: 'written' }] })
+  expect([sent(), caughtUp()]).toEqual([['sales/1', 'sales/2'], 'waits'])
+  await answer('deliver', { result: [{ outcome: 'written' }, { outcome: 'written' }] })
   expect(caughtUp()).toBe('done')
 })
 
 test("close() counts the writes of a user's former token", async () => {
-  const { client, socket, answer, become } = await tillOfAda('opaque', { offline: true })
+  const { client, socket, become } = await tillOfAda('opaque', { offline: true })
   await socket().end()
   await client.set('sales/1', 1)
   become('ada')
@@ -337,14 +335,14 @@ test("close() counts the writes of a user's former token", async () => {
   await client.set('sales/2', 1)
   await socket().greet({ principal: 'ada' })
   const left = client.close()
-  await answer('deliver', { result: [{ outcome: 'written' }] })
-  expect(await left).toBe(1)
+  await pass(5000)
+  expect(await left).toBe(2)
 })
 
-test("erase() covers a user's own storage while that of their new token is being emptied", async () => {
+test("erase() covers the writes of both a user's former and new token", async () => {
   const engines: MemoryEngine[] = []
   const storage = () => Promise.resolve((engines[engines.length] = new MemoryEngine()))
-  const { client, socket, answer, become } = await tillOfAda('opaque', { offline: true, storage })
+  const { client, socket, become } = await tillOfAda('opaque', { offline: true, storage })
   const stored = () => engines[0]!.read(['outbox'], async ({ outbox }) => outbox.all())
   await socket().end()
   await client.set('sales/1', 1)
@@ -353,11 +351,29 @@ test("erase() covers a user's own storage while that of their new token is being
   await client.set('sales/2', 1)
   await socket().greet({ principal: 'ada' })
   const erase = track(client.erase())
-  await answer('deliver', { result: [{ outcome: 'written' }] })
-  expect([erase(), (await stored()).length]).toEqual(['SKERRY_WRITES_UNSENT', 1])
+  await pass(5000)
+  expect([erase(), (await stored()).length]).toEqual(['SKERRY_WRITES_UNSENT', 2])
   await client.erase({ unsent: true })
   expect(await stored()).toEqual([])
 })
+
+test.for([false, true])(
+  "erase() just after the greeting finds the user's own storage, with unsent: %s",
+  async (unsent) => {
+    const engines: MemoryEngine[] = []
+    const storage = () => Promise.resolve((engines[engines.length] = new MemoryEngine()))
+    const { client, socket, become } = await tillOfAda('opaque', { offline: true, storage })
+    await socket().end()
+    await client.set('sales/1', 1)
+    become('ada')
+    await pass(1000)
+    await socket().say(0, { hello: { node: 'n', principal: 'ada' }, time: Date.now() * 1e6 })
+    const erase = track(client.erase({ unsent }))
+    await pass()
+    const { length } = await engines[0]!.read(['outbox'], async ({ outbox }) => outbox.all())
+    expect([erase(), length]).toEqual(unsent ? ['done', 0] : ['SKERRY_WRITES_UNSENT', 1])
+  },
+)
 
 test("an erase that waits for a delivery does not erase the next user's data", async () => {
   const { client, become } = await tillOfAda('provider', { offline: true })

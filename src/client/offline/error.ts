@@ -4,6 +4,17 @@ export function refusalOf({ code, status, message }: ClientError): Refusal {
   return { code, status, message }
 }
 
+/** The error of a transaction on a storage that has passed to another token. The transaction has changed nothing. */
+export class ReusedError extends ClientError {
+  constructor() {
+    super(clientError('USER_CHANGED').refusal)
+  }
+}
+
+export function isReused(error: unknown): boolean {
+  return error instanceof ReusedError
+}
+
 /** Wraps a failure of the storage in SKERRY_STORAGE_FAILED; a ClientError passes unchanged. */
 export function storageError(error: unknown): ClientError {
   if (error instanceof ClientError) return error

@@ -63,10 +63,6 @@ export class Offline {
     return this.#device?.keyError
   }
 
-  get unloadedWrites(): number {
-    return this.#device?.unloadedWrites ?? 0
-  }
-
   /** False if the watches and the sync state have already left the user whose scope has just ended. */
   get showsFormerUser(): boolean {
     return this.#device?.showsFormerUser ?? true
@@ -183,7 +179,7 @@ export class Offline {
     this.#queued = all
     try {
       await this.#checked
-      return await (await this.#sessionFor(scope)).write(copies, queued)
+      return await this.#change(scope, (session) => session.write(copies, queued))
     } finally {
       queued()
     }
@@ -216,7 +212,7 @@ export class Offline {
   }
 
   async putFile(scope: UserScope, file: FileReference, content: Content): Promise<void> {
-    await (await this.#sessionFor(scope)).files.put(file, content)
+    await this.#change(scope, ({ files }) => files.put(file, content))
     // The caller would go on to write the reference as the next user.
     if (scope.state === 'ended' && !this.#host.device) throw clientError('USER_CHANGED')
   }
@@ -244,15 +240,14 @@ export class Offline {
     pattern: string,
     only?: Undone,
   ): Promise<void> {
-    const session = await this.#sessionFor(scope)
-    await session
-      .decide(what, pattern, only)
-      .catch((error: unknown) => Promise.reject(storageError(error)))
+    await this.#change(scope, (session) => session.decide(what, pattern, only)).catch(
+      (error: unknown) => Promise.reject(storageError(error)),
+    )
   }
 
   /** See {@link UserSession.keep}. */
   keep(scope: UserScope, name: string, lists: readonly KeptTarget[] | undefined): Promise<void> {
-    const done = this.#sessionFor(scope).then((session) => {
+    const done = this.#change(scope, async (session) => {
       // With `device`, this would be the session of the next user.
       if (scope.state === 'ended') throw clientError('USER_CHANGED')
       return session.keep(name, lists)
@@ -325,9 +320,9 @@ export class Offline {
     )
   }
 
-  async #sessionFor(scope: UserScope): Promise<UserSession> {
+  async #change<T>(scope: UserScope, use: (session: UserSession) => Promise<T>): Promise<T> {
     this.#device?.retryKey()
-    return (await this.#start()).sessionFor(scope)
+    return (await this.#start()).change(scope, use)
   }
 
   async #withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {

@@ -21,6 +21,10 @@ interface LockRequest {
 /** The state that the tabs of one simulated browser share beside their databases: the clock, locks and channels. */
 export class Browser {
   readonly clock: WallClock
+  /** The share of the messages between tabs that are lost. */
+  messageLoss = 0
+  /** False for a page without HTTPS, which lacks Web Locks. */
+  hasLocks = true
   readonly #world: World
   readonly #channels = new Set<Channel>()
   /** The requests for each lock, beginning with its holder. */
@@ -41,7 +45,7 @@ export class Browser {
       return openChannel(name)
     } as unknown as new (name: string) => Broadcast
     return {
-      globals: { navigator: { locks: this.#locksOf(tab) }, BroadcastChannel },
+      globals: { navigator: this.hasLocks ? { locks: this.#locksOf(tab) } : {}, BroadcastChannel },
       nowMs: () => Number(this.clock.now() / NS_PER_MS),
       monotonicMs: () => world.nowMs - loadedAtMs,
       after: (delayMs, callback) => tab.at(Math.max(delayMs, 1), '', callback),
@@ -77,6 +81,7 @@ export class Browser {
       postMessage: (message) => {
         for (const other of this.#channels) {
           if (other === own || other.name !== name) continue
+          if (this.messageLoss > 0 && this.#world.random.chance(this.messageLoss)) continue
           const data = structuredClone(message)
           other.tab.at(DELAY_MS, '', () => {
             if (this.#channels.has(other))

@@ -12,8 +12,13 @@ export function tokenOf(user: string): string {
   return user === DEVICE ? DEVICE : `head.${btoa(JSON.stringify({ sub: user }))}.signature`
 }
 
+/** Makes a token whose user only a node can tell. */
+export function opaqueToken(user: string, serial: number): string {
+  return `token-${serial}-of-${user}`
+}
+
 export function userOf(token: string | undefined): string | undefined {
-  return USERS.find((user) => tokenOf(user) === token)
+  return USERS.find((user) => tokenOf(user) === token || token?.endsWith(`-of-${user}`))
 }
 
 /** The glob that only this user may read. */

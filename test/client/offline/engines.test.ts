@@ -6,7 +6,6 @@ import { diskEngine } from '../../../src/client/offline/storage/disk.ts'
 import { type Engine, MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { IndexedEngine } from '../../../src/client/offline/storage/indexeddb.ts'
 import { lock } from '../../../src/client/offline/storage/lock.ts'
-import { selectByToken } from '../../../src/client/offline/session/storage-map.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { system } from '../../../src/client/system.ts'
@@ -175,18 +174,20 @@ describe('a database that the browser has closed and emptied', () => {
   })
 })
 
-test('users get numbered storages, also if the choice can not be saved', async () => {
+test('users get numbered storages, but no new one if the choice can not be saved', async () => {
   const keep = vi.fn(() => Promise.resolve())
   const storage = async () => Object.assign(new MemoryEngine(), { keep })
   const host = { platform: system, name: 's', storage } as unknown as OfflineHost
   const storages = new Storages(host, (write) => write())
-  const choose = async (key: string) =>
-    (await storages.select((map) => selectByToken(map, { base: 's', key }))).name
+  const choose = async (key: string) => (await storages.select({ base: 's', key })).name
   const names = []
   for (const key of ['ta', 'tb', 'tc', 'tb']) names.push(await choose(key))
   keep.mockClear().mockRejectedValue(new Error('full'))
   expect([await choose('tb'), keep.mock.calls]).toEqual(['s 2', []])
-  expect([...names, await choose('td')]).toEqual(['s', 's 2', 's 3', 's 2', 's 4'])
+  expect([...names, await choose('tc')]).toEqual(['s', 's 2', 's 3', 's 2', 's 3'])
+  // Only the map is refused, and the storage itself could be made.
+  keep.mockResolvedValue().mockRejectedValueOnce(new Error('full'))
+  await expect(choose('td')).rejects.toThrow('full')
 })
 
 test('a lock waits for its holder to release it', async () => {

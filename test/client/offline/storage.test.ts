@@ -95,7 +95,7 @@ describe('the storage', () => {
       await user.entries.save([], async ({ blocks }) => blocks.put({ pattern: 'c', lines: '[]' }))
       await storage.settle({ ...landed(), overruled: [{ write: set('c', 3n), partly: false }] })
       await storage.settle(refused(set('a', 1n)))
-      await user[end]({ unsent: true })
+      await (end === 'erase' ? user.erase({ unsent: true }) : user.recycle())
       await storage.storage.open()
       const writes = end === 'erase' ? [] : [{ path: 'b' }]
       expect(await storage.outgoing()).toMatchObject({
@@ -203,8 +203,7 @@ test('a delivery has at most 100 writes, parts of batches included, and one clie
 test('the map of storages keeps the newest 100 tokens, and those that nobody owns', () => {
   let places: Record<string, string> = { tunknown: 'other' }
   for (let n = 0; n < 101; n++) {
-    const principal = { holder: 'ada', name: 'own', busy: false }
-    places = selectByPrincipal(places, { base: 'own', key: `t${n}` }, principal)
+    places = selectByPrincipal(places, { base: 'own', key: `t${n}` }, 'ada')
   }
   expect(['tunknown', 't0', 't1', 'hada'].map((key) => places[key])).toEqual([
     ...['other', undefined, 'own', 'own'],
@@ -212,14 +211,13 @@ test('the map of storages keeps the newest 100 tokens, and those that nobody own
 })
 
 test.each([
-  ['a known principal gets its storage', 'ada', 'new', false, 'A'],
-  ['a storage without owner is emptied first', 'ada', 'new', true, 'new'],
-  ['a new principal takes a storage without owner', 'cy', 'new', false, 'new'],
-  ["a new principal never takes another's storage", 'cy', 'A', true, 'base'],
-  ["a known principal never stays in another's storage", 'bob', 'A', true, 'B'],
-])('%s', (_, ...[holder, name, busy, last]) => {
+  ['a known principal gets its storage', 'ada', 'new', 'A'],
+  ['a new principal takes a storage without owner', 'cy', 'new', 'new'],
+  ["a new principal never takes another's storage", 'cy', 'A', 'base'],
+  ["a known principal never stays in another's storage", 'bob', 'A', 'B'],
+])('%s', (_, ...[holder, name, last]) => {
   const user = { base: 'base', key: 't' }
-  const places = selectByPrincipal({ hada: 'A', hbob: 'B' }, user, { holder, name, busy })
+  const places = selectByPrincipal({ hada: 'A', hbob: 'B', t: name }, user, holder)
   expect(places).toMatchObject({ hada: 'A', hbob: 'B', last, t: last })
 })
 

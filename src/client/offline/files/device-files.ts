@@ -151,11 +151,6 @@ export class DeviceFiles implements LocalFiles {
     return this.#unsent.length
   }
 
-  /** False if the node has refused all files that are left to send. A takeover moves those. */
-  get isSending(): boolean {
-    return this.#unsent.some((row) => !row.isUnsent || !this.#refused.has(row.file.$file))
-  }
-
   /** Loads the pending files, and resumes their transfers. */
   async load(): Promise<void> {
     this.#isLoaded = true

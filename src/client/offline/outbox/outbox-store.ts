@@ -32,6 +32,8 @@ export interface Outgoing {
   readonly writes: readonly PendingWrite[]
   /** The refused writes, oldest first. */
   readonly refused: readonly RefusedWrite[]
+  /** True if older writes than some of these may be left in a temporary storage. */
+  readonly followsUnmoved?: boolean
 }
 
 interface StoredSettlement extends Settlement {
@@ -82,6 +84,11 @@ export class OutboxStore {
     const { mints, done } = this.#group
     const at = mints.push(mint) - 1
     return (await done)[at]!
+  }
+
+  /** Resolves once the appends so far have ended. */
+  appended(): Promise<void> {
+    return this.#inOrder(() => undefined)
   }
 
   async #appendGroup(mints: readonly Mint[]): Promise<Promise<PendingWrite>[]> {
@@ -257,12 +264,13 @@ export class OutboxStore {
 
   /** Reads the writes whose rows say that they are unsent. */
   async outgoing(): Promise<Outgoing> {
-    const { client, rows, refused } = await this.storage.read(WRITE_TABLES, (tables) =>
+    const { record, rows, refused } = await this.storage.read(WRITE_TABLES, (tables) =>
       this.#writesIn(tables),
     )
     const writes = rows.filter(({ landed }) => !landed).map(withoutRowFields)
     this.storage.backup = writes
-    return { client, writes, refused }
+    const followsUnmoved = writes.length > 0 && writes[0]!.stamp <= (record.followsUnmoved ?? 0n)
+    return { client: record.client, writes, refused, ...(followsUnmoved && { followsUnmoved }) }
   }
 
   /** Reads all that a tab shows. `acknowledged` are the delivered writes that the saved entries lack. */
@@ -292,7 +300,7 @@ export class OutboxStore {
   }
 
   async #writesIn(tables: Tables) {
-    const [{ client }, rows, failed] = await Promise.all([
+    const [record, rows, failed] = await Promise.all([
       this.storage.clientIn(tables),
       tables.outbox.all(),
       tables.refused.all(),
@@ -302,7 +310,7 @@ export class OutboxStore {
       error,
       ...(held && { held }),
     }))
-    return { client, rows, refused }
+    return { record, rows, refused }
   }
 }
 
@@ -364,7 +372,11 @@ export function putRecord({ client }: Tables, record: ClientRecord): void {
 /** Counts the writes and files of which the device has the only copy. */
 export async function unsentIn(tables: Tables): Promise<number> {
   const files = (await tables.files.all()).filter(({ isUnsent }) => isUnsent)
-  return (await pendingIn(tables)).length + (await tables.refused.all()).length + files.length
+  return (await unsentWritesIn(tables)) + files.length
+}
+
+export async function unsentWritesIn(tables: Tables): Promise<number> {
+  return (await pendingIn(tables)).length + (await tables.refused.all()).length
 }
 
 export async function pendingIn({ outbox }: Tables): Promise<OutboxRow[]> {

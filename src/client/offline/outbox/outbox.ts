@@ -15,17 +15,17 @@ import type {
   WriteOutcome,
 } from '../../writes.ts'
 import { deviceError } from '../device-error.ts'
-import { storageError } from '../error.ts'
+import { isReused, storageError } from '../error.ts'
 import { byTimestamp, partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
-import type { ConflictRow } from '../storage/schema.ts'
+import type { ClientRecord, ConflictRow } from '../storage/schema.ts'
 import { openChannel } from '../tabs.ts'
 import { Timer } from '../timer.ts'
 import { assertDrafts, timestamped, withSeen } from './draft.ts'
 import type { Dismissal, OutboxStore } from './outbox-store.ts'
 import { Outcomes, refusedOutcome } from './outcomes.ts'
-import { Sender, type SenderHost } from './sender.ts'
+import { type Queue, Sender, type SenderHost } from './sender.ts'
 import type { Settlement } from './settlement.ts'
-import { Timestamps } from './timestamps.ts'
+import { type InheritedClock, Timestamps } from './timestamps.ts'
 
 /** Limit on pending and refused writes together. */
 const MAX_PENDING = 10_000
@@ -40,7 +40,12 @@ const MAX_REQUEUE_MS = 3_600_000
 /** The delay before the outbox is reread after another tab has changed it, so that one read covers many changes. */
 const REFRESH_DELAY_MS = 100
 
-export interface OutboxHost extends Omit<SenderHost, 'onSettled' | 'onRead' | 'tellTabs'> {
+export interface OutboxHost extends Pick<
+  SenderHost,
+  'name' | 'platform' | 'status' | 'ask' | 'reconnect'
+> {
+  /** Moves the work of the user's temporary storages here, and sets {@link Outbox.unmoved}. */
+  moveReserved?(): Promise<unknown>
   /** Called whenever the pending or refused writes change. */
   changed(change: ShownChange): void
   /**
@@ -61,6 +66,8 @@ interface Contents {
   readonly refused: readonly RefusedWrite[]
   readonly overruled: readonly OverruledWrite[]
   readonly conflicts: readonly ConflictRow[]
+  /** The number of pending writes in temporary storages. */
+  readonly unmoved: number
 }
 
 /**
@@ -68,6 +75,10 @@ interface Contents {
  * clock timestamp of its creation, so a late delivery does not overwrite newer writes.
  */
 export class Outbox {
+  /** The user's temporary storages whose work could not be moved here. Their writes are counted and sent, but not shown. */
+  unmoved: readonly Queue[] = []
+  /** The clock of the device's other storages, until a node has named this one's user. */
+  inherited: InheritedClock | undefined
   readonly #store: OutboxStore
   readonly #host: OutboxHost
   readonly #timestamps: Timestamps
@@ -76,7 +87,7 @@ export class Outbox {
   readonly #refreshTimer: Timer
   readonly #requeueTimer: Timer
   #broadcast: Broadcast | undefined
-  #contents: Contents = { writes: [], refused: [], overruled: [], conflicts: [] }
+  #contents: Contents = { writes: [], refused: [], overruled: [], conflicts: [], unmoved: 0 }
   #deviceIds: readonly string[] = []
   /** True if no device id could be stored since the last connection began. */
   #hasIdFailed = false
@@ -99,6 +110,15 @@ export class Outbox {
       onSettled: (settlement, hasConflicts) => this.#onSettled(settlement, hasConflicts),
       onRead: (writes) => this.#onRead(writes),
       tellTabs: () => this.tellTabs(),
+      hasUnmoved: () => this.unmoved.length > 0,
+      move: async () => {
+        await host.moveReserved?.()
+        return this.unmoved
+      },
+      onSettledInPlace: ({ settled }) => {
+        host.onConflict?.(settled.flatMap(partsOf))
+        this.#announce()
+      },
     })
   }
 
@@ -115,6 +135,11 @@ export class Outbox {
   /** Pending writes, oldest first. */
   get writes(): readonly PendingWrite[] {
     return this.#contents.writes
+  }
+
+  /** The number of pending writes, with the unmoved ones. */
+  get pending(): number {
+    return this.writes.length + this.#contents.unmoved
   }
 
   get refused(): readonly RefusedWrite[] {
@@ -170,16 +195,19 @@ export class Outbox {
     this.#sender.opened(hello)
     this.#outcomes.dropUnclaimed()
     this.#hasIdFailed = false
+    this.inherited = undefined
     this.#readable = hello.rights?.read
     const offset = this.#timestamps.syncWith(hello)
     try {
       // Permissions and rules may have changed, so retry refused writes now.
       this.#requeueTimer.cancel()
       this.#requeues = 0
-      // Start both transactions now, so that no delivery comes between them.
+      // Start all transactions now, so that no delivery comes between them.
       await Promise.all([
         this.#store.requeue(isRetryable, this.#host.platform.randomHex(32)),
-        this.#store.rewrite((record, writes) => this.#timestamps.corrected(record, writes, offset)),
+        ...[this.#store, ...this.unmoved.map(({ store }) => store)].map((store) =>
+          store.rewrite((record, writes) => this.#timestamps.corrected(record, writes, offset)),
+        ),
       ])
       await this.refresh()
     } catch (error) {
@@ -199,6 +227,8 @@ export class Outbox {
   async refresh(): Promise<void> {
     if (this.#isClosed) return
     const [appended, awaited] = [this.#appended, this.#outcomes.awaited]
+    // Counted before the read, so that a write that moves meanwhile is not missed in both places.
+    const unmoved = this.unmoved.reduce((sum, { outgoing }) => sum + outgoing.writes.length, 0)
     const { writes, refused, acknowledged, overruled, conflicts, deviceIds } =
       await this.#store.contents()
     if (appended !== this.#appended) return this.refresh()
@@ -220,7 +250,7 @@ export class Outbox {
     if (rebasing) return rebasing.then(() => this.refresh())
     this.#deviceIds = deviceIds
     this.#host.onAcknowledged?.(acknowledged)
-    this.#publish({ writes, refused, overruled, conflicts })
+    this.#publish({ writes, refused, overruled, conflicts, unmoved })
     this.#scheduleRequeue()
     // An awaited write that has left the storage was delivered by another tab.
     const left = new Set(writes.map(({ stamp }) => stamp))
@@ -239,7 +269,7 @@ export class Outbox {
   /** Delivers the writes that were put into the storage past this outbox. */
   async adopted(): Promise<void> {
     await this.refresh()
-    if (this.writes.length > 0) this.#sender.wake()
+    if (this.pending > 0) this.#sender.wake()
   }
 
   async retry(
@@ -316,16 +346,32 @@ export class Outbox {
   ): Promise<PendingWrite> {
     for (const timestamp of read) this.observe(timestamp ?? 0n)
     try {
-      return await this.#store.append((record) => {
+      return await this.#store.append((stored) => {
+        const record = this.#afterOtherStorages(stored)
         const write = timestamped(drafts, this.#timestamps.mint(record), record.client)
         return withSeen(
-          { ...record, mark: write.stamp },
+          {
+            ...record,
+            mark: write.stamp,
+            ...(this.unmoved.length > 0 && { followsUnmoved: write.stamp }),
+          },
           base.some(Boolean) ? { ...write, base } : write,
           read,
         )
       })
     } catch (error) {
       throw this.#report(error)
+    }
+  }
+
+  /** Advances the clock past the writes that the user may have in other storages. */
+  #afterOtherStorages(record: ClientRecord): ClientRecord {
+    const { mark = 0n, offset = 0n } = this.inherited ?? {}
+    const marks = this.unmoved.map(({ outgoing }) => outgoing.writes.at(-1)?.stamp ?? 0n)
+    return {
+      ...record,
+      mark: [record.mark, mark, ...marks].reduce((a, b) => (a > b ? a : b)),
+      offset: record.offset || offset,
     }
   }
 
@@ -390,7 +436,7 @@ export class Outbox {
   /** @param change all that differs, if that is known */
   #publish(changes: Partial<Contents>, change?: ShownChange): void {
     if (this.#isClosed) return
-    const { writes, refused, overruled, conflicts } = (this.#contents = {
+    const { refused, overruled, conflicts } = (this.#contents = {
       ...this.#contents,
       ...changes,
     })
@@ -399,7 +445,7 @@ export class Outbox {
       ...copyOf({ refused: refused.map(listed), overruled: overruled.map(listed) }),
       conflicts: conflicts.map(({ conflict }) => JSON.parse(conflict) as ConflictingWrite),
     }
-    this.#host.status.change({ pending: writes.length, ...lists, ready: true })
+    this.#host.status.change({ pending: this.pending, ...lists, ready: true })
     this.#host.changed(change ?? { all: shownOf(this.#contents) })
   }
 
@@ -428,7 +474,7 @@ export class Outbox {
 
   #report(error: unknown): ClientError {
     const lastError = storageError(error)
-    this.#host.status.change({ lastError })
+    if (!isReused(error)) this.#host.status.change({ lastError })
     return lastError
   }
 }

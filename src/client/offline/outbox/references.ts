@@ -22,7 +22,7 @@ export function claimKey(hash: string, path: string): string {
 }
 
 /** Returns the row of an own file that has to be sent for these paths too. That is `row` itself if nothing changes. */
-function withPaths(row: FileRow, paths: Iterable<string>): FileRow {
+export function withPaths(row: FileRow, paths: Iterable<string>): FileRow {
   const all = [...new Set([...row.paths, ...paths])]
   if (row.isUnsent && !row.isUnreferenced && all.length === row.paths.length) return row
   return { ...row, isUnsent: true, isUnreferenced: false, paths: all }

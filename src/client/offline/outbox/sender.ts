@@ -8,12 +8,18 @@ import { deliver, type DeliveryAnswer } from '../node-requests.ts'
 import type { Receipt } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
 import { deliveriesOf, type Delivery, exclusively } from './delivery.ts'
-import type { OutboxStore } from './outbox-store.ts'
+import type { OutboxStore, Outgoing } from './outbox-store.ts'
 import type { Outcomes } from './outcomes.ts'
 import { conflictsIn, type Settlement, settlementOf } from './settlement.ts'
 
 const FIRST_RETRY_MS = 2000
 const MAX_RETRY_MS = 120_000
+
+/** The unsent writes of one storage. */
+export interface Queue {
+  readonly store: OutboxStore
+  readonly outgoing: Outgoing
+}
 
 export interface SenderHost extends Pick<
   OfflineHost,
@@ -24,6 +30,12 @@ export interface SenderHost extends Pick<
   /** Called with the stored pending writes, before they are sent. */
   onRead(writes: readonly PendingWrite[]): Promise<void>
   tellTabs(): void
+  /** True if the last move has left work in the user's temporary storages. */
+  hasUnmoved(): boolean
+  /** Tries that move again, and resolves to what it leaves. */
+  move(): Promise<readonly Queue[]>
+  /** Called in place of `onSettled` for the writes of a temporary storage. */
+  onSettledInPlace(settlement: Settlement): void
 }
 
 /** Sends the pending writes in order while there is a connection, and backs off after a failure. */
@@ -122,20 +134,19 @@ export class Sender {
     for (;;) {
       const hello = this.#hello
       // One read serves many deliveries: writes made meanwhile, by any page, have later timestamps.
-      const outgoing = await this.#store.outgoing()
-      await this.#host.onRead(outgoing.writes)
+      const { store, outgoing } = await this.#nextQueue()
       if (outgoing.writes.length === 0 || this.#hello === undefined) return
       // An older node would refuse a whole message with a batch or an addition, and so block all other writes.
       const unsupported = this.#hello.batches ? [] : outgoing.writes.filter(needsBatches)
       if (unsupported.length > 0) {
         const results = unsupported.map(() => ({ error: clientError('BATCH_UNSUPPORTED') }))
-        await this.#settle(unsupported, { results, receipts: [] }, { mustSync })
+        await this.#settle(store, unsupported, { results, receipts: [] }, { mustSync })
         continue
       }
       for (const delivery of deliveriesOf(outgoing, this.#hello.principal, this.#hello.causal)) {
         const { client, writes } = delivery
         // A full disk undoes settlements without an error, unless they wait for the sync.
-        const id = `${client} ${writes[0]!.stamp}`
+        const id = `${store === this.#store} ${client} ${writes[0]!.stamp}`
         if (sent.has(id)) {
           this.#failures = failures
           if (mustSync) throw new Error('delivered writes could not be removed from the outbox')
@@ -143,21 +154,27 @@ export class Sender {
           sent.clear()
         }
         sent.add(id)
-        const receipts = await this.#store.receipts(writes, client)
+        const receipts = await store.receipts(writes, client)
         // A new measurement of the node's time may have changed the writes. It wakes this sender again.
         if (this.#hello !== hello) return
-        const isBacklog = writes.at(-1) !== outgoing.writes.at(-1)
+        const isBacklog = store === this.#store && writes.at(-1) !== outgoing.writes.at(-1)
         const answer = await this.#send(delivery, receipts)
-        // Another tab may have drained a temporary storage meanwhile. Its next user must not find these writes there.
-        if (this.#isClosed && !(await this.#isAnyPending(writes))) return
-        await this.#settle(writes, answer, { mustSync, isBacklog })
+        await this.#settle(store, writes, answer, { mustSync, isBacklog })
       }
     }
   }
 
-  async #isAnyPending(writes: readonly PendingWrite[]): Promise<boolean> {
-    const timestamps = new Set(writes.map(({ stamp }) => stamp))
-    return (await this.#store.outgoing()).writes.some(({ stamp }) => timestamps.has(stamp))
+  /** Reads the writes to send next. Writes that could not be moved are sent from where they are, in their turn. */
+  async #nextQueue(): Promise<Queue> {
+    const store = this.#store
+    let outgoing = await store.outgoing()
+    let unmoved: readonly Queue[] = []
+    if (outgoing.followsUnmoved || this.#host.hasUnmoved()) {
+      unmoved = await this.#host.move()
+      outgoing = await store.outgoing()
+    }
+    await this.#host.onRead(outgoing.writes)
+    return oldestOf([{ store, outgoing }, ...unmoved])
   }
 
   async #send({ client, texts }: Delivery, receipts: readonly Receipt[]): Promise<DeliveryAnswer> {
@@ -171,23 +188,39 @@ export class Sender {
   }
 
   async #settle(
+    store: OutboxStore,
     writes: readonly PendingWrite[],
     { results, receipts }: DeliveryAnswer,
     how: { mustSync: boolean; isBacklog?: boolean },
   ): Promise<void> {
     const { outcomes, transient, ...settlement } = settlementOf(writes, results)
-    for (const [timestamp, outcome] of outcomes) this.#outcomes.resolve(timestamp, outcome)
+    const isOwn = store === this.#store
+    // A write of another storage may share its timestamp with one of this.
+    if (isOwn)
+      for (const [timestamp, outcome] of outcomes) this.#outcomes.resolve(timestamp, outcome)
     // Store the reports first. After a crash in between, the writes are merely delivered again.
     const conflicts = conflictsIn(writes, results)
     if (conflicts.length > 0)
       await this.#store.conflicts
         .add(conflicts)
         .catch((error: unknown) => this.#host.status.change({ lastError: storageError(error) }))
-    await this.#store.settle({ ...settlement, receipts, ...how })
+    await store.settle({ ...settlement, receipts, ...how })
     if (settlement.settled.length > 0) this.#failures = 0
-    await this.#host.onSettled(settlement, conflicts.length > 0)
+    if (isOwn) await this.#host.onSettled(settlement, conflicts.length > 0)
+    else this.#host.onSettledInPlace(settlement)
     if (transient !== undefined) throw transient
   }
+}
+
+/** Returns the queue with the oldest write, cut off where another queue's turn comes. */
+function oldestOf(queues: readonly Queue[]): Queue {
+  const startOf = ({ outgoing }: Queue) => outgoing.writes[0]!.stamp
+  const [first = queues[0]!, second] = queues
+    .filter(({ outgoing }) => outgoing.writes.length > 0)
+    .sort((a, b) => Number(startOf(a) - startOf(b)))
+  if (second === undefined) return first
+  const writes = first.outgoing.writes.filter(({ stamp }) => stamp <= startOf(second))
+  return { ...first, outgoing: { ...first.outgoing, writes } }
 }
 
 function needsBatches({ kind }: PendingWrite): boolean {

@@ -6,6 +6,8 @@ import { partsOf } from '../parts.ts'
 import type { Platform } from '../../platform.ts'
 import type { ClientRecord } from '../storage/schema.ts'
 
+export type InheritedClock = Pick<ClientRecord, 'mark' | 'offset'>
+
 /** Issues timestamps for a client's writes. Uses the device's clock plus its last known offset from the server. */
 export class Timestamps {
   #maxDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS

@@ -7,29 +7,27 @@ import { readOf } from '../../find.ts'
 import { LAST_USER, type UserScope } from '../../identity.ts'
 import type { SharedWatch } from '../../shared-watch.ts'
 import type { Draft, PendingWrite, Written } from '../../writes.ts'
-import { deviceError } from '../device-error.ts'
-import { storageError } from '../error.ts'
+import { isReused, storageError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
 import { checkRequest } from '../node-requests.ts'
 import { tellTabs } from '../outbox/outbox.ts'
-import { pendingIn, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { unsentIn, unsentWritesIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { Quota } from '../storage/quota.ts'
-import type { StorageMap } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
 import { eraseAllUsers } from './bare-databases.ts'
 import type { EncryptedDatabases } from './encrypted-databases.ts'
+import { Eraser } from './erase.ts'
+import { inheritedClock } from './inherited-clock.ts'
+import { moveReserved } from './reserved-work.ts'
 import {
   authorOf,
-  drainedInto,
-  isAbandoned,
-  isPersonal,
+  isOfDevice,
+  keyOfStorage,
   mayBeKnownUser,
   ownerOf,
   principalOf,
   reservedFor,
   reserverOf,
-  selectByPrincipal,
-  selectByToken,
   storagesOfNobody,
   type StorageUser,
   userOf,
@@ -37,7 +35,7 @@ import {
 import { Storages } from './storages.ts'
 import { StrandedWork } from './stranded.ts'
 import { SyncSession, type Users } from './sync-session.ts'
-import { copyUnreferenced, type Takeover, takeOver } from './takeover.ts'
+import { copyUnreferenced, takeOver } from './takeover.ts'
 import { UserSession } from './user-session.ts'
 import type { EraseOptions, UserStorage } from './user-storage.ts'
 
@@ -45,36 +43,24 @@ const REOPEN_MS = 1000
 
 const KEY_ERROR = /^SKERRY_(ENCRYPTION_KEY_|STORAGE_ENCRYPTED|STORAGE_DAMAGED)/
 
-const COPIES_ERASED =
-  'erase() has discarded entries that the node has lost; check sync.state.setAside first, or set the option strict'
-
 const LAST_USER_SHOWN =
   "Skerry: the token function failed, so the last user's offline data is shown; return '' if nobody is signed in"
-
-/**
- * Chooses the storage to open next, and returns the map with its name under the key `last`. `before` describes the
- * storage in use, and `before.busy` is true if that has unsent writes or files.
- */
-type Choice = (
-  map: StorageMap,
-  user: StorageUser,
-  before: { name: string; busy: boolean },
-) => StorageMap
 
 /** Returns the name that a node has given to the scope's user. Nodes of release 0.1.0 give none. */
 function holderOf({ isGreeted, principal }: UserScope): string | undefined {
   return isGreeted ? principal : undefined
 }
 
-function choiceFor(holder: string | undefined): Choice {
-  if (holder === undefined) return selectByToken
-  return (map, user, before) => selectByPrincipal(map, user, { holder, ...before })
-}
-
-interface WaitingCall {
+/** A change by the app, from its call until it has ended. */
+interface Call {
   readonly scope: UserScope
-  resolve(session: UserSession): void
-  reject(error: ClientError): void
+  /** Makes the change, and resolves the call. */
+  run(session: UserSession): Promise<void>
+  reject(error: unknown): void
+  /** The session of the last attempt. */
+  session?: UserSession
+  /** Defined during an attempt. Never rejects. */
+  running?: Promise<void> | undefined
 }
 
 /**
@@ -84,22 +70,25 @@ interface WaitingCall {
 export class Device implements Users {
   /** Set while the key of an encrypted storage is wrong, missing or damaged. No call may then bypass the storage. */
   keyError: ClientError | undefined
-  /** The number of the user's undelivered writes that closing has found outside the open storage. */
-  unloadedWrites = 0
   readonly #host: OfflineHost
   readonly #storages: Storages
   readonly #encrypted: EncryptedDatabases | undefined
   readonly #quota: Quota
   readonly #stranded: StrandedWork
+  readonly #eraser: Eraser
   readonly #reopenTimer: Timer
-  /** The session that was opened last for each scope. */
-  readonly #sessions = new WeakMap<UserScope, UserSession>()
+  /** The session that was opened last for each scope, and the key of its storage in the map. */
+  readonly #sessions = new WeakMap<UserScope, { session: UserSession; key: string | undefined }>()
   /** The scopes that ended before one of their changes was stored. */
   readonly #interrupted = new WeakSet<UserScope>()
-  /** The changes that wait for their session, in the order of their calls. */
-  #waiting: WaitingCall[] = []
+  /** The unfinished changes, in the order of their calls. */
+  readonly #calls = new Set<Call>()
+  /** True while a change is made in the storage of a former token. Later ones wait, so that they are dated after it. */
+  #isWritingToFormer = false
   /** The scope of the newest switch. */
   #scope: UserScope
+  /** The user whom a node had named for that switch. */
+  #holder: string | undefined
   /** The scope whose data the watches and the sync state show; undefined once that is withdrawn. */
   #shown: UserScope | undefined
   /** The end of the chain of all switches so far. */
@@ -122,11 +111,12 @@ export class Device implements Users {
     this.#quota = new Quota(host.platform, host.status, () => this.#storages.all)
     this.#storages = new Storages(host, (write) => this.#quota.run(write), encrypted?.connect)
     this.#stranded = new StrandedWork(host, this.#storages)
+    this.#eraser = new Eraser(host, this.#storages)
     this.#reopenTimer = new Timer(host.platform)
     this.#scope = this.#shown = host.identity.current!
     if (this.#scope.key === LAST_USER && !host.device)
       host.platform.globals.console?.warn(LAST_USER_SHOWN)
-    this.#opening = this.#openForToken(userOf(host, this.#scope))
+    this.#opening = this.#openFor(userOf(host, this.#scope))
     void this.#activate(this.#opening).then(() => this.#reportStranded())
   }
 
@@ -154,19 +144,26 @@ export class Device implements Users {
     })
     // Skip a session that was replaced while it opened, or a watch would show the previous user's values.
     if (!session || opening !== this.#opening) return this.withSession(use)
-    const result = await use(session)
-    return opening === this.#opening ? result : this.withSession(use)
+    try {
+      const result = await use(session)
+      if (opening === this.#opening) return result
+    } catch (error) {
+      if (!isReused(error) || opening === this.#opening) throw error
+    }
+    return this.withSession(use)
   }
 
   /**
-   * Resolves to the session for a change by this user, once all switches have ended. Calls keep their order.
+   * Makes a change in this user's session, once all switches have ended. Repeats it if the storage has passed to another
+   * token. Calls keep their order.
    * @throws SKERRY_USER_CHANGED
    */
-  sessionFor(scope: UserScope): Promise<UserSession> {
+  change<T>(scope: UserScope, use: (session: UserSession) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const call = { scope, resolve, reject }
+      const call: Call = { scope, run: (session) => use(session).then(resolve), reject }
       scope.identified?.catch(reject)
-      if (!this.#serve(call)) this.#waiting.push(call)
+      this.#calls.add(call)
+      this.#serve(call)
     })
   }
 
@@ -183,7 +180,7 @@ export class Device implements Users {
     const scope = this.#host.identity.current!
     if (scope !== this.#scope) {
       this.#scope = scope
-      void this.#switch(choiceFor(holderOf(scope)))
+      void this.#switch(holderOf(scope))
     }
     if (this.showsFormerUser) {
       this.#latest?.close().catch((error: unknown) => this.failed(error))
@@ -195,25 +192,18 @@ export class Device implements Users {
   /** True if this scope has writes that the current one won't deliver. */
   async hasLeftWrites(scope: UserScope): Promise<boolean> {
     if (this.#host.device) return false
-    const open = await this.withSession(({ stored }) => stored.name)
-    const { map } = this.#storages
-    const names = new Set<string | undefined>()
+    await this.withSession(() => undefined)
+    const keys: string[] = []
     for (let each: UserScope | undefined = scope; each; each = each.joined) {
       if (this.#interrupted.has(each)) return true
-      names.add(this.#sessions.get(each)?.stored.name)
-      if (each.principal) names.add(map[`h${each.principal}`])
-      else if (each === scope.newest) names.add(map[each.key])
+      const key = this.#sessions.get(each)?.key
+      if (key) keys.push(key)
+      if (each.principal) keys.push(`h${each.principal}`)
+      else if (each === scope.newest && each.key !== LAST_USER) keys.push(each.key)
     }
-    // The current user's own storage is next, if the open one is only being emptied.
-    names.delete(map[`h${this.#scope.principal}`])
-    for (const { name, storage } of this.#storages.all) {
-      if (name === open || !names.has(name)) continue
-      const pending = await storage
-        .read(['outbox'], pendingIn)
-        .catch((error: unknown) => Promise.reject(storageError(error)))
-      if (pending.length > 0) return true
-    }
-    return false
+    return this.#storages
+      .havePendingElsewhere(keys)
+      .catch((error: unknown) => Promise.reject(storageError(error)))
   }
 
   /** Handles a new connection. Resolves once the storage of its user is open, or has failed to open. */
@@ -243,15 +233,11 @@ export class Device implements Users {
   }
 
   async switchTo(holder: string | undefined): Promise<void> {
-    await this.#switch(choiceFor(holder))
+    await this.#switch(holder)
     await this.#latest?.loaded
     await this.#latest?.checked
     if ((this.#host.device || holder) && !this.#isClosed)
       await this.#takeOverOthers(holder).catch((error: unknown) => this.failed(error))
-  }
-
-  isDraining(principal: string): boolean {
-    return this.#storages.map['last'] !== this.#storages.map[`h${principal}`]
   }
 
   /** Reads from the node, stores the result in the connected user's replica, and answers from that replica. */
@@ -306,18 +292,23 @@ export class Device implements Users {
       const session = await opening
       const { stored, replica, outbox } = session
       await Promise.all([queued, sync?.requeued])
-      while (lasts() && outbox.writes.length > 0) await changed()
-      const later = await this.#storageAfter(stored)?.storage.read(['outbox'], pendingIn)
-      if (later?.length) while (lasts()) await changed()
-      // The change to that storage may have begun.
+      let move = await session.moveReserved()
+      while (lasts() && outbox.pending > 0) await changed()
       await sync?.started
       if (!lasts()) return false
+      // The sync state lists neither the refused writes nor the files that stay behind.
+      if (move?.failure) move = await session.moveReserved()
+      if (move?.failure) throw storageError(move.failure)
       await session.rereadLists()
       await replica.refresh()
       while (lasts() && !replica.isCaughtUp()) await changed()
       if (lasts()) await replica.save()
       if (lasts()) await replica.store.indexer.buildDeclared()
-      const delivered = [stored.name, ...this.#takenOverNames()]
+      const delivered = [
+        stored.name,
+        ...this.#takenOverNames(),
+        ...reservedFor(this.#storages.map, stored.name),
+      ]
       for (const name of delivered) this.#encrypted?.assertNoLostWrite(name)
     } catch (error) {
       if (lasts()) throw storageError(error)
@@ -327,21 +318,17 @@ export class Device implements Users {
 
   /** Counts the current user's undelivered writes and files, and under `strict` their set-aside copies. */
   countUnsent(): Promise<number> {
+    this.#followGreeting()
     return this.withSession(async (session) => {
-      const open = session.stored
-      const map = await this.#storages.readMap()
-      const own = this.#storageAfter(open, map) ?? open
+      await session.stored.storage.check()
       let count = 0
-      for (const name of new Set([
-        open.name,
-        own.name,
-        ...reservedFor(map, ownerOf(map, own.name)),
-      ])) {
+      for (const name of this.#storages.namesOfUser(await this.#storages.readMap())) {
         const { storage, copies } = this.#storages.named(name)
-        if (name !== open.name) count += await storage.read(WRITE_TABLES, unsentIn)
+        const isOpen = name === session.stored.name
+        count += await (isOpen ? session.countUnsent() : storage.read(WRITE_TABLES, unsentIn))
         if (this.#host.strict) count += await copies.count()
       }
-      return (await session.countUnsent()) + count
+      return count
     })
   }
 
@@ -351,7 +338,7 @@ export class Device implements Users {
     const { stored, outbox, setAside } = this.#current
     setAside.reportErase()
     const stays = ({ author }: PendingWrite) =>
-      author && !this.#mayErase(this.#storages.map, stored, author)
+      author && !this.#eraser.mayErase(this.#storages.map, stored.name, author)
     this.#sync?.report({
       writes: outbox.writes.filter(stays),
       refused: outbox.refused.filter(({ write }) => stays(write)),
@@ -367,15 +354,12 @@ export class Device implements Users {
     this.#stranded.close()
     this.#sync?.end()
     this.#reopenTimer.cancel()
+    this.#followGreeting()
     try {
       const session = this.#current ?? (await this.withSession((last) => last))
       await session.close()
-      const later = this.#storageAfter(session.stored)
-      if (erase) await this.#eraseUser(session.stored, erase)
-      else if (later) {
-        const { writes, refused } = await later.writes.outgoing()
-        this.unloadedWrites = writes.length + refused.length
-      }
+      if (erase) await this.#eraser.erase(erase.unsent, this.#scope.isGreeted)
+      else if (!session.isErased) await this.#recountPending(session.stored)
     } finally {
       this.#quota.close()
       await this.#storages.close()
@@ -385,88 +369,75 @@ export class Device implements Users {
 
   /** Reports a failure in the sync state. */
   failed(error: unknown): void {
-    if (!this.#isClosed) this.#host.status.change({ lastError: storageError(error) })
+    if (!this.#isClosed && !isReused(error))
+      this.#host.status.change({ lastError: storageError(error) })
   }
 
-  /** Returns the user's own storage, if the open one is that of their new token and is only being emptied. */
-  #storageAfter(open: UserStorage, map = this.#storages.map): UserStorage | undefined {
-    const known = this.#storages.map
-    const moved = drainedInto(known, map, open.name)
-    // A newer reservation may be that of the storage's next user.
-    const holder =
-      holderOf(this.#scope) ?? (moved ? ownerOf(map, moved) : reserverOf(known, open.name))
-    const name = holder && map[`h${holder}`]
-    return name && name !== open.name ? this.#storages.named(name) : undefined
+  /** Switches to a user whom the node has just named. The connection does so only once it has measured the clock. */
+  #followGreeting(): void {
+    const holder = holderOf(this.#scope)
+    if (holder !== undefined && holder !== this.#holder && !this.#latest?.isErased)
+      void this.#switch(holder)
+  }
+
+  /** Makes the last sync state count the user's writes in all their storages, which other tabs may have changed. */
+  async #recountPending(open: UserStorage): Promise<void> {
+    const names = this.#storages.namesOfUser(await this.#storages.readMap())
+    if (names.every((name) => name === open.name)) return
+    let count = 0
+    for (const name of names)
+      count += await this.#storages.named(name).storage.read(WRITE_TABLES, unsentWritesIn)
+    const { status } = this.#host
+    status.change({ pending: Math.max(0, count - status.state.refused.length) })
   }
 
   #serveWaiting(): void {
-    this.#waiting = this.#waiting.filter((call) => !this.#serve(call))
+    for (const call of this.#calls) this.#serve(call)
   }
 
-  /** Gives a call its session or its error. Returns false if it has to wait. */
-  #serve(call: WaitingCall): boolean {
+  /** Runs or rejects a call, unless it has to wait. */
+  #serve(call: Call): void {
     const scope = call.scope.newest
-    if (scope.state === 'pending' || !(this.#current ?? this.#failure)) return false
-    const own = this.#sessions.get(scope)
-    if (this.#failure) call.reject(this.#failure)
-    // With `device`, the next user would deliver the change anyway.
-    else if (scope === this.#scope || this.#host.device) call.resolve(this.#current!)
-    // A new token may be the same user's or another's. The caller's own storage is right for both.
-    else if (scope.state === 'undecided' && own && authorOf(this.#storages.map, own.stored.name))
-      call.resolve(own)
+    if (call.running || this.#isWritingToFormer) return
+    if (scope.state === 'pending' || !(this.#current ?? this.#failure)) return
+    const session = this.#failure ? undefined : this.#sessionOf(scope)
+    if (session && session !== call.session) call.running = this.#run(call, session)
     else {
-      this.#interrupted.add(scope)
-      call.reject(clientError('USER_CHANGED'))
+      if (!this.#failure) this.#interrupted.add(scope)
+      this.#calls.delete(call)
+      call.reject(
+        this.#failure ?? clientError(session && this.#isClosed ? 'CLIENT_CLOSED' : 'USER_CHANGED'),
+      )
     }
-    return true
   }
 
-  /** Erases the open storage and its user's own. Another tab may have given either to the next user. */
-  async #eraseUser(open: UserStorage, options: EraseOptions): Promise<void> {
-    const [known, map] = [this.#storages.map, await this.#storages.readMap()]
-    const later = this.#storageAfter(open, map)
-    // A drained storage that is still reserved for this user is erased with their own.
-    const isLeft =
-      later && drainedInto(known, map, open.name) && Object.values(map).includes(open.name)
-    if (!isLeft) await this.#eraseFor(open, options)
-    if (later) await this.#eraseFor(later, options)
-    else if (
-      !this.#scope.isGreeted &&
-      !reserverOf(known, open.name) &&
-      mayBeKnownUser(known, open.name)
-    )
-      this.#reportUnknownUser()
+  #sessionOf(scope: UserScope): UserSession | undefined {
+    // With `device`, the next user would deliver the change anyway.
+    if (scope === this.#scope || this.#host.device) return this.#current
+    // A new token may be the same user's or another's. The caller's own storage is right for both.
+    const own = scope.state === 'undecided' ? this.#sessions.get(scope)?.session : undefined
+    const author = own && authorOf(this.#storages.map, own.stored.name)
+    return author && author === (scope.principal ?? author) ? own : undefined
   }
 
-  /**
-   * Erases the caller's storage. An app may remove the token first, so without one, any user may be meant. But the
-   * caller may be a guest too, so the unsent work of users is then kept.
-   */
-  async #eraseFor(own: UserStorage, { unsent }: EraseOptions): Promise<void> {
-    const map = await this.#storages.readMap()
-    const isOwn = (author: string) => this.#mayErase(map, own, author)
-    let isComplete = true
-    for (const name of [...reservedFor(map, ownerOf(map, own.name)), own.name])
-      if (!(await this.#erase(this.#storages.named(name), { unsent, isOwn }))) isComplete = false
-    const ofNobody = storagesOfNobody(map)
-    for (const name of new Set(ofNobody.includes(own.name) ? Object.values(map) : [])) {
-      if (name === own.name) continue
-      try {
-        const options = { unsent: unsent && ofNobody.includes(name) }
-        if (!(await this.#erase(this.#storages.named(name), options))) isComplete = false
-      } catch (error) {
-        if (storageError(error).code !== 'SKERRY_WRITES_UNSENT') throw error
-        isComplete = false
+  async #run(call: Call, session: UserSession): Promise<void> {
+    const isFormer = (this.#isWritingToFormer = session !== this.#current)
+    call.session = session
+    try {
+      // The caller of this method may be amid a change of state.
+      await Promise.resolve(session).then((chosen) => call.run(chosen))
+    } catch (error) {
+      if (isReused(error) && !isFormer) {
+        call.running = undefined
+        return this.#serve(call)
       }
+      call.reject(error)
     }
-    if (!isComplete) throw deviceError('ERASE_INCOMPLETE')
-  }
-
-  /** Only warns without `strict`, since the erase is complete if the user is new to this device. */
-  #reportUnknownUser(): void {
-    const error = deviceError('ERASE_USER_UNKNOWN')
-    if (this.#host.strict) throw error
-    this.#host.warn(error.message)
+    this.#calls.delete(call)
+    if (!isFormer) return
+    if (this.#latest) await this.#inheritClock(this.#latest, session)
+    this.#isWritingToFormer = false
+    this.#serveWaiting()
   }
 
   async #eraseAllUsers(): Promise<void> {
@@ -475,36 +446,14 @@ export class Device implements Users {
     await eraseAllUsers(this.#host)
   }
 
-  async #erase(stored: UserStorage, options: EraseOptions): Promise<boolean> {
-    const copies = options.unsent ? 0 : await stored.copies.count()
-    // An app that only reads has no reason to expect a refusal, which would leave its user signed in.
-    if (copies > 0 && this.#host.strict) throw clientError('WRITES_UNSENT', copies)
-    const isComplete = await stored.erase(options)
-    if (copies > 0) this.#host.warn(COPIES_ERASED)
-    tellTabs(this.#host.platform, stored.name, 'erased')
-    // The next takeover finds spared work only by the map.
-    if (isComplete) await this.#storages.unassign(stored.name)
-    return isComplete
-  }
-
-  #mayErase(map: StorageMap, own: UserStorage, author: string): boolean {
-    return author === ownerOf(map, own.name) || this.#isOfDevice(map, own)
-  }
-
-  /** True for the storage of the device's own token, which decides on the work of all users. */
-  #isOfDevice(map: StorageMap, { name }: UserStorage): boolean {
-    return this.#host.device && ownerOf(map, name) !== undefined && !isPersonal(map, name)
-  }
-
-  /** Switches to the storage that `choose` selects, once all earlier switches have ended. */
-  async #switch(choose: Choice): Promise<void> {
+  /** Switches to the storage of the named user, or else of the token, once all earlier switches have ended. */
+  async #switch(holder: string | undefined): Promise<void> {
     // Another user may sign in meanwhile, whose token must not be mapped to this user's storage.
-    const [user, holder] = [userOf(this.#host, this.#scope), holderOf(this.#scope)]
+    const user = userOf(this.#host, this.#scope)
     const before = this.#opening.catch(() => undefined)
+    this.#holder = holder
     this.#current = this.#failure = undefined
-    this.#opening = before.then(async (open) =>
-      this.#openChosen(open ?? (await this.#openForToken(user, holder)), user, choose),
-    )
+    this.#opening = before.then((open) => this.#openFor(user, holder, open))
     const session = await this.#activate(this.#opening)
     if (session === undefined || session === (await before)) return
     this.#reportStranded()
@@ -546,8 +495,8 @@ export class Device implements Users {
       this.#shown = scope
       // A cookie leads to the last user's storage, though the node may have named another user by now.
       if (owner === undefined || holder === undefined || owner === holder)
-        this.#sessions.set(scope, session)
-      else if (opening === this.#opening) void this.#switch(choiceFor(holder))
+        this.#sessions.set(scope, { session, key: keyOfStorage(map, session.stored.name) })
+      else if (opening === this.#opening) void this.#switch(holder)
       this.#host.identity.lookUp((key) => principalOf(map, key))
       if (opening !== this.#opening) return session
       this.#current = session
@@ -579,86 +528,92 @@ export class Device implements Users {
   async #reopen(): Promise<void> {
     this.#isRetryDue = false
     this.disconnect()
-    await this.#switch(selectByToken)
+    await this.#switch(holderOf(this.#scope))
     if (this.#current !== undefined && !this.#isClosed) this.#host.reconnect()
   }
 
-  async #openForToken(user: StorageUser, holder?: string): Promise<UserSession> {
-    const stored = await this.#storages.select((map) => {
-      // A known user's new token needs no temporary storage, for which a full device has no room.
-      const own = holder && !map[user.key] && map[`h${holder}`]
-      return selectByToken(own ? { ...map, [user.key]: own } : map, user)
-    })
-    return this.#open(stored)
-  }
-
-  async #openChosen(open: UserSession, user: StorageUser, choose: Choice): Promise<UserSession> {
-    const { stored } = open
+  /** Resolves to the user's session, with the work of their former tokens. Closes `before`, unless it is that session. */
+  async #openFor(user: StorageUser, holder?: string, before?: UserSession): Promise<UserSession> {
+    let session = before
     try {
-      const busy = (await stored.writes.outgoing()).writes.length > 0 || open.files.isSending
-      const known = this.#storages.map
-      let isStale = false
-      const next = await this.#storages.select((map) => {
-        // The storage may have the next user's writes by now, while the session still has the former's entries.
-        const moved = drainedInto(known, map, stored.name)
-        isStale = moved !== undefined
-        return choose(map, user, { name: moved ?? stored.name, busy: busy && !isStale })
-      }, stored.name)
-      if (next === stored && !open.isClosed && !isStale) return open
-      const { map } = this.#storages
-      // Another tab may have left the storage with work that belongs to the previous user.
-      const reserver = reserverOf(map, stored.name)
-      const isDrained =
-        isAbandoned(map, stored.name) && (!reserver || map[`h${reserver}`] === next.name)
-      if (isDrained) tellTabs(this.#host.platform, stored.name)
-      const closing = open.close()
-      // Both closing and opening may wait for a load.
-      if (!isDrained) this.#withdraw()
-      await closing
-      if (isDrained) {
-        // Move the writes that were refused while the old storage was drained to their user's own storage.
-        await next.storage.open()
-        await this.#moveAll(stored, next)
+      await before?.stored.storage.check()
+      const stored = await this.#storages.select(user, holder, before?.stored.name)
+      if (stored === session?.stored && !session.isClosed) await session.moveReserved()
+      else {
+        if (before) await this.#leave(before, stored)
+        session = await this.#open(stored)
+        await this.#inheritClock(session, before)
       }
-      return await this.#open(next)
+      // The session may have begun to listen after another tab's message.
+      if (await this.#hasMoved(stored)) return await this.#openFor(user, holder, session)
+      if (this.#host.device && holder) await this.#takeOverUnnamed(session)
+      return session
     } catch (error) {
       this.#latest = undefined
-      await open.close()
-      throw error
+      await session?.close()
+      if (!isReused(error)) throw error
+      this.#withdraw()
+      await this.#callsEnded(session)
+      return this.#openFor(user, holder)
     }
   }
 
-  /** Follows the token to its user's storage if another tab has drained this one, which the next user may get. */
-  async #leaveIfDrained({ name, storage }: UserStorage): Promise<void> {
-    const [{ map }, { key }, opening] = [this.#storages, this.#scope, this.#opening]
-    const isTemporary = !ownerOf(map, name) && !storagesOfNobody(map).includes(name)
-    if (!isTemporary || key === LAST_USER || map[key] !== name) return
-    // An erase closes the client instead.
-    const current = storage.mayBeErased ? name : (await this.#storages.readMap())[key]
-    if (current !== name && opening === this.#opening && !this.#isClosed)
-      await this.#switch(selectByToken)
+  async #leave(session: UserSession, next: UserStorage): Promise<void> {
+    const { name } = session.stored
+    const closing = session.close()
+    if (reservedFor(this.#storages.map, next.name).includes(name)) {
+      tellTabs(this.#host.platform, name)
+      // The move must find all that this tab is still storing.
+      await Promise.all([closing, this.#callsEnded(session)])
+    } else {
+      // Both closing and opening may wait for a load.
+      this.#withdraw()
+      await closing
+    }
   }
 
-  /** Moves all that is left in a temporary storage into its user's own. */
-  async #moveAll(
-    from: UserStorage,
-    into: UserStorage,
-    how: Pick<Takeover, 'withStep'> = {},
-  ): Promise<void> {
-    await this.#takeOver(from, into, { takesAll: true, ...how })
-    await into.writes.conflicts.add(await from.writes.conflicts.all())
-    await into.copies.add(await from.copies.all())
-    await into.lists.copyFrom(from.lists)
-    await from.recycle()
+  async #callsEnded(session: UserSession | undefined): Promise<void> {
+    for (const call of this.#calls) if (call.session === session) await call.running
+  }
+
+  /** True if the selected storage is a temporary one, and another tab has learnt that its user has their own. */
+  async #hasMoved({ name, storage }: UserStorage): Promise<boolean> {
+    const { map } = this.#storages
+    // An erase closes the client instead.
+    if (ownerOf(map, name) || storagesOfNobody(map).includes(name) || storage.mayBeErased)
+      return false
+    return (this.#storages.namesOfUser(await this.#storages.readMap()).at(-1) ?? name) !== name
+  }
+
+  /** Selects the storage anew, after another tab has changed the map. */
+  #reselect(session: UserSession): void {
+    if (!session.isClosed && !this.#isClosed) void this.#switch(holderOf(this.#scope))
+  }
+
+  async #inheritClock({ stored, outbox }: UserSession, previous?: UserSession): Promise<void> {
+    if (!mayBeKnownUser(this.#storages.map, stored.name)) return
+    outbox.inherited = await inheritedClock(
+      this.#host.platform,
+      this.#storages,
+      previous?.stored.name,
+    )
   }
 
   async #open(stored: UserStorage): Promise<UserSession> {
-    const session = new UserSession(stored, {
+    const session: UserSession = new UserSession(stored, {
       ...this.#host,
       quota: this.#quota,
       observe: (timestamp) => this.#observe(timestamp),
       changed: () => this.#current && this.#sync?.changed(this.#current),
-      changedElsewhere: () => this.#leaveIfDrained(stored),
+      changedElsewhere: async () => {
+        if (await this.#hasMoved(stored)) this.#reselect(session)
+      },
+      reused: () => {
+        this.#reselect(session)
+        session.close().catch((error: unknown) => this.failed(error))
+      },
+      move: () =>
+        moveReserved(this.#host, this.#storages, stored, { withStep: session.outbox.withStep }),
       failed: (error) => this.failed(error),
       erased: () => this.#isClosed || this.#host.erased(),
     })
@@ -682,53 +637,53 @@ export class Device implements Users {
     this.#current?.outbox.observe(timestamp)
   }
 
-  /** Adopts the unsent work of the user's former tokens and of nobody, and with `device` that of all other users. */
-  async #takeOverOthers(principal: string | undefined): Promise<void> {
-    const { stored, outbox, files } = await this.#opening
+  /** Adopts the work of tokens that no node has seen. It may be this user's, so later writes must not overtake it. */
+  async #takeOverUnnamed(session: UserSession): Promise<void> {
     const { map } = this.#storages
-    // The open storage may be one that is only being emptied, or already that of the next user.
-    if (principal !== undefined && map[`h${principal}`] !== stored.name) return
-    for (const name of reservedFor(map, principal)) {
-      const temporary = this.#storages.named(name)
-      if (await temporary.isEmpty()) continue
-      // Another tab may have given the storage to the next user while it was empty.
-      if (reserverOf(await this.#storages.readMap(), name) !== principal) continue
-      await this.#moveAll(temporary, stored, { withStep: outbox.withStep })
-      await outbox.adopted()
-      await files.load()
-    }
-    const names = new Set(this.#takenOverNames())
-    names.delete(stored.name)
-    if (names.size === 0) return
-    let taken = 0
-    for (const name of names)
-      taken += await this.#takeOver(this.#storages.named(name), stored, {
-        withStep: outbox.withStep,
-      })
-    if (taken > 0) await outbox.adopted()
-    try {
-      for (const name of names)
-        await copyUnreferenced(this.#storages.named(name).files, stored.files)
-    } finally {
-      await files.load()
-    }
+    const names = Object.values(map).filter((name) => mayBeKnownUser(map, name))
+    await this.#takeOver(session, names).catch((error: unknown) => this.failed(error))
   }
 
-  #takenOverNames(): string[] {
-    const { map } = this.#storages
+  /** Adopts the unsent work of nobody, and with `device` that of all other users. */
+  async #takeOverOthers(principal: string | undefined): Promise<void> {
+    const session = await this.#opening
+    // The open storage may already be that of the next user.
+    if (principal === undefined || this.#storages.map[`h${principal}`] === session.stored.name)
+      await this.#takeOver(session, this.#takenOverNames())
+  }
+
+  #takenOverNames(map = this.#storages.map): string[] {
     return this.#host.device ? Object.values(map) : storagesOfNobody(map)
   }
 
-  #takeOver(
-    from: UserStorage,
-    into: UserStorage,
-    how: Pick<Takeover, 'takesAll' | 'withStep'>,
-  ): Promise<number> {
-    const { platform } = this.#host
-    const { map } = this.#storages
-    const [reserver, taker] = [reserverOf(map, from.name), ownerOf(map, into.name)]
-    const author = authorOf(map, from.name) ?? (reserver === taker ? undefined : reserver)
-    const isDevice = this.#isOfDevice(map, into)
-    return takeOver(from.storage, into.storage, { platform, author, taker, isDevice, ...how })
+  async #takeOver({ stored, outbox, files }: UserSession, names: readonly string[]): Promise<void> {
+    const [storages, { platform, device }] = [this.#storages, this.#host]
+    const own = storages.namesOfUser(storages.map)
+    const sources: UserStorage[] = []
+    let taken = 0
+    for (const name of new Set(names.filter((each) => !own.includes(each)))) {
+      const from = storages.named(name)
+      await storages.exclusively(async () => {
+        if (this.#isClosed) return
+        await from.storage.open()
+        const map = await storages.readMap()
+        if (!this.#takenOverNames(map).includes(name)) return
+        sources.push(from)
+        taken += await takeOver(from.storage, stored.storage, {
+          platform,
+          author: authorOf(map, name) ?? reserverOf(map, name),
+          taker: ownerOf(map, stored.name),
+          isDevice: device && isOfDevice(map, stored.name),
+          withStep: outbox.withStep,
+        })
+      })
+    }
+    if (sources.length === 0) return
+    if (taken > 0) await outbox.adopted()
+    try {
+      for (const from of sources) await copyUnreferenced(from.files, stored.files)
+    } finally {
+      await files.load()
+    }
   }
 }

@@ -23,13 +23,18 @@ export class SavedLists {
     })
   }
 
-  /** Adds the lists in another storage of the same user. */
-  async copyFrom(other: SavedLists): Promise<void> {
+  /** Adds the lists in another storage of the same user, and resolves to them. */
+  async copyFrom(other: SavedLists): Promise<NamedLists> {
     const added = await other.read()
     if (added) await this.update((before) => [...new Map([...before, ...added])])
+    return added ?? []
   }
 
-  clear(): Promise<void> {
-    return this.#storage.change(['record'], async ({ keep }) => keep.delete(KEEP_KEY))
+  /** Removes the lists, unless another tab has changed them since they were copied. */
+  clear(copied: NamedLists): Promise<void> {
+    return this.#storage.change(['record'], async ({ keep }) => {
+      const named = (await keep.get(KEEP_KEY))?.named
+      if (JSON.stringify(named) === JSON.stringify(copied)) keep.delete(KEEP_KEY)
+    })
   }
 }

@@ -26,8 +26,26 @@ export function selectByToken(
   const storageMap = lacksFirstToken ? withEmptyTokenFreed(stored, key) : stored
   // If no storage was used yet, `last` names nobody. A storage with only that key would be lost with the first token.
   const known = key === LAST_USER && storageMap[key] === undefined ? NO_TOKEN : key
-  const name = storageMap[known] ?? unused(storageMap, base)
+  const name = storageOfKey(storageMap, known) ?? unused(storageMap, base)
   return { ...storageMap, [known]: name, last: name }
+}
+
+/** Returns the storage that a key opens. Release 0.6.0 leaves a token at a reserved one while it delivers from there. */
+function storageOfKey(storageMap: StorageMap, key: string): string | undefined {
+  const name = storageMap[key]
+  return name && (targetOf(storageMap, name) ?? name)
+}
+
+/** Lists the storages of a key's user, their own last. A count in this order misses no work that is being moved. */
+export function storagesOfKey(storageMap: StorageMap, key: string): string[] {
+  const own = storageOfKey(storageMap, key)
+  return own === undefined ? [] : [...reservedFor(storageMap, own), own]
+}
+
+/** Returns the key by which a storage's user is found in later maps: that of their name, or else of their token. */
+export function keyOfStorage(storageMap: StorageMap, name: string): string | undefined {
+  const keys = Object.keys(storageMap).filter((key) => storageMap[key] === name)
+  return keys.find((key) => key[0] === 'h') ?? keys.find((key) => /^[tj]/.test(key))
 }
 
 /**
@@ -62,9 +80,10 @@ export function principalOf(storageMap: StorageMap, key: string): string | undef
   return user ?? (key === NO_TOKEN || name === storageMap['h'] ? '' : undefined)
 }
 
-/** True if the storage's user has a JWT with a subject, such as one from a sign-in or an identity provider. */
-export function isPersonal(storageMap: StorageMap, name: string): boolean {
-  return Object.entries(storageMap).some(([key, value]) => key[0] === 'j' && value === name)
+/** True for the storage of a token from the token file. With `device`, that token decides on the work of all users. */
+export function isOfDevice(storageMap: StorageMap, name: string): boolean {
+  const hasJwt = Object.entries(storageMap).some(([key, value]) => key[0] === 'j' && value === name)
+  return ownerOf(storageMap, name) !== undefined && !hasJwt
 }
 
 /** True if this is the storage of an opaque token that may belong to the user of another storage. */
@@ -79,35 +98,42 @@ export function mayBeKnownUser(storageMap: StorageMap, name: string): boolean {
 /** Lists the storages that were used without a token or as an anonymous visitor, and belong to no named user. */
 export function storagesOfNobody(storageMap: StorageMap): string[] {
   const { h: anonymous, ...named } = storageMap
-  return [storageMap[NO_TOKEN], anonymous].filter(
-    (name): name is string => name !== undefined && !isOwned(named, name),
-  )
+  return [
+    storageMap[NO_TOKEN],
+    anonymous,
+    ...(anonymous ? reservedFor(storageMap, anonymous) : []),
+  ].filter((name): name is string => name !== undefined && !isOwned(named, name))
 }
 
 /**
- * Chooses the offline database for a newly authenticated user.
+ * Chooses the storage of a user whom a node has named. Their first one is that of their token. The storage of a later
+ * token is reserved for them, since it may have their work, and other tabs may still write there.
  * @param holder the user's name; empty if anonymous
- * @param name the database that was in use before the server identified the user
- * @param busy true if that database has pending writes
- * @returns a copy of `storageMap` whose key `last` names the chosen database
+ * @returns a copy of `storageMap` whose key `last` names the chosen storage
  */
 export function selectByPrincipal(
   storageMap: StorageMap,
   { base, key }: StorageUser,
-  { holder, name, busy }: { holder: string; name: string; busy: boolean },
+  holder: string,
 ): StorageMap {
-  const own = storageMap[`h${holder}`]
-  const owned = isOwned(storageMap, name) || (reserverOf(storageMap, name) ?? holder) !== holder
-  const next = owned || (own !== undefined && !busy) ? (own ?? unused(storageMap, base)) : name
+  const temporary = temporaryOf(storageMap, key)
+  const own = storageMap[`h${holder}`] ?? temporary ?? unused(storageMap, base)
   // A node may treat an expired token as anonymous; keep it mapped to its principal.
-  const remembered = holder === '' && owned ? {} : { [key]: next }
-  const chosen = pruned({ ...storageMap, ...remembered, [`h${holder}`]: own ?? next, last: next })
-  if (owned || own === undefined || holder === '') return chosen
-  // The token may be replaced, or the move may fail, before the user's own storage has the work of this one.
-  const isOfToken = key !== NO_TOKEN && key !== LAST_USER && storageMap[key] === name
-  return isOfToken || isAbandoned(chosen, name)
-    ? { ...chosen, [reservationPrefix(holder) + name]: name }
-    : chosen
+  const keepsKey = key[0] === 'h' || (holder === '' && key in storageMap && !temporary)
+  return pruned({
+    ...storageMap,
+    ...(!keepsKey && { [key]: own }),
+    ...(temporary && temporary !== own && { [reservationPrefix(holder) + temporary]: temporary }),
+    [`h${holder}`]: own,
+    last: own,
+  })
+}
+
+/** Returns the storage of a token, if no node has named its user. */
+export function temporaryOf(storageMap: StorageMap, key: string): string | undefined {
+  const name = storageMap[key]
+  if (name === undefined || isOwned(storageMap, name)) return undefined
+  return reserverOf(storageMap, name) === undefined ? name : undefined
 }
 
 function reservationPrefix(holder: string): string {
@@ -120,10 +146,16 @@ export function reserverOf(storageMap: StorageMap, name: string): string | undef
   return key && (JSON.parse(/"(\\.|[^"\\])*"/s.exec(key)![0]) as string)
 }
 
-/** Lists the temporary storages whose work belongs in this user's own. */
-export function reservedFor(storageMap: StorageMap, holder = ''): string[] {
-  return Object.entries(storageMap).flatMap(([key, name]) =>
-    key.startsWith(reservationPrefix(holder)) && !isOwned(storageMap, name) ? name : [],
+/** Returns the storage in which the work of a reserved one belongs. */
+function targetOf(storageMap: StorageMap, name: string): string | undefined {
+  const reserver = isOwned(storageMap, name) ? undefined : reserverOf(storageMap, name)
+  return reserver === undefined ? undefined : storageMap[`h${reserver}`]
+}
+
+/** Lists the temporary storages whose work belongs in the storage `own`. */
+export function reservedFor(storageMap: StorageMap, own: string): string[] {
+  return [...new Set(Object.values(storageMap))].filter(
+    (name) => targetOf(storageMap, name) === own,
   )
 }
 
@@ -136,21 +168,6 @@ export function withoutReservation(storageMap: StorageMap, name: string): Storag
 /** True if no token or user opens this storage any more. */
 export function isAbandoned(storageMap: StorageMap, name: string): boolean {
   return !Object.values(withoutReservation(storageMap, name)).includes(name)
-}
-
-/** Returns the storage to which another tab has moved the token of a temporary one since `known` was read. */
-export function drainedInto(
-  known: StorageMap,
-  storageMap: StorageMap,
-  name: string,
-): string | undefined {
-  const hasMoved = (key: string) =>
-    /^[tj]/.test(key) &&
-    key !== NO_TOKEN &&
-    known[key] === name &&
-    (storageMap[key] ?? name) !== name
-  const key = isOwned(known, name) ? undefined : Object.keys(known).find(hasMoved)
-  return key && storageMap[key]
 }
 
 /** Forgets all but the newest 100 access tokens. Only tokens whose database is also listed by user name are removed. */

@@ -1,10 +1,23 @@
+import { serial } from '../../../core/serial.ts'
+import { LAST_USER, NO_TOKEN } from '../../identity.ts'
 import { deviceError } from '../device-error.ts'
 import type { OfflineHost } from '../host.ts'
+import { exclusively } from '../outbox/delivery.ts'
+import { pendingIn } from '../outbox/outbox-store.ts'
 import { BrowserDatabases } from '../storage/browser.ts'
 import { storageOf } from '../storage/open.ts'
 import { ENCRYPTED_KEY, STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
 import { type Connect, Storage, type WithEviction } from '../storage/storage.ts'
-import { isAbandoned, withoutReservation } from './storage-map.ts'
+import {
+  isAbandoned,
+  keyOfStorage,
+  selectByPrincipal,
+  selectByToken,
+  storagesOfKey,
+  type StorageUser,
+  temporaryOf,
+  withoutReservation,
+} from './storage-map.ts'
 import { UserStorage } from './user-storage.ts'
 
 /** Limit on the wait for databases that are still opening, since a browser may never open one. */
@@ -20,7 +33,12 @@ export class Storages {
   readonly #users = new Map<string, UserStorage>()
   /** The erased storages that are still in the map, since a full device has refused its update. */
   readonly #erased = new Set<string>()
+  /** The users whom a node has named for tokens, by key, while the device has no room to store that. */
+  readonly #namedTokens = new Map<string, string>()
+  readonly #inOrder = serial()
   #map: StorageMap = {}
+  /** The keys of the selected user: that of their storage, then that of their token. */
+  #keys: readonly string[] = []
 
   /** @param connect opens the databases, if these are not the host's plain ones */
   constructor(host: OfflineHost, withEviction: WithEviction, connect?: (name: string) => Connect) {
@@ -30,14 +48,41 @@ export class Storages {
     this.#withEviction = withEviction
   }
 
-  /** The map as of its last update by this client. */
+  /** The map as of this client's last selection. */
   get map(): StorageMap {
     return this.#map
   }
 
   /** Reads the map with the changes of other tabs. */
-  readMap(): Promise<StorageMap> {
-    return this.#database(this.#host.name).read(['record'], mapIn)
+  async readMap(): Promise<StorageMap> {
+    return this.#withNamedTokens(await this.#database(this.#host.name).read(['record'], mapIn))
+  }
+
+  /** Lists the selected user's storages in a newer map, their own last. The selected one may be another user's by now. */
+  namesOfUser(map: StorageMap): string[] {
+    return this.#keys.map((key) => storagesOfKey(map, key)).find(({ length }) => length > 0) ?? []
+  }
+
+  /** True if these keys have pending writes outside the selected user's storages. */
+  async havePendingElsewhere(keys: readonly string[]): Promise<boolean> {
+    // During the first pass, another tab may learn a token's user and move its writes.
+    for (let pass = 0; pass < 2; pass++) {
+      const map = await this.readMap()
+      const own = this.namesOfUser(map)
+      const names = keys
+        .flatMap((key) => storagesOfKey(map, key))
+        .filter((name) => !own.includes(name))
+      if (names.length === 0) break
+      for (const name of new Set(names))
+        if ((await this.named(name).storage.read(['outbox'], pendingIn)).length > 0) return true
+    }
+    return false
+  }
+
+  /** Runs a selection, move or erase under a lock that all tabs share, since each spans several databases. */
+  exclusively(run: () => Promise<void>): Promise<void> {
+    const { platform, name } = this.#host
+    return this.#inOrder(() => exclusively(platform, `${name}\nstorages`, run))
   }
 
   get all(): UserStorage[] {
@@ -60,31 +105,79 @@ export class Storages {
   }
 
   /**
-   * Updates the map, and returns the storage that it names under `last`. If the save fails, the choice still applies.
-   * @param inUse the storage of the open session, which must not pass to another token
+   * Finds or assigns the storage of a user, and opens it.
+   * @param holder the name that a node has given to the user
+   * @param inUse the storage of the open session, which is neither reused nor opened anew
    */
-  async select(change: (map: StorageMap) => StorageMap, inUse?: string): Promise<UserStorage> {
-    let drained: string[] = []
-    await this.#update((before) => {
-      const [names, after] = [Object.values(before), change(before)]
-      const needsStorage = !names.includes(after['last']!)
-      drained = names.filter((name) => needsStorage && name !== inUse && isAbandoned(before, name))
-      return drained.length > 0 ? before : (this.#map = after)
+  async select(given: StorageUser, holder?: string, inUse?: string): Promise<UserStorage> {
+    // Other tabs change who the last user is.
+    const user = given.key === LAST_USER ? { ...given, key: this.#keys[0] ?? LAST_USER } : given
+    // All users who sign in by a cookie have the empty token.
+    const isShared = given.key === LAST_USER || given.key === NO_TOKEN
+    // The first read may wait for the user to enter a key, which must not hold up other tabs.
+    if (this.#connect) await this.readMap()
+    await this.exclusively(async () => {
+      const map = await this.#assign(user, holder, inUse)
+      const name = map['last']!
+      this.#map = map
+      this.#keys = [keyOfStorage(map, name) ?? user.key, ...(isShared ? [] : [user.key])]
+      if (name !== inUse) await this.named(name).storage.open()
     })
-    if (drained.length > 0) {
-      await this.#releaseOne(drained)
-      await this.#update((before) => (this.#map = change(before)))
-    }
     return this.named(this.#map['last']!)
   }
 
-  /** Ends the reservation of an empty storage. A drain can't do that, since other tabs write until they hear of it. */
-  async #releaseOne(drained: readonly string[]): Promise<void> {
-    for (const name of drained) {
-      if (!(await this.named(name).isEmpty())) continue
-      await this.#update((map) => (isAbandoned(map, name) ? withoutReservation(map, name) : map))
-      return
+  /** Stores the users of tokens, if there was no room for that before and is now. */
+  async saveNamedTokens(): Promise<void> {
+    if (this.#namedTokens.size > 0) await this.#update((map) => map)
+  }
+
+  async #assign(user: StorageUser, holder?: string, inUse?: string): Promise<StorageMap> {
+    let chosen: StorageMap = {}
+    let isNew = false
+    const choose = (map: StorageMap): StorageMap => {
+      chosen =
+        holder === undefined ? selectByToken(map, user) : selectByPrincipal(map, user, holder)
+      isNew = !Object.values(map).includes(chosen['last']!)
+      // An eviction for this very update finds the storages by the map.
+      if (this.#keys.length === 0) this.#map = map
+      return chosen
     }
+    let spare: string[] = []
+    let unsaved = await this.#update((map) => {
+      choose(map)
+      spare = Object.values(map).filter((name) => isNew && name !== inUse && isAbandoned(map, name))
+      return spare.length > 0 ? map : chosen
+    })
+    if (spare.length > 0) {
+      const name = await this.#reuseOne(spare)
+      unsaved = await this.#update((map) =>
+        choose(name && isAbandoned(map, name) ? withoutReservation(map, name) : map),
+      )
+    }
+    // A storage that the stored map lacks would pass to the next user, with all that is written to it.
+    if (unsaved && isNew) throw unsaved.error
+    if (unsaved && holder !== undefined) this.#namedTokens.set(user.key, holder)
+    return chosen
+  }
+
+  /** Returns the first of these storages that was empty. One that fails stays reserved, and a new one is made instead. */
+  async #reuseOne(names: readonly string[]): Promise<string | undefined> {
+    for (const name of names)
+      if (
+        await this.named(name)
+          .reuse()
+          .catch(() => false)
+      )
+        return name
+    return undefined
+  }
+
+  #withNamedTokens(stored: StorageMap): StorageMap {
+    let map = stored
+    for (const [key, holder] of this.#namedTokens)
+      if (key in map ? temporaryOf(map, key) : `h${holder}` in map)
+        map = selectByPrincipal(map, { base: this.#host.name, key }, holder)
+    return stored['last'] ? { ...map, last: stored['last'] } : map
   }
 
   /** Removes a storage's user from the map. On a full device with other users, the user's names are kept. */
@@ -98,7 +191,7 @@ export class Storages {
       isShared = Object.keys(others(await mapIn(tables))).length > 0
       if (!isShared) tables.storageMap.delete(STORAGE_MAP_KEY)
     })
-    if (isShared && !(await this.#update(others))) return
+    if (isShared && (await this.#update(others))) return
     this.#erased.clear()
     // A purge wipes the replaced row from the disk.
     if (isShared) await base.purge(['record'], () => Promise.resolve())
@@ -114,22 +207,23 @@ export class Storages {
     })
   }
 
-  /** Resolves to false if the map was read and changed, but could not be saved. */
-  async #update(change: (map: StorageMap) => StorageMap): Promise<boolean> {
+  /** Resolves to the error if the map was read and changed, but could not be saved. */
+  async #update(change: (map: StorageMap) => StorageMap): Promise<{ error: unknown } | undefined> {
     let isRead = false
     try {
       await this.#database(this.#host.name).changeShared(async (tables) => {
         const [before, mark] = await Promise.all([mapIn(tables), tables.records.get(ENCRYPTED_KEY)])
         if (mark) throw deviceError('STORAGE_ENCRYPTED')
-        const places = change(before)
+        const places = change(this.#withNamedTokens(before))
         isRead = true
         if (JSON.stringify(places) !== JSON.stringify(before))
           tables.storageMap.put({ key: STORAGE_MAP_KEY, places })
       })
-      return true
+      this.#namedTokens.clear()
+      return undefined
     } catch (error) {
       if (!isRead) throw error
-      return false
+      return { error }
     }
   }
 

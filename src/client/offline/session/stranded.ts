@@ -7,7 +7,7 @@ import { type DatabaseFactory, IndexedEngine } from '../storage/indexeddb.ts'
 import { plainName } from '../storage/names.ts'
 import { isNode } from '../storage/node.ts'
 import { rowsIn } from '../storage/schema.ts'
-import { authorOf, storagesOfNobody } from './storage-map.ts'
+import { authorOf, reserverOf, storagesOfNobody } from './storage-map.ts'
 import type { Storages } from './storages.ts'
 
 /** The name of a user's storage under `offline: true`. The group is the address. */
@@ -65,10 +65,10 @@ export class StrandedWork {
     const { map, all } = this.#storages
     const storage = plainName(this.#host.name).replace('skerry ', '')
     const found: Stranded[] = []
-    const delivered = [map['last'], ...storagesOfNobody(map)]
+    const delivered = [...this.#storages.namesOfUser(map), ...storagesOfNobody(map)]
     for (const stored of all) {
       if (this.#isClosed || delivered.includes(stored.name)) continue
-      const user = authorOf(map, stored.name) ?? ''
+      const user = authorOf(map, stored.name) ?? reserverOf(map, stored.name) ?? ''
       const unsent = await stored.storage.read(WRITE_TABLES, unsentIn)
       if (unsent > 0) found.push({ storage, unsent, user })
     }

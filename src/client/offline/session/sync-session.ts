@@ -15,8 +15,6 @@ export interface Users {
   switchTo(principal: string | undefined): Promise<void>
   /** Resolves to the session that is open, or being opened. */
   session(): Promise<UserSession>
-  /** True if the open storage is not this user's, and stays open only until its writes are delivered. */
-  isDraining(principal: string): boolean
 }
 
 /** The state of offline mode that lasts for one connection. */
@@ -24,9 +22,9 @@ export class SyncSession {
   readonly #host: OfflineHost
   readonly #users: Users
   readonly #ended = new AbortController()
-  /** The node's greeting; undefined until its clock is measured, and while the user is chosen anew. */
+  /** The node's greeting; undefined until its clock is measured. */
   #hello: Hello | undefined
-  #started: Promise<void>
+  readonly #started: Promise<void>
   #requeued: Promise<void> | undefined
   /** The last report of refused writes, as JSON. A storage that never had any sends none. */
   #reported = JSON.stringify(reportOf([], []))
@@ -72,12 +70,12 @@ export class SyncSession {
     if (!hello) return
     const requeued = session.connect(hello)
     this.#requeued = hello.devices
-      ? Promise.all([requeued, this.#identify(session, hello)]).then(() => undefined)
+      ? Promise.all([requeued, this.#identify(session)]).then(() => undefined)
       : requeued
   }
 
-  async #identify(session: UserSession, { principal = '' }: Hello): Promise<void> {
-    if (this.#listedIds || this.#users.isDraining(principal)) return
+  async #identify(session: UserSession): Promise<void> {
+    if (this.#listedIds) return
     // A storage that is full or fails has no id. Its version then counts only while it is connected.
     const ids = await listedIdsOf(session, this.#host.platform).catch(() => [])
     if (this.signal.aborted || session.isClosed) return
@@ -96,15 +94,8 @@ export class SyncSession {
   }
 
   /** Follows a change of the unsent writes or files. */
-  changed({ outbox, files }: UserSession): void {
-    const hello = this.#hello
-    if (hello === undefined) return
-    this.report(outbox)
-    const isEmpty = outbox.writes.length === 0 && !files.isSending
-    if (!isEmpty || hello.principal === undefined || !this.#users.isDraining(hello.principal))
-      return
-    this.#hello = undefined
-    this.#started = this.#start(hello)
+  changed({ outbox }: UserSession): void {
+    if (this.#hello) this.report(outbox)
   }
 
   /** Measures the node's time again. The outbox pauses meanwhile, and all other requests go on. */

@@ -10,7 +10,7 @@ import {
   WRITE_TABLES,
 } from '../outbox/outbox-store.ts'
 import { readReceipts, receiptKeys, saveReceipts } from '../outbox/receipts.ts'
-import { queuedClaims } from '../outbox/references.ts'
+import { noteReferences, queuedClaims, withPaths } from '../outbox/references.ts'
 import { byTimestamp, partsOf } from '../parts.ts'
 import {
   type ClaimRow,
@@ -68,9 +68,8 @@ export interface UnsentWork {
   readonly deviceIds: readonly string[]
 }
 
-/** Moves unsent writes and files from one user's storage to another's. Returns the number of writes. */
+/** Moves unsent writes and files from one open storage to another. Returns the number of writes. */
 export async function takeOver(from: Storage, into: Storage, takeover: Takeover): Promise<number> {
-  await from.open()
   const work = await from.change(WRITE_TABLES, (tables) => release(tables, takeover))
   if (work === undefined) return 0
   if (!(await into.change(WRITE_TABLES, (tables) => adopt(tables, work, takeover)))) return 0
@@ -164,7 +163,8 @@ export async function adopt(
         held: true,
       })
   }
-  for (const row of work.files) await putFileRow(tables, row)
+  const files = takeover.takesAll ? await matchReferences(tables, work) : work.files
+  for (const row of files) await putFileRow(tables, row)
   for (const row of work.claims) tables.claims.put(row)
   const last = fresh.at(-1)?.stamp ?? 0n
   // Cancel any takeover of this storage. Two that run in opposite directions would each remove the other's copy.
@@ -174,6 +174,23 @@ export async function adopt(
     takeover: undefined,
   })
   return true
+}
+
+/**
+ * One user may have put a file into one storage, and written its reference into the other. Gives each such file the
+ * paths for which it must be sent, and returns the rows of the moving ones.
+ */
+async function matchReferences(tables: Tables, { files, claims }: UnsentWork): Promise<FileRow[]> {
+  const refersTo = (claim: ClaimRow, { file }: FileRow) => claim.reference.$file === file.$file
+  const own = await tables.claims.all()
+  await noteReferences(
+    tables,
+    claims.filter((claim) => !files.some((row) => refersTo(claim, row))),
+  )
+  return files.map((row) => {
+    const paths = own.filter((claim) => refersTo(claim, row)).map(({ path }) => path)
+    return paths.length > 0 ? withPaths(row, paths) : row
+  })
 }
 
 /** Names a write by its first timestamp, since either copy may have been restamped after a correction of the clock. */

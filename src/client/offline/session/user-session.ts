@@ -20,6 +20,7 @@ import { Positions } from '../storage/positions.ts'
 import type { Quota } from '../storage/quota.ts'
 import type { ConflictRow, KeptTarget } from '../storage/schema.ts'
 import { removeHiddenConflicts } from './hidden-conflicts.ts'
+import type { Move } from './reserved-work.ts'
 import type { UserStorage } from './user-storage.ts'
 import { basesOf } from './write-bases.ts'
 
@@ -29,6 +30,10 @@ const RECHECK_MS = 5000
 export interface SessionHost extends OfflineHost {
   /** Called when another tab has changed the storage. It may close this session. */
   readonly changedElsewhere?: () => Promise<void>
+  /** Called when the storage has passed to another token. It must close this session. */
+  readonly reused?: () => void
+  /** Moves the work of the user's temporary storages into this one. */
+  readonly move?: () => Promise<Move>
   readonly quota: Quota
   /** Called with each timestamp that was read from a node. */
   readonly observe: (timestamp: bigint) => void
@@ -53,6 +58,7 @@ export class UserSession {
   readonly #inOrder = serial()
   /** Orders the reads and changes of the named lists. */
   readonly #listsInOrder = serial()
+  readonly #movesInOrder = serial()
   /** The unfinished writes that have had to wait for their entries. */
   readonly #delayed = new Set<Promise<unknown>>()
   /** The writes that are being stored, and that reads don't show yet. */
@@ -86,9 +92,11 @@ export class UserSession {
       onAcknowledged: (writes, isBacklog) => this.replica.onAcknowledged(writes, isBacklog),
       rebase: (writes) => this.replica.rebase(writes),
       onConflict: (writes) => void this.replica.reread(writes).catch(failed),
+      moveReserved: () => this.moveReserved(),
       changedElsewhere: async () => {
         await host.changedElsewhere?.()
         if (this.isClosed) return
+        if (this.outbox.unmoved.length > 0) await this.moveReserved()
         this.#followLists()
         await this.files.load().catch(failed)
       },
@@ -119,10 +127,11 @@ export class UserSession {
     const { stored, replica, files, setAside } = this
     const { platform, status, quota, failed } = this.#host
     quota.activeUser = undefined
-    const storage = lifetimeOf(platform, await stored.storage.open())
+    const storage = lifetimeOf(platform, await stored.storage.isDurable())
     if (storage !== status.state.storage) warnIfTemporary(platform, storage)
     status.change({ storage, encrypted: this.#host.encryption !== undefined })
     try {
+      await this.#move()
       await stored.lists
         .read()
         .then((named) => replica.lists.setNamed(named))
@@ -151,8 +160,31 @@ export class UserSession {
       this.#isErased = true
       this.#host.erased()
     }
+    stored.storage.onReused = this.#host.reused
     // Another tab may have changed them before this one listened.
     this.#followLists()
+  }
+
+  /** Moves in and shows what the user's temporary storages have got since the load. */
+  async moveReserved(): Promise<Move | undefined> {
+    const hadUnmoved = this.outbox.unmoved.length > 0
+    const move = await this.#move()
+    if (this.isClosed || !(hadUnmoved || move?.hasChanged)) return move
+    this.#followLists()
+    await Promise.all([this.files.load(), this.setAside.load()])
+    await this.outbox.adopted()
+    return move
+  }
+
+  #move(): Promise<Move | undefined> {
+    return this.#movesInOrder(async () => {
+      const move = this.isClosed ? undefined : await this.#host.move?.()
+      if (move) this.outbox.unmoved = move.unmoved
+      // Pending writes are delivered from where they are, which makes room.
+      const isStuck = move?.unmoved.every(({ outgoing }) => outgoing.writes.length === 0)
+      if (move?.failure && isStuck) this.#host.failed(move.failure)
+      return move
+    })
   }
 
   /** Stores the lists of a name, or releases it if there are none, and makes all tabs follow. */
@@ -311,6 +343,10 @@ export class UserSession {
       await this.outbox.removeConflicts(({ path }) => matches(pattern, path))
   }
 
+  get isErased(): boolean {
+    return this.#isErased || this.stored.storage.mayBeErased
+  }
+
   get isClosed(): boolean {
     return this.#closing !== undefined
   }
@@ -328,10 +364,15 @@ export class UserSession {
     this.outbox.close()
     await this.replica.close()
     await Promise.allSettled(this.#delayed)
+    await this.stored.writes.appended()
+    await this.#movesInOrder(() => undefined)
     await this.#savingRoles
     await this.#listsInOrder(() => undefined)
     if (this.#isErased) await this.stored.files.abandon()
-    this.stored.storage.onErased = this.stored.writes.isKnown = undefined
+    this.stored.storage.onErased =
+      this.stored.storage.onReused =
+      this.stored.writes.isKnown =
+        undefined
   }
 
   #tellFiles(change: ShownChange): void {

@@ -7,7 +7,7 @@ import { queuedClaims } from '../outbox/references.ts'
 import { CopyStore } from '../recovery/copy-store.ts'
 import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
-import { type FileRow, REPORT_KEY, type Tables } from '../storage/schema.ts'
+import { type FileRow, type NamedLists, REPORT_KEY, type Tables } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { SavedLists } from './saved-lists.ts'
 import { SavedRoles } from './saved-roles.ts'
@@ -16,6 +16,7 @@ const USER_ROWS = [
   'outbox',
   'refused',
   'files',
+  'claims',
   'overruled',
   'conflicts',
   'setAside',
@@ -72,8 +73,20 @@ export class UserStorage implements Evictable {
     return this.writes.conflicts.evict()
   }
 
+  /** Moves what a takeover leaves and a node can't supply again to the same user's own storage, and removes the rest. */
+  async recycleInto(own: UserStorage): Promise<void> {
+    const lost = await this.storage.read(['record'], ({ overruled }) => overruled.all())
+    if (lost.length > 0)
+      await own.storage.change(['record'], async ({ overruled }) => {
+        for (const row of lost) overruled.put(row)
+      })
+    await own.writes.conflicts.add(await this.writes.conflicts.all())
+    await own.copies.add(await this.copies.all())
+    await this.recycle(await own.lists.copyFrom(this.lists))
+  }
+
   /** Removes all but undelivered work and the client id, so that the next unknown user can have the storage. */
-  async recycle(): Promise<void> {
+  async recycle(copiedLists: NamedLists = []): Promise<void> {
     const forget = async (): Promise<void> => {
       await this.writes.dismiss((kept) => 'partly' in kept)
       await this.writes.conflicts.remove(() => true)
@@ -83,17 +96,19 @@ export class UserStorage implements Evictable {
       })
       await this.copies.remove(await this.copies.all())
       await this.roles.clear()
-      await this.lists.clear()
+      await this.lists.clear(copiedLists)
     }
     await Promise.all([forget(), this.files.eraseSpare()])
   }
 
   /** True if the storage has neither undelivered work nor anything that {@link recycle} removes. */
   isEmpty(): Promise<boolean> {
-    return this.storage.read([...WRITE_TABLES, 'copies'], async (tables) => {
-      for (const kind of USER_ROWS) if ((await tables[kind].all()).length > 0) return false
-      return true
-    })
+    return this.storage.read([...WRITE_TABLES, 'copies'], isEmpty)
+  }
+
+  /** Prepares the storage for another token. Resolves to false if it is not empty. */
+  reuse(): Promise<boolean> {
+    return this.storage.reuse(isEmpty)
   }
 
   /**
@@ -129,6 +144,11 @@ export class UserStorage implements Evictable {
     if (late.length > 0) await this.files.purge(late)
     return isComplete
   }
+}
+
+async function isEmpty(tables: Tables): Promise<boolean> {
+  for (const kind of USER_ROWS) if ((await tables[kind].all()).length > 0) return false
+  return true
 }
 
 /** Lists the rows of the chosen unsent writes and files, and all rows that their delivery needs. */

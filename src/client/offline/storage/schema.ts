@@ -24,8 +24,12 @@ export interface ClientRecord {
   readonly fastNode?: string
   /** The last number in the field `seen` of a write. */
   readonly serial?: number
-  /** The client id with which this record was made. A tab that finds another knows that the storage was erased. */
+  /** The client id with which this record was made. A tab that finds another knows that the storage was erased or reused. */
   readonly firstClient?: string
+  /** The value of `firstClient` before the first reuse. An erase removes it, which tells the two apart. */
+  readonly reusedFrom?: string
+  /** The timestamp of the newest write that was made while older ones were left in a temporary storage. */
+  readonly followsUnmoved?: bigint
   /** The id of the takeover that may remove this storage's unsent work, once it has copied that. */
   readonly takeover?: string | undefined
 }

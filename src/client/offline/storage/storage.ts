@@ -1,6 +1,7 @@
 import { clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import type { PendingWrite } from '../../writes.ts'
+import { ReusedError } from '../error.ts'
 import { byTimestamp } from '../parts.ts'
 import { Timer } from '../timer.ts'
 import type { ChunkCipher, Engine, Step, TableName } from './engine.ts'
@@ -41,6 +42,8 @@ export type Transaction<T> = (tables: Tables) => Promise<T>
 export class Storage {
   /** Called when a transaction finds that another tab has erased the storage. */
   onErased: (() => void) | undefined
+  /** Called when a transaction finds that the storage has passed to another token. */
+  onReused: (() => void) | undefined
   /** An in-memory copy of the pending writes, used to restore them if the browser wipes the database. */
   backup: readonly PendingWrite[] = []
   /** Set when another tab announces an erase. If the database is then reopened empty, the browser has not wiped it. */
@@ -54,6 +57,8 @@ export class Storage {
   readonly #compactionFailed: ((error: unknown) => void) | undefined
   #hasLog = false
   #firstClient: string | undefined
+  /** See {@link originOf}. */
+  #origin: string | undefined
   #opening: Promise<Engine> | undefined
   #isClosed = false
 
@@ -79,13 +84,27 @@ export class Storage {
     return this.#firstClient
   }
 
-  /** Opens or creates the storage; resolves to whether it is durable. */
+  /** Opens or creates the storage, and accepts any erase or reuse so far. Resolves to whether it is durable. */
   open(): Promise<boolean> {
     return this.withEviction(async () => {
       // The storage may have been erased since its engine was opened.
       if (this.#opening !== undefined || this.mayBeErased)
         await this.#run((engine) => this.#initialise(engine, true))
       return (await this.#engine()).lasts
+    })
+  }
+
+  async isDurable(): Promise<boolean> {
+    return (await this.#engine()).lasts
+  }
+
+  /** Gives the storage a new client record if `isEmpty` holds. From then on, tabs that had it open can't change it. */
+  async reuse(isEmpty: Transaction<boolean>): Promise<boolean> {
+    await this.open()
+    return this.change(['record', 'outbox', 'refused', 'copies'], async (tables) => {
+      if (!(await isEmpty(tables))) return false
+      tables.client.put({ ...newRecord(this.#platform.randomHex(32)), reusedFrom: this.#origin! })
+      return true
     })
   }
 
@@ -141,7 +160,7 @@ export class Storage {
 
   /**
    * Reads the client record within a transaction.
-   * @throws SKERRY_CLIENT_ERASED
+   * @throws SKERRY_CLIENT_ERASED, ReusedError
    */
   async clientIn({ client }: Tables): Promise<ClientRecord> {
     const record = await client.get(CLIENT_KEY)
@@ -149,7 +168,15 @@ export class Storage {
       this.mayBeErased = false
       return record
     }
-    return this.#throwErased()
+    if (record === undefined || originOf(record) !== this.#origin) return this.#throwErased()
+    this.backup = []
+    this.onReused?.()
+    throw new ReusedError()
+  }
+
+  /** @throws as {@link clientIn} does */
+  async check(): Promise<void> {
+    await this.read(['record'], (tables) => this.clientIn(tables))
   }
 
   #throwErased(): never {
@@ -236,13 +263,16 @@ export class Storage {
     const create = typed(async ({ client, outbox, refused }) => {
       const found = await client.get(CLIENT_KEY)
       if (this.mayBeErased && !startsAnew) return
-      this.#firstClient = found?.firstClient
+      // A database that the browser had closed may have been reused meanwhile. The next transaction must notice that.
+      if (found && !startsAnew && originOf(found) === this.#origin) return
+      const record = found ?? newRecord(this.#platform.randomHex(32))
+      this.#firstClient = record.firstClient
+      this.#origin = originOf(record)
       if (found !== undefined) return
-      const id = (this.#firstClient = this.#platform.randomHex(32))
       // Keep the clock above the restored writes, and those that an erase has spared.
       const spared = [...(await outbox.all()), ...(await refused.all()).map(({ write }) => write)]
       const mark = [...writes, ...spared].sort(byTimestamp).at(-1)?.stamp ?? 0n
-      client.put({ client: id, mark, delivered: 0n, offset: 0n, firstClient: id, key: CLIENT_KEY })
+      client.put({ ...record, mark })
       for (const write of writes) outbox.put(outboxRowOf(write))
     })
     await engine.change(['record', 'outbox', 'refused'], create)
@@ -250,6 +280,15 @@ export class Storage {
     this.readsOnDemand = engine.readsOnDemand === true
     return engine
   }
+}
+
+function newRecord(id: string): ClientRecord & { key: typeof CLIENT_KEY } {
+  return { client: id, mark: 0n, delivered: 0n, offset: 0n, firstClient: id, key: CLIENT_KEY }
+}
+
+/** Identifies a storage from its creation to its erase, across all reuses. */
+function originOf({ reusedFrom, firstClient }: ClientRecord): string {
+  return reusedFrom ?? firstClient ?? ''
 }
 
 function typed<T>(run: Transaction<T>): Step<T> {

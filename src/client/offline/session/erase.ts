@@ -1,0 +1,83 @@
+import { clientError } from '../../error.ts'
+import { deviceError } from '../device-error.ts'
+import { storageError } from '../error.ts'
+import type { OfflineHost } from '../host.ts'
+import { tellTabs } from '../outbox/outbox.ts'
+import type { StorageMap } from '../storage/schema.ts'
+import { isOfDevice, mayBeKnownUser, ownerOf, storagesOfNobody } from './storage-map.ts'
+import type { Storages } from './storages.ts'
+import type { EraseOptions } from './user-storage.ts'
+
+const COPIES_ERASED =
+  'erase() has discarded entries that the node has lost; check sync.state.setAside first, or set the option strict'
+
+/** Erases the data of the user for whom a storage was selected last. */
+export class Eraser {
+  readonly #host: OfflineHost
+  readonly #storages: Storages
+
+  constructor(host: OfflineHost, storages: Storages) {
+    this.#host = host
+    this.#storages = storages
+  }
+
+  /** True if the user of the storage `own` may discard the work that was taken over from `author`. */
+  mayErase(map: StorageMap, own: string, author: string): boolean {
+    return author === ownerOf(map, own) || (this.#host.device && isOfDevice(map, own))
+  }
+
+  /**
+   * @param isGreeted true if a node has seen the caller's token
+   * @throws SKERRY_WRITES_UNSENT, SKERRY_ERASE_INCOMPLETE, SKERRY_ERASE_USER_UNKNOWN
+   */
+  erase(unsent: boolean, isGreeted: boolean): Promise<void> {
+    const storages = this.#storages
+    return storages.exclusively(async () => {
+      const map = await storages.readMap()
+      const names = storages.namesOfUser(map)
+      // If another tab has erased the caller's storage, only the earlier map tells who they were.
+      const [known, own] =
+        names.length > 0 ? [map, names.at(-1)!] : [storages.map, storages.map['last']!]
+      const isOwn = (author: string) => this.mayErase(known, own, author)
+      const completed: boolean[] = []
+      for (const name of names) completed.push(await this.#eraseStorage(name, { unsent, isOwn }))
+      // An app may remove the token first, so without one, any user may be meant.
+      for (const name of new Set(storagesOfNobody(known).includes(own) ? Object.values(map) : []))
+        if (!names.includes(name)) completed.push(await this.#eraseAsNobody(map, name, unsent))
+      if (completed.includes(false)) throw deviceError('ERASE_INCOMPLETE')
+      if (!isGreeted && mayBeKnownUser(known, own)) this.#reportUnknownUser()
+    })
+  }
+
+  /** The caller may be a guest, so a storage with a user's unsent work stays. */
+  async #eraseAsNobody(map: StorageMap, name: string, unsent: boolean): Promise<boolean> {
+    try {
+      const isOfNobody = storagesOfNobody(map).includes(name)
+      return await this.#eraseStorage(name, { unsent: unsent && isOfNobody })
+    } catch (error) {
+      if (storageError(error).code !== 'SKERRY_WRITES_UNSENT') throw error
+      return false
+    }
+  }
+
+  /** Resolves to false if the work of other users stays. */
+  async #eraseStorage(name: string, options: EraseOptions): Promise<boolean> {
+    const stored = this.#storages.named(name)
+    const copies = options.unsent ? 0 : await stored.copies.count()
+    // An app that only reads has no reason to expect a refusal, which would leave its user signed in.
+    if (copies > 0 && this.#host.strict) throw clientError('WRITES_UNSENT', copies)
+    const isComplete = await stored.erase(options)
+    if (copies > 0) this.#host.warn(COPIES_ERASED)
+    tellTabs(this.#host.platform, name, 'erased')
+    // The next takeover finds spared work only by the map.
+    if (isComplete) await this.#storages.unassign(name)
+    return isComplete
+  }
+
+  /** Only warns without `strict`, since the erase is complete if the user is new to this device. */
+  #reportUnknownUser(): void {
+    const error = deviceError('ERASE_USER_UNKNOWN')
+    if (this.#host.strict) throw error
+    this.#host.warn(error.message)
+  }
+}

@@ -1,0 +1,63 @@
+import { isFull, isReused } from '../error.ts'
+import type { OfflineHost } from '../host.ts'
+import { tellTabs } from '../outbox/outbox.ts'
+import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import type { Queue } from '../outbox/sender.ts'
+import { isOfDevice, ownerOf, reservedFor } from './storage-map.ts'
+import type { Storages } from './storages.ts'
+import { type Takeover, takeOver } from './takeover.ts'
+import type { UserStorage } from './user-storage.ts'
+
+/** The most takeovers in one move, while a tab that has not heard of it keeps writing. */
+const MAX_PASSES = 3
+
+export interface Move {
+  /** True if the user's own storage may have changed. */
+  hasChanged: boolean
+  /** The temporary storages that still have unsent work, for lack of room or after a clash of timestamps. */
+  readonly unmoved: Queue[]
+  /** The error for which something stays behind. */
+  failure?: unknown
+}
+
+/** Moves all that a user's temporary storages have into their own. It may be interrupted and repeated at any step. */
+export async function moveReserved(
+  { platform, device }: OfflineHost,
+  storages: Storages,
+  into: UserStorage,
+  how: Pick<Takeover, 'withStep'>,
+): Promise<Move> {
+  const move: Move = { hasChanged: false, unmoved: [] }
+  const moveFrom = async (from: UserStorage): Promise<void> => {
+    // In this order, a reuse by a tab without the lock either shows in the map, or fails the transactions below.
+    await from.storage.open()
+    if (await from.isEmpty()) return
+    const map = await storages.readMap()
+    if (!reservedFor(map, into.name).includes(from.name)) return
+    const [taker, isDevice] = [ownerOf(map, into.name), device && isOfDevice(map, into.name)]
+    const takeover = { platform, author: undefined, taker, isDevice, takesAll: true, ...how }
+    move.hasChanged = true
+    try {
+      for (let pass = 0; pass < MAX_PASSES; pass++) {
+        if ((await takeOver(from.storage, into.storage, takeover)) === 0) break
+        tellTabs(platform, into.name)
+      }
+      await from.recycleInto(into)
+    } catch (error) {
+      if (!isReused(error)) move.failure ??= error
+    }
+    if ((await from.storage.read(WRITE_TABLES, unsentIn)) === 0) return
+    move.unmoved.push({ store: from.writes, outgoing: await from.writes.outgoing() })
+  }
+  await storages.saveNamedTokens()
+  for (const name of reservedFor(await storages.readMap(), into.name)) {
+    try {
+      const from = storages.named(name)
+      if (!(await from.isEmpty())) await storages.exclusively(() => moveFrom(from))
+    } catch (error) {
+      // Only an empty storage is reused, or needs room to open.
+      if (!isReused(error) && !isFull(error)) move.failure ??= error
+    }
+  }
+  return move
+}

@@ -1,0 +1,265 @@
+import { Client } from '../../client/client.ts'
+import { Cluster } from '../cluster.ts'
+import { HOUR_MS } from '../plans.ts'
+import { Process } from '../process.ts'
+import type { Scenario } from '../scenario.ts'
+import { stopAll } from '../settle.ts'
+import type { World } from '../world.ts'
+import { Browser } from './browser.ts'
+import { Databases } from './databases.ts'
+import { isWaiting, Journal } from './journal.ts'
+import { TabNetwork } from './network.ts'
+import { STOCK } from './sales.ts'
+import { Shop } from './shop.ts'
+import { unlessRefused } from './till.ts'
+import { CASHIERS, notesOf, opaqueToken, userOf } from './users.ts'
+
+const STEPS = 80
+const PLACES = 3
+
+/** Time limit for a call. It covers the longest backoff. */
+const CALL_MS = 600_000
+
+interface Tab {
+  readonly client: Client
+  readonly network: TabNetwork
+  readonly process: Process
+  token: string
+  /** The writes whose calls have not ended. */
+  writing: Promise<unknown>
+}
+
+/** Simulates a browser whose users get new opaque tokens, while its tabs miss messages, lack room and are killed. */
+class RotatingTokens {
+  readonly #world: World
+  readonly #cluster: Cluster
+  readonly #shop: Shop
+  readonly #journal: Journal
+  readonly #browser: Browser
+  readonly #databases: Databases
+  readonly #tabs: Tab[] = []
+  readonly #tokens: string[] = []
+  /** Counts the erases and the changes of the quota. Across either, the device may forget whose a token is. */
+  #upsets = 0
+
+  constructor(world: World) {
+    const { random } = (this.#world = world)
+    this.#cluster = new Cluster(world, { topology: 'star', size: 1 })
+    this.#shop = new Shop(this.#cluster.nodes[0]!)
+    this.#journal = new Journal(world, this.#shop)
+    this.#databases = new Databases(world, Infinity)
+    this.#browser = new Browser(world)
+    this.#browser.messageLoss = random.pick([0, 0.5, 1])
+    this.#browser.hasLocks = random.chance(0.75)
+    this.#browser.clock.step(random.pick([0, 0, -5000, 5000, -HOUR_MS, HOUR_MS]))
+    world.note(`locks: ${this.#browser.hasLocks}, lost messages: ${this.#browser.messageLoss}`)
+  }
+
+  async play(): Promise<void> {
+    const [world, { node }] = [this.#world, this.#shop]
+    this.#cluster.start()
+    await world.runUntil(() => node.serving, CALL_MS)
+    void node.state!.deliver('0'.repeat(32), [
+      { kind: 'set', path: STOCK, data: '{"left":0}', stamp: 1n },
+    ])
+    for (const user of CASHIERS) void node.state!.set(`notes/${user}/pay`, `"secret of ${user}"`)
+    for (let step = 0; step < STEPS; step++) {
+      await this.#step(world.random.below(PLACES))
+      await world.run(world.random.within([0, world.random.pick([10, 200, 600, 3000])]))
+    }
+    await this.#deliverAll()
+    this.#journal.check()
+    await stopAll(this.#cluster)
+  }
+
+  async #step(place: number): Promise<void> {
+    const { random } = this.#world
+    let tab = this.#tabs[place]
+    if (!tab?.process.alive || tab.client.sync.state.lastError?.code === 'SKERRY_CLIENT_ERASED') {
+      tab = this.#open(place, this.#tokenFor(random.pick(CASHIERS)))
+      if (random.chance(0.5)) tab.network.cut(20_000)
+      await this.#world.run(10)
+    }
+    this.#write(tab)
+    const dice = random.next()
+    if (dice < 0.3) await this.#changeToken(tab, userOf(tab.token)!)
+    else if (dice < 0.38) await this.#changeToken(tab, random.pick(CASHIERS))
+    else if (dice < 0.5) tab.network.cut(random.pick([500, 5000, 30_000]))
+    else if (dice < 0.58) tab.network.heal()
+    else if (dice < 0.68) this.#killSoon(tab)
+    else if (dice < 0.78) this.#setRoom(random.pick([0, 600, 2500, 6000, Infinity, Infinity]))
+    else if (dice < 0.83) await this.#erase(tab, random.chance(0.5))
+    else if (dice < 0.87) await this.#close(tab)
+    else if (dice < 0.9) this.#shop.forbidden = random.pick(['sales/', undefined, undefined])
+    else void this.#catchUp(tab)
+  }
+
+  /** Returns the user's newest token, which other tabs may have too, or issues another. */
+  #tokenFor(user: string, isNew = this.#world.random.chance(0.4)): string {
+    const newest = this.#tokens.findLast((token) => userOf(token) === user)
+    if (newest && !isNew) return newest
+    this.#tokens.push(opaqueToken(user, this.#tokens.length))
+    return this.#tokens.at(-1)!
+  }
+
+  #open(place: number, token: string): Tab {
+    const world = this.#world
+    if (this.#tabs[place]) this.#kill(this.#tabs[place])
+    const process = new Process(world, `tab ${place}`)
+    const network = new TabNetwork(world, process, this.#shop)
+    world.note(`${process.name} opens with ${token}`)
+    const state = { process, network, token, writing: Promise.resolve() }
+    const client = new Client(
+      'shop:8800',
+      {
+        ...{ offline: 'till', strict: true, token: () => state.token },
+        WebSocket: network.WebSocket,
+        storage: (name) => this.#databases.open(name, process),
+      },
+      this.#browser.platformOf(process, (url, request) => network.fetch(url, request)),
+    )
+    const tab = (this.#tabs[place] = Object.assign(state, { client }))
+    for (const user of CASHIERS) client.watch(notesOf(user), () => undefined)
+    this.#noteNamedTokens(tab)
+    return tab
+  }
+
+  /** A token is named once a tab has gone online with it, if the device had room to store that. */
+  #noteNamedTokens(tab: Tab): void {
+    let before: { token: string; upsets: number } | undefined
+    tab.client.sync.subscribe(({ online }) => {
+      const hasRoom = this.#databases.quotaCharacters === Infinity
+      if (online && hasRoom && before?.token === tab.token && before.upsets === this.#upsets)
+        this.#journal.namedTokens.add(tab.token)
+      before = online ? undefined : (before ?? { token: tab.token, upsets: this.#upsets })
+    })
+  }
+
+  #write(tab: Tab): void {
+    for (let left = this.#world.random.below(3); left > 0; left--)
+      tab.writing = Promise.all([tab.writing, this.#journal.write(tab.client, () => tab.token)])
+  }
+
+  async #changeToken(tab: Tab, user: string): Promise<void> {
+    // The unfinished calls of a token that no node has seen go on under the next one, whoever has that.
+    if (user !== userOf(tab.token) || !this.#journal.namedTokens.has(tab.token))
+      await this.#finish(tab, tab.writing)
+    const token = (tab.token = this.#tokenFor(user))
+    this.#world.note(`${tab.process.name} gets ${token}`)
+    const other = CASHIERS.find((each) => each !== user)!
+    const snooping = tab.client.refreshUser().then(() => tab.client.list(notesOf(other)))
+    void unlessRefused(snooping).then((notes) => {
+      if (notes?.length && tab.token === token)
+        this.#world.fail('privacy', `${user} reads the notes of ${other}`)
+    })
+    this.#write(tab)
+  }
+
+  #setRoom(characters: number): void {
+    this.#world.note(`the device has room for ${characters} characters`)
+    this.#upsets++
+    this.#databases.quotaCharacters = this.#databases.rows.join('').length + characters
+  }
+
+  #killSoon(tab: Tab): void {
+    this.#world.at(this.#world.random.within([0, 400]), '', () => this.#kill(tab))
+  }
+
+  #kill({ process, network }: Tab): void {
+    if (process.alive) this.#world.note(`${process.name} ends`)
+    this.#browser.kill(process)
+    network.cut(Infinity)
+  }
+
+  async #catchUp({ client, token }: Tab): Promise<void> {
+    const made = this.#journal.ownedBy(token).filter((write) => write.client === client)
+    const isCaughtUp = await unlessRefused(client.sync.caughtUp().then(() => true))
+    const left = isCaughtUp && made.find(isWaiting)
+    if (left) this.#world.fail('sales', `caughtUp() resolves before ${left.path} is sent`)
+  }
+
+  async #close(tab: Tab): Promise<void> {
+    const { client, token } = tab
+    this.#world.note(`${tab.process.name} closes`)
+    const count = await this.#finish(tab, client.close())
+    const left = this.#journal.writes.filter(
+      (write) => write.client === client && write.token === token && isWaiting(write),
+    )
+    if (
+      count !== undefined &&
+      count < left.length &&
+      !client.sync.state.lastError?.code.endsWith('_ERASED')
+    )
+      this.#world.fail('sales', `close() counts ${count} of ${left.length} unsent writes`)
+    this.#kill(tab)
+  }
+
+  /** An erase that succeeds leaves no write of its user. That it spares all others shows in the end. */
+  async #erase(tab: Tab, unsent: boolean): Promise<void> {
+    const [world, journal, user] = [this.#world, this.#journal, userOf(tab.token)]
+    world.note(`${tab.process.name} erases, with unsent: ${unsent}`)
+    const owned = journal.ownedBy(tab.token).filter(({ answer }) => answer === 'accepted')
+    const forget = (): void => {
+      this.#upsets++
+      for (const token of this.#tokens)
+        if (userOf(token) === user) journal.namedTokens.delete(token)
+      for (const write of journal.writes) if (write.user === user) write.mayBeErased ||= unsent
+    }
+    forget()
+    if (world.random.chance(0.2)) this.#killSoon(tab)
+    const erasing = unlessRefused(tab.client.erase({ unsent }).then(() => true))
+    const isErased = await this.#finish(tab, erasing)
+    forget()
+    this.#kill(tab)
+    const rows = this.#databases.rows.join()
+    const left = isErased && owned.find(({ path }) => rows.includes(`"${path}"`))
+    if (left) world.fail('erase', `${user} has signed out, and left ${left.path}`)
+  }
+
+  /** Ends all faults. A new token must then deliver the writes of all tokens that were named. */
+  async #deliverAll(): Promise<void> {
+    for (const tab of this.#tabs.filter(Boolean)) this.#kill(tab)
+    this.#setRoom(Infinity)
+    this.#shop.forbidden = undefined
+    for (const token of this.#tokens.filter((each) => !this.#journal.namedTokens.has(each)))
+      await this.#deliver(token)
+    for (const user of CASHIERS) {
+      const tab = await this.#deliver(this.#tokenFor(user, true))
+      await this.#finish(tab, tab.client.erase())
+      const left = this.#databases.rows.find((row) => row.includes(`secret of ${user}`))
+      if (left) this.#world.fail('erase', `${user} has signed out, and left their notes`)
+    }
+    const left = this.#databases.rows.find((row) => /sales\/|places/.test(row))
+    if (left) this.#world.fail('erase', `all have signed out, and left ${left.slice(0, 200)}`)
+  }
+
+  async #deliver(token: string): Promise<Tab> {
+    const tab = this.#open(0, token)
+    const { sync } = tab.client
+    await this.#finish(tab, sync.caughtUp())
+    // A killed erase may leave the row of a file without its bytes. The journal notices if a sale needed that file.
+    const isDamaged = () => sync.state.files.error?.code === 'SKERRY_FILE_DAMAGED'
+    while (
+      await this.#world.runUntil(() => sync.state.files.unsent === 0 || isDamaged(), CALL_MS)
+    ) {
+      if (sync.state.files.unsent === 0) break
+      await this.#finish(tab, sync.dismiss('**', 'files'))
+    }
+    return tab
+  }
+
+  /** Runs the simulation until a call has ended. Resolves to undefined if its tab is killed first. */
+  async #finish<T>({ process }: Tab, call: Promise<T>): Promise<T | undefined> {
+    let isSettled = false
+    void Promise.allSettled([call]).then(() => (isSettled = true))
+    if (!(await this.#world.runUntil(() => isSettled || !process.alive, CALL_MS)))
+      this.#world.fail('progress', `a call of ${process.name} does not end`)
+    return isSettled ? call : undefined
+  }
+}
+
+export const tokensScenario: Scenario = {
+  name: 'tokens',
+  summary: 'tabs with rotating opaque tokens: each write arrives once, in order and by its author',
+  run: (world) => new RotatingTokens(world).play(),
+}

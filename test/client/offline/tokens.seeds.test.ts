@@ -1,0 +1,8 @@
+import { expect, test } from 'vitest'
+import { tokensScenario } from '../../../src/sim/tills/tokens.ts'
+import { failures } from '../../sim/seeds.ts'
+import { runCount } from '../../support/tiers.ts'
+
+test('under rotating tokens, each write arrives once, in order and by its author', async () => {
+  expect(await failures(tokensScenario, runCount(1, { long: 4, soak: 300 }))).toEqual([])
+})
