@@ -19,11 +19,16 @@ const MAX_QUOTED = 80
 /** Reads the code and message of a node's error response; undefined for any other text. */
 export function codeIn(
   text: string,
-): { code: string; message: string; reason: ErrorReason | undefined } | undefined {
+): { code: string; message: string; reason: ErrorReason | undefined; item?: number } | undefined {
   try {
-    const { code, message, reason } = JSON.parse(text) as Record<string, unknown>
+    const { code, message, reason, item } = JSON.parse(text) as Record<string, unknown>
     if (typeof code === 'string' && /^SKERRY_\w+$/.test(code)) {
-      return { code, message: String(message), reason: reasonIn({ reason }) }
+      return {
+        code,
+        message: String(message),
+        reason: reasonIn({ reason }),
+        ...(typeof item === 'number' && { item }),
+      }
     }
   } catch {
     // The text is HTML, or truncated JSON.

@@ -146,7 +146,8 @@ export class Remote {
     // A node without the feature treats the feature's routes as invalid data paths.
     if (this.#feature && said.code.startsWith('SKERRY_PATH_'))
       return this.#feature.missing(this.url)
-    return withReason(said.reason, refused(said.code, answer.status, said.message))
+    const error = withReason(said.reason, refused(said.code, answer.status, said.message))
+    return said.item === undefined ? error : Object.assign(error, { item: said.item })
   }
 
   async #send(method: string, target: string, asked: Asked) {

@@ -12,6 +12,8 @@ export interface Refusal {
   readonly message: string
   /** Tells apart some errors of one code, such as `token-expired`. Nodes up to 0.5.0 send none. */
   readonly reason?: string
+  /** The index of the write that has failed a batch, from 0. Nodes up to 0.6.0 send none. */
+  readonly item?: number
   /** The path of the write, if too few nodes acknowledged it (SKERRY_COMMIT_UNREACHED). Absent for a delete. */
   readonly path?: string
   /** The ids of the nodes that have stored the write. Set only for the error SKERRY_COMMIT_UNREACHED. */

@@ -49,3 +49,16 @@ export function isPermissionsChange(status: number, answer: Reported | string): 
 export function lacksRoute({ code, message }: Reported & { code: string }, route: string): boolean {
   return /^SKERRY_PATH_/.test(code) && message.includes(route.slice(1))
 }
+
+/** Clients up to 0.6.0 look for these words, so messages must keep them. */
+const BATCH_PREFIX = /^write (\d+) of the batch: /
+
+/** Returns the index of the write that has failed a batch. In a delivery, nodes up to 0.6.0 send only the message. */
+export function failedItemIn({ item, message }: Reported & { item?: number }): number | undefined {
+  const index = item ?? BATCH_PREFIX.exec(message)?.[1]
+  return index === undefined ? undefined : Number(index)
+}
+
+export function withoutBatchPrefix(message: string): string {
+  return message.replace(BATCH_PREFIX, '')
+}

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { failedItemIn } from '../../src/core/error-reasons.ts'
 import { readDelivery } from '../../src/state/writes/client-write.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
@@ -40,6 +41,8 @@ describe.each([false, true])('with offline: %s', (offline) => {
     ] as const) {
       await expect(client.batch([good, bad as never])).rejects.toThrow(message)
     }
+    const refused = client.batch([good, { op: 'set', path: 'b', data: 'text' }])
+    await expect(refused).rejects.toMatchObject({ refusal: { item: 1 } })
     await expect(client.batch(Array<typeof good>(1001).fill(good))).rejects.toThrow('1000')
     expect(await client.batch([])).toEqual([])
     expect(store.seq).toBe(0)
@@ -64,6 +67,15 @@ test('a batch shows at once without a connection, also after a restart, and is d
   line.mend()
   await expect.poll(() => state.list('moves/*')).toMatchObject([{ data: -1 }])
   expect(await state.list('sales/*')).toMatchObject([{ data: 12 }])
+})
+
+test("a batch's refused write is told by its field, or by the message of an older node", () => {
+  const errors = [
+    { message: 'no', item: 0 },
+    { message: 'write 3 of the batch: no' },
+    { message: 'no' },
+  ]
+  expect(errors.map(failedItemIn)).toEqual([0, 3, undefined])
 })
 
 const place = `"outbox":"${'a'.repeat(32)}","after":0`

@@ -1,7 +1,7 @@
 import { ClientError, clientError, type Refusal } from '../error.ts'
 
-export function refusalOf({ code, status, message }: ClientError): Refusal {
-  return { code, status, message }
+export function refusalOf({ code, status, message, refusal: { item } }: ClientError): Refusal {
+  return { code, status, message, ...(item !== undefined && { item }) }
 }
 
 /** The error of a transaction on a storage that has passed to another token. The transaction has changed nothing. */

@@ -7,6 +7,7 @@ import type { NodePosition } from '../../core/device-copies.ts'
 import type { Env } from '../../core/env.ts'
 import { messageOf, type SkerryError, skerryError } from '../../core/errors.ts'
 import { turnEnd } from '../../runtime/event-loop.ts'
+import { BatchError } from '../../state/writes/batch.ts'
 import { CommitError } from '../../state/writes/commitment.ts'
 import { optionsIn } from '../../core/query/parse.ts'
 import { patternOf } from '../../core/query/target.ts'
@@ -485,6 +486,8 @@ class LiveSocket {
 
 function errorJson(failure: SkerryError): string {
   const { code, status, message } = failure
+  if (failure instanceof BatchError)
+    return JSON.stringify({ code, status, message, item: failure.item })
   if (!(failure instanceof CommitError)) return JSON.stringify({ code, status, message })
   const { committed, missing, results } = failure
   const paths = results.flatMap((result) => ('entry' in result ? result.entry.path : []))

@@ -8,7 +8,7 @@ import { isGlob } from '../../core/path.ts'
 import type { Doubt } from '../../core/strictness.ts'
 import { MAX_BASE_CHARACTERS } from '../../core/write-base.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
-import { MAX_BATCH_WRITES } from './batch.ts'
+import { BatchError, MAX_BATCH_WRITES } from './batch.ts'
 import { assertHonoured, assertNoSearch } from './narrowing.ts'
 
 /** Matches the id of an offline client: 128 secret bits, in hex. */
@@ -199,7 +199,13 @@ export function resultsJson(
     if (result === 'partly-known') return { outcome: 'known', partly: true }
     if (!(result instanceof SkerryError)) return { outcome: result }
     const { code, status, message } = result
-    return { error: { code, status, message }, ...(result instanceof WaitingError && result.parts) }
+    const error = {
+      code,
+      status,
+      message,
+      ...(result instanceof BatchError && { item: result.item }),
+    }
+    return { error, ...(result instanceof WaitingError && result.parts) }
   })
   if (!reports?.size) return JSON.stringify(answers)
   const texts = answers.map((answer, at) => {

@@ -1,3 +1,4 @@
+import { failedItemIn, withoutBatchPrefix } from '../../../core/error-reasons.ts'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../../core/json.ts'
 import type { Validation } from '../../../features/transfer/comparison.ts'
@@ -37,11 +38,10 @@ export class Validator {
         throw skerryError('ANSWER_INVALID', 'it does not check each record')
       } catch (error) {
         if (!(error instanceof SkerryError)) throw error
-        const [, item, why] = /write (\d+) of the batch: (.*)/s.exec(error.message) ?? []
-        const write = rest[Number(item)]
+        const write = rest[failedItemIn(error) ?? -1]
         if (write === undefined || error.code.endsWith('_TOO_HEAVY')) throw error
         if (error.code !== 'SKERRY_VALUE_TAKEN' || !this.#hasFreedValue(write))
-          throw new Refusal(error, this.#file, write.line, why!)
+          throw new Refusal(error, this.#file, write.line, withoutBatchPrefix(error.message))
         rest = rest.filter((each) => each !== write)
       }
     }

@@ -1,3 +1,4 @@
+import { failedItemIn } from '../../../core/error-reasons.ts'
 import { MAX_REPORT_TEXT, type RefusalReport } from '../../../core/refusal-report.ts'
 import type { Hello } from '../../connection.ts'
 import { clientError } from '../../error.ts'
@@ -137,11 +138,11 @@ function reportOf(refused: Outbox['refused'], deviceIds: readonly string[]): Ref
   const [oldest] = refused
   if (oldest === undefined) return { count: 0, path: '', code: '', deviceIds }
   const { write, error } = oldest
-  // Only the message tells which write of a batch was refused.
-  const item = Number(/^write (\d+) of the batch/.exec(error.message)?.[1])
   const parts = partsOf(write)
   const { kind, path } =
-    parts[item] ?? parts.find(({ path }) => error.message.includes(`'${path}'`)) ?? write
+    parts[failedItemIn(error) ?? -1] ??
+    parts.find(({ path }) => error.message.includes(`'${path}'`)) ??
+    write
   return {
     count: refused.length,
     path: path.slice(0, MAX_REPORT_TEXT),
