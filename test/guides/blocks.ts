@@ -46,7 +46,7 @@ export const RUN_ELSEWHERE = [
   ['docs/sync.md', 'skerry withheld', 'test/cli/fleet.long.test.ts'],
   ['docs/operate/backup.md', 'recover --devices', 'test/server/recovery/recovery.long.test.ts'],
   ['docs/operate/backup.md', 'recover --from', 'test/cli/recover.test.ts'],
-  ['docs/operate/backup.md', '--encrypt-to', 'test/cli/encrypted-backup.test.ts'],
+  ['docs/operate/backup.md', '--encrypt-to', 'test/cli/age.long.test.ts'],
   ['docs/operate.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
   ['docs/operate/regions.md', 'CREATE USER', 'test/features/postgres/deployment.long.test.ts'],
   ['docs/operate/proxies.md', '/state/', 'test/server/proxy.test.ts'],
