@@ -57,7 +57,7 @@ export interface ClientWrite extends Pick<Delivery, 'place' | 'setBack' | 'step'
     readonly created: bigint
     readonly over: bigint | undefined
     /** True if the data is a device's own input, which the write filter may change. */
-    readonly isRaw: boolean
+    readonly isRaw?: boolean
   }
   /** True to have an addition to a missing entry wait on the client. */
   needsEntry?: boolean
