@@ -30,14 +30,16 @@ export class Journal {
   readonly #world: World
   readonly #shop: Shop
 
-  constructor(world: World, shop: Shop) {
+  /** @param isShared true if users deliver each other's writes */
+  constructor(world: World, shop: Shop, isShared: boolean) {
     this.#world = world
     this.#shop = shop
     shop.onDelivery = (user, path) => {
       const write = this.writes.find((each) => each.path === path)
       if (write === undefined) return
       write.isSent = true
-      if (write.user !== user) world.fail('author', `${user} delivers ${path} of ${write.user}`)
+      if (write.user !== user && !isShared)
+        world.fail('author', `${user} delivers ${path} of ${write.user}`)
       const overtaken = write.follows.find(isWaiting)
       if (overtaken) world.fail('order', `${path} overtakes ${overtaken.path}`)
     }

@@ -39,6 +39,11 @@ class RotatingTokens {
   readonly #databases: Databases
   readonly #tabs: Tab[] = []
   readonly #tokens: string[] = []
+  /** The option `device`, with which any user delivers and may erase the work of all. */
+  readonly #isShared: boolean
+  readonly #key: Uint8Array | undefined
+  /** The users whose unsent files an unfinished erase may have left without their bytes. */
+  readonly #halfErased = new Set<string>()
   /** Counts the erases and the changes of the quota. Across either, the device may forget whose a token is. */
   #upsets = 0
 
@@ -46,13 +51,16 @@ class RotatingTokens {
     const { random } = (this.#world = world)
     this.#cluster = new Cluster(world, { topology: 'star', size: 1 })
     this.#shop = new Shop(this.#cluster.nodes[0]!)
-    this.#journal = new Journal(world, this.#shop)
+    this.#isShared = random.chance(0.3)
+    this.#key = random.chance(0.25) ? new Uint8Array(32).fill(1) : undefined
+    this.#journal = new Journal(world, this.#shop, this.#isShared)
     this.#databases = new Databases(world, Infinity)
     this.#browser = new Browser(world)
     this.#browser.messageLoss = random.pick([0, 0.5, 1])
     this.#browser.hasLocks = random.chance(0.75)
     this.#browser.clock.step(random.pick([0, 0, -5000, 5000, -HOUR_MS, HOUR_MS]))
     world.note(`locks: ${this.#browser.hasLocks}, lost messages: ${this.#browser.messageLoss}`)
+    world.note(`device: ${this.#isShared}, encrypted: ${this.#key !== undefined}`)
   }
 
   async play(): Promise<void> {
@@ -64,7 +72,8 @@ class RotatingTokens {
     ])
     for (const user of CASHIERS) void node.state!.set(`notes/${user}/pay`, `"secret of ${user}"`)
     for (let step = 0; step < STEPS; step++) {
-      await this.#step(world.random.below(PLACES))
+      // With `device`, a tab would take over the writes that another is counting. The scenario `tills` has such tabs.
+      await this.#step(this.#isShared ? 0 : world.random.below(PLACES))
       await world.run(world.random.within([0, world.random.pick([10, 200, 600, 3000])]))
     }
     await this.#deliverAll()
@@ -103,7 +112,7 @@ class RotatingTokens {
   }
 
   #open(place: number, token: string): Tab {
-    const world = this.#world
+    const [world, key] = [this.#world, this.#key]
     if (this.#tabs[place]) this.#kill(this.#tabs[place])
     const process = new Process(world, `tab ${place}`)
     const network = new TabNetwork(world, process, this.#shop)
@@ -112,7 +121,8 @@ class RotatingTokens {
     const client = new Client(
       'shop:8800',
       {
-        ...{ offline: 'till', strict: true, token: () => state.token },
+        ...{ offline: 'till', strict: true, device: this.#isShared, token: () => state.token },
+        ...(key && { encryption: { key: () => key } }),
         WebSocket: network.WebSocket,
         storage: (name) => this.#databases.open(name, process),
       },
@@ -196,20 +206,23 @@ class RotatingTokens {
 
   /** An erase that succeeds leaves no write of its user. That it spares all others shows in the end. */
   async #erase(tab: Tab, unsent: boolean): Promise<void> {
-    const [world, journal, user] = [this.#world, this.#journal, userOf(tab.token)]
+    const [world, journal, user] = [this.#world, this.#journal, userOf(tab.token)!]
+    const affected = this.#isShared ? CASHIERS : [user]
     world.note(`${tab.process.name} erases, with unsent: ${unsent}`)
     const owned = journal.ownedBy(tab.token).filter(({ answer }) => answer === 'accepted')
     const forget = (): void => {
       this.#upsets++
       for (const token of this.#tokens)
         if (userOf(token) === user) journal.namedTokens.delete(token)
-      for (const write of journal.writes) if (write.user === user) write.mayBeErased ||= unsent
+      for (const write of journal.writes)
+        if (affected.includes(write.user)) write.mayBeErased ||= unsent
     }
     forget()
     if (world.random.chance(0.2)) this.#killSoon(tab)
     const erasing = unlessRefused(tab.client.erase({ unsent }).then(() => true))
     const isErased = await this.#finish(tab, erasing)
     forget()
+    if (unsent && !isErased) for (const each of affected) this.#halfErased.add(each)
     this.#kill(tab)
     const rows = this.#databases.rows.join()
     const left = isErased && owned.find(({ path }) => rows.includes(`"${path}"`))
@@ -237,12 +250,13 @@ class RotatingTokens {
     const tab = this.#open(0, token)
     const { sync } = tab.client
     await this.#finish(tab, sync.caughtUp())
-    // A killed erase may leave the row of a file without its bytes. The journal notices if a sale needed that file.
     const isDamaged = () => sync.state.files.error?.code === 'SKERRY_FILE_DAMAGED'
     while (
       await this.#world.runUntil(() => sync.state.files.unsent === 0 || isDamaged(), CALL_MS)
     ) {
       if (sync.state.files.unsent === 0) break
+      if (!this.#halfErased.has(userOf(token)!))
+        this.#world.fail('photos', `an unsent file of ${token} has lost its bytes`)
       await this.#finish(tab, sync.dismiss('**', 'files'))
     }
     return tab
