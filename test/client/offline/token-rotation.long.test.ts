@@ -1,9 +1,18 @@
 /** New opaque tokens, combined with other tabs, other users, full devices and erasing. */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Storages } from '../../../src/client/offline/session/storages.ts'
+import { system } from '../../../src/client/system.ts'
 import { runningNode } from '../../server/running.ts'
 import { lineTo, tablet } from './tablet.ts'
-import { as, interrupted, rotated, sharedByTabs, stalling, unaware } from './rotation.ts'
+import {
+  as,
+  interrupted,
+  knownDevice,
+  rotated,
+  sharedByTabs,
+  stalling,
+  unaware,
+} from './rotation.ts'
 
 test("a write of a token that a node has seen is delivered under its user's next token, and no other", async () => {
   const { node, quota, device } = await interrupted()
@@ -289,4 +298,42 @@ test('caughtUp() moves in the late write and list of another tab', async () => {
   await tab.sync.keep('mine', ['sales/*'])
   await other.sync.caughtUp()
   expect([arrived, other.sync.state.kept]).toMatchObject([['sales/1', 'sales/2'], { mine: {} }])
+})
+
+test("a tab that erases before it hears of a move erases its user's storage, not the next user's", async () => {
+  const { node, quota, device, storage, tab } = await unaware()
+  await (await device.start(undefined, { ...as('bob'), storage })).set('sales/2', 1)
+  await tab.erase({ unsent: true })
+  await device.visit(node, { ...as('bob'), storage })
+  expect((await node.state.list('sales/*')).length).toBe(2)
+  expect(quota.rows.filter((row) => row.includes('hada'))).toEqual([])
+})
+
+test('writes of two tokens with the same timestamp both arrive', async () => {
+  const { node, device, arrived } = await knownDevice()
+  const clock = vi.spyOn(system, 'nowMs').mockReturnValue(Date.now())
+  onTestFinished(() => clock.mockRestore())
+  await (await device.start(undefined, as('ada', 2))).set('sales/2', 1)
+  await (await device.start(undefined, as('ada'))).set('sales/1', 1)
+  clock.mockRestore()
+  await device.visit(node, as('ada', 2))
+  // Of two equal timestamps, that in the user's own storage goes first.
+  expect(arrived).toEqual(['sales/1', 'sales/2'])
+})
+
+test("close() counts another tab's late write", async () => {
+  const { tab, other } = await unaware()
+  await tab.set('sales/2', 1)
+  expect(await other.close()).toBe(1)
+})
+
+test('a device without room for its map counts and delivers the write of a new token', async () => {
+  const { node, quota, device, arrived } = await rotated('sales/1')
+  quota.bytes = 0
+  const { held, WebSocket } = stalling()
+  const { sync } = await device.start(node, { ...as('ada', 2), WebSocket })
+  await expect.poll(() => held).toHaveLength(1)
+  expect(sync.state.pending).toBe(1)
+  held[0]!()
+  await expect.poll(() => [arrived, sync.state.pending]).toEqual([['sales/1'], 0])
 })

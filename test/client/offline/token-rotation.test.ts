@@ -127,16 +127,7 @@ test('a new token leaves a storage that another tab has just reused', async () =
   expect((await node.state.list('sales/*')).length).toBe(2)
 })
 
-test("a tab that erases before it hears of a move erases its user's storage, not the next user's", async () => {
-  const { node, quota, device, storage, tab } = await unaware()
-  await (await device.start(undefined, { ...as('bob'), storage })).set('sales/2', 1)
-  await tab.erase({ unsent: true })
-  await device.visit(node, { ...as('bob'), storage })
-  expect((await node.state.list('sales/*')).length).toBe(2)
-  expect(quota.rows.filter((row) => row.includes('hada'))).toEqual([])
-})
-
-test.for([0, -3_600_000, 3_600_000])(
+test.for([-3_600_000, 3_600_000])(
   'writes keep their order across a new token, with a clock that is %i ms off',
   async (offMs) => {
     const clock = vi.spyOn(system, 'nowMs').mockImplementation(() => Date.now() + offMs)
@@ -172,29 +163,6 @@ test('a write that a full device can not move is counted, and any tab delivers i
   await expect.poll(() => arrived).toEqual(['sales/1', 'sales/2', 'sales/3'])
 })
 
-test('a device without room for its map counts and delivers the write of a new token', async () => {
-  const { node, quota, device, arrived } = await rotated('sales/1')
-  quota.bytes = 0
-  const { held, WebSocket } = stalling()
-  const { sync } = await device.start(node, { ...as('ada', 2), WebSocket })
-  await expect.poll(() => held).toHaveLength(1)
-  expect(sync.state.pending).toBe(1)
-  held[0]!()
-  await expect.poll(() => [arrived, sync.state.pending]).toEqual([['sales/1'], 0])
-})
-
-test('writes of two tokens with the same timestamp both arrive', async () => {
-  const { node, device, arrived } = await knownDevice()
-  const clock = vi.spyOn(system, 'nowMs').mockReturnValue(Date.now())
-  onTestFinished(() => clock.mockRestore())
-  await (await device.start(undefined, as('ada', 2))).set('sales/2', 1)
-  await (await device.start(undefined, as('ada'))).set('sales/1', 1)
-  clock.mockRestore()
-  await device.visit(node, as('ada', 2))
-  // Of two equal timestamps, that in the user's own storage goes first.
-  expect(arrived).toEqual(['sales/1', 'sales/2'])
-})
-
 test("a tab whose storage has passed to the next user repeats its calls in order in its user's own", async () => {
   const { node, device, storage, tab, arrived } = await unaware()
   const bob = await device.start(undefined, { ...as('bob'), storage })
@@ -213,12 +181,6 @@ test("a tab whose storage has passed to the next user repeats its calls in order
   expect(arrived).toEqual(['sales/1', 'sales/2', 'sales/3', 'sales/4'])
 })
 
-test("close() counts another tab's late write", async () => {
-  const { tab, other } = await unaware()
-  await tab.set('sales/2', 1)
-  expect(await other.close()).toBe(1)
-})
-
 test("a repeated write does not pass to the tab's next user", async () => {
   let { token } = as('ada', 2)
   const { node, device, storage, tab, arrived } = await unaware(() => token)
@@ -228,4 +190,39 @@ test("a repeated write does not pass to the tab's next user", async () => {
   await Promise.allSettled([written, tab.refreshUser()])
   await device.visit(node, { ...as('bob'), storage })
   expect(arrived).toEqual(['sales/1'])
+})
+
+test("a device that a new token's files have filled counts and sends them", async () => {
+  const { node, quota, device } = await knownDevice()
+  const offline = await device.start(undefined, as('ada', 2))
+  const texts = ['a', 'b', 'c'].map((letter) => letter.repeat(20_000))
+  const photos = await Promise.all(texts.map((text) => offline.files.put(new Blob([text]))))
+  await offline.set('sales/1', { photos })
+  await offline.close()
+  quota.bytes = quota.used
+  const { held, WebSocket } = stalling()
+  const { sync } = await device.start(node, { ...as('ada', 2), WebSocket })
+  await expect.poll(() => held).toHaveLength(1)
+  expect(sync.state.files).toMatchObject({ unsent: 3, unsentBytes: 60_000 })
+  held[0]!()
+  await sync.caughtUp()
+  await expect.poll(() => sync.state.files.unsent).toBe(0)
+  const { files } = await tablet().visit(node, as('bob'))
+  for (const [at, photo] of photos.entries())
+    expect(await (await files.get('sales/1', photo)).text()).toBe(texts[at])
+})
+
+test('an unmoved file stays unsent while its write is refused', async () => {
+  const { node, quota, device } = await rotated('refunds/1')
+  const offline = await device.start(undefined, as('ada', 2))
+  for (const path of ['refunds/2', 'sales/1'])
+    await offline.set(path, { photo: await offline.files.put(new Blob([path])) })
+  await offline.close()
+  quota.bytes = quota.used + 10_000
+  const { sync } = await device.start(node, as('ada', 2))
+  await expect(sync.caughtUp()).rejects.toMatchObject({ code: 'SKERRY_STORAGE_FAILED' })
+  await expect.poll(() => sync.state.lastError?.code).toBe('SKERRY_STORAGE_FAILED')
+  expect(quota.rows.filter((row) => row.includes('"isUnsent":true'))).toEqual([
+    expect.stringContaining('refunds/2'),
+  ])
 })

@@ -46,6 +46,16 @@ interface FilesHost extends OfflineHost {
   readonly tellTabs: () => void
   readonly isLoadingReferences: () => boolean
   readonly quota: Quota
+  /** Moves the work of the user's temporary storages here, and sets {@link DeviceFiles.unmoved}. */
+  readonly moveReserved: () => Promise<unknown>
+}
+
+/** An unsent file in one of the user's temporary storages. */
+export interface UnmovedFile {
+  readonly store: FileStore
+  readonly row: FileRow
+  /** True if a pending or refused write of that storage refers to it. */
+  readonly isAhead: boolean
 }
 
 function hashOf({ reference }: ClaimRow): string {
@@ -65,6 +75,8 @@ function isToSend(row: FileRow): boolean {
 /** Sends a device's files, fetches those of its synced entries, and removes the rest. */
 export class DeviceFiles implements LocalFiles {
   readonly store: FileStore
+  /** The files that could not be moved here. They are counted, and sent from where they are. */
+  unmoved: readonly UnmovedFile[] = []
   readonly #table: EntryTable
   readonly #host: FilesHost
   readonly #lists: KeptLists
@@ -264,11 +276,13 @@ export class DeviceFiles implements LocalFiles {
    * Removes the unsent files that a node has refused for good, if all their paths are chosen, and the chosen claims.
    */
   async dismiss(pattern: string): Promise<void> {
-    for (const row of this.#unsent) {
+    const own = this.#unsent.map((row) => ({ store: this.store, row }))
+    for (const { store, row } of [...own, ...this.unmoved]) {
       const isRefused = this.#refused.has(row.file.$file)
       if (isRefused && areCovered(row.paths.length > 0 ? row.paths : ['**'], [pattern]))
-        await this.store.remove(row)
+        await store.remove(row)
     }
+    if (this.unmoved.length > 0) await this.#host.moveReserved()
     if (!this.#isUsed) return
     const claims = await this.store.deliveredClaims()
     await this.store.removeClaims(claims.filter(({ path }) => areCovered([path], [pattern])))
@@ -352,6 +366,7 @@ export class DeviceFiles implements LocalFiles {
     await this.#remove(await this.#survey())
     for (const { file } of this.#unsent)
       await this.#try(file.$file, (transport) => this.#send(transport, file.$file))
+    await this.#sendUnmoved()
     await this.#checkClaims()
     for (const [path, file] of this.#missing.values()) {
       if (!this.#fits(file)) continue
@@ -376,6 +391,20 @@ export class DeviceFiles implements LocalFiles {
       this.#isDue ||= spare.length > 0
     }
     if (this.#failures.size === 0) this.#retries = 0
+  }
+
+  /** These files may be what fills the device. Once a node has one, the move can evict it. */
+  async #sendUnmoved(): Promise<void> {
+    for (const { store, row, isAhead } of this.unmoved) {
+      const hash = row.file.$file
+      // Only the move gives a file the paths at which this storage refers to it.
+      const references = [...this.#claims, ...this.#written.values(), ...this.#sending]
+      if (isAhead || references.some((each) => hashOf(each) === hash)) continue
+      if (!(await this.#try(hash, (transport) => this.#send(transport, hash, store)))) continue
+      // That renews the list, and wakes this for the next file.
+      await this.#host.moveReserved()
+      return
+    }
   }
 
   async #remove(rows: readonly FileRow[]): Promise<void> {
@@ -457,8 +486,8 @@ export class DeviceFiles implements LocalFiles {
   }
 
   /** Sends a file at once, but counts it as delivered only after its writes. */
-  async #send(transport: FileTransport, hash: string): Promise<void> {
-    const row = await this.store.row(hash)
+  async #send(transport: FileTransport, hash: string, store = this.store): Promise<void> {
+    const row = await store.row(hash)
     const isAhead = [...this.#written.values(), ...this.#sending].some(
       (each) => hashOf(each) === hash,
     )
@@ -477,7 +506,7 @@ export class DeviceFiles implements LocalFiles {
         // Without paths, the node attaches the file only where this user has added the reference.
         paths: isCopied(row) ? [] : paths,
         progressed,
-        read: (start, end) => this.store.read(row, start, end),
+        read: (start, end) => store.read(row, start, end),
       })
       .catch((error: ClientError) => {
         // A reader offers the fetched files of recovered entries, of which the node takes only those that it awaits.
@@ -486,7 +515,7 @@ export class DeviceFiles implements LocalFiles {
       })
     this.#sentAhead[isAhead ? 'add' : 'delete'](hash)
     if (isAhead) return progressed(row.file.size)
-    await this.store.update([hash], (now) => {
+    await store.update([hash], (now) => {
       const left = now.paths.filter(
         (path) => !tried.includes(path) || this.#written.has(claimKey(hash, path)),
       )
@@ -536,7 +565,7 @@ export class DeviceFiles implements LocalFiles {
 
   /** Records which files are unsent or missing, and returns the rows that no synced entry refers to. */
   #take(rows: readonly FileRow[]): FileRow[] {
-    this.#isUsed ||= rows.length + this.#claims.length + this.#kept.size > 0
+    this.#isUsed ||= rows.length + this.#claims.length + this.#kept.size + this.unmoved.length > 0
     this.#storedBytes = rows.reduce((sum, { file }) => sum + file.size, 0)
     this.#unsent = rows.filter(isToSend).sort((a, b) => a.atMs - b.atMs)
     this.#mayMissMore = this.#host.isLoadingReferences()
@@ -567,7 +596,8 @@ export class DeviceFiles implements LocalFiles {
     const { status, changed, tellTabs, quota } = this.#host
     const lacksRoom = [...this.#missing.values()].some(([, file]) => !this.#fits(file))
     quota.report('files', lacksRoom)
-    const hashes = this.#unsent.map(({ file }) => file.$file)
+    const unsent = [...this.#unsent, ...this.unmoved.map(({ row }) => row)]
+    const hashes = unsent.map(({ file }) => file.$file)
     const waiting = ['', ...hashes, ...this.#claims.map(({ key }) => key), ...this.#missing.keys()]
     const unattached = this.#claims.flatMap(({ key, path }) =>
       this.#unattached.has(key) ? path : [],
@@ -575,7 +605,7 @@ export class DeviceFiles implements LocalFiles {
     const files: FileProgress = {
       unsent: new Set([...hashes, ...this.#claims.map(hashOf)]).size,
       ...(unattached.length > 0 && { unattached: [...new Set(unattached)] }),
-      unsentBytes: this.#unsent.reduce(
+      unsentBytes: unsent.reduce(
         (sum, { file }) => sum + file.size - (this.#received.get(file.$file) ?? 0),
         0,
       ),

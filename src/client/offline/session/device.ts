@@ -18,7 +18,7 @@ import { eraseAllUsers } from './bare-databases.ts'
 import type { EncryptedDatabases } from './encrypted-databases.ts'
 import { Eraser } from './erase.ts'
 import { inheritedClock } from './inherited-clock.ts'
-import { moveReserved } from './reserved-work.ts'
+import { hasLeftUnlisted, moveReserved } from './reserved-work.ts'
 import {
   authorOf,
   isOfDevice,
@@ -296,9 +296,8 @@ export class Device implements Users {
       while (lasts() && outbox.pending > 0) await changed()
       await sync?.started
       if (!lasts()) return false
-      // The sync state lists neither the refused writes nor the files that stay behind.
       if (move?.failure) move = await session.moveReserved()
-      if (move?.failure) throw storageError(move.failure)
+      if (move && hasLeftUnlisted(move)) throw storageError(move.failure)
       await session.rereadLists()
       await replica.refresh()
       while (lasts() && !replica.isCaughtUp()) await changed()

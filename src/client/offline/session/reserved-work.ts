@@ -1,7 +1,9 @@
 import { isFull, isReused } from '../error.ts'
+import type { UnmovedFile } from '../files/device-files.ts'
 import type { OfflineHost } from '../host.ts'
 import { tellTabs } from '../outbox/outbox.ts'
-import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { type Outgoing, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { queuedClaims } from '../outbox/references.ts'
 import type { Queue } from '../outbox/sender.ts'
 import { isOfDevice, ownerOf, reservedFor } from './storage-map.ts'
 import type { Storages } from './storages.ts'
@@ -16,6 +18,8 @@ export interface Move {
   hasChanged: boolean
   /** The temporary storages that still have unsent work, for lack of room or after a clash of timestamps. */
   readonly unmoved: Queue[]
+  /** The unsent files of those storages. */
+  readonly files: UnmovedFile[]
   /** The error for which something stays behind. */
   failure?: unknown
 }
@@ -27,7 +31,7 @@ export async function moveReserved(
   into: UserStorage,
   how: Pick<Takeover, 'withStep'>,
 ): Promise<Move> {
-  const move: Move = { hasChanged: false, unmoved: [] }
+  const move: Move = { hasChanged: false, unmoved: [], files: [] }
   const moveFrom = async (from: UserStorage): Promise<void> => {
     // In this order, a reuse by a tab without the lock either shows in the map, or fails the transactions below.
     await from.storage.open()
@@ -47,7 +51,13 @@ export async function moveReserved(
       if (!isReused(error)) move.failure ??= error
     }
     if ((await from.storage.read(WRITE_TABLES, unsentIn)) === 0) return
-    move.unmoved.push({ store: from.writes, outgoing: await from.writes.outgoing() })
+    // In this order, the check of the client record covers the rows too.
+    const rows = await from.files.rows()
+    const outgoing = await from.writes.outgoing()
+    const queued = queuedFiles(outgoing)
+    move.unmoved.push({ store: from.writes, outgoing })
+    for (const row of rows.filter(({ isUnsent }) => isUnsent))
+      move.files.push({ store: from.files, row, isAhead: queued.has(row.file.$file) })
   }
   await storages.saveNamedTokens()
   for (const name of reservedFor(await storages.readMap(), into.name)) {
@@ -60,4 +70,15 @@ export async function moveReserved(
     }
   }
   return move
+}
+
+/** True if a move has failed for anything but files, which the sync state counts. Ask once no write is pending. */
+export function hasLeftUnlisted({ failure, unmoved, files }: Move): boolean {
+  const hasRefused = unmoved.some(({ outgoing }) => outgoing.refused.length > 0)
+  return failure !== undefined && (hasRefused || files.length === 0)
+}
+
+function queuedFiles({ writes, refused }: Outgoing): Set<string> {
+  const claims = queuedClaims([...writes, ...refused.map(({ write }) => write)])
+  return new Set(Array.from(claims.values(), ({ reference }) => reference.$file))
 }

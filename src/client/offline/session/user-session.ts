@@ -84,6 +84,7 @@ export class UserSession {
       ...named,
       lists: this.replica.lists,
       tellTabs: () => this.outbox.tellTabs(),
+      moveReserved: () => this.moveReserved(),
       isLoadingReferences: () => this.replica.isLoadingReferences,
     })
     stored.writes.isKnown = this.files.isKnown
@@ -179,10 +180,14 @@ export class UserSession {
   #move(): Promise<Move | undefined> {
     return this.#movesInOrder(async () => {
       const move = this.isClosed ? undefined : await this.#host.move?.()
-      if (move) this.outbox.unmoved = move.unmoved
-      // Pending writes are delivered from where they are, which makes room.
-      const isStuck = move?.unmoved.every(({ outgoing }) => outgoing.writes.length === 0)
-      if (move?.failure && isStuck) this.#host.failed(move.failure)
+      if (move === undefined) return undefined
+      this.outbox.unmoved = move.unmoved
+      this.files.unmoved = move.files
+      // Pending writes and their files are delivered from where they are, which makes room.
+      const isStuck =
+        move.unmoved.every(({ outgoing }) => outgoing.writes.length === 0) &&
+        move.files.every(({ isAhead }) => isAhead)
+      if (move.failure && isStuck) this.#host.failed(move.failure)
       return move
     })
   }
