@@ -3,6 +3,7 @@ import { sleep } from '../../src/core/sleep.ts'
 import { keyAt, wallMs } from '../../src/events/log/key.ts'
 import { Records } from '../../src/events/log/records.ts'
 import { RECENT_KEYS, WriteMarks } from '../../src/events/log/write-marks.ts'
+import type { BatchHandler } from '../../src/events/reading/consumer.ts'
 import { LONG_LEASE_MS } from '../cluster/leases.ts'
 import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
 import { until } from '../support/redis-server.ts'
@@ -116,4 +117,31 @@ test('a poll over HTTP gets an old key that only a peer has', async () => {
     await until(() => handled.length === hours)
   }
   expect(handled).toEqual([1, 2, 3])
+})
+
+test.for([
+  { batchSize: 1, crashAt: 1, repeated: [1] },
+  { batchSize: 1, crashAt: 3, repeated: [3] },
+  { batchSize: 2, crashAt: 3, repeated: [1, 3] },
+  { batchSize: 2, crashAt: 5, repeated: [5, 'recent'] },
+])('the interrupted call with $repeated is the first after a restart', async (given) => {
+  const { batchSize, crashAt, repeated } = given
+  const { site, consumer, old } = await caughtUp()
+  await consumer.close()
+  const interrupt: BatchHandler = (events) => {
+    if (events.some(({ event }) => event === crashAt)) throw new Error('not saved')
+  }
+  site.at('a1').on('error', vi.fn()).consumeBatches('c', interrupt, { batchSize })
+  await site.env.advance(1000)
+  for (const n of [1, 3, 5]) await site.at('a2').put(old(n), n)
+  await site.at('a2').put(site.nextKey(), 'recent')
+  await site.env.advance(1000)
+  const restarted = await site.start('a1')
+  for (const n of [0, 2, 6]) await site.at('a2').put(old(n), n)
+  await site.at('a2').put(site.nextKey(), 'new')
+  const calls: unknown[][] = []
+  restarted.consumeBatches('c', (all) => calls.push(all.map(({ event }) => event)), { batchSize })
+  await site.env.advance(1000)
+  expect(calls[0]).toEqual(repeated)
+  expect(calls.flat()).toEqual([...new Set([...calls.flat(), 0, 2, 5, 6, 'recent', 'new'])])
 })

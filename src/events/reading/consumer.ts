@@ -70,6 +70,12 @@ export interface ConsumerHost {
   runInBackground(work: () => Promise<unknown>): void
 }
 
+interface Batch {
+  readonly events: readonly StoredText[]
+  /** The likely keys of the next batch. */
+  readonly next: readonly string[]
+}
+
 const POLL_MS = 1_000
 /** Overlap between consecutive polls of a node that can't tell which events are new, and after a restart. */
 const OVERLAP_MS = 10_000
@@ -221,6 +227,8 @@ export class Consumer {
     const nowMs = wallMs(this.#host.env)
     // An empty poll takes the marks first, so that the next one has each event that arrives during the scans.
     await this.#handleAll({ from: position, to: position }, this.#poll)
+    // A handler may remember only its last key, so no other event must come before the repeat of a crash.
+    for await (const batch of this.#batches(this.#readPending())) await this.#handle(batch)
     // A key from a fast clock says nothing about how far the consumer had come.
     const newest = await this.#progress.newestBelow(keyAt(nowMs + OVERLAP_MS))
     const newestMs = keyTimeMs(newest ?? '')
@@ -231,6 +239,11 @@ export class Consumer {
     await this.#handleAll({ from: from > position ? from : position })
     this.#polled(nowMs)
     this.#hasResumed = true
+  }
+
+  /** Reads key by key, since days of handled events may lie between those of one batch. */
+  async *#readPending(): AsyncGenerator<readonly StoredText[], void> {
+    for (const key of this.#progress.pending) yield* this.#host.scan({ from: key, to: `${key}0` })
   }
 
   /** Handles the events that the nodes have stored since the last poll, whatever the age of their keys. */
@@ -290,7 +303,8 @@ export class Consumer {
       await this.#pollIfDue()
       const late = keys.filter((key) => !this.#progress.has(key))
       if (late.length === 0) return true
-      for await (const batch of this.#batches({ from: late[0], to: `${late.at(-1)}0` })) {
+      const pages = this.#host.scan({ from: late[0], to: `${late.at(-1)}0` })
+      for await (const batch of this.#batches(pages)) {
         await this.#handle(batch)
         await this.#pollIfDue()
       }
@@ -313,28 +327,29 @@ export class Consumer {
   }
 
   async #handleAll(range: ScanOptions, poll?: Poll): Promise<void> {
-    for await (const batch of this.#batches(range, poll)) await this.#handle(batch)
+    for await (const batch of this.#batches(this.#host.scan(range, poll))) await this.#handle(batch)
   }
 
-  /** Yields the unhandled events of a range. Each batch is chosen only once the one before it is done. */
-  async *#batches(range: ScanOptions, poll?: Poll): AsyncGenerator<readonly StoredText[], void> {
+  /** Yields the unhandled events of a scan. Each batch is chosen only once the one before it is done. */
+  async *#batches(pages: AsyncIterable<readonly StoredText[]>): AsyncGenerator<Batch, void> {
     const { batchSize = BATCH_SIZE } = this.#options
     const batch: StoredText[] = []
     let characters = 0
-    for await (const page of this.#host.scan(range, poll)) {
-      for (const event of page) {
+    for await (const page of pages) {
+      for (const [at, event] of page.entries()) {
         if (this.#isClosed) return
         if (this.#progress.has(event.key)) continue
         characters += event.text.length
         if (batch.push(event) < batchSize && characters < MAX_BATCH_CHARACTERS) continue
-        yield batch.splice(0)
+        const next = page.slice(at + 1, at + 1 + batchSize).map(({ key }) => key)
+        yield { events: batch.splice(0), next }
         characters = 0
       }
     }
-    if (batch.length > 0) yield batch
+    if (batch.length > 0) yield { events: batch, next: [] }
   }
 
-  async #handle(batch: readonly StoredText[]): Promise<void> {
+  async #handle({ events: batch, next }: Batch): Promise<void> {
     const { env } = this.#host
     const keys = batch.map(({ key }) => key)
     const first = keys[0]!
@@ -346,10 +361,12 @@ export class Consumer {
     let counted: RecordChange[] | undefined
     while (!this.#isClosed) {
       try {
+        await this.#progress.begin(keys)
+        if (this.#isClosed) break
         const events = batch.map(({ key, text }) => ({ key, event: JSON.parse(text) as unknown }))
         await this.#stop.callHandler(() => this.#handler(events))
         counted ??= keys.flatMap((key) => this.#unread.handled(key)).slice(-1)
-        await this.#progress.add(keys, counted)
+        await this.#progress.add(keys, counted, this.#isClosed ? [] : next)
         break
       } catch (error) {
         if (this.#stop.hasCaused(error)) break
@@ -428,14 +445,14 @@ export class Consumers {
   async forget(name: string): Promise<boolean> {
     this.#assertIdle(name)
     const { records } = this.#host
-    const { start, position, handled } = progressKeys(name)
+    const { start, position, handled, pending } = progressKeys(name)
     this.#forgetting.add(name)
     try {
       const hadProgress = (await namesWithProgress(records)).has(name)
       await this.#unreadOf(name).delete()
       for await (const page of records.pages(under(handled)))
         await records.write(page.map(([key]) => ({ key })))
-      await records.write([{ key: start }, { key: position }])
+      await records.write([{ key: start }, { key: position }, { key: pending }])
       this.stopped.delete(name)
       return hadProgress
     } finally {

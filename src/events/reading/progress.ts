@@ -60,11 +60,31 @@ export class Progress {
     return this.#records.get(this.#keys.handled + key) !== undefined
   }
 
-  /** Saves keys as handled, in one commit with `others`. */
-  async add(keys: readonly string[], others: readonly RecordChange[]): Promise<void> {
+  /** The keys of the batch that the handler has got, or is about to get. */
+  get pending(): string[] {
+    const keys = JSON.parse(this.#records.get(this.#keys.pending) ?? '[]') as string[]
+    // An earlier release moves the position, and leaves this record as it is.
+    return keys.filter((key) => key >= this.#position)
+  }
+
+  /** Saves the keys of a batch before it is handled, unless {@link add} has saved them already. */
+  async begin(keys: readonly string[]): Promise<void> {
+    const change = this.#pendingChange(keys)
+    if (this.#records.get(change.key) !== change.value) await this.#records.write([change])
+  }
+
+  /**
+   * Saves keys as handled, in one commit with `others`.
+   * @param next the likely keys of the next batch, which then needs no commit to begin
+   */
+  async add(
+    keys: readonly string[],
+    others: readonly RecordChange[],
+    next: readonly string[] = [],
+  ): Promise<void> {
     for (const key of keys) if (key >= (this.#newest ?? '')) this.#newest = key
     const changes = keys.map((key) => ({ key: this.#keys.handled + key, value: '' }))
-    await this.#records.write([...changes, ...others])
+    await this.#records.write([...changes, ...others, this.#pendingChange(next)])
   }
 
   /** Moves the position past the last handled key below `below`, and no further: an empty range may be a lost disk. */
@@ -76,6 +96,10 @@ export class Progress {
     if (last >= this.#position) await this.#moveTo(`${last}0`, [{ key: this.#keys.start }])
     for await (const page of this.#records.pages(range))
       await this.#records.write(page.map(([key]) => ({ key })))
+  }
+
+  #pendingChange(keys: readonly string[]): RecordChange {
+    return { key: this.#keys.pending, value: keys.length > 0 ? JSON.stringify(keys) : undefined }
   }
 
   #startAt(position: string): Promise<void> {

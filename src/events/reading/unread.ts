@@ -24,9 +24,16 @@ interface Saved {
 const PREFIX = 'unread/'
 
 /** The names of the records in which a consumer saves its progress. */
-export function progressKeys(name: string): Record<'start' | 'position' | 'handled', string> {
+export function progressKeys(
+  name: string,
+): Record<'start' | 'position' | 'handled' | 'pending', string> {
   const part = segment(name)
-  return { start: `start/${part}`, position: `at/${part}`, handled: `done/${part}/` }
+  return {
+    start: `start/${part}`,
+    position: `at/${part}`,
+    handled: `done/${part}/`,
+    pending: `pending/${part}`,
+  }
 }
 
 /** Yields the names of the consumers that have run on this node. */
