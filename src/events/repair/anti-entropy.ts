@@ -1,6 +1,7 @@
 import { backoffSpanMs } from '../../core/backoff.ts'
 import type { CancelTimer } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import { TimeSlice } from '../../core/time-slice.ts'
 import { MemoryEngine } from '../../store/memory.ts'
 import { auditReplicas, type ReplicaAudit } from './audit.ts'
 import { type Findings, forgetBefore } from './comparison.ts'
@@ -64,6 +65,8 @@ export class AntiEntropy {
   #restored = 0
   /** The number of running sweeps that follow a removal. */
   #sharedSweeps = 0
+  /** Resolves once the stored list of under-replicated events is counted. Work on the whole list waits for that. */
+  #counting = Promise.resolve()
   #sweeps = 0
   #copied = 0
   /** Retries in a row that made no progress. */
@@ -90,10 +93,22 @@ export class AntiEntropy {
   }
 
   async open(): Promise<void> {
-    await Promise.all([this.hints.open(), this.underReplicated.open()])
+    await Promise.all([this.hints.open(), this.underReplicated.countPage()])
+    // Only a limit needs the count before the first put. After a long outage, counting takes minutes.
+    if (this.#host.options.maxUnderReplicated < Infinity) await this.#countListed()
+    else this.#counting = this.#countListed().catch((error: unknown) => this.#host.failed(error))
+    this.runInBackground(() => this.#counting)
     if (this.#host.nodes && this.#records.get(RESTORING) !== undefined) this.#removals++
     this.#scheduleRetry()
     this.#scheduleSweep()
+  }
+
+  async #countListed(): Promise<void> {
+    const slice = new TimeSlice(this.#host.options.env)
+    while (!this.underReplicated.isCounted && !this.#isClosed) {
+      await this.underReplicated.countPage()
+      if (slice.isOver) await slice.next()
+    }
   }
 
   close(): void {
@@ -179,6 +194,7 @@ export class AntiEntropy {
   /** Removes the hints and under-replication records of events below the retention cutoff. */
   async forgetBefore(start: string): Promise<void> {
     for (const findings of [this.#swept, this.#audited]) forgetBefore(findings, start)
+    await this.#counting
     await Promise.all([this.hints.removeBefore(start), this.underReplicated.removeBefore(start)])
   }
 
@@ -224,6 +240,7 @@ export class AntiEntropy {
   ): Promise<RepairReport> {
     const { nodes, peers } = this.#host
     if (!nodes) throw skerryError('EVENTS_WRITE_ONLY', 'repair')
+    if (!this.underReplicated.isCounted) await this.#counting
     const sweep = new Sweep(
       {
         ...this.#host,
@@ -328,7 +345,7 @@ export class AntiEntropy {
 
   /** Repairs the events recorded as under-replicated, once hinted handoff has finished. */
   async #repairUnderReplicated(): Promise<void> {
-    await this.#handoff.settled()
+    await Promise.all([this.#counting, this.#handoff.settled()])
     if (!this.#host.nodes) return this.#repairFromTexts()
     const range = this.underReplicated.range()
     if (range) await this.repair(range)

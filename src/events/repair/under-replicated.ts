@@ -23,6 +23,7 @@ interface ListedHour {
 }
 
 const PREFIX = 'shortfall/'
+const COUNT_PAGE = 1_000
 
 /**
  * The durable list of events that lack replicas. It grows by every event of an outage, so memory holds only a summary
@@ -35,17 +36,38 @@ export class UnderReplicatedEvents {
   /** The changes that are being written or have failed. An event is repaired even if a full disk can't list it. */
   readonly #unsaved = new Map<string, { readonly isListed: boolean }>()
   #size = 0
+  /** The first record that {@link countPage} has not reached, and the later keys that were counted at their use. */
+  #uncounted: { readonly from: string; readonly except: Set<string> } | undefined = {
+    from: PREFIX,
+    except: new Set(),
+  }
 
   constructor(records: Records, env: Pick<Env, 'now'>) {
     this.#records = records
     this.#env = env
   }
 
-  /** Counts the stored list. Await this before any other call. */
-  async open(): Promise<void> {
-    for await (const records of this.#records.pages(under(PREFIX))) {
-      for (const [record] of records) this.#count(keyOf(record), 1)
+  /** Until this is true, the size, the counts and the range leave out some stored events. */
+  get isCounted(): boolean {
+    return this.#uncounted === undefined
+  }
+
+  /** Counts the next page of the stored list. Events may be added and removed meanwhile. */
+  async countPage(): Promise<void> {
+    if (!this.#uncounted) return
+    const { from, except } = this.#uncounted
+    const page = await this.#records.range({
+      ...under(PREFIX),
+      from,
+      limit: COUNT_PAGE,
+      isBounded: true,
+    })
+    for (const [record] of page) {
+      const key = keyOf(record)
+      if (!except.delete(key)) this.#count(key, 1)
     }
+    const last = page.at(-1)
+    this.#uncounted = last && { from: `${last[0]}\0`, except }
   }
 
   get size(): number {
@@ -107,6 +129,7 @@ export class UnderReplicatedEvents {
   }
 
   #read(key: string): string | undefined {
+    this.#countAhead(key)
     if (this.#size === 0 || this.#unsaved.get(key)?.isListed === false) return undefined
     const hour = this.#hours.get(hourOf(key))
     if (hour === undefined || key < hour.first || key > hour.last) return undefined
@@ -119,6 +142,14 @@ export class UnderReplicatedEvents {
     this.#unsaved.set(key, change)
     await this.#records.write([{ key: PREFIX + segment(key), value }])
     if (this.#unsaved.get(key) === change) this.#unsaved.delete(key)
+  }
+
+  #countAhead(key: string): void {
+    if (!this.#uncounted || this.#uncounted.except.has(key)) return
+    const record = PREFIX + segment(key)
+    if (record < this.#uncounted.from) return
+    if (this.#records.get(record) !== undefined) this.#count(key, 1)
+    this.#uncounted.except.add(key)
   }
 
   #count(key: string, change: 1 | -1): void {

@@ -130,7 +130,8 @@ test('a poll that leaves old keys to the recheck is detected', async () => {
 })
 
 test('a list of under-replicated events that a restart forgets is detected', async () => {
-  vi.spyOn(UnderReplicatedEvents.prototype, 'open').mockResolvedValue()
+  vi.spyOn(UnderReplicatedEvents.prototype, 'countPage').mockResolvedValue()
+  vi.spyOn(UnderReplicatedEvents.prototype, 'isCounted', 'get').mockReturnValue(true)
   expect(await inOutage()).toContain('still lack a replica')
 })
 
