@@ -10,6 +10,9 @@ import { LONG_LEASE_MS, PacedEnv } from './leases.ts'
 /** The lease is longer than a restart takes, so that workers could keep their slots. */
 const TIMING = { slots: 64, leaseMs: 12_000, heartbeatIntervalMs: 500 }
 
+/** A recovery takes 15 s of paced time, which passes several times slower on a busy machine. */
+const RECOVERY_LIMIT_MS = 180_000
+
 /** A node that keeps the registry on its disk, and can be started again at its address. */
 async function registryNode(time: PacedEnv) {
   const options: ServerOptions = {
@@ -47,7 +50,7 @@ test('a worker made before its node has joined works once the registry is there'
   const cluster: Cluster = await joined
   await running
   await cluster.distribute(['a'])
-  await until(() => jobs.join() === 'a', 'the job')
+  await until(() => jobs.join() === 'a', 'the job', RECOVERY_LIMIT_MS)
   expect(node.cluster).toBe(cluster)
 })
 
@@ -81,7 +84,7 @@ test('a registry node that restarts within a lease takes no slot from anybody, a
   const worker = cluster.worker('busy')
   worker.on('revoked', ({ reason }) => lost.push(reason))
   await worker.start()
-  await until(() => worker.rights().length === TIMING.slots, 'all rights')
+  await until(() => worker.rights().length === TIMING.slots, 'all rights', RECOVERY_LIMIT_MS)
   const before = worker.rights()
 
   await first.close()
@@ -95,7 +98,11 @@ test('a registry node that restarts within a lease takes no slot from anybody, a
   await newcomer.joined()
   expect(newcomer.cluster.members()).toHaveLength(3)
   expect(newcomer.cluster.status().recovering).toBe(true)
-  await until(() => !second.cluster.status().recovering, 'the end of the recovery')
+  await until(
+    () => !second.cluster.status().recovering,
+    'the end of the recovery',
+    RECOVERY_LIMIT_MS,
+  )
   expect(worker.rights()).toEqual(before)
   expect(lost).toEqual([])
 })
