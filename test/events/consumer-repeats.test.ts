@@ -1,78 +1,13 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { keyAt, wallMs } from '../../src/events/log/key.ts'
 import { Records } from '../../src/events/log/records.ts'
 import { namesWithProgress } from '../../src/events/reading/unread.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import type { Server } from '../../src/index.ts'
-import { run } from '../cli/in-process.ts'
-import { LONG_LEASE_MS } from '../cluster/leases.ts'
 import { until } from '../support/redis-server.ts'
-import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
+import { FAST, pair, skerry } from './consumer-pair.ts'
 import { Site } from './site.ts'
 
 // A consumer's progress is on one node, so the same name on another node handles all events again.
-
-const FAST = { pollMs: 20 }
-
-/** Two members without loggers, with one event of a minute ago. */
-async function pair() {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
-  const [cluster, events] = [{ slots: 8, leaseMs: LONG_LEASE_MS }, PATIENT_EVENTS]
-  const a = await runningNode({ id: 'a', events, cluster })
-  const b = await runningNode({ id: 'b', events, cluster: { ...cluster, registry: a.url } })
-  await b.joined()
-  await until(() => [a, b].every((node) => node.events.status().peers === 1))
-  await a.events.put(keyAt(Date.now() - 60_000), 1)
-  const count = (text: string) => warn.mock.calls.filter(([one]) => `${one}`.includes(text)).length
-  return { a, b, count }
-}
-
-const skerry = (at: Server, line: string) => run([...line.split(' '), '--url', at.url])
-const alsoOn = ({ events }: Server) => events.status().consumers?.flatMap((one) => one.alsoOn ?? [])
-
-test.for(['consumer', 'node'])(
-  'one name on two nodes warns before the first repeat, and shows as `alsoOn` until one %s stops',
-  async (what) => {
-    const { a, b, count } = await pair()
-    for (const name of ['billing', 'mail']) a.events.consume(name, vi.fn(), FAST)
-    const handler = vi.fn(() => count(`'billing' also runs on a`))
-    const second = b.events.consume('billing', handler, FAST)
-    await until(() => handler.mock.calls.length > 0 && alsoOn(a)?.length === 1)
-    expect(handler).toHaveReturnedWith(1)
-    // A program may want every event on each node, so this is no finding.
-    expect((await skerry(a, 'status --check')).stdout).not.toContain('billing')
-    expect(alsoOn(b)).toEqual(['a'])
-    await (what === 'node' ? b : second).close()
-    await until(() => alsoOn(a)?.length === 0)
-    expect(count('also runs')).toBe(2)
-  },
-)
-
-test('retire and decommission name the progress of a stopped consumer', async () => {
-  const { a, b, count } = await pair()
-  const handler = vi.fn()
-  const consumer = b.events.consume('billing', handler, FAST)
-  await until(() => handler.mock.calls.length > 0)
-  await consumer.close()
-  expect(count(`'billing' has no saved progress`)).toBe(1)
-  const { code, stdout } = await skerry(a, 'retire b')
-  expect([code, stdout]).toEqual([1, expect.stringContaining(`progress of the consumer 'billing'`)])
-  expect((await skerry(a, 'cluster decommission b')).stderr).toContain(`'billing' stays on b`)
-})
-
-test('a stopped consumer has a lag in the metrics and in the status of each member, but is no finding', async () => {
-  const { a, b } = await pair()
-  await b.events.consume('billing', vi.fn(), FAST).close()
-  await until(() => b.events.stoppedConsumers.some(({ lagMs }) => lagMs >= 60_000))
-  const metrics = await (await fetch(`${b.url}/metrics`)).text()
-  expect(metrics).toMatch(/consumer_lag_seconds\{consumer="billing".*\} [1-9]\d/)
-  expect(metrics).toMatch(/consumer_running\{consumer="billing".*\} 0/)
-  for (const node of [a, b]) {
-    expect((await skerry(node, 'status')).stdout).toMatch(/billing on b: not running, .+ behind/)
-    expect((await skerry(node, 'status --check')).stdout).not.toContain('billing')
-  }
-})
 
 test('the lag of a stopped consumer is the age of its next event, until it runs or is forgotten', async () => {
   const site = await Site.of({}, 'a1', 'a2')
@@ -104,7 +39,8 @@ test('retire passes once a stopped consumer is forgotten, and its name starts ov
   await until(() => handler.mock.calls.length === 1)
   await expect(b.events.forgetConsumer('billing')).rejects.toThrow('runs already')
   await consumer.close()
-  expect((await skerry(a, 'retire b')).stdout).toContain('forgetConsumer')
+  const { code, stdout } = await skerry(a, 'retire b')
+  expect([code, stdout]).toEqual([1, expect.stringContaining('forgetConsumer')])
   expect(await b.events.forgetConsumer('bill')).toBe(false)
   const forgetting = b.events.forgetConsumer('billing')
   expect(() => b.events.consume('billing', handler)).toThrow('being deleted')
