@@ -467,7 +467,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   /**
    * Hands this node's events and hints to its peers, and verifies that they have them. From its start the node accepts
    * no puts or replicas, also after a restart. Once it resolves, remove the node from its peers. After a failure or a
-   * restart, call it again.
+   * restart, call it again. It moves no jobs: on a member of a cluster, run `skerry cluster decommission` instead.
    * @throws SKERRY_EVENTS_DECOMMISSION_REFUSED if fewer than `replicationFactor` peers would stay, or one is down
    * @throws SKERRY_EVENTS_DECOMMISSION_INCOMPLETE if some events could not be handed over
    */
