@@ -15,6 +15,10 @@ export const GUARDS = {
     files: ['src/features/webhooks/{position,webhook}.ts'],
     tests: ['test/features/webhooks/{delivery,simulation,node}.test.ts'],
   },
+  presence: {
+    files: ['src/features/presence/server/access.ts'],
+    tests: ['test/features/presence/{access,rooms}.test.ts'],
+  },
   eviction: {
     files: ['src/sync/retention/eviction/*.ts', 'src/store/withheld/evicted.ts'],
     tests: [

@@ -16,6 +16,7 @@ import { pivot } from '../features/pivot/plugin.ts'
 import { status } from '../features/status/plugin.ts'
 import { tokens } from '../server/tokens/plugin.ts'
 import { postgres } from '../features/postgres/plugin.ts'
+import { presence } from '../features/presence/plugin.ts'
 import { redis } from '../features/redis/plugin.ts'
 import { rollouts } from '../features/rollouts/plugin.ts'
 import { transfer } from '../features/transfer/plugin.ts'
@@ -46,4 +47,5 @@ export const plugins: readonly Plugin[] = [
   rollouts,
   files,
   webhooks,
+  presence,
 ]

@@ -38,6 +38,7 @@ import {
 import { Placeholders } from './placeholder.ts'
 import type { Platform } from './platform.ts'
 import { Offline } from './offline/offline.ts'
+import { type Channel, type ChannelListener, OPEN_CHANNEL } from './channel.ts'
 import { Requests } from './requests.ts'
 import { delivered, nextChange, type SyncState, SyncStatus, unloaded } from './status.ts'
 import { type Credentials, type SignedIn, signInAtAll } from './sign-in.ts'
@@ -69,8 +70,8 @@ export class Client {
   readonly #report: (mistake: Mistake | undefined) => void
   readonly #watches = new Map<string, SharedWatch>()
   readonly #watchesById = new Map<number, SharedWatch>()
-  /** The listeners of offline mode's own subscriptions, by request id. */
-  readonly #followers = new Map<number, (fields: ReadonlyMap<string, string>) => void>()
+  /** The listeners of rooms and of offline mode's own subscriptions, by request id. */
+  readonly #followers = new Map<number, ChannelListener>()
   readonly #identity: Identity
   readonly #placeholders: Placeholders
   readonly #resetListeners = new Set<() => void>()
@@ -156,6 +157,7 @@ export class Client {
       scope: () => this.#scope(),
       isUnreachable: () => !this.#hello && this.#hasTriedConnecting,
     })
+    Object.defineProperty(this, OPEN_CHANNEL, { value: this.#openChannel.bind(this) })
     this.#connection = new Connection(resolved, {
       identity,
       dialing: () => (this.#placeholders.mayReceive = true),
@@ -677,13 +679,20 @@ export class Client {
     this.#connection.send(`{"id":${shared.id},"op":"unwatch"}`)
   }
 
-  #follow(fields: string, listener: (fields: ReadonlyMap<string, string>) => void): () => void {
+  #follow(fields: string, listener: ChannelListener): () => void {
+    const { send, close } = this.#openChannel(listener)
+    send(fields)
+    return close
+  }
+
+  #openChannel(listener: ChannelListener): Channel {
     const id = ++this.#lastId
-    this.#followers.set(id, listener)
-    this.#connection.send(`{"id":${id},${fields}}`)
-    return () => {
-      if (this.#followers.delete(id)) this.#connection.send(`{"id":${id},"op":"unwatch"}`)
+    const send = (fields: string) => this.#connection.send(`{"id":${id},${fields}}`)
+    const close = (): void => {
+      if (this.#followers.delete(id)) send('"op":"unwatch"')
     }
+    this.#followers.set(id, listener)
+    return { send, close, hello: () => this.#hello }
   }
 
   #resubscribe(shared: SharedWatch): void {

@@ -79,6 +79,8 @@ export interface Hello {
   readonly causal?: boolean
   /** True if the node keeps a list of devices. */
   readonly devices?: boolean
+  /** True if the node has rooms for presence. */
+  readonly presence?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }

@@ -1,7 +1,9 @@
-import { useMemo, useSyncExternalStore } from 'react'
+import { useEffect, useMemo, useSyncExternalStore } from 'react'
 import type { FileReference } from '../core/file.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
+import type { PresenceClient } from './presence.ts'
+import { NOBODY, presenceStore, type SeenRoom } from './presence-store.ts'
 import {
   fileStore,
   keepsPrevious,
@@ -84,4 +86,20 @@ export function useFile(
     [client, path, file?.$file, file?.type],
   )
   return useSyncExternalStore(store.subscribe, store.snapshot, () => NO_FILE)
+}
+
+/**
+ * Shows `data` in the room at `path` while the component is mounted, and returns who else is there. Null only watches.
+ *
+ * @example const { value: others } = usePresence(client, 'trips/7/here', { typing })
+ */
+export function usePresence<T = unknown>(
+  client: Optional<PresenceClient>,
+  path: string,
+  data: T | null = null,
+): SeenRoom<T> {
+  const store = useMemo(() => presenceStore<T>(client, path), [client, path])
+  // This runs after each render, and the room skips data that is unchanged.
+  useEffect(() => store.set(data))
+  return useSyncExternalStore(store.subscribe, store.snapshot, () => NOBODY)
 }

@@ -10,10 +10,13 @@ import {
   shallowRef,
   toValue,
   watch,
+  watchPostEffect,
 } from 'vue'
 import type { FileReference } from '../core/file.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
+import type { PresenceClient } from './presence.ts'
+import { NOBODY, presenceStore, type PresenceStore, type SeenRoom } from './presence-store.ts'
 import type { ClientError } from './error.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
 import {
@@ -171,4 +174,25 @@ export function useFile(
   const name = () => `${toValue(path)} ${toValue(file)?.$file} ${toValue(file)?.type}`
   const open = () => fileStore(toValue(client), toValue(path), toValue(file))
   return useStore(NO_FILE, { client, key: name }, open, (failure) => ({ failure }))
+}
+
+/**
+ * Shows `data` in the room at `path` while the component is mounted, and returns who else is there. Null only watches.
+ *
+ * @example const { value: others } = usePresence(client, 'trips/7/here', () => ({ typing: typing.value }))
+ */
+export function usePresence<T = unknown>(
+  client: MaybeRefOrGetter<Optional<PresenceClient>>,
+  path: MaybeRefOrGetter<string>,
+  data: MaybeRefOrGetter<T | null> = null,
+): Refs<SeenRoom<T>> {
+  let store: PresenceStore<T> | undefined
+  const open = () => (store = presenceStore<T>(toValue(client), toValue(path)))
+  const source = { client, key: () => toValue(path) }
+  const seen = useStore<SeenRoom<T>>(NOBODY, source, open, (failure) => ({ failure }))
+  watchPostEffect(() => {
+    // Each new room has a new list of members, so reading that list has this effect run for it.
+    if (seen.value.value !== NOBODY.value) store!.set(toValue(data))
+  })
+  return seen
 }

@@ -4,6 +4,7 @@ import { clusterErrors } from './errors/cluster.ts'
 import { commandErrors } from './errors/commands.ts'
 import { deviceErrors } from './errors/device.ts'
 import { documentErrors } from './errors/documents.ts'
+import { presenceErrors } from './errors/presence.ts'
 import { encryptionErrors } from './errors/encryption.ts'
 import { eventErrors } from './errors/events.ts'
 import { limitErrors } from './errors/limits.ts'
@@ -29,6 +30,7 @@ const table = {
   ...clusterErrors,
   ...deviceErrors,
   ...documentErrors,
+  ...presenceErrors,
   ...encryptionErrors,
   ...eventErrors,
   ...limitErrors,

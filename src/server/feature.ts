@@ -19,6 +19,7 @@ import type { Principal, TokenAuthenticator } from './access/access.ts'
 import type { AccessControl } from './access-control.ts'
 import type { NodeStatus } from './health/health.ts'
 import type { Links } from './links/links.ts'
+import type { JoinRoom } from './sockets/room-channel.ts'
 import type { SocketOperation } from './sockets/live.ts'
 import type { DeviceList } from './sockets/device-list.ts'
 import type { DeviceRecovery } from './recovery/recovery.ts'
@@ -107,6 +108,8 @@ export interface BuiltInFeature extends Feature {
   statusFields?(caller?: Principal): Partial<NodeStatus>
   /** Handlers for the WebSocket API operations that this feature adds, by operation name. */
   readonly socketOperations?: Readonly<Record<string, SocketOperation>>
+  /** Handles the WebSocket API operation `presence`. */
+  readonly joinRoom?: JoinRoom
   /**
    * Audits a node that is not a peer of this one, for `skerry retire`. Resolves to undefined if the feature doesn't
    * know that node.

@@ -504,6 +504,7 @@ export class Server {
       countRefusal: (code) => this.#refused(code),
       operation: (op) =>
         this.#builtIn.find((one) => one.socketOperations?.[op])?.socketOperations?.[op],
+      joinRoom: this.#builtIn.find((one) => one.joinRoom)?.joinRoom,
       leader: () => standingOf(this.#links.sync.status()),
       isAlone: () => isAlone(this.#links.sync.status()),
       counted: (remote) => this.#accessControl.limits.count(remote),

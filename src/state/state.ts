@@ -17,6 +17,7 @@ import {
 import { ofItem } from './writes/batch.ts'
 import { ChangeFeed } from './feed/feed.ts'
 import type { KeptFailure } from './live/kept-failures.ts'
+import { WatchBudget } from './live/budget.ts'
 import { Live } from './live/live.ts'
 import type { ClientWrite, DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { Evictor } from './expiry/evictor.ts'
@@ -55,6 +56,7 @@ export interface StateParts extends Pick<StateOptions, 'store' | 'env'> {
   readonly history: HistoryReader
   readonly reverter: Reverter
   readonly uniqueness: Uniqueness | undefined
+  readonly watchBudget: WatchBudget
 }
 
 /** A restore of an earlier version, or the undoing of the change that made it. */
@@ -133,8 +135,9 @@ export class State extends Queries {
       evictAfterMs: this.#evictAfterMs,
       writer: this.#writer,
     })
-    this.parts = { ...parts, search, history, reverter, doubt }
-    this.#live = new Live(options, rules, search)
+    const watchBudget = new WatchBudget(options.maxWatchBytes)
+    this.parts = { ...parts, search, history, reverter, doubt, watchBudget }
+    this.#live = new Live(options, rules, search, watchBudget)
     this.feed = new ChangeFeed(store, env, rules)
     this.#evictors = rules.terms().map((term) => new Evictor(term, { store, env, report }))
     if (this.#rules.followsChanges || this.#evictors.length > 0) this.#follow(options)

@@ -1,8 +1,8 @@
-import { act, createElement } from 'react'
+import { act, createElement, StrictMode } from 'react'
 import { createRoot } from 'react-dom/client'
 import { renderToString } from 'react-dom/server'
 import { expect, test, vi } from 'vitest'
-import { useFile, useSync, useWatch } from '../../src/react.ts'
+import { useFile, usePresence, useSync, useWatch } from '../../src/react.ts'
 import { connected } from './connected.ts'
 import { entry, pass, scriptedClient, snapshot } from './scripted.ts'
 
@@ -91,3 +91,49 @@ test.each(['a change of user', 'a change of client', 'a refusal'])(
     await act(async () => root.unmount())
   },
 )
+
+test("usePresence sends changed data, joins again with the next user's, and leaves on unmount", async () => {
+  let name = 'ada'
+  const { client, socket, page } = await scriptedClient({ token: () => name })
+  await socket().greet({ presence: true, principal: name })
+  const root = rootIn(page.window)
+  let seen: object = {}
+  function Chat({ typing }: { typing: boolean }) {
+    seen = usePresence(client, 'here', [useSync(client).principal, typing])
+    return null
+  }
+  const render = (typing: boolean) =>
+    act(async () => root.render(createElement(StrictMode, null, createElement(Chat, { typing }))))
+  const lastId = () => socket().all('presence').at(-1)!.id
+  const states = () =>
+    socket()
+      .all('presence')
+      .filter(({ id, data }) => id === lastId() && data)
+      .map(({ data }) => data)
+  const bob = { id: 'b', principal: 'bob', data: 1 }
+  const answer = () =>
+    act(() => socket().say(lastId(), { members: [bob], snapshot: true, refused: null }))
+
+  for (const typing of [false, false, true]) {
+    await render(typing)
+    await answer()
+  }
+  expect(seen).toMatchObject({ value: [bob], live: true })
+  expect(states()).toEqual([
+    ['ada', false],
+    ['ada', true],
+  ])
+
+  name = 'cai'
+  await act(async () => {
+    const switched = client.refreshUser()
+    await pass(0)
+    await socket().greet({ presence: true, principal: name })
+    await switched
+  })
+  expect(seen).toMatchObject({ value: [], failure: undefined })
+  await answer()
+  expect(states()).toEqual([['cai', true]])
+  await act(async () => root.unmount())
+  expect(socket().all('unwatch').at(-1)).toMatchObject({ id: lastId() })
+})

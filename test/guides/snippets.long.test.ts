@@ -14,6 +14,7 @@ import * as postgres from '../../src/postgres.ts'
 import * as react from '../../src/react.ts'
 import * as redis from '../../src/redis.ts'
 import * as vue from '../../src/vue.ts'
+import * as yjs from '../../src/yjs.ts'
 import { blocksOf } from './blocks.ts'
 import { PATIENT, type Scene, testBlocks } from './scene.ts'
 
@@ -50,7 +51,10 @@ function openers(dir: string) {
   }
 }
 
-const doors = new Map<string, object>([['skerry', skerry]])
+const doors = new Map<string, object>([
+  ['skerry', skerry],
+  ['skerry/yjs', yjs],
+])
 for (const [name, door] of Object.entries({ client, cluster, events, postgres, react, redis, vue }))
   doors.set(`skerry/${name}`, door)
 

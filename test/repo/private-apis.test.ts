@@ -40,6 +40,14 @@ const USES = [
     test: 'test/client/yjs/provider.test.ts',
   },
   {
+    // Tried with 1.0.7. The app brings it, so the package names no range.
+    dependency: 'y-protocols',
+    tried: undefined,
+    file: 'src/client/yjs/awareness.ts',
+    sign: /awareness\.meta/,
+    test: 'test/client/yjs/awareness.test.ts',
+  },
+  {
     // Tried with 20, 22, 24 and 26. The range stays open, since the code does without this API.
     dependency: 'node',
     tried: '>=20.19',

@@ -11,6 +11,7 @@ import { Timer } from '../offline/timer.ts'
 import type { Platform } from '../platform.ts'
 import { nextChange } from '../status.ts'
 import { notify, system } from '../system.ts'
+import { type AwarenessLike, SharedAwareness } from './awareness.ts'
 import { Compactor } from './compactor.ts'
 import { documentError } from './error.ts'
 import { ProviderEmitter } from './events.ts'
@@ -39,6 +40,8 @@ const paths = new WeakMap<Y.Doc, string>()
 type AnyClient = Pick<Client, 'sync' | 'currentUser'>
 
 export interface ProviderOptions {
+  /** `new Awareness(doc)` of y-protocols, to share cursors in the room at the document's path. Default: none. */
+  readonly awareness?: AwarenessLike | undefined
   /** Fills a document that has no entries. Equal content from several devices appears once. Default: none. */
   readonly initial?: ((doc: Y.Doc) => void) | undefined
   /** The time from an edit to its save, from 0 to 60,000 ms. Unsent writes lengthen it. Default 500. */
@@ -57,6 +60,9 @@ export interface ProviderOptions {
  */
 export class SkerryProvider extends ProviderEmitter {
   readonly doc: Y.Doc
+  /** The option `awareness`, where editors look for it. */
+  declare awareness?: AwarenessLike | undefined
+  readonly #sharedAwareness: SharedAwareness | undefined
   readonly #host: ProviderHost
   readonly #userState: () => UserHandle['state']
   readonly #watch: Watch<readonly Entry[], ClientError>
@@ -81,11 +87,13 @@ export class SkerryProvider extends ProviderEmitter {
   /** @throws SKERRY_CLIENT_OPTION_INVALID, SKERRY_CLIENT_CLOSED; SKERRY_USER_CHANGED if `doc` is another user's */
   constructor(client: AnyClient, path: string, doc: Y.Doc, options: ProviderOptions = {}) {
     super()
-    const { initial, saveMs = 500, platform = system, ...unknown } = options
+    const { awareness, initial, saveMs = 500, platform = system, ...unknown } = options
     assertPath(path)
     if (typeof options !== 'object') refuse('options', 'use an object, such as { initial }')
     for (const name of Object.keys(unknown)) refuse(name, 'it is unknown')
     if (!(doc instanceof Y.Doc)) refuse('doc', 'it is no Y.Doc, or the app has two copies of Yjs')
+    if (awareness && awareness.doc !== doc)
+      refuse('awareness', 'use new Awareness(doc) of this doc')
     if (initial && typeof initial !== 'function') refuse('initial', 'it is no function')
     if (!Number.isFinite(saveMs) || saveMs < 0 || saveMs > MAX_SAVE_MS)
       refuse('saveMs', `it must be from 0 to ${MAX_SAVE_MS}`)
@@ -115,6 +123,10 @@ export class SkerryProvider extends ProviderEmitter {
     this.#overruled = new OverruledEdits(host, this.#writer)
     this.#compactor = new Compactor(host, this.#stored)
     this.#addExistingContent()
+    if (awareness) {
+      this.awareness = awareness
+      this.#sharedAwareness = new SharedAwareness(host, awareness)
+    }
 
     this.#watch = host.client.watch(`${path}/*`)
     // A reset may be that of an earlier user, so the user's state decides. After `hide`, another outbox may be in use.
@@ -184,6 +196,8 @@ export class SkerryProvider extends ProviderEmitter {
    */
   destroy(): Promise<void> {
     if (!this.#destroying) {
+      // Leave before the save, since the next provider may get the same awareness meanwhile.
+      this.#sharedAwareness?.close()
       this.doc.off('updateV2', this.#edited)
       if (!this.#closedBy && !this.#writer.hasEdited)
         unedited.set(this.doc, { provider: this, snapshot: Y.snapshot(this.doc) })
@@ -356,6 +370,7 @@ export class SkerryProvider extends ProviderEmitter {
     this.#closedBy = reason
     for (const timer of Object.values(this.#timers)) timer.cancel()
     this.#watch.close()
+    this.#sharedAwareness?.close()
     this.#unsubscribe()
     this.doc.off('updateV2', this.#edited)
     this.doc.off('destroy', this.#docDestroyed)

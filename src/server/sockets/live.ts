@@ -22,6 +22,7 @@ import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
 import { clientOf, endConnection } from '../access/client.ts'
 import { redactedCommitment } from '../access/policy.ts'
 import { allowedRange } from '../access/readable.ts'
+import type { RoomChannel, JoinRoom } from './room-channel.ts'
 import type { DeviceList } from './device-list.ts'
 import { greetedPermissions, keptIn } from './devices.ts'
 import type { LeaderStanding } from '../../core/fleet/report.ts'
@@ -88,6 +89,7 @@ export interface LiveContext {
   readonly recovery: DeviceRecovery
   /** Returns the handler that an optional feature has registered for the WebSocket request type `op`, if any. */
   readonly operation: (op: string) => SocketOperation | undefined
+  readonly joinRoom?: JoinRoom | undefined
   readonly leader: () => LeaderStanding | undefined
   /** True if the node knows of no other node. */
   readonly isAlone: () => boolean
@@ -140,6 +142,7 @@ class LiveSocket {
   readonly #inbox: Inbox
   readonly #outbox: Outbox
   readonly #subscriptions = new Map<number, Subscription>()
+  readonly #rooms = new Map<number, RoomChannel>()
   /** The client's IP address. It is saved here, since a closed socket no longer reports it. */
   readonly #remote: string | undefined
   readonly #connection: Connection
@@ -227,6 +230,7 @@ class LiveSocket {
       renames: true,
       causal: true,
       devices: true,
+      presence: this.#context.joinRoom !== undefined,
       alone,
       ...(store.durable && { recovers: true, position: this.#position }),
       conditions: true,
@@ -318,6 +322,7 @@ class LiveSocket {
     if (op === 'ping') return this.#ping(request)
     if (op === 'watch' || op === 'keep') return this.#watch(request, doubt)
     if (op === 'unwatch') return this.#unwatch(request.id)
+    if (op === 'presence') return this.#presence(request)
     if (op === 'recover') return this.#recover(request)
     const { state, store, capacity, recovery } = this.#context
     const { principal } = this.#peer
@@ -393,10 +398,7 @@ class LiveSocket {
     if (op === 'watch') report(readTimeMistake(range), doubt)
     // Skip a watch that is parsed after its socket has closed, since nothing would end it.
     if (this.#isClosed) return 'null'
-    this.#unwatch(id)
-    if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS) {
-      throw skerryError('SUBSCRIPTIONS_FULL', MAX_SUBSCRIPTIONS)
-    }
+    this.#prepareSubscription(id)
     const [{ state }, subscriber] = [this.#context, this.#subscriber(id, path)]
     const subscription =
       op === 'keep'
@@ -406,7 +408,36 @@ class LiveSocket {
     return 'null'
   }
 
+  /** Joins a room if the request has a path, and passes the request's data to the room of its id. */
+  #presence(request: LiveRequest): undefined {
+    const { id, path, data } = request
+    const { joinRoom, isAlone, store } = this.#context
+    if (this.#isClosed) return
+    if (!joinRoom) throw skerryError('PRESENCE_UNSUPPORTED')
+    if (path !== '') {
+      this.#prepareSubscription(id)
+      const room = joinRoom(request, {
+        principal: this.#peer.principal,
+        caller: this.#connection.caller,
+        isOnlyServer: isAlone() && store.lead === undefined,
+        bufferedBytes: () => this.#outbox.bufferedBytes,
+        send: (json) => this.#outbox.answer(id, json),
+      })
+      this.#rooms.set(id, room)
+    }
+    this.#rooms.get(id)?.receive(data)
+  }
+
+  /** Ends any subscription with this id, and throws if the socket may have no further one. */
+  #prepareSubscription(id: number): void {
+    this.#unwatch(id)
+    if (this.#subscriptions.size + this.#rooms.size >= MAX_SUBSCRIPTIONS)
+      throw skerryError('SUBSCRIPTIONS_FULL', MAX_SUBSCRIPTIONS)
+  }
+
   #unwatch(id: number): undefined {
+    this.#rooms.get(id)?.close()
+    this.#rooms.delete(id)
     this.#subscriptions.get(id)?.close()
     this.#subscriptions.delete(id)
   }
@@ -481,6 +512,7 @@ class LiveSocket {
     this.#applyBackpressure()
     for (const subscription of this.#subscriptions.values()) subscription.close()
     this.#subscriptions.clear()
+    for (const id of this.#rooms.keys()) this.#unwatch(id)
   }
 }
 

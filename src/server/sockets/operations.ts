@@ -42,6 +42,7 @@ export const OPERATIONS = [
   'keep',
   'compare',
   'recover',
+  'presence',
 ] as const
 
 /** A request that a client sends over its WebSocket. */
@@ -54,7 +55,7 @@ export interface LiveRequest {
   readonly data: string
   /** For a `watch`: the version that the client holds. Any version marks a `get` as a device's. */
   readonly version: string | undefined
-  /** For `deliver` (uploading offline writes): the id of the client that made the writes. */
+  /** For `deliver` (uploading offline writes): the id of the client that made the writes. For `presence`: its secret. */
   readonly client: string
   /** For writes: the commit level and its timeout. */
   readonly commit: CommitOptions

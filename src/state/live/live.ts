@@ -16,7 +16,7 @@ import { caughtUp, type Search } from '../reads/search.ts'
 import { Selection } from '../reads/selection.ts'
 import { lengthOf, Timeline } from '../reads/timeline.ts'
 import type { Rules } from '../rules/rules.ts'
-import { bytesOf, SUBSCRIPTION_BYTES, WatchBudget, WatchedEntries } from './budget.ts'
+import { bytesOf, SUBSCRIPTION_BYTES, type WatchBudget, WatchedEntries } from './budget.ts'
 import { type Contents, EntryContents, ListContents, ReloadNeeded } from './contents.ts'
 import { ViewFilter } from './filtered.ts'
 import { KeptContents, type Plan } from './kept.ts'
@@ -93,10 +93,10 @@ export class Live {
   #isOverrun = false
   #lastVersion = 0n
 
-  constructor(options: StateOptions, rules: Rules, search: Search) {
+  constructor(options: StateOptions, rules: Rules, search: Search, budget: WatchBudget) {
     const { store, env } = options
     this.#entries = new WatchedEntries(options.maxWatchedCharacters)
-    this.#budget = new WatchBudget(options.maxWatchBytes)
+    this.#budget = budget
     this.#backlog = new Backlog(env)
     this.#directBacklog = new Backlog(env)
     this.keptFailures = new KeptFailures(env)

@@ -168,6 +168,7 @@ const MESSAGES: Record<(typeof OPERATIONS)[number], string> = {
   keep: READERS,
   compare: READERS,
   recover: KNOWN,
+  presence: READERS,
 }
 
 async function start(): Promise<Server> {
@@ -256,8 +257,9 @@ describe('access by caller and entry point', () => {
         const timestamp = `${BigInt(Date.now()) * 1_000_000n}`
         const write = `[{"kind":"set","path":"users/a","data":1,"stamp":${timestamp}}]`
         const batch = '[{"op":"set","path":"users/a","data":1}]'
-        const data = op === 'deliver' ? write : op === 'batch' ? batch : '{}'
-        const path = op === 'push' || op === 'list' ? 'users/*' : 'users/a'
+        const data = { deliver: write, batch, presence: 'null' }[op as string] ?? '{}'
+        const path =
+          { push: 'users/*', list: 'users/*', presence: 'users' }[op as string] ?? 'users/a'
         const client = 'c'.repeat(32)
         socket.send(
           `{"id":${at + 1},"op":"${op}","path":"${path}","client":"${client}","data":${data}}`,

@@ -1,0 +1,21 @@
+/** Errors of presence. They are separate so that they load only with it. */
+export const presenceErrors = {
+  PRESENCE_FILTERED: {
+    status: 403,
+    message: (pattern: string) =>
+      `'${pattern}' has a filter or schema, which can't check presence; use a path without one`,
+  },
+  PRESENCE_FULL: {
+    status: 503,
+    message: (limit: number) => `this room shows ${limit} members already; use smaller rooms`,
+  },
+  PRESENCE_TOO_LARGE: {
+    status: 413,
+    message: (limit: number) =>
+      `a member's data is longer than ${limit} characters of JSON; keep large data in entries`,
+  },
+  PRESENCE_UNSUPPORTED: {
+    status: 501,
+    message: () => 'presence needs a node newer than 0.6.0; upgrade the node',
+  },
+} as const
