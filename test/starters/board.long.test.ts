@@ -61,6 +61,12 @@ test(
     const { link, kill } = await start(dir, env)
     const [ada, bob] = [await signedIn(dir, link, 'ada'), await signedIn(dir, link, 'bob')]
     await bob.texts('nav button').toEqual(['design'])
+    await bob.texts('.viewers span').toEqual(['ada is here'])
+    for (const { press } of [ada, bob]) await press('Interview')
+    await ada.page.getByLabel('Description').pressSequentially('Ask about prices')
+    await bob.texts('.cm-ySelectionInfo').toEqual(['ada'])
+    await bob.shows('Ask about prices')
+    for (const { press } of [ada, bob]) await press('Close')
     await ada.page.getByText('Fix the contrast').dragTo(ada.page.locator('#doing'))
     await bob
       .texts('#doing strong')

@@ -2,6 +2,7 @@ import { type DragEvent, useState } from 'react'
 import { useSync, useWatch } from 'skerry/react'
 import { AddInput, Tag } from './controls.tsx'
 import { Details } from './details.tsx'
+import { Viewers } from './presence.tsx'
 import { client, report } from './session.ts'
 import { addTask, COLUMNS, dateIn, keepTeam, PRIORITIES, type Status, type Task } from './tasks.ts'
 
@@ -60,6 +61,7 @@ export function Board({ team }: { team: string }) {
     <>
       <div className="row heading">
         <h1>{team}</h1>
+        <Viewers team={team} />
         <button role="switch" aria-checked={!!copy} onClick={toggleCopy}>
           {!copy ? 'Make available offline' : copy.complete ? 'Available offline' : 'Downloading…'}
         </button>

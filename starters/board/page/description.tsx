@@ -3,6 +3,7 @@ import { useEffect, useRef, useState } from 'react'
 import { SkerryProvider } from 'skerry/yjs'
 import { yCollab, yUndoManagerKeymap } from 'y-codemirror.next'
 import * as Y from 'yjs'
+import { cursorsOf } from './presence.tsx'
 import { client, closeText, openTexts } from './session.ts'
 
 const SETUP = [
@@ -17,11 +18,13 @@ export function Description({ path }: { path: string }) {
   const parent = useRef<HTMLDivElement>(null)
   const [problem, setProblem] = useState('')
   useEffect(() => {
-    const provider = new SkerryProvider(client, path, new Y.Doc())
+    const doc = new Y.Doc()
+    const awareness = cursorsOf(doc)
+    const provider = new SkerryProvider(client, path, doc, { awareness })
     openTexts.add(provider)
     // Stored text that loads later reaches the editor like any other edit.
-    const text = provider.doc.getText('body')
-    const extensions = [SETUP, yCollab(text, null)]
+    const text = doc.getText('body')
+    const extensions = [SETUP, yCollab(text, awareness)]
     const view = new EditorView({ parent: parent.current!, doc: text.toString(), extensions })
     provider.on('error', (error) => setProblem(error.message))
     provider.on('closed', (reason) => {
@@ -31,6 +34,7 @@ export function Description({ path }: { path: string }) {
     return () => {
       view.destroy()
       void closeText(provider)
+      awareness.destroy()
     }
   }, [path])
   return (
