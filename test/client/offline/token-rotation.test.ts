@@ -226,3 +226,11 @@ test('an unmoved file stays unsent while its write is refused', async () => {
     expect.stringContaining('refunds/2'),
   ])
 })
+
+test("with `device`, another user delivers a user's writes in order across an unseen token", async () => {
+  const { node, device, arrived } = await knownDevice()
+  await (await device.start(undefined, as('ada'))).set('sales/1', 1)
+  await (await device.start(undefined, as('ada', 2))).set('sales/2', 1)
+  await device.visit(node, { ...sue, device: true })
+  expect(arrived).toEqual(['sales/1', 'sales/2'])
+})

@@ -639,7 +639,11 @@ export class Device implements Users {
   /** Adopts the work of tokens that no node has seen. It may be this user's, so later writes must not overtake it. */
   async #takeOverUnnamed(session: UserSession): Promise<void> {
     const { map } = this.#storages
-    const names = Object.values(map).filter((name) => mayBeKnownUser(map, name))
+    const all = Object.values(map)
+    const unnamed = all.filter((name) => mayBeKnownUser(map, name))
+    if (unnamed.length === 0) return
+    // It may also be another user's, whose older writes must come first.
+    const names = [...all.filter((name) => !unnamed.includes(name)), ...unnamed]
     await this.#takeOver(session, names).catch((error: unknown) => this.failed(error))
   }
 
