@@ -234,3 +234,14 @@ test("with `device`, another user delivers a user's writes in order across an un
   await device.visit(node, { ...sue, device: true })
   expect(arrived).toEqual(['sales/1', 'sales/2'])
 })
+
+test("with `device`, caughtUp() fails while another user's write finds no room, and then delivers it", async () => {
+  const { node, quota, device, arrived } = await knownDevice()
+  await (await device.start(undefined, as('ada'))).set('sales/1', 'x'.repeat(20_000))
+  quota.bytes = quota.used + 10_000
+  const { sync } = await device.start(node, { ...sue, device: true })
+  await expect(sync.caughtUp()).rejects.toMatchObject({ code: 'SKERRY_STORAGE_FAILED' })
+  quota.bytes = Infinity
+  await sync.caughtUp()
+  expect(arrived).toEqual(['sales/1'])
+})

@@ -103,6 +103,8 @@ export class Device implements Users {
   #highestTimestampRead = 0n
   /** True if a call has come since the opening that is under way has got its key. */
   #isRetryDue = false
+  /** True if the last attempt to adopt the work of others has failed, as for lack of room. */
+  #hasTakeoverFailed = false
   #isClosed = false
 
   constructor(host: OfflineHost, encrypted?: EncryptedDatabases) {
@@ -236,8 +238,12 @@ export class Device implements Users {
     await this.#switch(holder)
     await this.#latest?.loaded
     await this.#latest?.checked
+    this.#hasTakeoverFailed = false
     if ((this.#host.device || holder) && !this.#isClosed)
-      await this.#takeOverOthers(holder).catch((error: unknown) => this.failed(error))
+      await this.#takeOverOthers(holder).catch((error: unknown) => {
+        this.#hasTakeoverFailed = true
+        this.failed(error)
+      })
   }
 
   /** Reads from the node, stores the result in the connected user's replica, and answers from that replica. */
@@ -298,6 +304,11 @@ export class Device implements Users {
       if (!lasts()) return false
       if (move?.failure) move = await session.moveReserved()
       if (move && hasLeftUnlisted(move)) throw storageError(move.failure)
+      if (this.#hasTakeoverFailed) {
+        await this.#retryTakeover()
+        while (lasts() && outbox.pending > 0) await changed()
+        if (!lasts()) return false
+      }
       await session.rereadLists()
       await replica.refresh()
       while (lasts() && !replica.isCaughtUp()) await changed()
@@ -655,6 +666,18 @@ export class Device implements Users {
       await this.#takeOver(session, this.#takenOverNames())
   }
 
+  /** Tries again, since deliveries may have made room. Throws only if a pending write stays behind. */
+  async #retryTakeover(): Promise<void> {
+    try {
+      await this.#takeOverOthers(this.#holder)
+      this.#hasTakeoverFailed = false
+    } catch (error) {
+      const [{ map }, names] = [this.#storages, this.#takenOverNames()]
+      const keys = Object.keys(map).filter((key) => names.includes(map[key]!))
+      if (await this.#storages.havePendingElsewhere(keys)) throw error
+    }
+  }
+
   #takenOverNames(map = this.#storages.map): string[] {
     return this.#host.device ? Object.values(map) : storagesOfNobody(map)
   }
@@ -664,9 +687,9 @@ export class Device implements Users {
     const own = storages.namesOfUser(storages.map)
     const sources: UserStorage[] = []
     let taken = 0
-    for (const name of new Set(names.filter((each) => !own.includes(each)))) {
-      const from = storages.named(name)
-      await storages.exclusively(async () => {
+    const takeFrom = (name: string) =>
+      storages.exclusively(async () => {
+        const from = storages.named(name)
         if (this.#isClosed) return
         await from.storage.open()
         const map = await storages.readMap()
@@ -680,13 +703,16 @@ export class Device implements Users {
           withStep: outbox.withStep,
         })
       })
-    }
-    if (sources.length === 0) return
-    if (taken > 0) await outbox.adopted()
     try {
+      try {
+        for (const name of new Set(names)) if (!own.includes(name)) await takeFrom(name)
+      } finally {
+        // What has moved before a failure must be delivered too.
+        if (taken > 0) await outbox.adopted()
+      }
       for (const from of sources) await copyUnreferenced(from.files, stored.files)
     } finally {
-      await files.load()
+      if (sources.length > 0) await files.load()
     }
   }
 }
