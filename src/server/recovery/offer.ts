@@ -61,6 +61,8 @@ export interface Decision {
   readonly foreign: boolean
   /** The operator, if they trust the device's user. Their permissions then apply to the writes. */
   readonly trustedBy: Principal | undefined
+  /** If set, it is called in place of each write of raw input through a write filter. */
+  readonly deferRaw?: () => void
   list(change: Omit<CopyChange, 'user'>, copy: Copy): void
   /** Called for a written copy with files. Its device sends them only if its user may write, or is trusted. */
   expectFiles(path: string, maySend: boolean): void
@@ -205,7 +207,7 @@ export class Offer {
   /** Returns true if the copy is to be written now. */
   #decide(needed: Needed): boolean {
     const { copy, conflict, obstacle } = needed
-    const { drop, dismiss, overwrite, trustedBy, dryRun = true } = this.#decision ?? {}
+    const { drop, dismiss, overwrite, trustedBy, deferRaw, dryRun = true } = this.#decision ?? {}
     const mayOverwrite = overwrite && needed.overwrite !== 'keep' && (!needed.filtered || trustedBy)
     const listing = this.#parts.listed.get(copy)
     const isConflict = conflict ?? (!this.#decision && listing?.isFilterConflict)
@@ -219,6 +221,7 @@ export class Offer {
     else if (conflict && !mayOverwrite) this.#list('conflict', needed)
     else if (dismiss) this.#list('skipped', { copy, obstacle: RECOVERABLE })
     else if (dryRun) this.#listWritten(needed)
+    else if (deferRaw && this.#formOf(needed) === 'refiltered') deferRaw()
     else return true
     return false
   }

@@ -44,6 +44,8 @@ export interface DeviceRecoveryRequest extends Pick<
   readonly except: readonly string[]
 }
 
+type Round = DeviceRecoveryRequest & Pick<Decision, 'deferRaw'>
+
 /** Gets the entries that a lone node has lost back from its devices. `README.md` has the rules. */
 export class DeviceRecovery {
   readonly #parts: ChannelParts
@@ -160,13 +162,18 @@ export class DeviceRecovery {
       )
     const uploads: Upload[] = []
     const silent = new Set<string>()
-    // One device's copy may settle another's conflict, so only a second round lists what is left.
-    for (const report of dryRun || drop || dismiss ? [] : reported()) {
-      const isComplete = await this.#ask(report, request, uploads, (change) => {
+    // One device's copy may settle another's conflict, so only the last round lists what is left.
+    const write = async (report: DeviceReport, round: Round) => {
+      const isComplete = await this.#ask(report, round, uploads, (change) => {
         if (change.outcome !== 'conflict' && change.outcome !== 'skipped') list(change)
       })
       if (!isComplete) silent.add(report.device)
     }
+    // A filter would stamp raw input anew, so first look for the node's own version of it on all devices.
+    const withRaw = new Set<DeviceReport>()
+    for (const report of dryRun || drop || dismiss ? [] : reported())
+      await write(report, { ...request, deferRaw: () => withRaw.add(report) })
+    for (const report of withRaw) if (!silent.has(report.device)) await write(report, request)
     const left = reported()
     for (const report of left) {
       const { device, user, count } = report
@@ -199,7 +206,7 @@ export class DeviceRecovery {
   /** Asks the tabs of a device, newest first, until one has answered. */
   async #ask(
     { device, user }: DeviceReport,
-    request: DeviceRecoveryRequest,
+    request: Round,
     uploads: Upload[],
     list: (change: CopyChange, copy: Copy) => void,
   ): Promise<boolean> {

@@ -3,7 +3,7 @@ import { fingerprint } from '../../../src/core/entry.ts'
 import { StoredPosition } from '../../../src/features/webhooks/position.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { tablet } from '../../client/offline/tablet.ts'
-import { LoneNode } from '../../server/recovery/scene.ts'
+import { LoneNode, said, stamping } from '../../server/recovery/scene.ts'
 import { receiver } from './receiver.ts'
 
 /** Waits for the webhook, and takes the id of each path's last request. */
@@ -68,4 +68,20 @@ test('versions from before the upgrade keep their ids, through a restore and a r
   await restore()
   await node.ask('webhook', 'reset', 'books', '--from', 'start')
   expect(await takeIds(node, books)).toEqual(sent)
+})
+
+test("a stamped entry keeps its id although its author's raw input is reported first", async () => {
+  const [books, author, reader] = [await receiver(), tablet(), tablet({ keep: ['a/*'] })]
+  const node = await LoneNode.open({
+    webhooks: { books: books.hook },
+    filters: { 'a/*': { write: stamping(true) } },
+  })
+  await (await author.visit(node)).set('a/1', { cents: 900 })
+  await reader.visit(node)
+  const sent = await takeIds(node, books)
+  await node.startEmpty()
+  for (const device of [author, reader]) await device.visit(node)
+  const recovery = await node.recover()
+  expect(await takeIds(node, books)).toEqual(sent)
+  expect(recovery).toMatchObject(said(0, /Done: 1 added\./))
 })
