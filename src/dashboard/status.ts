@@ -1,6 +1,7 @@
 // The fields of GET /_skerry/status that the dashboard reads. A node may be older or newer than its page, so
 // fields of later versions are optional.
 
+import type { UnseenDevices } from '../core/devices.ts'
 import type { FleetStatus } from '../features/status/overview.ts'
 import type { Session } from './session.ts'
 
@@ -93,6 +94,7 @@ export interface Status extends FleetStatus {
   readonly run: string
   readonly seq: number
   readonly uptimeMs: number
+  readonly unseenDevices?: UnseenDevices
   readonly people?: {
     readonly managed?: true
     readonly list?: { readonly asOfMs?: number }

@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
+import { restoreBackup } from '../../src/index.ts'
 import { shareChromium } from '../browser/chromium.ts'
 import { scratchDir } from '../cli/command.ts'
 import { withPendingConflict } from '../client/offline/conflict-scene.ts'
@@ -50,6 +51,26 @@ test('an empty node shows first steps that work, then its app, and the fleet onc
   await dashboard.tab('Sync').click()
   await panel(dashboard, 'Links').toMatch(new RegExp(`${peer.id.slice(0, 8)}\\s`))
   expect(visitor.complaints).toEqual([])
+})
+
+test('the overview of a restored node names a device until it has connected', async (context) => {
+  const visitor = await Visitor.open(context)
+  const [device, lost, backup, data] = [tablet(), scratchDir(), scratchDir(), scratchDir()]
+  const first = await builtNode({ memory: false, data: lost })
+  await device.visit(first)
+  await expect
+    .poll(async () => (await fetch(`${first.url}/_skerry/devices`)).json())
+    .toMatchObject({ total: 1 })
+  // A shutdown saves the list of devices.
+  await first.close()
+  await (await builtNode({ memory: false, data: lost })).backupTo(backup)
+  await restoreBackup(backup, data)
+  const node = await builtNode({ memory: false, data })
+  const { page } = await visitor.visit(node.url)
+  const verdict = () => page.locator('.look').innerText()
+  await expect.poll(verdict).toContain('Not seen since the restore: 1 device')
+  await device.visit(node)
+  await expect.poll(verdict).not.toContain('Not seen')
 })
 
 test('an admin reads devices and roles, whose names stay text', async (context) => {

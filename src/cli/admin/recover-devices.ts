@@ -3,7 +3,7 @@ import { COPY_OUTCOMES, type DeviceRecoveryReport } from '../../core/device-copi
 import { counted, countOf } from '../../core/fleet/format.ts'
 import { canAsk, confirm } from '../confirm.ts'
 import { escapeLine, writeErr, writeOut } from '../output.ts'
-import { unseenWords } from '../unseen-devices.ts'
+import { unseenWords } from '../../core/fleet/unseen-devices.ts'
 
 const POLL_MS = 1000
 
@@ -126,7 +126,7 @@ function textOf(
         ? 'After a drop, absent devices discard their copies when they connect.'
         : `Have the app opened on the absent devices${wait ? '; this command waits for them' : ', and try again or add --wait'}.`),
     unseen !== undefined &&
-      `${unseenWords(unseen)} ${drop ? 'A drop discards those too; --dismiss does not.' : 'Have the app opened there, and run this command again.'}`,
+      `${escapeLine(unseenWords(unseen))} ${drop ? 'A drop discards those too; --dismiss does not.' : 'Have the app opened there, and run this command again.'}`,
   ]
   return `${lines.filter(Boolean).join('\n')}\n`
 }

@@ -3,13 +3,13 @@ import { consumerRows } from '../../core/fleet/consumers.ts'
 import { listed } from '../../core/fleet/format.ts'
 import { type Item, type Verdict, verdictOf } from '../../features/status/verdict.ts'
 import type { NodeStatus } from '../../index.ts'
-import { count, writeOut } from '../output.ts'
+import { escapeLine, count, writeOut } from '../output.ts'
 import { fileWords } from '../../features/status/format.ts'
 import { userRows } from './users.ts'
 import { relocationRows } from './relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
-import { unseenWords } from '../unseen-devices.ts'
+import { unseenWords } from '../../core/fleet/unseen-devices.ts'
 import { migrationRows } from '../../core/fleet/migrations.ts'
 
 interface StatusFlags extends RemoteFlags {
@@ -320,7 +320,9 @@ function unlinkedMemberLines({ cluster }: NodeStatus, { overview }: Verdict): st
 
 /** This is no finding, since the node may have lost nothing, and a device may never return. */
 function unseenLines({ unseenDevices }: NodeStatus): string[] {
-  return unseenDevices ? [`${unseenWords(unseenDevices)} Have the app opened there.`] : []
+  return unseenDevices
+    ? [`${escapeLine(unseenWords(unseenDevices))} Have the app opened there.`]
+    : []
 }
 
 function itemLines({ urgency, node, says, advice, command, from }: Item): string[] {

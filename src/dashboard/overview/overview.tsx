@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { counted, countOf, sizeWords, spanOf } from '../../core/fleet/format.ts'
+import { unseenWords } from '../../core/fleet/unseen-devices.ts'
 import { NEARLY_FULL, type Verdict } from '../../features/status/verdict.ts'
 import { AppVersions, sumOf, useDevices } from '../app-versions.tsx'
 import { type Browsed, useListing } from '../data/listing.ts'
@@ -74,6 +75,12 @@ export function Overview({ session, status, tick, place, verdict }: OverviewProp
           {!showsPast && <a href="#fleet">The last 24 hours</a>}
           {!showsPast && lastDay.value?.incidents[0] && `: ${tallyOf(lastDay.value)}`}
         </p>
+        {status.unseenDevices && (
+          <p>
+            {unseenWords(status.unseenDevices)} Have the app opened on{' '}
+            <a href="#devices">these devices</a>.
+          </p>
+        )}
         <Items items={verdict.items} session={session} />
       </section>
       {showsPast && <Past {...{ session, place, lastDay }} isListedAbove={false} />}
