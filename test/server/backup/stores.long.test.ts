@@ -1,11 +1,14 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createServer, restoreBackup } from '../../../src/index.ts'
+import { postgresStore } from '../../../src/postgres.ts'
+import { lastBackupMs } from '../../../src/server/backup/last.ts'
 import { datedBackups } from '../../../src/server/backup/rotation.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { dataOf, serverOn, started } from '../../features/postgres/nodes.ts'
 import { newName, withPostgres } from '../../features/postgres/scene.ts'
+import { SkippingClock } from '../../state/feed/scene.ts'
 import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
-import { findingsOf } from './scene.ts'
+import { findingsOf, HOUR_MS } from './scene.ts'
 
 describe('on PostgreSQL', () => {
   const postgres = withPostgres()
@@ -22,6 +25,25 @@ describe('on PostgreSQL', () => {
     expect(findingsOf(second)).toBe('')
     await restoreBackup(`${otherDir}/${(await datedBackups(otherDir))[0]!.name}`, data)
     expect(await dataOf(await started({ data }), 'a/*')).toEqual({ 'a/1': 1 })
+  })
+
+  test('a standby reports that the leading server takes no backups, until one is taken', async () => {
+    const [name, clock] = [newName(), new SkippingClock()]
+    const patient = { name, leaseMs: HOUR_MS, timeoutMs: 2 * HOUR_MS }
+    const leader = await started({ store: postgresStore(postgres.url, patient) }, clock.env)
+    const backup = { dir: scratchDir(), every: '5m' }
+    const standby = await started(
+      { store: postgresStore(postgres.url, patient), backup },
+      clock.env,
+    )
+    expect(findingsOf(standby)).toBe('')
+    clock.skip(180_000)
+    expect(findingsOf(standby)).toContain('has stored no scheduled backup for 3 min')
+    await leader.backupTo(scratchDir())
+    await expect.poll(() => lastBackupMs(standby.store)).toBeDefined()
+    clock.skip(60_000)
+    await expect.poll(() => findingsOf(standby)).toBe('')
+    expect(await datedBackups(backup.dir)).toEqual([])
   })
 })
 
