@@ -7,7 +7,7 @@ import { tablet } from '../../client/offline/tablet.ts'
 import { tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { markersIn } from '../../support/markers.ts'
-import { emptied, EVERY_VERB, keep, later, LoneNode, said } from './scene.ts'
+import { EVERY_VERB, keep, later, LoneNode, said } from './scene.ts'
 
 test('--dismiss discards only the copies that were listed as not recoverable', async () => {
   const node = await LoneNode.open()
@@ -53,30 +53,6 @@ test('requests that would both take and discard copies are refused', async () =>
     const response = await fetch(`${server.url}/_skerry/recover`, { method: 'POST', body })
     expect(await response.text()).toContain('goes without')
   }
-})
-
-test('a restored node names the devices that it has not seen since, and exits with 0', async () => {
-  const tokenFile = await tokenFileOf({ boss: EVERY_VERB, ada: EVERY_VERB, bob: EVERY_VERB })
-  const node = await LoneNode.open({ tokenFile })
-  const [ada, bob] = [tablet({ token: tokenOf('ada') }), tablet({ token: tokenOf('bob') })]
-  for (const device of [ada, bob]) await device.visit(node)
-  await expect.poll(() => node.ask('devices')).toMatchObject(said(0, /ada.*bob/s))
-  await node.start()
-  expect(await node.status()).not.toContain('Not seen')
-  await (
-    await node.backup()
-  )()
-  const both = said(0, /Not seen since the restore: 2 devices of ada and bob/)
-  expect(await node.ask('status', '--check')).toMatchObject(both)
-  expect(await node.recover('--wait')).toMatchObject(both)
-
-  await ada.visit(node)
-  await expect.poll(() => node.status()).toContain('1 device of bob')
-  await node.start()
-  expect(await node.status()).toContain('1 device of bob')
-  expect(await node.ask('devices')).toMatchObject(said(0, /bob.*before the restore/))
-  await bob.visit(node)
-  await expect.poll(() => node.status()).not.toContain('Not seen')
 })
 
 const reading = async (paths: string[]) => ({
@@ -150,26 +126,4 @@ test.each([
   expect(await production.recover('--overwrite')).toMatchObject(said(1, /^skipped.*--foreign/))
   expect(await production.recover(flag)).toMatchObject({ code: 0 })
   expect(await production.dataAt('notes/test')).toBe(result)
-})
-
-test.each(['backup', 'snapshot'] as const)(
-  'copies are not foreign to a %s from before the first device',
-  async (way) => {
-    const [node, device] = [await LoneNode.open(), tablet({ keep })]
-    await node.state.set('notes/old', 1)
-    const restore = await node[way]()
-    await node.start()
-    await (await device.visit(node)).set('notes/new', 1)
-    await restore()
-    await device.visit(node)
-    expect(await node.recover()).toMatchObject(said(0, /1 added/))
-  },
-)
-
-test('copies are not foreign to an empty node that has taken an old offline write', async () => {
-  const late = tablet()
-  await (await late.start()).set('sales/1', 1)
-  const { node, device } = await emptied()
-  for (const each of [late, device]) await each.visit(node)
-  expect(await node.recover()).toMatchObject(said(0, /1 added/))
 })

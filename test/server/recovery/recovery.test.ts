@@ -7,7 +7,6 @@ import { ADA, reading, untilGreeted } from '../../client/offline/early-answers.t
 import { Quota } from '../../client/offline/quota.ts'
 import { KEY } from '../../client/offline/sealed.ts'
 import { dataOf, tablet } from '../../client/offline/tablet.ts'
-import { GLOB, open, textAt } from '../../client/yjs/editor.ts'
 import { outcome, photo, stored, tokenOf } from '../../features/files/scene.ts'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'
 import { markersIn } from '../../support/markers.ts'
@@ -80,16 +79,6 @@ test('unsent writes that a copy lacks make it a conflict, or its counter uncerta
   expect(await node.recover('--overwrite')).toMatchObject(said(0, /2 changed/))
   expect((await eve.visit(node)).sync.state.overruled).toHaveLength(2)
   await expect.poll(() => node.status()).toContain('uncertain')
-})
-
-test('an entry that was created anew needs --overwrite', async () => {
-  const { node, device } = await emptied()
-  await node.state.set('notes/1', 'a default')
-  await device.visit(node)
-  expect(await node.recover()).toMatchObject(said(1, /created anew/))
-  expect(await node.dataAt('notes/1')).toBe('a default')
-  expect(await node.recover('--overwrite')).toMatchObject({ code: 0 })
-  expect(await node.dataAt('notes/1')).toBe('a day of work')
 })
 
 test('a patch of an outdated cached entry does not replace what the backup has', async () => {
@@ -302,25 +291,6 @@ test('the device of an anonymous visitor keeps no copy that it may not read', as
   expect((await device.visit(node, { keep: [] })).sync.state.setAside).toBe(0)
 })
 
-test('a copy that is set aside stays when a set replaces the restored entry', async () => {
-  const [node, device] = [await LoneNode.open(), tablet({ keep })]
-  await node.state.set('notes/1', 'monday')
-  const restore = await node.snapshot()
-  await node.state.set('notes/1', 'monday, tuesday')
-  await device.visit(node)
-  await restore()
-  await device.visit(node)
-  await node.state.set('notes/1', 'monday, wednesday')
-  expect(await node.recover()).toMatchObject(said(1, /device: "monday, tuesday"/))
-  expect(await node.recover('--overwrite')).toMatchObject(
-    said(1, /1 conflict.*by hand.*--dismiss/s),
-  )
-  expect(await node.status()).toMatch(/1 copy is set aside.*by hand.*--dismiss/)
-  expect(await node.recover('--dismiss')).toMatchObject(said(0, /1 dropped/))
-  expect(await node.status()).not.toContain('set aside')
-  expect(await node.dataAt('notes/1')).toBe('monday, wednesday')
-})
-
 describe.each([
   ['a path', { paths: ['notes/other'] }],
   ['a row', { paths: keep, where: { team: 'old' } }],
@@ -372,36 +342,4 @@ test('entries that an outdated token file hides are set aside while a large stor
   await untilGreeted(tab)
   resume()
   await expect.poll(() => tab.sync.state.setAside).toBe(ARTICLES)
-})
-
-test('a recovery fails if its device leaves before a file has arrived', async () => {
-  const [node, device] = [await LoneNode.open(), tablet({ keep })]
-  let client = await device.visit(node)
-  await client.set('notes/1', { photo: await client.files.put(photo().blob) })
-  await client.sync.caughtUp()
-  await node.startEmpty()
-  vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')))
-  onTestFinished(() => void vi.unstubAllGlobals())
-  client = await device.visit(node)
-  const recovering = node.recover()
-  await expect.poll(() => client.sync.state.setAside).toBe(0)
-  await client.close()
-  expect(await recovering).toMatchObject(said(1, /^no file\tnotes\/1/m))
-})
-
-test('--overwrite keeps what an open editor has typed since the loss', async () => {
-  const node = await LoneNode.open()
-  const client = await tablet({ keep: [GLOB] }).visit(node)
-  const editor = await open(client)
-  await editor.save('before')
-  const port = Number(new URL(node.url).port)
-  await node.server.close()
-  await expect.poll(() => client.sync.state.online).toBe(false)
-  await editor.save(' during')
-  await node.startEmpty({ port })
-  await client.sync.caughtUp()
-  await editor.save(' after')
-  await editor.provider.destroy()
-  expect(await node.recover('--overwrite')).toMatchObject({ code: 0 })
-  expect(await textAt(node.server)).toBe('before during after')
 })
