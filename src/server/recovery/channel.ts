@@ -145,7 +145,8 @@ export class DeviceChannel {
     const { run, copies, isBrief } = offerIn(data)
     if (this.#mayReport) this.#edits.note(copies)
     const decision = this.#asked?.ticket === version ? this.#asked?.decision : undefined
-    if (decision) this.#awaitPage()
+    // A device first ends the offer that it has begun, which can take minutes.
+    if (this.#asked) this.#awaitPage()
     if ((await this.#parts.reports.droppedRuns()).includes(runIdOf(run)))
       return JSON.stringify(copies.map(() => 'reread'))
     const report = this.#parts.reports.byDevice.get(this.device ?? '')

@@ -6,7 +6,9 @@ import { append, GLOB, open, textAt } from '../../client/yjs/editor.ts'
 import { photo } from '../../features/files/scene.ts'
 import { releasedClient } from '../../released/builds.ts'
 import { read } from '../../repo/sources.ts'
+import { SkippingClock } from '../../state/feed/scene.ts'
 import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
+import { runningNode } from '../running.ts'
 import { emptied, keep, later, LoneNode, said } from './scene.ts'
 
 test('the commands of the manual recover an entry', async () => {
@@ -186,4 +188,34 @@ test('--overwrite keeps what an open editor has typed since the loss', async () 
   await editor.provider.destroy()
   expect(await node.recover('--overwrite')).toMatchObject({ code: 0 })
   expect(await textAt(node.server)).toBe('before during after')
+})
+
+test('a device that takes over a minute for an earlier offer is not absent', async () => {
+  const [{ node, device }, clock] = [await emptied(), new SkippingClock()]
+  await device.visit(node)
+  await node.server.close()
+  node.server = await runningNode({ memory: false, data: node.data }, clock.env)
+  const held: (() => void)[] = []
+  let [isSlow, isAsked] = [true, false]
+  class Slow extends WebSocket {
+    constructor(url: string, protocols?: string[]) {
+      super(url, protocols)
+      this.on('message', (bytes: Buffer) => (isAsked ||= /"offer":"\w/.test(bytes.toString())))
+    }
+    override send(text: string): void {
+      if (isSlow && text.includes('"path":"offer"')) held.push(() => super.send(text))
+      else super.send(text)
+    }
+  }
+  await device.start(node, { WebSocket: Slow })
+  await expect.poll(() => held).toHaveLength(1)
+  const recovering = node.recover()
+  await expect.poll(() => isAsked).toBe(true)
+  for (const isLast of [false, true]) {
+    await expect.poll(() => held).toHaveLength(1)
+    clock.skip(31_000)
+    isSlow = !isLast
+    held.pop()!()
+  }
+  expect(await recovering).toMatchObject(said(0, /1 added/))
 })
