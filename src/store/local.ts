@@ -70,6 +70,7 @@ export class LocalStore implements port.Store {
   #identity: identities.Identity
   readonly #guards = new Set<(entry: Entry) => void>()
   #annotator: port.Annotator | undefined
+  #recordListener: port.RecordListener | undefined
   #seq: number
   #purgedSeq: number
 
@@ -321,6 +322,19 @@ export class LocalStore implements port.Store {
     return this.#submit((group) => ops.forEach((op) => group.keep(op)))
   }
 
+  changeNotes(decide: () => readonly port.MetadataRecord[]): Promise<void> {
+    return this.#submit((group) => {
+      const records = decide()
+      for (const { name, ...note } of records)
+        group.keep({ key: layout.metadataKey(name), ...note })
+      group.afterwards(() => void this.#recordListener?.(records))
+    })
+  }
+
+  watchNotes(listener: port.RecordListener): void {
+    this.#recordListener = listener
+  }
+
   migrate(paths: readonly string[]): Promise<string[]> {
     return this.#submit(async (group) => {
       const unchanged: string[] = []
@@ -474,6 +488,7 @@ export class LocalStore implements port.Store {
       ...{ store: this, clock: this.#clock, pages: this.pages, digests: this.#digests },
       ...{ feed: this.#feed, ranges: this.#ranges, deferred: this.#deferred },
       ...{ ledger: this.#ledger, horizons: this.#horizons, withheld: this.#withheld },
+      recordListener: () => this.#recordListener,
       setIdentity: (identity) => (this.#identity = identity),
       setSeq: (seq, purgedSeq) => {
         this.#seq = seq
@@ -494,6 +509,7 @@ export class LocalStore implements port.Store {
     }
     await this.#renew(loss === undefined ? identities.renewed : identities.rewound)
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
+    if (loss !== undefined) await this.#recordListener?.()
   }
 
   #renew(begin: typeof identities.renewed): Promise<void> {

@@ -17,6 +17,9 @@ export interface MetadataRecord {
   readonly value?: Uint8Array
 }
 
+/** Hears of changed metadata records. Without an argument, any may have changed, and the result is awaited. */
+export type RecordListener = (records?: readonly MetadataRecord[]) => Promise<void> | void
+
 /** Metadata records that are committed together with a write. */
 export interface Annotation {
   readonly notes: readonly MetadataRecord[]
@@ -68,6 +71,10 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   notes(prefix: string): Promise<Required<MetadataRecord>[]>
   /** Saves metadata records atomically; the last of each name wins. A shared store needs its lease, or `by`. */
   saveNotes(records: readonly MetadataRecord[], by?: 'any server'): Promise<void>
+  /** Saves the records that `decide` returns. It runs within the commit, after those of other servers. Absent on Redis. */
+  changeNotes?(decide: () => readonly MetadataRecord[]): Promise<void>
+  /** Sets the one listener for the records of `changeNotes` and of other servers. Absent on Redis. */
+  watchNotes?(listener: RecordListener): void
   /**
    * Removes these versions and their history from this store alone, without tombstones, and saves the metadata records
    * in the same commit. Skips those that were replaced meanwhile. Resolves to the number of removed entries. Absent on

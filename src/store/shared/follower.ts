@@ -10,6 +10,7 @@ import type { Feed } from '../feed/feed.ts'
 import { CLOCK_KEY, IDENTITY_KEY, KIND, nameInKey, prefixRange } from '../layout.ts'
 import type { Reader } from '../reads/reader.ts'
 import type { Follower, StoreEngine, StoreStep } from '../store-engine.ts'
+import type { MetadataRecord, RecordListener } from '../store.ts'
 import { unpackHorizon } from '../tombstones/horizons.ts'
 import { ForeignCommit } from './foreign-commit.ts'
 
@@ -22,6 +23,7 @@ export interface StoreMemory extends Pick<Opened, 'ledger' | 'horizons' | 'withh
   readonly feed: Feed
   readonly ranges: RangeDeletes
   readonly deferred: DeferredVersions
+  readonly recordListener: () => RecordListener | undefined
   readonly setIdentity: (identity: Identity) => void
   readonly setSeq: (seq: number, purgedSeq: number) => void
 }
@@ -53,6 +55,7 @@ export class StoreFollower implements Follower {
     const delays: Promise<void>[] = []
     await write(() => {
       for (const op of commit.metadata) this.#remember(op)
+      void this.#memory.recordListener()?.(recordsAmong(commit.metadata))
       withheld.changed(withheldMore)
       pages.follow(commit)
       digests.follow(commit)
@@ -82,6 +85,7 @@ export class StoreFollower implements Follower {
       withheld.changed(length)
     for await (const soonest of this.#engine.walk({ by: 'due', limit: 1 }))
       deferred.schedule(soonest)
+    await this.#memory.recordListener()?.()
     await ranges.load()
     ranges.resume()
     store.generation++
@@ -106,4 +110,10 @@ export class StoreFollower implements Follower {
       clock.raise(mark)
     }
   }
+}
+
+function recordsAmong(ops: readonly EngineOp[]): MetadataRecord[] {
+  return ops
+    .filter(({ key }) => key[0] === KIND.note)
+    .map(({ key, value }) => ({ name: nameInKey(key), ...(value && { value }) }))
 }
