@@ -72,7 +72,7 @@ async function bundle() {
  */
 async function bundlePackage(build) {
   const { dependencies, peerDependencies } = JSON.parse(read('package.json'))
-  const doors = readdirSync('src').filter((name) => /^\w+\.ts$/.test(name))
+  const doors = readdirSync('src').filter((name) => /^[\w-]+\.ts$/.test(name))
   const { outputFiles } = await build({
     ...FOR_NODE,
     entryPoints: [...doors, 'cli/main.ts'].map((name) => `src/${name}`),

@@ -6,7 +6,13 @@ import { dirname, join, posix, relative } from 'node:path'
 const FOLDER = 'dist/client'
 
 /** The exports of the package, and their names in `src/`. */
-const ENTRIES = { '.': 'client', './react': 'react', './vue': 'vue', './yjs': 'yjs' }
+const ENTRIES = {
+  '.': 'client',
+  './react': 'react',
+  './vue': 'vue',
+  './yjs': 'yjs',
+  './account': 'account',
+}
 
 /** The libraries that become part of the bundle. */
 const BUNDLED = ['@noble/ciphers', '@noble/hashes']
@@ -68,7 +74,9 @@ function writeDeclarations() {
 }
 
 function manifest() {
-  const { version, license, author, engines, peerDependencies, peerDependenciesMeta } = main
+  const { version, license, author, engines } = main
+  const ofEntries = (peers) =>
+    Object.fromEntries(Object.entries(peers).filter(([name]) => `./${name}` in ENTRIES))
   const filesOf = (base) => ({ types: `${base}.d.ts`, default: `${base}.js` })
   const exports = Object.entries(ENTRIES).map(([path, name]) => [
     path,
@@ -88,10 +96,16 @@ function manifest() {
     main: './cjs/client.js',
     types: './cjs/client.d.ts',
     typesVersions: {
-      '*': { react: ['./cjs/react.d.ts'], vue: ['./cjs/vue.d.ts'], yjs: ['./cjs/yjs.d.ts'] },
+      '*': {
+        react: ['./cjs/react.d.ts'],
+        vue: ['./cjs/vue.d.ts'],
+        yjs: ['./cjs/yjs.d.ts'],
+        account: ['./cjs/account.d.ts'],
+      },
     },
     exports: { ...Object.fromEntries(exports), './package.json': './package.json' },
-    ...{ peerDependencies, peerDependenciesMeta },
+    peerDependencies: ofEntries(main.peerDependencies),
+    peerDependenciesMeta: ofEntries(main.peerDependenciesMeta),
   }
 }
 

@@ -7,6 +7,13 @@ export const GUARDS = {
     files: ['src/state/writes/guard.ts'],
     tests: ['test/state/write-guard.test.ts'],
   },
+  accounts: {
+    files: [
+      'src/features/accounts/server/{tokens,ids,verification,invite-links,deletion,route}.ts',
+      'src/features/accounts/client/account.ts',
+    ],
+    tests: ['test/features/accounts/{access,addresses,deletion,device,options}.test.ts'],
+  },
   migrations: {
     files: ['src/features/migrations/migrator.ts', 'src/features/migrations/server/*.ts'],
     tests: ['test/features/migrations/{writes,node}.test.ts'],

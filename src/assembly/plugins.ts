@@ -1,3 +1,4 @@
+import { accounts } from '../features/accounts/plugin.ts'
 import { app } from '../features/app/plugin.ts'
 import { backup } from '../server/backup/plugin.ts'
 import { cluster } from '../cluster/plugin.ts'
@@ -29,6 +30,7 @@ export const plugins: readonly Plugin[] = [
   migrations,
   tokens,
   users,
+  accounts,
   redis,
   postgres,
   metrics,

@@ -70,7 +70,7 @@ export async function restoreNode(
   data: string,
   progress: BackupProgress,
   { identity, tokenFile }: RestoreOptions = {},
-): Promise<{ manifest: AnyManifest; hasFollowers: boolean }> {
+): Promise<{ manifest: AnyManifest; hasFollowers: boolean; hasAccounts: boolean }> {
   const manifest = await readManifest(dir)
   await assertVacant(data)
   const { file, decrypt } = await recordsFileOf(dir, manifest, identity)
@@ -88,7 +88,7 @@ export async function restoreNode(
     makePrivateDirectory(data)
     await rm(building, { recursive: true, force: true })
     const pieces = piecesIn(file, decrypt)
-    const { hasFollowers } = await restoreRecords(pieces, manifest, building, progress)
+    const found = await restoreRecords(pieces, manifest, building, progress)
     // Only the owner can change the mode of a directory. A restore by another user works without that.
     await chmod(data, PRIVATE_DIRECTORY).catch(() => undefined)
     const unlock = await lockDirectory(data)
@@ -101,7 +101,7 @@ export async function restoreNode(
     } finally {
       unlock()
     }
-    return { manifest, hasFollowers }
+    return { manifest, ...found }
   } catch (error) {
     await rm(building, { recursive: true, force: true })
     if (!isThere) await rmdir(data).catch(() => undefined)
@@ -152,7 +152,7 @@ async function restoreRecords(
   manifest: AnyManifest,
   building: string,
   progress: BackupProgress,
-): Promise<{ hasFollowers: boolean }> {
+): Promise<{ hasFollowers: boolean; hasAccounts: boolean }> {
   const engines = new Map<string, StoreEngine>()
   let records = 0
   try {
@@ -179,6 +179,7 @@ async function restoreRecords(
       markRestored(store, Date.parse(manifest.taken)),
     )
     await markUnseen(store)
+    const hasAccounts = (await store.notes(`${RECORD.accounts}user/`)).length > 0
     for (const plugin of plugins) await plugin.restored?.(engines)
     await store.close()
     if (manifest.format === 3 && (records !== manifest.records || store.nodeId !== manifest.node))
@@ -186,7 +187,7 @@ async function restoreRecords(
         'BACKUP_INVALID',
         `its records are not those that ${MANIFEST_FILE} describes`,
       )
-    return { hasFollowers }
+    return { hasFollowers, hasAccounts }
   } finally {
     for (const engine of engines.values()) await engine.close()
   }

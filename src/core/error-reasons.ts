@@ -1,6 +1,11 @@
 // Code decides by an error's `code` and `reason`. Nodes up to 0.5.0 send no reason, so this file reads their messages.
 
-const REASONS = ['token-expired', 'permissions-changed', 'not-connected'] as const
+const REASONS = [
+  'token-expired',
+  'permissions-changed',
+  'not-connected',
+  'account-deleted',
+] as const
 
 /** Tells apart errors of one code. `not-connected` arises only in commands, and means that no request was sent. */
 export type ErrorReason = (typeof REASONS)[number]

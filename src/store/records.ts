@@ -125,6 +125,8 @@ const BACKED_UP = {
   tokenFileRevision: 'people/revision/',
   /** The version of the user list that each follower has. */
   userListFollower: 'people/follower/',
+  /** The users, credentials and teams of `addAccounts`, and the ids of deleted ones. Copies for reports omit them. */
+  accounts: 'accounts/',
   /** Each peer on the pivot protocol. */
   pivotPeer: 'pivot/peer/',
   /** The permissions of the user who registered each pivot follower. */
@@ -169,6 +171,8 @@ const SECRET = {
   userIds: 'secret/people/ids',
   /** The keys that sign session tokens. */
   signingKey: 'secret/people/key/',
+  /** The sessions, reset links and invite links of `addAccounts`. */
+  accountSessions: 'secret/accounts/',
   /** The failed sign-ins of each user. */
   signInFailures: 'secret/people/failures/',
 } as const satisfies Record<string, `${typeof SECRET_PREFIX}${string}`>

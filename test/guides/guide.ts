@@ -82,8 +82,14 @@ export function project(): string {
   const dir = scratchDir()
   const bin = join(dir, 'node_modules', '.bin')
   mkdirSync(bin, { recursive: true })
-  symlinkSync(root, join(dir, 'node_modules', 'skerry'))
-  for (const name of ['ws', 'standardwebhooks', 'yjs'])
+  // `.ci/versions` names an installation of the packed package.
+  const packed = process.env['GUIDE_MODULES']
+  symlinkSync(packed ? join(packed, 'skerry') : root, join(dir, 'node_modules', 'skerry'))
+  symlinkSync(
+    join(packed ?? join(root, 'node_modules'), 'better-auth'),
+    join(dir, 'node_modules', 'better-auth'),
+  )
+  for (const name of ['ws', 'standardwebhooks', 'nodemailer', 'yjs'])
     symlinkSync(join(root, 'node_modules', name), join(dir, 'node_modules', name))
   symlinkSync(join(root, 'dist'), join(dir, 'dist'))
   symlinkSync(join(root, 'node_modules/.bin/esbuild'), join(bin, 'esbuild'))

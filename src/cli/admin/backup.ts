@@ -188,11 +188,14 @@ async function take(
   return manifest
 }
 
+const OLD_ACCOUNTS =
+  'Deleted accounts, removed members and old passwords are back as of the backup, and newer users and teams are missing. Keep the same secret, and follow "After a restore" in docs/reference/accounts.md.'
+
 async function restore(dir: string, flags: RestoreFlags): Promise<void> {
   const { data, tokenFile } = flags
   const { readManifest, restoreNode } = await import('../../assembly/restore.ts')
   const progress = new Progress('records restored', (await readManifest(dir)).records)
-  const { manifest, hasFollowers } = await restoreNode(
+  const { manifest, hasFollowers, hasAccounts } = await restoreNode(
     dir,
     data,
     (records) => progress.reach(records),
@@ -207,6 +210,7 @@ async function restore(dir: string, flags: RestoreFlags): Promise<void> {
     ...(lacking > 0 ? [gaps] : []),
     ...emptyStartWarning(dir, manifest),
     ...usersWarning(manifest, tokenFile),
+    ...(hasAccounts ? [OLD_ACCOUNTS] : []),
   ]
   const paths = `--data ${shellWord(data)}${tokenFile ? ` --token-file ${shellWord(tokenFile)}` : ''}`
   answer(flags, { event: 'restored', data, tokenFile, ...manifest }, [

@@ -43,6 +43,14 @@ export interface TokenSource {
   reloaded(): void
 }
 
+/** The tokens of users who have signed up by themselves. */
+export interface AccountSource {
+  /** Returns undefined for a token of another kind. */
+  principalOf(token: string): Promise<Principal> | undefined
+  /** Throws if a token file does not suit the accounts. The earlier one then stays in use. */
+  check(file: TokenFile): void
+}
+
 /** A node's own token file, and the list from its leader. */
 export interface TokenFiles {
   readonly own?: TokenFile | undefined
@@ -57,6 +65,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
   #more: TokenSource | undefined
+  #accounts: AccountSource | undefined
   #checkFile: ((file: TokenFile) => void) | undefined
   #checkHolder: ((holder: Principal) => Promise<void> | undefined) | undefined
 
@@ -95,6 +104,10 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
 
   extend(source: TokenSource): void {
     this.#more = source
+  }
+
+  addAccounts(source: AccountSource): void {
+    this.#accounts = source
   }
 
   /** Closes the sockets, links and responses of callers who were removed, or whose permissions have changed. */
@@ -168,6 +181,9 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const { expiresMs = Infinity } = principal ?? {}
     if (principal !== undefined && expiresMs > Number(this.env.now() / NS_PER_MS))
       return own ?? this.#admit(principal)
+    // A device must learn that its account is gone, so these tokens never fall back to the anonymous permissions.
+    const account = this.#accounts?.principalOf(token)
+    if (account) return account.then((holder) => this.#admit(holder))
     const found = isJwt(token) && (this.#more?.signed(token) ?? this.#jwt?.principalOf(token))
     if (found) {
       return found instanceof Promise
@@ -236,6 +252,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     if (tokenFile !== undefined) {
       try {
         const file = parseTokenFile(readSecretFile(tokenFile, this.logger))
+        this.#accounts?.check(file)
         this.#checkFile?.(file)
         this.#tokens = new Tokens(file, this.#tokens)
       } catch (error) {

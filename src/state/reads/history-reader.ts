@@ -200,6 +200,11 @@ export class HistoryReader {
 
   async clear(pattern: string): Promise<number> {
     assertPattern(pattern)
+    return this.clearMatching(pattern)
+  }
+
+  /** Clears the history of a valid pattern, which may be a subtree such as `users/ada/**`. */
+  async clearMatching(pattern: string): Promise<number> {
     if (this.#store.clearHistory === undefined) throw skerryError('HISTORY_UNAVAILABLE')
     const count = await this.#store.clearHistory(pattern)
     await this.#clearAdditions(pattern)

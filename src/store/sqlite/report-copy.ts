@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { metadataKey } from '../layout.ts'
-import { SECRET_PREFIX } from '../records.ts'
+import { RECORD, SECRET_PREFIX } from '../records.ts'
 import type { Database, Row } from './driver.ts'
 
 /** The mode of a file that SQLite creates, before the umask. Report programs often run as another user. */
@@ -30,8 +30,8 @@ export function vacuumTarget(
 }
 
 /**
- * Copies a database without its secret metadata records: password hashes and signing keys. An empty target keeps its
- * mode.
+ * Copies a database without its secret metadata records: accounts, password hashes and signing keys. An empty target
+ * keeps its mode.
  */
 export function writeReportCopy(
   source: Database,
@@ -48,8 +48,10 @@ export function writeReportCopy(
     vacuumInto(source, file)
     const draft = open(file)
     try {
-      const prefix = Buffer.from(metadataKey(SECRET_PREFIX)).toString('hex')
-      draft.exec(`DELETE FROM records WHERE hex(key) LIKE '${prefix}%'`)
+      for (const name of [SECRET_PREFIX, RECORD.accounts]) {
+        const prefix = Buffer.from(metadataKey(name)).toString('hex')
+        draft.exec(`DELETE FROM records WHERE hex(key) LIKE '${prefix}%'`)
+      }
       if (!existing) writeFileSync(target, '', { flag: 'wx', mode: COPY_MODE })
       isCreated = !existing
       // Deleted rows leave traces in their pages, so the draft is copied once more.

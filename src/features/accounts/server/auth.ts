@@ -1,0 +1,131 @@
+import type { Auth, AuthContext, BetterAuthOptions, BetterAuthPlugin } from 'better-auth'
+import { symmetricDecrypt, symmetricEncrypt } from 'better-auth/crypto'
+import { betterAuth } from 'better-auth/minimal'
+import type { OrganizationOptions } from 'better-auth/plugins/organization'
+import { invalid } from '../../../server/options/kinds.ts'
+import { adapterOn } from './database/adapter.ts'
+import type { Database } from './database/database.ts'
+import { deleteTrigger } from './deletion.ts'
+import { idsPlugin } from './ids.ts'
+import { inviteLinksPlugin, type TeamApi } from './invite-links.ts'
+import { type AccountOptions, pluginIn } from './options.ts'
+import { ADDRESS_HEADER, BASE_PATH } from './route.ts'
+import { sessionsPlugin } from './sessions.ts'
+import type { AccountTokens } from './tokens.ts'
+import { dropUnproven, verificationPlugin } from './verification.ts'
+
+const SESSION_SECONDS = 90 * 86_400
+const MAX_TEAMS_OF_CREATOR = 100
+
+/** The tables whose rows the node reads by the names of their fields. */
+const READ_MODELS = ['user', 'session', 'account', 'verification', 'member']
+
+interface Parts {
+  readonly database: Database
+  readonly tokens: AccountTokens
+  /** Hears how each mail has ended. Better Auth only logs a failure, and tells the user of a success. */
+  readonly mailed: (isSent: boolean) => void
+}
+
+/** Configures Better Auth for a node. */
+export async function createAuth(
+  options: AccountOptions,
+  { database, tokens, mailed }: Parts,
+): Promise<Auth> {
+  const { secret, emailAndPassword: passwords, emailVerification } = options
+  const { origin, pathname } = new URL(options.baseURL + BASE_PATH)
+  // The plugin reads its options at each request.
+  const teams: OrganizationOptions = pluginIn(options, 'organization')?.options ?? {}
+  teams.requireEmailVerificationOnInvitation = true
+  teams.organizationLimit ??= MAX_TEAMS_OF_CREATOR
+  const auth: Auth = betterAuth<BetterAuthOptions>({
+    ...options,
+    baseURL: origin,
+    basePath: pathname,
+    database: adapterOn(database, deleteTrigger(teams.creatorRole)),
+    telemetry: { enabled: false },
+    // Better Auth lets NODE_ENV decide on the rate limit and on the check of origins.
+    rateLimit: { ...options.rateLimit, enabled: options.rateLimit?.enabled ?? true },
+    advanced: {
+      disableOriginCheck: false,
+      ...options.advanced,
+      ipAddress: { ipAddressHeaders: [ADDRESS_HEADER] },
+    },
+    session: { expiresIn: SESSION_SECONDS, ...options.session },
+    account: { ...options.account, encryptOAuthTokens: true },
+    verification: { ...options.verification, storeIdentifier: 'hashed' },
+    emailAndPassword: passwords && {
+      ...passwords,
+      requireEmailVerification: passwords.requireEmailVerification ?? true,
+      revokeSessionsOnPasswordReset: true,
+      sendResetPassword: reporting(passwords.sendResetPassword, mailed),
+    },
+    emailVerification: {
+      sendOnSignIn: true,
+      ...emailVerification,
+      sendVerificationEmail: reporting(emailVerification?.sendVerificationEmail, mailed),
+      async beforeEmailVerification(user, request) {
+        await emailVerification?.beforeEmailVerification?.(user, request)
+        await dropUnproven(database, await auth.$context, user.id, request)
+      },
+    },
+    plugins: [
+      ...(options.plugins ?? []),
+      idsPlugin(database.tables, secret),
+      verificationPlugin(database.tables),
+      sessionsPlugin(tokens),
+      idTokenPlugin(secret),
+      ...(options.inviteLinks
+        ? [inviteLinksPlugin(database, secret, () => auth.api as unknown as TeamApi)]
+        : []),
+    ],
+  })
+  checkOutcome(await auth.$context)
+  return auth
+}
+
+/** Checks what plugins can add to, and so is known only once they have started. */
+function checkOutcome({ options, tables }: AuthContext): void {
+  const { emailAndPassword: passwords, emailVerification } = options
+  if (
+    passwords?.enabled &&
+    passwords.requireEmailVerification &&
+    !emailVerification?.sendVerificationEmail
+  ) {
+    const why = 'nobody could sign in; add it, or set requireEmailVerification to false'
+    invalid('emailVerification.sendVerificationEmail', '', why)
+  }
+  for (const model of READ_MODELS) {
+    for (const [field, { fieldName = field }] of Object.entries(tables[model]?.fields ?? {}))
+      if (fieldName !== field) invalid(`${model}.fields`, fieldName, `leave '${field}' its name`)
+  }
+}
+
+function reporting<Args extends unknown[]>(
+  send: ((...args: Args) => Promise<void>) | undefined,
+  mailed: Parts['mailed'],
+) {
+  if (send === undefined) return undefined
+  return async (...args: Args): Promise<void> => {
+    try {
+      await send(...args)
+      mailed(true)
+    } catch (error) {
+      mailed(false)
+      throw error
+    }
+  }
+}
+
+/** Encrypts the ID tokens of providers. `encryptOAuthTokens` leaves them out, although one can sign its user in. */
+function idTokenPlugin(key: string): BetterAuthPlugin {
+  const transform = {
+    input: <Value>(data: Value) =>
+      typeof data === 'string' ? symmetricEncrypt({ key, data }) : data,
+    // After a change of the secret, the user must still be able to sign in, which stores a new token.
+    output: <Value>(data: Value) =>
+      typeof data === 'string' ? symmetricDecrypt({ key, data }).catch(() => null) : data,
+  }
+  const idToken = { type: 'string', required: false, returned: false, transform } as const
+  return { id: 'skerry-id-tokens', schema: { account: { fields: { idToken } } } }
+}

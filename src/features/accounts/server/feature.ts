@@ -1,0 +1,94 @@
+import type { Auth } from 'better-auth'
+import type { Finding } from '../../../core/fleet/findings.ts'
+import type { NodeContext } from '../../../server/feature.ts'
+import { retryAfterDamage, untilSalvaged } from '../../../server/salvage.ts'
+import type { Server } from '../../../server/server.ts'
+import type { Authentication } from '../../../server/tokens/authentication.ts'
+import { createAuth } from './auth.ts'
+import { Cleaner } from './cleaner.ts'
+import { Database } from './database/database.ts'
+import { Limits } from './limits.ts'
+import type { AccountOptions } from './options.ts'
+import { authRoute } from './route.ts'
+import { AccountTokens } from './tokens.ts'
+
+/** The share of a limit from which the operator is warned. */
+const NEARLY_FULL = 0.9
+
+/** One mail can fail by a mistyped address. */
+const MAX_FAILED_MAILS = 3
+
+/** Puts the parts of the accounts together, and adds them to the node. */
+export async function openAccounts(
+  node: Server,
+  context: NodeContext,
+  given: AccountOptions,
+): Promise<Auth> {
+  const options = { ...given, baseURL: given.baseURL.replace(/\/+$/, '') }
+  const { store } = context
+  const authentication = context.accessControl.tokens as Authentication
+  const database = new Database(store)
+  const { tables } = database
+  const tokens = new AccountTokens({ store, tables, authentication }, options)
+  tokens.check(authentication.file!.file)
+  const limits = new Limits(tables, options.maxUsers)
+  database.onCommit = (changes) => limits.admit(changes)
+  await retryAfterDamage(
+    () => tables.open(),
+    context.options.logger,
+    () => untilSalvaged(store, context.env),
+  )
+
+  let failedMails = 0
+  const mailed = (isSent: boolean) => void (failedMails = isSent ? 0 : failedMails + 1)
+  const auth = await createAuth(options, { database, tokens, mailed })
+  const { adapter } = await auth.$context
+  const cleaner = new Cleaner({ node, context, database, adapter, onDeleted: options.onDeleted })
+  tables.onChange = (changes) => {
+    if (changes.some(({ model, after }) => model === 'member' || (model === 'session' && !after)))
+      authentication.endWithdrawn()
+    if (changes.some(({ model, after }) => model === 'deleted' && after?.['isDue'])) cleaner.wake()
+  }
+  node.use({
+    name: 'accounts',
+    routes: (app) => authRoute(app, auth.handler, options, context.options.logger),
+    status: () => ({ users: limits.users, pendingDeletions: cleaner.due.length }),
+    diagnose: () => ({ findings: [...findings(node.id, cleaner, limits, failedMails)] }),
+    start: () => cleaner.start(),
+    stop: () => cleaner.stop(),
+  })
+  authentication.addAccounts(tokens)
+  return auth
+}
+
+function* findings(
+  id: string,
+  { stuck }: Cleaner,
+  { usage }: Limits,
+  failedMails: number,
+): Generator<Finding> {
+  if (stuck.length > 0) {
+    yield {
+      kind: 'other',
+      urgency: 'now',
+      says: `${id} still has the data of deleted users or teams: ${stuck.length}.`,
+      advice: 'The hook onDeleted fails or does not end. Look for its error in the log.',
+    }
+  }
+  if (failedMails >= MAX_FAILED_MAILS) {
+    yield {
+      kind: 'other',
+      urgency: 'now',
+      says: `${id} could not send its last ${failedMails} mails for sign-ups and password resets.`,
+      advice: 'Check the mail server. The log has the errors.',
+    }
+  }
+  if (usage >= NEARLY_FULL) {
+    yield {
+      kind: 'other',
+      urgency: usage >= 1 ? 'now' : 'later',
+      says: `The accounts of ${id} have reached ${Math.floor(usage * 100)}% of their limit.`,
+      advice: 'Raise maxUsers, or the heap by --max-old-space-size.',
+    }
+  }
+}

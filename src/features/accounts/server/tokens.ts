@@ -1,0 +1,123 @@
+import { isDeepStrictEqual } from 'node:util'
+import { withReason } from '../../../core/error-reasons.ts'
+import { messageOf, skerryError } from '../../../core/errors.ts'
+import type { Principal } from '../../../server/access/access.ts'
+import { invalid } from '../../../server/options/kinds.ts'
+import type { AccountSource, Authentication } from '../../../server/tokens/authentication.ts'
+import { Holder, type Permission } from '../../../server/tokens/permissions.ts'
+import type { TokenFile } from '../../../server/tokens/schema.ts'
+import { roleOf, SAMPLE_TEAM } from '../../../server/tokens/teams.ts'
+import type { Store } from '../../../store/store.ts'
+import type { Row, Tables } from './database/tables.ts'
+import type { AccountOptions } from './options.ts'
+import { isSame, sign } from './signature.ts'
+
+const encoded = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url')
+const HEADER = `${encoded({ alg: 'HS512', typ: 'skerry-account' })}.`
+
+const refusal = (why: string) => skerryError('UNAUTHENTICATED', why)
+
+export const rolesOfMember = (member: Row): string[] =>
+  String(member['role'])
+    .split(',')
+    .map((name) => name.trim())
+
+interface Parts {
+  readonly store: Store
+  readonly tables: Tables
+  readonly authentication: Authentication
+}
+
+/** Issues and checks the tokens of sessions. A token is a JWT, so a device knows its user while offline. */
+export class AccountTokens implements AccountSource {
+  readonly #parts: Parts
+  readonly #secret: string
+  readonly #roles: readonly string[]
+  readonly #teamRoles: ReadonlyMap<string, readonly string[]>
+
+  constructor(parts: Parts, { secret, roles = [], teamRoles = {} }: AccountOptions) {
+    this.#parts = parts
+    this.#secret = secret
+    this.#roles = roles
+    this.#teamRoles = new Map(Object.entries(teamRoles))
+  }
+
+  issue(session: { id: string; userId: string }): string {
+    return this.#signed(encoded({ sub: session.userId, sid: session.id }))
+  }
+
+  check({ roles = {} }: TokenFile): void {
+    const verbsOf = (option: string, name: string, team = '') => {
+      try {
+        return roleOf(roles, name + team).flatMap(({ verbs }) => verbs)
+      } catch (error) {
+        return invalid(option, name, messageOf(error))
+      }
+    }
+    // The token file itself refuses `admin` and `monitor` in a team role.
+    for (const name of [...this.#teamRoles.values()].flat())
+      verbsOf('teamRoles', name, `:${SAMPLE_TEAM}`)
+    for (const name of this.#roles) {
+      if (verbsOf('roles', name).some((verb) => verb === 'admin' || verb === 'monitor'))
+        invalid('roles', name, "anybody can sign up, so it must not have 'admin' or 'monitor'")
+    }
+  }
+
+  principalOf(token: string): Promise<Principal> | undefined {
+    return token.startsWith(HEADER) ? this.#verify(token) : undefined
+  }
+
+  #signed(claims: string): string {
+    return `${HEADER}${claims}.${sign(this.#secret, HEADER + claims)}`
+  }
+
+  async #verify(token: string): Promise<Principal> {
+    const { store, tables } = this.#parts
+    const claims = token.split('.')[1]!
+    if (!isSame(token, this.#signed(claims))) throw refusal('the one it brings is not known')
+    const text = Buffer.from(claims, 'base64url').toString()
+    const { sub, sid } = JSON.parse(text) as { sub: string; sid: string }
+    await store.catchUp?.()
+    // Only the marker of a deletion counts. A user who is merely missing may have been lost in a restore.
+    if (tables.get('deleted', sub))
+      throw withReason('account-deleted', refusal('its account was deleted'))
+    const expiresMs = Date.parse(String(tables.get('session', sid)?.['expiresAt']))
+    // Better Auth dates its rows by the machine's clock.
+    if (!(expiresMs > Date.now())) throw refusal('its session has ended')
+    return this.#holderOf(sub, sid, expiresMs)
+  }
+
+  #holderOf(id: string, sessionId: string, expiresMs: number): Principal {
+    const { tables, authentication } = this.#parts
+    const members = [...tables.of('member').having('userId', id)]
+    const roles = [...new Set([...this.#roles, ...members.flatMap((one) => this.#rolesIn(one))])]
+    const permissions = this.#permissionsOf(id, roles)
+    if (!permissions) throw refusal('its user has an id that the token file uses')
+    let checkedFile = authentication.file
+    // All open sockets are asked at each change of a member, so this must be quick.
+    const isWithdrawn = (): boolean => {
+      const now = tables.of('member').having('userId', id)
+      if (now.size !== members.length || !members.every((member) => now.has(member))) return true
+      if (checkedFile !== authentication.file) {
+        if (!isDeepStrictEqual(permissions, this.#permissionsOf(id, roles))) return true
+        checkedFile = authentication.file
+      }
+      return !tables.get('session', sessionId)
+    }
+    return new Holder(id, permissions, { subject: id, roles, expiresMs, isWithdrawn })
+  }
+
+  /** A team is named by the organization's id, since users choose its slug. */
+  #rolesIn(member: Row): string[] {
+    return rolesOfMember(member)
+      .flatMap((name) => this.#teamRoles.get(name) ?? [])
+      .map((name) => `${name}:${String(member['organizationId'])}`)
+  }
+
+  /** Returns undefined if the token file uses the id. */
+  #permissionsOf(id: string, roles: readonly string[]): Permission[] | undefined {
+    const { usersById, file } = this.#parts.authentication.file!
+    if (usersById.has(id) || file.tokens?.some(({ name }) => name === id)) return undefined
+    return roles.flatMap((role) => roleOf(file.roles ?? {}, role))
+  }
+}

@@ -1,0 +1,222 @@
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { genericOAuth } from 'better-auth/plugins/generic-oauth'
+import { exportJWK, generateKeyPair } from 'jose'
+import Provider from 'oidc-provider'
+import type { Page } from 'playwright-core'
+import { SMTPServer } from 'smtp-server'
+import { beforeEach, expect, onTestFinished, test } from 'vitest'
+import { Browser, shareChromium, whyNoChromium } from '../../browser/chromium.ts'
+import { FILE, project, Shell } from '../../guides/guide.ts'
+import { read } from '../../repo/sources.ts'
+import { freePort } from '../../support/free-port.ts'
+import { PASSWORD, startApp } from './scene.ts'
+
+shareChromium()
+beforeEach((context) => {
+  const why = whyNoChromium()
+  if (why) context.skip(why)
+})
+
+const EMAIL = 'ada@example.com'
+
+/** Saves the files of the guide, and builds its page. */
+async function guideProject() {
+  const [dir, port] = [project(), await freePort()]
+  const guide = read('docs/guides/sign-up.md').replaceAll('8800', String(port))
+  for (const [, name, body] of guide.matchAll(FILE)) writeFileSync(join(dir, name!), body!)
+  const shell = new Shell(dir, port)
+  expect(await shell.run(/```bash\n(.*?)```/s.exec(guide)![1]!)).toBe('')
+  return { dir, port, shell, url: `http://127.0.0.1:${port}` }
+}
+
+/** Starts an SMTP server. `nextLink` waits for a mail, and returns its text. */
+async function mailServer() {
+  const [port, mails] = [await freePort(), [] as string[]]
+  const server = new SMTPServer({
+    disabledCommands: ['AUTH', 'STARTTLS'],
+    disableReverseLookup: true,
+    onData: (stream, _session, done) =>
+      void text(stream).then((mail) => done(void mails.push(mail))),
+  })
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+  onTestFinished(() => server.close())
+  const nextLink = async () => {
+    await expect.poll(() => mails.length).toBe(1)
+    const [head, body] = mails.pop()!.split('\r\n\r\n')
+    expect(head).toContain(`To: ${EMAIL}`)
+    return body!.replaceAll('=\r\n', '').replaceAll('=3D', '=').trim()
+  }
+  return { url: `smtp://127.0.0.1:${port}`, nextLink }
+}
+
+const press = (page: Page, name: string) => page.getByRole('button', { name }).click()
+const shows = (page: Page, view: string) =>
+  expect
+    .poll(() =>
+      page.evaluate(
+        `[...document.querySelectorAll('form, main')].filter((part) => !part.hidden).map(({ id }) => id).join()`,
+      ),
+    )
+    .toBe(view)
+const hasDiary = (page: Page, diary: string) =>
+  expect.poll(() => page.getByLabel('Diary').inputValue()).toBe(diary)
+
+async function submit(page: Page, button: string, password = PASSWORD): Promise<void> {
+  await page.getByLabel('E-mail').fill(EMAIL)
+  await page.getByLabel('Password').fill(password)
+  await press(page, button)
+}
+
+async function write(page: Page, diary: string): Promise<void> {
+  await page.getByLabel('Diary').fill(diary)
+  await page.getByLabel('Diary').blur()
+}
+
+test("the guide's app, with real mail: sign-up, reset, an offline sign-out in two tabs, and deletion", async () => {
+  const [{ shell, url }, smtp] = await Promise.all([guideProject(), mailServer()])
+  await shell.run('chmod 600 roles.json\n')
+  const start = async () =>
+    expect(await shell.run(`SMTP_URL=${smtp.url} node --env-file=.env server.mjs &\n`)).toBe(
+      'ready\n',
+    )
+  await start()
+  const [laptop, phone] = [await Browser.open(), await Browser.open()]
+  const asked: string[] = []
+  for (const { context } of [laptop, phone]) {
+    context.on('dialog', (dialog) => {
+      asked.push(dialog.message().split(' ')[0]!)
+      void dialog.accept('a new password')
+    })
+  }
+  const first = await laptop.visit(url)
+  await submit(first, 'Sign up')
+  await first.evaluate('navigator.serviceWorker.ready')
+  const second = await laptop.visit(await smtp.nextLink())
+  for (const tab of [first, second]) await shows(tab, 'app')
+  await write(first, 'sunshine')
+  await hasDiary(second, 'sunshine')
+
+  const mobile = await phone.visit(url)
+  await submit(mobile, 'Forgot password')
+  await mobile.goto(await smtp.nextLink())
+  await mobile.getByText('Sign in with your new password.').waitFor()
+  await shows(first, 'form,app')
+  await hasDiary(first, 'sunshine')
+  await write(first, 'rain')
+  for (const page of [mobile, first]) await submit(page, 'Sign in', 'a new password')
+  await hasDiary(mobile, 'rain')
+  await shows(second, 'app')
+
+  await shell.run('kill $!; wait\n')
+  await second.reload()
+  await hasDiary(second, 'rain')
+  await press(second, 'Sign out')
+  for (const tab of [first, second]) await shows(tab, 'form')
+  const cookies = async () => (await laptop.context.cookies()).map(({ name }) => name).join()
+  expect(await cookies()).toContain('session_token')
+  await start()
+  await second.reload()
+  await expect.poll(cookies).not.toContain('session_token')
+  for (const tab of [first, second]) await shows(tab, 'form')
+
+  await submit(first, 'Sign in', 'a new password')
+  await hasDiary(second, 'rain')
+  await mobile.reload()
+  await press(mobile, 'Delete account')
+  for (const page of [first, second, mobile]) await shows(page, 'form')
+  expect(asked).toEqual(['Choose', 'Changes', 'Delete'])
+
+  await submit(first, 'Sign up')
+  await mobile.goto(await smtp.nextLink())
+  await mobile.getByText('Sign in with your new password.').waitFor()
+  await submit(first, 'Sign in')
+  await first.getByText('Invalid email or password').waitFor()
+  expect([...laptop.failures, ...phone.failures]).toEqual([])
+})
+
+test('a user signs in at a real OpenID provider, whose tokens are stored encrypted', async () => {
+  const [{ dir, port, url }, providerPort] = [await guideProject(), await freePort()]
+  const [issuer, clientSecret] = [`http://127.0.0.1:${providerPort}`, 'the-secret-of-the-app']
+  const { privateKey } = await generateKeyPair('RS256', { extractable: true })
+  const provider = new Provider(issuer, {
+    clients: [
+      {
+        client_id: 'trips',
+        client_secret: clientSecret,
+        redirect_uris: [`${url}/_skerry/auth/callback/company`],
+      },
+    ],
+    jwks: { keys: [await exportJWK(privateKey)] },
+    cookies: { keys: ['the key of the cookies'] },
+    claims: { email: ['email', 'email_verified'], profile: ['name'] },
+    issueRefreshToken: () => true,
+    findAccount: (_, sub) => ({
+      accountId: sub,
+      claims: () => ({ sub, name: 'Ada', email: EMAIL, email_verified: true }),
+    }),
+  })
+  let issued: Record<string, string> = {}
+  provider.on('grant.success', ({ body }) => void (issued = body as typeof issued))
+  const handle = provider.callback()
+  const server = createServer((request, response) => {
+    // The provider's own form would load a font from the internet.
+    response.setHeader('content-security-policy', "default-src 'self' 'unsafe-inline'")
+    void handle(request, response)
+  })
+  await once(server.listen(providerPort, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close().closeAllConnections())
+  const discoveryUrl = `${issuer}/.well-known/openid-configuration`
+  const config = [
+    {
+      providerId: 'company',
+      clientId: 'trips',
+      clientSecret,
+      discoveryUrl,
+      scopes: ['openid', 'email', 'profile'],
+    },
+  ]
+  const app = await startApp(
+    { plugins: [genericOAuth({ config })] },
+    { port, app: join(dir, 'site') },
+  )
+
+  const page = await (await Browser.open()).visit(url)
+  const begin = async () => {
+    const begun = await page.request.post(`${url}/_skerry/auth/sign-in/social`, {
+      headers: { origin: url },
+      data: { provider: 'company', callbackURL: '/' },
+    })
+    await page.goto(((await begun.json()) as { url: string }).url)
+  }
+  await begin()
+  await page.locator('[name=login]').fill('ada')
+  await page.locator('[name=password]').fill(PASSWORD)
+  await press(page, 'Sign-in')
+  await press(page, 'Continue')
+  await write(page, 'sunshine')
+  await expect
+    .poll(() => app.node.state.list('users/*/diary'))
+    .toMatchObject([{ data: 'sunshine' }])
+
+  // Each sign-in proves anew that the provider was chosen in this browser.
+  const proofs = async () =>
+    (await page.context().cookies()).filter(({ name }) => name.includes('chosen'))
+  const [proof] = await proofs()
+  await page.context().clearCookies({ name: proof!.name })
+  await begin()
+  expect(await proofs()).toMatchObject([{ value: proof!.value }])
+
+  const [account] = await app.node.store.notes('accounts/account/')
+  for (const kind of ['access_token', 'refresh_token', 'id_token']) {
+    expect(issued).toHaveProperty(kind)
+    expect(Buffer.from(account!.value).toString(), kind).not.toContain(issued[kind])
+  }
+  const { adapter } = await app.auth.$context
+  expect(await adapter.findMany({ model: 'account' })).toMatchObject([
+    { idToken: issued['id_token'] },
+  ])
+})

@@ -1,0 +1,106 @@
+import { readdirSync } from 'node:fs'
+import { expect, test, vi } from 'vitest'
+import { scratchDir } from '../../cli/command.ts'
+import { findingsOf, PASSWORD, signUp, startApp, tokenFileWith } from './scene.ts'
+
+test('deleteTree deletes a path and all below it, with history and files, whatever the filters say', async () => {
+  const data = scratchDir()
+  const refuse = () => {
+    throw new Error('notes are never deleted')
+  }
+  const filters = { 'users/*/notes/*': { delete: refuse } }
+  const app = await startApp({}, { data, history: { '**': 5 }, fileTtlMs: 1000, filters })
+  const [ada, { state, store }] = [await signUp(app, 'ada'), app.node]
+  const root = `users/${ada.id}`
+  const paths = ['', '/diary', '/notes/1', '/a/b/c/d/e/f', '/gone/long/ago'].map(
+    (end) => root + end,
+  )
+  const others = [`${root}x`, `${root}x/diary`]
+  const photo = await app.node.putFile(new Blob(['a photo']))
+  await state.set(paths[3]!, { photo })
+  for (const path of [...paths, ...others])
+    for (const text of ['a', 'b']) await state.set(path, { text })
+  await state.set(paths[1]!, { photo })
+  await state.delete(paths[4]!)
+  const hasPhoto = () =>
+    readdirSync(data, { recursive: true }).join().includes(photo.$file.slice(-20))
+  const versionsOf = (some: string[]) =>
+    Promise.all(
+      some.map(async (path) => (await store.history!(path, { limit: 9 })).versions.length),
+    )
+  expect(hasPhoto()).toBe(true)
+
+  await ada.must('delete-user', { password: PASSWORD })
+  await expect.poll(() => versionsOf(paths)).toEqual([0, 0, 0, 0, 0])
+  expect(await state.keys()).toEqual(others)
+  expect(await versionsOf(others)).toEqual([1, 1])
+  await expect(app.node.readFile(paths[1]!, photo)).rejects.toMatchObject({ status: 404 })
+  await expect.poll(hasPhoto).toBe(false)
+})
+
+test('deleteTree takes * for a segment, but not for the last', async () => {
+  const refused: string[] = []
+  const mistakes = ['', '*', '**', 'trips/', 'trips/*', 'trips/**']
+  const app = await startApp({
+    onDeleted: {
+      async user(id, { deleteTree }) {
+        for (const path of mistakes) await deleteTree(path).catch(() => refused.push(path))
+        await deleteTree(`trips/*/members/${id}`)
+      },
+    },
+  })
+  const ada = await signUp(app, 'ada')
+  for (const end of [`1/members/${ada.id}`, `2/members/${ada.id}/seen`, '2/members/bob'])
+    await app.node.state.set(`trips/${end}`, 1)
+  await ada.must('delete-user', {})
+  await expect.poll(() => app.node.state.keys()).toEqual(['trips/2/members/bob'])
+  expect(refused).toEqual(mistakes)
+})
+
+test('a failed onDeleted is a finding, and is repeated until it succeeds', async () => {
+  const data = scratchDir()
+  const user = vi.fn().mockRejectedValueOnce(new Error('the mail service is down'))
+  const start = () => startApp({ onDeleted: { user } }, { data })
+  let app = await start()
+  const ada = await signUp(app, 'ada')
+  await ada.must('delete-user', {})
+  await expect.poll(() => findingsOf(app)).toContain('onDeleted')
+  for (let starts = 0; starts < 2; starts++) {
+    await app.node.close()
+    app = await start()
+    await expect.poll(() => app.node.status()).toMatchObject({ accounts: { pendingDeletions: 0 } })
+  }
+  expect(user.mock.calls.map(([id]) => id as string)).toEqual([ada.id, ada.id])
+  expect(await findingsOf(app)).not.toContain('onDeleted')
+})
+
+test('only a deleted account is called deleted, also beside anonymous callers, and its id is not reused', async () => {
+  const lost = await signUp(await startApp(), 'cy')
+  const tokenFile = tokenFileWith({ anonymous: [{ verbs: ['write'], paths: ['guests/*'] }] })
+  const app = await startApp({}, { tokenFile })
+  const ada = await signUp(app, 'ada')
+  expect(await ada.write('guests/1')).toBe(200)
+  await ada.must('delete-user', {})
+  expect(await ada.write('guests/1')).toBe('account-deleted')
+  expect(await lost.write('guests/1', app.url)).toBe(401)
+  expect((await signUp(app, 'ada')).id).not.toBe(ada.id)
+})
+
+test('the oldest member succeeds the last owner, and a team is deleted with its last member', async () => {
+  const app = await startApp()
+  const [ada, bob] = [await signUp(app, 'ada'), await signUp(app, 'bob')]
+  const [cy, dan] = [await signUp(app, 'cy'), await signUp(app, 'dan')]
+  const trip = await ada.newTrip('north')
+  const path = `trips/${trip}`
+  for (const user of [bob, cy]) await ada.add(user, trip)
+  await ada.add(dan, trip, 'owner')
+  await ada.must('delete-user', {})
+  expect(await bob.write(path)).toBe(403)
+  await dan.must('delete-user', {})
+  expect([await bob.write(path), await cy.write(path)]).toEqual([200, 403])
+  await bob.must('delete-user', {})
+  expect(await cy.write(`${path}/messages/1`)).toBe(200)
+  expect(await app.node.state.keys()).toHaveLength(2)
+  await cy.must('delete-user', {})
+  await expect.poll(() => app.node.state.keys()).toEqual([])
+})

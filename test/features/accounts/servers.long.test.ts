@@ -1,0 +1,61 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { postgresStore } from '../../../src/postgres.ts'
+import { redisStore } from '../../../src/redis.ts'
+import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
+import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from '../postgres/scene.ts'
+import { signUp, startApp, Visitor } from './scene.ts'
+
+const postgres = withPostgres()
+
+const serverOf = (name: string) =>
+  startApp({}, { store: postgresStore(postgres.url, { name, leaseMs, timeoutMs }) })
+
+test('a removal, sign-out or deletion at one server applies at the other before the next change', async () => {
+  const name = newName()
+  const [first, second] = [await serverOf(name), await serverOf(name)]
+  const [ada, bob] = [await signUp(second, 'ada'), await signUp(second, 'bob')]
+  const organizationId = await ada.newTrip('north')
+  const plan = `trips/${organizationId}/plan`
+  await ada.add(bob, organizationId)
+  expect(await bob.write(plan, first.url)).toBe(200)
+  const [adas, bobs] = [await ada.watch(plan, first.url), await bob.watch(plan, first.url)]
+  await ada.must('organization/remove-member', { organizationId, memberIdOrEmail: bob.email })
+  await second.node.state.set(plan, 'without Bob')
+  await expect.poll(adas.received).toContain('without Bob')
+  await ada.must('sign-out', {})
+  await second.node.state.set(plan, 'without Ada')
+  await Promise.all([adas.closed, bobs.closed])
+  expect(bobs.received()).not.toContain('without')
+  expect(adas.received()).not.toContain('without Ada')
+
+  await (await ada.signIn()).must('delete-user', {})
+  expect(await ada.write(plan, first.url)).toBe('account-deleted')
+  await expect.poll(() => second.node.state.keys()).toEqual([])
+})
+
+test('two servers that register one address make one user', async () => {
+  const name = newName()
+  const apps = [await serverOf(name), await serverOf(name)]
+  await Promise.all([...apps, ...apps].map((app) => new Visitor(app, 'ada').register()))
+  expect(await (await serverOf(name)).node.store.notes('accounts/')).toHaveLength(2)
+})
+
+test('a running server follows a database that is restored under it', async () => {
+  const [name, backup] = [newName(), newName()]
+  const app = await serverOf(name)
+  const ada = await signUp(app, 'ada')
+  await copyStore(postgres.url, name, backup)
+  const bob = await signUp(app, 'bob')
+  await copyStore(postgres.url, backup, name)
+  await expect.poll(() => bob.write()).toBe(401)
+  expect(await ada.write()).toBe(200)
+  expect((await signUp(app, 'bob')).id).toBe(bob.id)
+})
+
+test('a store on Redis is refused with the alternative', async (context) => {
+  const why = whyNoRedis()
+  if (why) context.skip(why)
+  const redis = await RedisServer.start()
+  onTestFinished(() => redis.stop())
+  await expect(startApp({}, { store: redisStore(redis.url) })).rejects.toThrow('--jwks')
+})
