@@ -68,7 +68,10 @@ test('where verification is optional, the link also ends the sessions and reset 
 test('a sign-in fails if its password is dropped while it is checked', async () => {
   const password = {
     hash: async (text: string) => text,
-    verify: async (): Promise<boolean> => 'token' in (await new Visitor(app, 'ada').openLink()),
+    verify: async (): Promise<boolean> => {
+      await new Visitor(app, 'ada').openLink()
+      return true
+    },
   }
   const app = await startApp({ emailAndPassword: { ...OPTIONAL.emailAndPassword, password } })
   const first = new Visitor(app, 'ada')
