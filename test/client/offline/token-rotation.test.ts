@@ -245,3 +245,19 @@ test("with `device`, caughtUp() fails while another user's write finds no room, 
   await sync.caughtUp()
   expect(arrived).toEqual(['sales/1'])
 })
+
+test('an unmoved file stays on the device while its write is still to come', async () => {
+  const { node, quota, device } = await rotated('refunds/1')
+  const offline = await device.start(undefined, as('ada', 2))
+  // Files are sent in the order of their hashes, so this one comes first.
+  const waiting = await offline.files.put(new Blob(['b']))
+  const sent = await offline.files.put(new Blob(['a']))
+  await offline.set('sales/1', { sent })
+  await offline.close()
+  quota.bytes = quota.used + 10_000
+  await device.start(node, as('ada', 2))
+  const isUnsent = ({ $file }: typeof sent) =>
+    quota.rows.some((row) => row.includes($file) && row.includes('"isUnsent":true'))
+  await expect.poll(() => isUnsent(sent)).toBe(false)
+  expect(isUnsent(waiting)).toBe(true)
+})

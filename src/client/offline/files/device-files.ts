@@ -397,6 +397,7 @@ export class DeviceFiles implements LocalFiles {
   async #sendUnmoved(): Promise<void> {
     for (const { store, row, isAhead } of this.unmoved) {
       const hash = row.file.$file
+      if (awaitsWrite(row, this.#host.platform.nowMs())) continue
       // Only the move gives a file the paths at which this storage refers to it.
       const references = [...this.#claims, ...this.#written.values(), ...this.#sending]
       if (isAhead || references.some((each) => hashOf(each) === hash)) continue
