@@ -15,6 +15,8 @@ interface Database {
 
 /** The databases of one simulated browser. Its tabs share them, and they share a quota. */
 export class Databases {
+  /** Called when a change finds no room. */
+  onFull: (() => void) | undefined
   quotaCharacters: number
   readonly #world: World
   readonly #databases = new Map<string, Database>()
@@ -59,6 +61,7 @@ export class Databases {
       for (const [key, row] of changes) used += (row?.length ?? 0) - (rows.get(key)?.length ?? 0)
       if (used > this.quotaCharacters && [...changes.values()].some((row) => row !== null)) {
         this.#world.note(`'${name}' is full`)
+        this.onFull?.()
         throw new Error('the quota is exceeded')
       }
       this.#usedCharacters = used

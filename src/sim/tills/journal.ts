@@ -20,6 +20,10 @@ export interface JournalWrite {
   isSent: boolean
   /** True if its user has asked to erase their unsent writes. */
   mayBeErased: boolean
+  /** With `device`: true once another user has had the device, who may have taken the write over. */
+  mayBeTakenOver?: boolean
+  /** True if the device has lacked room since then, so that a takeover may have left the write behind. */
+  mayBeLeftBehind?: boolean
 }
 
 /** Makes writes under changing tokens, and checks their order, their author, and that each takes effect once. */
@@ -40,7 +44,7 @@ export class Journal {
       write.isSent = true
       if (write.user !== user && !isShared)
         world.fail('author', `${user} delivers ${path} of ${write.user}`)
-      const overtaken = write.follows.find(isWaiting)
+      const overtaken = write.follows.find((each) => isWaiting(each) && !each.mayBeLeftBehind)
       if (overtaken) world.fail('order', `${path} overtakes ${overtaken.path}`)
     }
   }

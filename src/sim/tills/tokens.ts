@@ -55,6 +55,9 @@ class RotatingTokens {
     this.#key = random.chance(0.25) ? new Uint8Array(32).fill(1) : undefined
     this.#journal = new Journal(world, this.#shop, this.#isShared)
     this.#databases = new Databases(world, Infinity)
+    this.#databases.onFull = () => {
+      for (const write of this.#journal.writes) write.mayBeLeftBehind = write.mayBeTakenOver
+    }
     this.#browser = new Browser(world)
     this.#browser.messageLoss = random.pick([0, 0.5, 1])
     this.#browser.hasLocks = random.chance(0.75)
@@ -131,7 +134,13 @@ class RotatingTokens {
     const tab = (this.#tabs[place] = Object.assign(state, { client }))
     for (const user of CASHIERS) client.watch(notesOf(user), () => undefined)
     this.#noteNamedTokens(tab)
+    this.#noteUser(token)
     return tab
+  }
+
+  #noteUser(token: string): void {
+    for (const write of this.#journal.writes)
+      write.mayBeTakenOver ||= this.#isShared && write.user !== userOf(token)
   }
 
   /** A token is named once a tab has gone online with it, if the device had room to store that. */
@@ -156,6 +165,7 @@ class RotatingTokens {
       await this.#finish(tab, tab.writing)
     const token = (tab.token = this.#tokenFor(user))
     this.#world.note(`${tab.process.name} gets ${token}`)
+    this.#noteUser(token)
     const other = CASHIERS.find((each) => each !== user)!
     const snooping = tab.client.refreshUser().then(() => tab.client.list(notesOf(other)))
     void unlessRefused(snooping).then((notes) => {
@@ -209,7 +219,9 @@ class RotatingTokens {
     const [world, journal, user] = [this.#world, this.#journal, userOf(tab.token)!]
     const affected = this.#isShared ? CASHIERS : [user]
     world.note(`${tab.process.name} erases, with unsent: ${unsent}`)
-    const owned = journal.ownedBy(tab.token).filter(({ answer }) => answer === 'accepted')
+    const owned = journal
+      .ownedBy(tab.token)
+      .filter(({ answer, mayBeTakenOver }) => answer === 'accepted' && !mayBeTakenOver)
     const forget = (): void => {
       this.#upsets++
       for (const token of this.#tokens)
