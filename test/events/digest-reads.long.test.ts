@@ -38,7 +38,12 @@ async function pair(own: readonly number[], others: readonly number[]) {
   const reader = createCoordinator(local.log, { env, transport, replicationFactor: 2, pageRows: 4 })
   reader.addPeer({ id: 'b' })
   const scan = async (options = {}) => (await all(reader.scan(options))).map(({ event }) => event)
-  return { key, local, peer, reader, range, fetched, scan }
+  const computeDigests = () => {
+    const summary = { from: '', limit: 1, summarize: '' }
+    const asked = () => Promise.all([local, peer].map(({ log }) => log.rangeReplicas(summary)))
+    return expect.poll(async () => (await asked()).every((page) => page.summary)).toBe(true)
+  }
+  return { computeDigests, key, local, peer, reader, range, fetched, scan }
 }
 
 test('a peer with the same events sends only the last page, and one that fails is asked no more', async () => {
@@ -70,4 +75,32 @@ test('damaged events come from the peer, and different ones are reported', async
   database.close()
   expect(await scan()).toEqual(numbers(24))
   expect(reader.status().conflicts).toBe(1)
+})
+
+test('an hour whose digests agree takes three calls, and the hours around it still come from the peer', async () => {
+  const others = [-1, ...numbers(40), 3_600_000]
+  const { scan, key, range, peer, computeDigests } = await pair(numbers(40), others)
+  await computeDigests()
+  range.mockClear()
+  expect(await scan()).toEqual(others)
+  expect(range).toHaveBeenCalledTimes(3)
+  expect(await scan({ from: key(3) })).toEqual(others.slice(4))
+  expect(await scan({ to: key(30) })).toEqual(others.slice(0, 31))
+  await peer.log.put(key(50), 50)
+  expect(await scan()).toContain(50)
+})
+
+test('damage or loss after the digests have agreed skips no event', async () => {
+  const broken = async (statement: string) => {
+    const scene = await pair(numbers(40), numbers(40))
+    await scene.computeDigests()
+    const database = openDatabase(join(scene.local.dir, DATABASE))
+    database.exec(`${statement} WHERE key = 'events/log/${scene.key(21)}'`)
+    database.close()
+    return scene
+  }
+  expect(await (await broken("UPDATE records SET value = x'00'")).scan()).toEqual(numbers(40))
+  const { scan } = await broken('DELETE FROM records')
+  await expect(scan()).rejects.toThrow('its disk has lost events')
+  expect(await scan()).toEqual(numbers(40))
 })

@@ -65,15 +65,19 @@ export class LogDigests {
       const before = sums.has(part) ? sums.get(part) : EMPTY
       sums.set(part, before && sum && add(before, sum))
     }
-    const digests = [...sums].map(([part, sum]): PrefixDigest => {
-      return sum ? [part, sum[0], `${sum[1].toString(36)}-${sum[2].toString(36)}`] : [part, 0, '']
-    })
+    const digests = [...sums].map(([part, sum]) => digestOf(part, sum))
     const isReady = this.#isReady
     if (!isReady || digests.some(([, , digest]) => digest === '')) {
       this.#isRefreshDue = true
       void this.#work()
     }
     return isReady ? digests : undefined
+  }
+
+  /** Returns the digest of an hour if it is known, and starts no work otherwise. */
+  known(hour: string): PrefixDigest | undefined {
+    const sum = this.#hours.get(hour)
+    return sum && digestOf(hour, sum)
   }
 
   /** Records the write of an event. Call it before anybody else waits for `done`. */
@@ -169,6 +173,10 @@ export class LogDigests {
     if (sum[0] === 0) this.#hours.delete(hour)
     else this.#hours.set(hour, sum)
   }
+}
+
+function digestOf(prefix: string, sum: Sum | undefined): PrefixDigest {
+  return sum ? [prefix, sum[0], `${sum[1].toString(36)}-${sum[2].toString(36)}`] : [prefix, 0, '']
 }
 
 function sumOf(hash: string): Sum {

@@ -24,6 +24,7 @@ import {
   type EventStorage,
   eventText,
   isSameEvent,
+  type PrefixDigest,
   type ReplicaPage,
   type ReplicaRange,
   type ReplicaRow,
@@ -287,6 +288,11 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return stored && this.#env.hash(this.#records.joinKeys(EVENTS, keys) + stored.sums)
   }
 
+  hourDigest(hour: string): PrefixDigest | undefined {
+    // A drop invalidates digests only once it has ended.
+    return this.start > hour.padEnd(this.start.length, '0') ? undefined : this.#digests.known(hour)
+  }
+
   #isSameRange({ from, below, limit, unless }: ReplicaRange): boolean {
     if (unless === undefined || !below?.endsWith('\0')) return false
     const stored = this.#records.checksums(EVENTS + from, EVENTS + below.slice(0, -1), limit + 1)
@@ -329,6 +335,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
       below: EVENTS + below,
       limit,
       isBounded: true,
+      damaged: (key) => this.damaged([key]),
     })
   }
 

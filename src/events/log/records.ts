@@ -1,5 +1,5 @@
 import { pack, readText, unpack } from '../../core/codec.ts'
-import type { Engine, EngineOp } from '../../store/engine.ts'
+import type { DamageListener, Engine, EngineOp } from '../../store/engine.ts'
 import type { StoreEngine } from '../../store/store-engine.ts'
 
 export interface RecordChange {
@@ -18,6 +18,8 @@ interface RecordRange extends KeyRange {
   readonly reverse?: boolean
   /** True ends the page early, once it has more than {@link PAGE_CHARACTERS}. */
   readonly isBounded?: boolean
+  /** Called with the engine's key of each damaged record, which the page leaves out. */
+  readonly damaged?: DamageListener
 }
 
 export type TextRecord = readonly [key: string, value: string]
@@ -90,11 +92,11 @@ export class Records {
 
   /** Reads committed records in key order. */
   async range(range: RecordRange): Promise<readonly TextRecord[]> {
-    const { from, below, limit, reverse = false, isBounded = false } = range
+    const { from, below, limit, reverse = false, isBounded = false, damaged } = range
     const prefix = this.#prefix
     const found: TextRecord[] = []
     let characters = 0
-    const keys = { from: prefix + from, to: prefix + below, limit, reverse }
+    const keys = { from: prefix + from, to: prefix + below, limit, reverse, damaged }
     for await (const items of this.#engine.scan(keys)) {
       for (const [key, value] of items) {
         const text = readText(unpack(value), 'record')

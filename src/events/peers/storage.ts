@@ -143,6 +143,10 @@ export interface ReplicaStore {
   rangeReplicas(range: ReplicaRange): Promise<ReplicaPage>
   /** Computes `unless` for the rows of a page of this store; undefined if that would not be cheap. */
   digestOf?(rows: readonly ReplicaRow[]): string | undefined
+  /** The digest of an hour; undefined if the hour has changed or shown damage since that was computed. */
+  hourDigest?(hour: string): PrefixDigest | undefined
+  /** Discards the digests of the hours of these keys. */
+  damaged?(keys: readonly string[]): void
 }
 
 export interface DroppingStore extends ReplicaStore {

@@ -90,6 +90,7 @@ export class Nodes {
     const local: WalkSource = {
       id: this.localId,
       range: (range) => this.#store.rangeReplicas(range),
+      store: this.#store,
       digestOf: (rows) => this.#store.digestOf?.(rows),
     }
     const { list } = this.#peers

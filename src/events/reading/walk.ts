@@ -1,11 +1,13 @@
 import { PAGE_CHARACTERS } from '../log/records.ts'
-import type { ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
+import type { ReplicaPage, ReplicaRange, ReplicaRow, ReplicaStore } from '../peers/storage.ts'
 
 export interface WalkSource {
   readonly id: string
   range(range: ReplicaRange): Promise<ReplicaPage>
   /** See `ReplicaStore.digestOf`. Only the local node has it. */
   digestOf?(rows: readonly ReplicaRow[]): string | undefined
+  /** Only the local node has it. */
+  readonly store?: Pick<ReplicaStore, 'hourDigest' | 'damaged'>
 }
 
 export interface Held {
