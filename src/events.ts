@@ -21,11 +21,12 @@ export type { Coordinator } from './events/coordinator.ts'
 export type {
   BatchHandler,
   ConsumeBatchesOptions,
+  ConsumedEvent,
   ConsumeOptions,
   Consumer,
   EventHandler,
 } from './events/reading/consumer.ts'
-export type { ConsumerStatus, ExpiredEvents } from './events/peers/consumer-status.ts'
+export type { ConsumerStatus, ExpiredEvents, ShareStatus } from './events/peers/consumer-status.ts'
 export type { CoordinatorEvents, CoordinatorStatus } from './events/status.ts'
 export type { ExportOptions, ExportReport } from './events/reading/export.ts'
 export type { AlldataClientOptions, AlldataServerOptions } from './events/http/alldata.ts'
@@ -50,6 +51,7 @@ export type {
 } from './events/peers/storage.ts'
 export type { RepairOptions } from './events/repair/sweep.ts'
 export type { PeerTransport, Replica } from './events/peers/transport.ts'
+export type { ProgressCall, ProgressReply } from './events/peers/progress-call.ts'
 export type { Outcome } from './events/peers/attempt.ts'
 export type { CoordinatorOptions } from './events/options.ts'
 export type { ReplicaAudit } from './events/repair/audit.ts'

@@ -9,6 +9,7 @@ import { checkOptions, othersIn } from '../core/mistakes/options.ts'
 import { type Doubt, report } from '../core/strictness.ts'
 import {
   type BatchHandler,
+  checkDelivery,
   type ConsumeBatchesOptions,
   type ConsumeOptions,
   type Consumer,
@@ -24,6 +25,7 @@ import { MemoryEngine } from '../store/memory.ts'
 import { resolveOptions, type CoordinatorOptions, type ResolvedOptions } from './options.ts'
 import { PeerBook, type Peer, type PeerLocation, type PlacedPeer } from './peers/peers.ts'
 import type { ConsumerStatus } from './peers/consumer-status.ts'
+import type { ProgressCall, ProgressReply } from './peers/progress-call.ts'
 import { PeerConditions } from './peers/conditions.ts'
 import type { ReplicaAudit } from './repair/audit.ts'
 import {
@@ -64,7 +66,15 @@ export const SCAN_OPTIONS = [
   'subject',
   'maxUnreachable',
 ] satisfies (keyof ScanOptions)[]
-const CONSUME_OPTIONS = ['from', 'pollMs', 'lateMs'] satisfies (keyof ConsumeOptions)[]
+const CONSUME_OPTIONS = [
+  'from',
+  'pollMs',
+  'lateMs',
+  'worker',
+  'by',
+  'deadLetter',
+  'maxAttempts',
+] satisfies (keyof ConsumeOptions)[]
 const REPAIR_OPTIONS = ['from', 'to', 'full', 'onProgress'] satisfies (keyof RepairOptions)[]
 
 export type PutCallback = (error?: SkerryError, result?: PutResult) => void
@@ -179,6 +189,12 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       duplicate: (name, peer) => this.emit('consumerDuplicate', name, peer),
       replay: (name, key) => this.emit('consumerReplay', name, key),
       slowClose: (name) => this.emit('consumerSlowClose', name),
+      deadLettered: (name, key, error) => this.emit('consumerDeadLetter', name, key, error),
+      fewMembers: (name, members) => this.emit('consumerFewMembers', name, members),
+      callProgress: async (peer, call) => {
+        if (!nodes) throw skerryError('EVENTS_WRITE_ONLY', 'a shared consumer')
+        return nodes.progress(peer, call)
+      },
       missed: (name, events) => this.emit('consumerMissed', name, events),
       runInBackground: (work) => this.#antiEntropy.runInBackground(work),
       failed: (error) => this.#failed(error),
@@ -391,7 +407,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   /**
    * Passes each event to `handler` once, sequentially, including late arrivals. After a restart, a consumer with the
-   * same name resumes from its saved position.
+   * same name resumes from its saved position. With the option `worker`, the members share the consumer.
    * @throws SKERRY_OPTION_INVALID if a consumer with this name is already running
    * @example
    * const consumer = server.events.consume('billing', async ({ key, event }) => bill(key, event))
@@ -416,7 +432,19 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#readerFor('consume')
     this.#checkHandler(handler)
     checkOptions('consumer', options, [...CONSUME_OPTIONS, 'batchSize'], this.doubt)
-    return this.#consumers.begin(name, handler, this.#withKeyBounds(options))
+    const resolved = this.#withKeyBounds(options)
+    checkDelivery(resolved, this.doubt)
+    if (resolved.worker && !this.#options.transport?.progress)
+      throw skerryError('OPTION_INVALID', 'worker', 'given', "the transport has no 'progress'")
+    const consumer = this.#consumers.begin(name, handler, resolved)
+    if (resolved.worker) this.emit('consumerShared', name)
+    return consumer
+  }
+
+  /** Serves a call that a peer has sent by its transport's `progress`. */
+  async answerProgress(call: ProgressCall): Promise<ProgressReply> {
+    if (this.#state === 'closed') throw skerryError('EVENTS_CLOSED')
+    return this.#consumers.answer(call)
   }
 
   #checkHandler(handler: unknown): void {
@@ -427,7 +455,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Deletes the progress of a stopped consumer from this node. Resolves to false if there was none.
+   * Deletes the progress of a stopped consumer from this node, or that of a shared one from all members. Resolves to
+   * false if there was none.
+   * @throws SKERRY_EVENTS_CONSUMER_NOT_FORGOTTEN if a member runs the shared consumer, or does not answer
    * @throws SKERRY_OPTION_INVALID if the consumer is running
    * @example
    * await server.events.forgetConsumer('billing')
@@ -452,6 +482,11 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   /** Lists the consumers whose progress is on this node, whether they run or not. */
   consumerNames(): Promise<string[]> {
     return this.#consumers.names()
+  }
+
+  /** Like {@link consumerNames}, but without the shared consumers whose progress enough other members have. */
+  unreplicatedConsumerNames(): Promise<string[]> {
+    return this.#consumers.unreplicatedNames()
   }
 
   /**

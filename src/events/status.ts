@@ -28,6 +28,12 @@ export interface CoordinatorEvents {
   consumerReplay: [consumer: string, key: string]
   /** Emitted when a consumer's `close()` has waited 30 s for its handler. It keeps waiting. */
   consumerSlowClose: [consumer: string]
+  /** Emitted when a consumer's `deadLetter` has taken an event. */
+  consumerDeadLetter: [consumer: string, key: string, error: unknown]
+  /** Emitted when a consumer starts with the option `worker`. */
+  consumerShared: [consumer: string]
+  /** Emitted if fewer than three members run a shared consumer, 30 s after its start here. */
+  consumerFewMembers: [consumer: string, members: number]
   /** Emitted when a background task fails. The task is retried. */
   error: [error: unknown]
 }

@@ -31,6 +31,10 @@ export class Site {
       this.rows += page.rows.length
       return page
     },
+    progress: async ({ id }, call) => {
+      this.#reach(id)
+      return this.at(id).answerProgress(call)
+    },
   }
 
   constructor(options: Partial<CoordinatorOptions>) {

@@ -31,6 +31,9 @@ test('in Chromium: the view of events has their figures, their rate, the consume
   await expect.poll(() => cellsOf(/totals/)).toEqual(['a', 'running', behind])
   await expect.poll(() => cellsOf(/billing/)).toEqual(['a', 'not running', behind])
 
+  node.events.consume('alarms', () => undefined, { worker: node.cluster.worker('a') })
+  await expect.poll(() => cellsOf(/alarms/)).toEqual(['a', 'blocked', '0%', behind])
+
   await dashboard.shows('The first 100 of 101.')
   const rows = page.getByRole('row').filter({ has: page.locator('code') })
   await expect.poll(() => rows.count()).toBe(100)

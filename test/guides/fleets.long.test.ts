@@ -10,14 +10,20 @@ shareChromium()
 const TIMEOUT = { timeout: 120_000 }
 const CHECKLIST = 'docs/guides/checklist.md'
 const WORKERS = 'docs/guides/workers.md'
+const METERS = 'docs/guides/meters.md'
 const TWO_TILLS = 'docs/guides/two-tills.md'
-const guides = FLEET_GUIDES.filter((path) => ![CHECKLIST, WORKERS, TWO_TILLS].includes(path))
+const guides = FLEET_GUIDES.filter(
+  (path) => ![CHECKLIST, WORKERS, METERS, TWO_TILLS].includes(path),
+)
 
 test.each(guides)('%s does what it says', TIMEOUT, (path) => follow(path))
 
 describe('on PostgreSQL', () => {
   const database = withPostgres()
   test(`${WORKERS} does what it says`, TIMEOUT, () => follow(WORKERS, undefined, database.url))
+  test(`${METERS} does what it says`, { timeout: 240_000 }, () =>
+    follow(METERS, undefined, database.url),
+  )
 })
 
 test(`${CHECKLIST} does what it says`, TIMEOUT, async (context) => {

@@ -15,6 +15,7 @@ test.each([
   ['_skerry/refresh', 8192],
   ['_skerry/cluster/distribute', 32 * 2 ** 20],
   ['_skerry/cluster/registry', 32 * 2 ** 20],
+  ['_skerry/events/replicas/progress', 2 ** 20],
   ['_skerry/events/batch', '\\d+'],
   ['_skerry/events/replicas', '\\d+'],
 ])('the 413 of %s names its limit, and the option only if that sets it', async (route, limit) => {

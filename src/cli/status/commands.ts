@@ -86,7 +86,8 @@ function statusLines(status: NodeStatus): string[] {
       ),
       ...(status.fileTransfers ? [['files', fileWords(status.fileTransfers)]] : []),
       ...consumerRows(id, status.events).map((one) => {
-        return ['consumer', `${one.name} on ${one.node}: ${one.state}, ${one.lag}`]
+        const share = one.share === undefined ? '' : `, share ${one.share}`
+        return ['consumer', `${one.name} on ${one.node}: ${one.state}${share}, ${one.lag}`]
       }),
       ...decisionRows(sync),
       ...conflictRows('overruled', status.overruled),

@@ -90,6 +90,9 @@ export class Worker extends EventStream<WorkerEvent> {
   #jobs: Jobs | undefined
   #flagUpdate: Promise<void> | undefined
   #hasBegun = false
+  #assignments = 0
+  /** True once the program has asked for keys or events, and so may run the jobs by itself. */
+  #isObserved = false
   #isStopping = false
   #stopped: Promise<void> | undefined
 
@@ -133,6 +136,27 @@ export class Worker extends EventStream<WorkerEvent> {
   /** True once the worker has registered with the cluster, until it stops or loses its session. */
   get started(): boolean {
     return this.#lease.session !== undefined && !this.#isStopping
+  }
+
+  /** The fraction of all slots that this worker holds, from 0 to 1. */
+  get share(): number {
+    return this.#lease.session === undefined ? 0 : this.#leased.size / this.#parts.options.slots
+  }
+
+  /** The number of `assigned` events so far. For shared consumers; not a public API. */
+  get assignments(): number {
+    return this.#assignments
+  }
+
+  /** Counts the held keys if the program has no way to learn of them. For shared consumers; not a public API. */
+  countUnattendedKeys(): number {
+    if (this.#jobs || this.#isObserved || this.listeners('assigned').length > 0) return 0
+    return this.rights().reduce((sum, { slot }) => sum + this.#keys.of(slot).length, 0)
+  }
+
+  override events(): AsyncIterableIterator<WorkerEvent> {
+    this.#isObserved = true
+    return super.events()
   }
 
   /** Starts acquiring the work assigned to this member. Add listeners first, so that they miss no event. */
@@ -243,6 +267,7 @@ export class Worker extends EventStream<WorkerEvent> {
    * the cluster's registry is unreachable.
    */
   async keys(): Promise<Map<string, number>> {
+    this.#isObserved = true
     await this.#keys.renew(this.rights().map(({ slot }) => slot))
     const epochs = new Map<string, number>()
     for (const { slot, epoch } of this.rights()) {
@@ -329,6 +354,7 @@ export class Worker extends EventStream<WorkerEvent> {
       this.#leased.set(right.slot, right.epoch)
       this.#jobs?.add(right)
     }
+    this.#assignments++
     const slots = granted.map((right) => ({ ...right, keys: this.#keys.of(right.slot) }))
     this.publish({ type: 'assigned', nodeId: this.id, slots })
   }

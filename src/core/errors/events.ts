@@ -102,6 +102,16 @@ export const eventErrors = {
     message: (id: string, why: string) =>
       `'${excerpt(id)}' has not handed over all its events, so keep it: ${why}`,
   },
+  EVENTS_CONSUMER_BLOCKED: {
+    status: 503,
+    message: (name: string, why: string) =>
+      `the shared consumer '${excerpt(name)}' is blocked: ${why}`,
+  },
+  EVENTS_CONSUMER_NOT_FORGOTTEN: {
+    status: 409,
+    message: (name: string, why: string) =>
+      `the shared consumer '${excerpt(name)}' is not forgotten: ${why}. Close it on all members, and repeat the call while all are up`,
+  },
   EVENTS_NO_TRANSPORT: {
     status: 500,
     message: () => "nobody carries replicas to peers: listen to '_put', or hand in a transport",

@@ -4,6 +4,7 @@ interface ConsumerLag {
   readonly name: string
   readonly lagMs: number
   readonly stuck?: object
+  readonly shared?: { readonly share: number; readonly blocked?: string }
 }
 
 type Located = ConsumerLag & { readonly node: string }
@@ -15,18 +16,31 @@ export interface KnownConsumers {
   readonly stoppedConsumers?: readonly Located[]
 }
 
-type ConsumerRow = Readonly<Record<'name' | 'node' | 'state' | 'lag', string>>
+type ConsumerRow = Readonly<Record<'name' | 'node' | 'state' | 'lag', string>> & {
+  /** Absent unless the consumer is shared. */
+  readonly share?: string
+}
 
 /** Describes the consumers that the node `id` knows of, for `skerry status` and the dashboard. */
 export function consumerRows(id: string, known: KnownConsumers = {}): ConsumerRow[] {
   const { consumers = [], peerConsumers = [], stoppedConsumers = [] } = known
   const running = [...consumers.map((one) => ({ ...one, node: id })), ...peerConsumers]
-  return [
-    ...running.map((one) => rowOf(one, one.stuck ? 'stuck' : 'running')),
+  const rows = [
+    ...running.map((one) => rowOf(one, stateOf(one))),
     ...stoppedConsumers.map((one) => rowOf(one, 'not running')),
   ]
+  // Keeps the members of a shared consumer together.
+  return [...new Set(rows.map(({ name }) => name))].flatMap((name) =>
+    rows.filter((row) => row.name === name),
+  )
 }
 
-function rowOf({ name, node, lagMs }: Located, state: string): ConsumerRow {
-  return { name, node, state, lag: lagMs < 1000 ? 'no lag' : `${spanOf(lagMs)} behind` }
+function stateOf({ stuck, shared }: ConsumerLag): string {
+  if (shared?.blocked !== undefined) return 'blocked'
+  return stuck ? 'stuck' : 'running'
+}
+
+function rowOf({ name, node, lagMs, shared }: Located, state: string): ConsumerRow {
+  const lag = lagMs < 1000 ? 'no lag' : `${spanOf(lagMs)} behind`
+  return { name, node, state, lag, ...(shared && { share: `${Math.round(100 * shared.share)}%` }) }
 }

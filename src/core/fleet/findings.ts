@@ -55,7 +55,7 @@ export const FINDINGS = {
   relocation: row('moves, and not all nodes will follow'),
   undeliverable: row('has versions that can’t be delivered'),
   replaced: row('was replaced'),
-  consumer: row('knows of a consumer of events that is stuck, or has missed some'),
+  consumer: row('knows of a consumer of events that is stuck or blocked, or has missed some'),
   webhook: row('has a webhook that fails, or may have missed changes', 'SkerryWebhookFailing'),
   refilling: row('knows of replicas of events that are being restored'),
   leaving: row('knows of a member that is being decommissioned'),

@@ -4,14 +4,17 @@ import { Panel, Table } from '../parts.tsx'
 export function Consumers({ id, events }: { id: string; events: KnownConsumers }) {
   const rows = consumerRows(id, events)
   if (rows.length === 0) return null
+  const hasShares = rows.some(({ share }) => share !== undefined)
+  const heads = ['Name', 'Node', 'State', ...(hasShares ? ['Share'] : []), 'Lag']
   return (
     <Panel title="Consumers">
-      <Table label="Consumers" heads={['Name', 'Node', 'State', 'Lag']}>
-        {rows.map(({ name, node, state, lag }) => (
+      <Table label="Consumers" heads={heads}>
+        {rows.map(({ name, node, state, share, lag }) => (
           <tr key={`${node} ${name}`}>
             <th scope="row">{name}</th>
             <td>{node}</td>
             <td>{state}</td>
+            {hasShares && <td>{share ?? '–'}</td>}
             <td>{lag}</td>
           </tr>
         ))}

@@ -7,6 +7,7 @@ import { isConsumerStatus } from '../peers/consumer-status.ts'
 import { AnswerCheck } from '../peers/identity.ts'
 import { isMemberList } from '../peers/member-list.ts'
 import type { Peer } from '../peers/peers.ts'
+import { isProgressReply, type ProgressCall, type ProgressReply } from '../peers/progress-call.ts'
 import type {
   LogExtent,
   PrefixDigest,
@@ -131,6 +132,13 @@ export class HttpTransport implements PeerTransport {
     if (unless !== undefined) query.set('unless', unless)
     const { status, body } = await this.#ask(peer, 'GET', `${PATH}?${query.toString()}`)
     return readPage(JSON.parse(bodyOf(status, body)))
+  }
+
+  async progress(peer: Peer, call: ProgressCall): Promise<ProgressReply> {
+    const { status, body } = await this.#ask(peer, 'POST', `${PATH}/progress`, JSON.stringify(call))
+    const reply: unknown = JSON.parse(bodyOf(status, body))
+    if (isProgressReply(reply)) return reply
+    throw skerryError('JSON_INVALID', "a consumer's progress is expected")
   }
 
   close(): void {

@@ -10,11 +10,23 @@ export interface ExpiredEvents {
   readonly noticedMs: number
 }
 
+/** One member's part in a shared consumer. */
+export interface ShareStatus {
+  /** From 0 to 1: the member's fraction of the slots. Without `by`, it is 1 on the member that handles all events. */
+  readonly share: number
+  readonly by?: string
+  /** Why the member can't read or save the shared progress. It handles no event meanwhile. */
+  readonly blocked?: string
+  /** The number of job keys that its worker holds without running them. */
+  readonly unattendedKeys?: number
+}
+
 export interface ConsumerStatus {
   readonly name: string
   /**
    * How far the consumer is behind, in milliseconds: the age of the event that it handles, or the time since it could
    * last read. 0 once it has handled all events. For a stopped consumer, it is the age of its next event.
+   * A shared consumer includes the events that wait for other members.
    */
   readonly lagMs: number
   /** The event at which the handler has failed three times, or has been for a minute. No later one is handled. */
@@ -26,6 +38,10 @@ export interface ConsumerStatus {
     readonly batch?: { readonly events: number; readonly lastKey: string }
   }
   readonly expired?: ExpiredEvents
+  /** Present with the option `worker`. */
+  readonly shared?: ShareStatus
+  /** The number of events given to `deadLetter` since the consumer started on this node; absent while it is 0. */
+  readonly deadLetters?: number
   /** The other nodes that run a consumer of this name, and so handle the same events; absent if there are none. */
   readonly alsoOn?: readonly string[]
 }
@@ -33,8 +49,9 @@ export interface ConsumerStatus {
 /** Checks the status of a consumer that a peer has sent. */
 export function isConsumerStatus(value: unknown): value is ConsumerStatus {
   if (!hasTypes(value, { name: 'string', lagMs: 'number' })) return false
-  const { stuck, expired } = value
+  const { stuck, expired, shared } = value
   return (
+    (!shared || hasTypes(shared, { share: 'number' })) &&
     (!stuck || isStuck(stuck)) &&
     (!expired || hasTypes(expired, { events: 'number', below: 'string', noticedMs: 'number' }))
   )

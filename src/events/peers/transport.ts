@@ -1,4 +1,5 @@
 import type { Peer } from './peers.ts'
+import type { ProgressCall, ProgressReply } from './progress-call.ts'
 import type { ReplicaPage, ReplicaRange, StoredReplica } from './storage.ts'
 
 export interface Replica extends StoredReplica {
@@ -28,4 +29,6 @@ export interface PeerTransport {
   /** Reads an event like {@link get}. If it has over `most` bytes, the peer may return its size instead. */
   peek?(peer: Peer, key: string, most: number): Promise<string | number | undefined>
   range(peer: Peer, range: ReplicaRange): Promise<ReplicaPage>
+  /** Passes a call to the peer's `answerProgress`. Only shared consumers need it. */
+  progress?(peer: Peer, call: ProgressCall): Promise<ProgressReply>
 }

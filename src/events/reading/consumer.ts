@@ -1,13 +1,18 @@
+import type { Worker } from '../../cluster/work/worker.ts'
 import { backoffMs } from '../../core/backoff.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
+import type { Doubt } from '../../core/strictness.ts'
 import { HOUR_LENGTH, PREFIX_END } from '../log/digests.ts'
 import { keyAt, keyTimeMs, wallMs } from '../log/key.ts'
 import { type RecordChange, type Records, under } from '../log/records.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
+import type { ProgressCall, ProgressReply } from '../peers/progress-call.ts'
+import { ProgressCopies } from './progress-copies.ts'
 import { Progress } from './progress.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
+import { type ClaimedText, lower, Share } from './share.ts'
 import { StoppedConsumers } from './stopped.ts'
 import { ConsumerStop } from './stopping.ts'
 import {
@@ -20,11 +25,16 @@ import {
 import type { Poll } from './walk.ts'
 import { sleep } from '../../core/sleep.ts'
 
+export interface ConsumedEvent extends StoredEvent {
+  /** The fencing token under which this member owns the event; only with the option `worker`. */
+  readonly epoch?: number
+}
+
 /** Handles one event. Events are delivered sequentially, and an event is redelivered if the handler fails. */
-export type EventHandler = (event: StoredEvent) => unknown
+export type EventHandler = (event: ConsumedEvent) => unknown
 
 /** Handles one or more events in key order. The whole batch is redelivered if the handler fails. */
-export type BatchHandler = (events: StoredEvent[]) => unknown
+export type BatchHandler = (events: ConsumedEvent[]) => unknown
 
 export interface ConsumeOptions {
   /** The first key or ISO 8601 time, inclusive. A later value at a restart skips nothing. Default: the oldest event. */
@@ -33,6 +43,22 @@ export interface ConsumeOptions {
   readonly pollMs?: number | undefined
   /** Interval between rechecks for events that the polls have missed, in milliseconds; default 600,000. */
   readonly lateMs?: number | undefined
+  /**
+   * This member's worker. The members that run the consumer then share its progress, and take over from each other.
+   * Default: the consumer and its progress stay on this node.
+   * @example
+   * events.consume('totals', total, { worker: cluster.worker(id), by: 'device' })
+   */
+  readonly worker?: Worker | undefined
+  /** With `worker`, the top-level field whose value chooses an event's member. Default: one member handles all events. */
+  readonly by?: string | undefined
+  /**
+   * Gets an event at which the handler has failed `maxAttempts` times, with the last error. The event then counts as
+   * handled, unless this throws too. Default: the event is retried forever.
+   */
+  readonly deadLetter?: ((event: ConsumedEvent, error: unknown) => unknown) | undefined
+  /** The number of attempts at a single event before it goes to `deadLetter`; default 10. */
+  readonly maxAttempts?: number | undefined
 }
 
 export interface ConsumeBatchesOptions extends ConsumeOptions {
@@ -43,11 +69,13 @@ export interface ConsumeBatchesOptions extends ConsumeOptions {
 /**
  * Passes the keys of a range to `handle` in pages, except those of parts that have not changed since `handle` resolved
  * to true for them. Resolves to true if all nodes answered, and `handle` always resolved to true.
+ * @param isFinal returns false for keys that the next search must pass again all the same
  */
 export type ChangeSearch = (
   range: { readonly from: string; readonly to: string },
   handle: (keys: readonly string[]) => Promise<boolean>,
   signal: AbortSignal,
+  isFinal?: (keys: readonly string[]) => boolean,
 ) => Promise<boolean>
 
 export interface ConsumerHost {
@@ -67,11 +95,14 @@ export interface ConsumerHost {
   duplicate(name: string, peer: string): void
   replay(name: string, key: string): void
   slowClose?(name: string): void
+  deadLettered(name: string, key: string, error: unknown): void
+  fewMembers(name: string, members: number): void
+  callProgress(peer: PlacedPeer, call: ProgressCall): Promise<ProgressReply>
   runInBackground(work: () => Promise<unknown>): void
 }
 
 interface Batch {
-  readonly events: readonly StoredText[]
+  readonly events: readonly ClaimedText[]
   /** The likely keys of the next batch. */
   readonly next: readonly string[]
 }
@@ -81,12 +112,43 @@ const POLL_MS = 1_000
 const OVERLAP_MS = 10_000
 /** Pause between two scans for late events while a node or the registry is unreachable. */
 const INCOMPLETE_MS = 60_000
+/** Constant, since a handover waits for the save for only `handoverTimeoutMs`. */
+const SAVE_RETRY_MS = 1_000
 const STUCK_FAILURES = 3
 const STUCK_MS = 60_000
+const MAX_ATTEMPTS = 10
 const BATCH_SIZE = 500
 const MAX_BATCH_SIZE = 10_000
 /** A batch ends early at this length of JSON, to bound its memory. */
 const MAX_BATCH_CHARACTERS = 4 << 20
+
+/**
+ * Checks the options for sharing and dead letters.
+ * @throws SKERRY_OPTION_INVALID
+ */
+export function checkDelivery(options: ConsumeOptions, doubt: Doubt): void {
+  const { worker, by, deadLetter, maxAttempts } = options
+  if (worker !== undefined && typeof worker?.countUnattendedKeys !== 'function')
+    throw skerryError('OPTION_INVALID', 'worker', typeof worker, 'give cluster.worker(id)')
+  if (deadLetter !== undefined && typeof deadLetter !== 'function')
+    throw skerryError('OPTION_INVALID', 'deadLetter', typeof deadLetter, 'give a function')
+  if (by !== undefined) {
+    if (!worker) doubt("'by' is ignored without 'worker', so this node handles all events")
+    else if (typeof by !== 'string' || by === '')
+      throw skerryError('OPTION_INVALID', 'by', by, 'give the name of a field of the events')
+  }
+  if (maxAttempts !== undefined) {
+    if (!deadLetter)
+      doubt("'maxAttempts' is ignored without 'deadLetter', so an event is retried forever")
+    else if (!Number.isInteger(maxAttempts) || maxAttempts < 1)
+      throw skerryError(
+        'OPTION_INVALID',
+        'maxAttempts',
+        maxAttempts,
+        'give a whole number from 1 on',
+      )
+  }
+}
 
 /**
  * Passes each event of a cluster to a handler once, and resumes after a restart. Polls for the events that each node
@@ -100,7 +162,11 @@ export class Consumer {
   readonly #handler: BatchHandler
   readonly #options: ConsumeBatchesOptions
   readonly #progress: Progress
-  readonly #search: ChangeSearch
+  readonly #share: Share | undefined
+  #search: ChangeSearch
+  /** The position when the last scan for late events began. Another member can move the start back below it. */
+  #searchedFrom = ''
+  #deadLetters = 0
   readonly #poll: Poll = { marks: new Map(), recent: '', gaps: 0 }
   /** Resolves once the consumer has stopped. */
   readonly ended: Promise<void>
@@ -128,6 +194,7 @@ export class Consumer {
       readonly unread: UnreadEvents
       readonly alsoOn: () => readonly string[]
       readonly stop?: ConsumerStop
+      readonly share?: Share | undefined
     },
     name: string,
     handler: BatchHandler,
@@ -139,7 +206,8 @@ export class Consumer {
     this.#host = host
     this.#handler = handler
     this.#options = options
-    this.#progress = new Progress(host.records, name)
+    this.#share = host.share
+    this.#progress = host.share?.copy.progress ?? new Progress(host.records, name)
     this.#search = host.newSearch()
     this.#stop = host.stop ?? new ConsumerStop(host.env)
     this.#closing = this.#stop.controller
@@ -179,9 +247,12 @@ export class Consumer {
     const isStuck = key !== undefined && (failures >= STUCK_FAILURES || forMs >= STUCK_MS)
     const expired = this.#unread.expired(this.#host.start())
     const alsoOn = this.#alsoOn()
+    const waitingMs = keyTimeMs(this.#share?.waitingFrom ?? '') ?? nowMs
     return {
       name: this.name,
-      lagMs: Math.max(0, nowMs - (this.#behindSinceMs ?? nowMs)),
+      lagMs: Math.max(0, nowMs - (this.#behindSinceMs ?? nowMs), nowMs - waitingMs),
+      ...(this.#share && { shared: this.#share.status }),
+      ...(this.#deadLetters > 0 && { deadLetters: this.#deadLetters }),
       ...(isStuck && { stuck: { key, failures, forMs, ...batch } }),
       ...(expired && { expired }),
       ...(alsoOn.length > 0 && { alsoOn }),
@@ -195,7 +266,7 @@ export class Consumer {
       const beganMs = wallMs(this.#host.env)
       try {
         if (!this.#isOpen) await this.#open()
-        if (this.#isClosed) return
+        if (this.#isClosed) break
         await (this.#hasResumed ? this.#handleNew() : this.#resume())
         if (this.#isLateScanDue && !this.#isClosed) await this.#scanForLate()
         this.#hasResumed = true
@@ -206,6 +277,7 @@ export class Consumer {
       }
       await sleep(this.#host.env, this.#options.pollMs ?? POLL_MS, this.#closing.signal)
     } while (!this.#isClosed)
+    if (this.#share) await this.#share.close()
   }
 
   /** Saves the position before the first read, since the next start may bring a later `from`. */
@@ -213,6 +285,7 @@ export class Consumer {
     const [{ from = '' }, { countedBelow }] = [this.#options, this.#unread]
     await this.#progress.open(countedBelow < from ? countedBelow : from)
     if (this.#options.from !== undefined) await this.#progress.extendTo(from)
+    await (this.#share ? this.#share.copy.merge([]) : this.#progress.setCopyState(undefined))
     const { position, newest } = this.#progress
     await this.#unread.extendTo(position)
     if (this.#options.from === undefined && position === '' && newest === undefined) {
@@ -235,7 +308,9 @@ export class Consumer {
     this.#poll.recent = keyAt(nowMs - OVERLAP_MS)
     // The scan for late events then reads the whole backlog, which no poll must overtake.
     if (newestMs === undefined) return
-    const from = keyAt(newestMs - OVERLAP_MS)
+    const recent = keyAt(newestMs - OVERLAP_MS)
+    // The newest key of a shared consumer is that of its fastest member.
+    const from = this.#share ? await this.#share.backlogFrom(recent) : recent
     await this.#handleAll({ from: from > position ? from : position })
     this.#polled(nowMs)
     this.#hasResumed = true
@@ -249,6 +324,7 @@ export class Consumer {
   /** Handles the events that the nodes have stored since the last poll, whatever the age of their keys. */
   async #handleNew(): Promise<void> {
     const beganMs = wallMs(this.#host.env)
+    if (this.#share) await this.#share.refresh()
     await this.#handleAll({ from: this.#progress.position }, this.#poll)
     this.#polled(beganMs)
   }
@@ -262,14 +338,18 @@ export class Consumer {
   /** Keeps new events from waiting for a long scan. That scan waits instead, so calls of the handler never overlap. */
   async #pollIfDue(): Promise<void> {
     const isDue = this.#hasResumed && this.#host.env.monotonicMs() >= this.#pollAt
-    if (isDue && !this.#isClosed) await this.#handleNew()
+    if (isDue && !this.#isClosed && !this.#share?.isRereading) await this.#handleNew()
   }
 
   get #isLateScanDue(): boolean {
     const { env, peers } = this.#host
     const havePeersChanged = (this.#incompleteWith ?? peers.list) !== peers.list
     const hasGap = this.#poll.gaps > this.#scannedGaps
-    return hasGap || havePeersChanged || env.monotonicMs() >= this.#lateScanAt
+    return hasGap || havePeersChanged || this.#hasMovedBack || env.monotonicMs() >= this.#lateScanAt
+  }
+
+  get #hasMovedBack(): boolean {
+    return this.#progress.position < this.#searchedFrom
   }
 
   /**
@@ -281,6 +361,12 @@ export class Consumer {
     const { lateMs = 600_000 } = this.#options
     const [closedUpTo, list, wasCurrent] = [this.#host.closedUpTo(), peers.list, peers.isCurrent()]
     const [{ position, newest = '' }, { gaps }] = [this.#progress, this.#poll]
+    if (this.#hasMovedBack) {
+      this.#search = this.#host.newSearch()
+      this.#lateScanAt = -Infinity
+    }
+    this.#searchedFrom = position
+    this.#share?.beginRecheck()
     // All events after the hour of the newest handled one are needed, so digests would save nothing there.
     const hourEnd = newest && newest.slice(0, HOUR_LENGTH) + PREFIX_END
     const isSearched = hourEnd <= position || (await this.#handleChanged(position, hourEnd))
@@ -292,7 +378,9 @@ export class Consumer {
     this.#scannedGaps = gaps
     this.#incompleteWith = isComplete ? undefined : list
     this.#lateScanAt = env.monotonicMs() + (isComplete ? lateMs : Math.min(lateMs, INCOMPLETE_MS))
-    if (isComplete) await this.#progress.advance(closedUpTo)
+    if (!isComplete || this.#hasMovedBack) return
+    this.#share?.endRecheck()
+    await this.#progress.advance(lower(closedUpTo, this.#share?.unhandledFrom ?? PREFIX_END))
   }
 
   /** Handles the late events of a range that is mostly handled. Returns true if none can be left. */
@@ -308,9 +396,14 @@ export class Consumer {
         await this.#handle(batch)
         await this.#pollIfDue()
       }
-      return late.every((key) => this.#progress.has(key))
+      const unhandledFrom = this.#share?.unhandledFrom ?? PREFIX_END
+      return late.every((key) => key >= unhandledFrom || this.#progress.has(key))
     }
-    return this.#search({ from, to }, handle, this.#closing.signal)
+    const isFinal = (keys: readonly string[]) => {
+      const unhandledFrom = this.#share?.unhandledFrom ?? PREFIX_END
+      return keys.every((key) => key < unhandledFrom || this.#progress.has(key))
+    }
+    return this.#search({ from, to }, handle, this.#closing.signal, isFinal)
   }
 
   /** Handles the events from a key on. Returns true if every node was reachable. */
@@ -333,9 +426,10 @@ export class Consumer {
   /** Yields the unhandled events of a scan. Each batch is chosen only once the one before it is done. */
   async *#batches(pages: AsyncIterable<readonly StoredText[]>): AsyncGenerator<Batch, void> {
     const { batchSize = BATCH_SIZE } = this.#options
-    const batch: StoredText[] = []
+    const batch: ClaimedText[] = []
     let characters = 0
-    for await (const page of pages) {
+    for await (const page of this.#share?.select(pages) ?? pages) {
+      if (this.#isClosed) return
       for (const [at, event] of page.entries()) {
         if (this.#isClosed) return
         if (this.#progress.has(event.key)) continue
@@ -345,6 +439,10 @@ export class Consumer {
         yield { events: batch.splice(0), next }
         characters = 0
       }
+      // The next page may be a reread of lower keys, or of these again.
+      if (!this.#share || batch.length === 0) continue
+      yield { events: batch.splice(0), next: [] }
+      characters = 0
     }
     if (batch.length > 0) yield { events: batch, next: [] }
   }
@@ -358,19 +456,34 @@ export class Consumer {
     this.#replayBelow = ''
     const current = (this.#current = { keys, sinceMs: env.monotonicMs(), failures: 0 })
     this.#behindSinceMs = keyTimeMs(first) ?? wallMs(env)
+    const [share, { deadLetter }] = [this.#share, this.#options]
+    let attempts = 0
+    let isDelivered = false
     let counted: RecordChange[] | undefined
     while (!this.#isClosed) {
       try {
+        if (share) {
+          batch = batch.filter((event) => share.owns(event))
+          if (batch.length === 0) break
+          await share.holding(batch, async () => {
+            await this.#deliver(batch, ++attempts)
+            await this.#saveShared(share, batch)
+          })
+          break
+        }
         await this.#progress.begin(keys)
         if (this.#isClosed) break
-        const events = batch.map(({ key, text }) => ({ key, event: JSON.parse(text) as unknown }))
-        await this.#stop.callHandler(() => this.#handler(events))
+        // A failed save must not turn a handled event into a dead letter.
+        if (!isDelivered || !deadLetter) await this.#deliver(batch, ++attempts)
+        isDelivered = true
         counted ??= keys.flatMap((key) => this.#unread.handled(key)).slice(-1)
         await this.#progress.add(keys, counted, this.#isClosed ? [] : next)
         break
       } catch (error) {
         if (this.#stop.hasCaused(error)) break
         this.#host.failed(error)
+        if (deadLetter && attempts > 0 && !isDelivered && batch.length > 1)
+          return this.#handleHalves({ events: batch, next })
         if (++current.failures === STUCK_FAILURES) this.#host.stuck(this.name, first, error)
         await sleep(env, backoffMs(current.failures, env.random()), this.#closing.signal)
       }
@@ -378,9 +491,53 @@ export class Consumer {
     this.#current = undefined
   }
 
+  /** Narrows a failed batch down to the events that fail. */
+  async #handleHalves({ events, next }: Batch): Promise<void> {
+    const rest = events.slice(events.length >> 1)
+    await this.#handle({ events: events.slice(0, -rest.length), next: rest.map(({ key }) => key) })
+    await this.#handle({ events: rest, next })
+  }
+
+  /** Calls the handler, and then `deadLetter` if a single event has failed its last attempt. */
+  async #deliver(batch: readonly ClaimedText[], attempt: number): Promise<void> {
+    const { deadLetter, maxAttempts = MAX_ATTEMPTS } = this.#options
+    try {
+      const events = batch.map(parsed)
+      await this.#stop.callHandler(() => this.#handler(events))
+    } catch (error) {
+      const event = batch[0]!
+      // A stop or a lost lease may be why the handler has failed.
+      const isInterrupted = this.#isClosed || this.#share?.owns(event) === false
+      if (!deadLetter || batch.length > 1 || attempt < maxAttempts || isInterrupted) throw error
+      await this.#stop.callHandler(() => deadLetter(parsed(event), error))
+      this.#deadLetters++
+      this.#host.deadLettered(this.name, event.key, error)
+    }
+  }
+
+  /** Retries until a majority has the keys, or the consumer stops. So at most one batch is handled and unsaved. */
+  async #saveShared({ copy }: Share, batch: readonly ClaimedText[]): Promise<void> {
+    const { env } = this.#host
+    // The handler is not stuck. The status says what blocks the save.
+    this.#current = undefined
+    do {
+      try {
+        return await copy.save(batch.map(({ key }) => key))
+      } catch (error) {
+        this.#host.failed(error)
+        await sleep(env, SAVE_RETRY_MS, this.#closing.signal)
+      }
+    } while (!this.#isClosed)
+  }
+
   get #isClosed(): boolean {
     return this.#closing.signal.aborted
   }
+}
+
+function parsed({ key, text, epoch }: ClaimedText): ConsumedEvent {
+  const event = JSON.parse(text) as unknown
+  return epoch === undefined ? { key, event } : { key, event, epoch }
 }
 
 export class Consumers {
@@ -391,13 +548,21 @@ export class Consumers {
   #isShuttingDown = false
   readonly #unread = new Map<string, UnreadEvents>()
   readonly #forgetting = new Set<string>()
+  readonly #copies: ProgressCopies
+  /** The names of the consumers that run without a worker. */
+  readonly #unshared = new Set<string>()
   /** For each running consumer, the peers that last said that they run one of its name. */
   readonly #duplicates = new Map<string, Set<string>>()
 
   constructor(host: ConsumerHost) {
     this.#host = host
     const isInUse = (name: string) => this.#running.has(name) || this.#forgetting.has(name)
-    this.stopped = new StoppedConsumers(host, isInUse)
+    const [isShared, merge] = [this.#isShared.bind(this), this.#merge.bind(this)]
+    this.stopped = new StoppedConsumers({ ...host, isShared, merge }, isInUse)
+    this.#copies = new ProgressCopies({
+      ...host,
+      countHandled: (name, keys) => this.#unread.get(name)?.handledOnce(keys) ?? [],
+    })
   }
 
   /**
@@ -414,13 +579,21 @@ export class Consumers {
     const peers = new Set<string>()
     const alsoOn = () => [...peers].filter((peer) => this.#host.peers.get(peer)?.available).sort()
     const stop = new ConsumerStop(this.#host.env)
-    const consumer = new Consumer({ ...this.#host, unread, alsoOn, stop }, name, handler, options)
+    const { worker, by } = options
+    const share = worker && new Share(this.#host, this.#copies.open(name), worker, by)
+    if (!share) {
+      this.#unshared.add(name)
+      this.#copies.close(name)
+    }
+    const host = { ...this.#host, unread, alsoOn, stop, share }
+    const consumer = new Consumer(host, name, handler, options)
     this.#stops.set(consumer, stop)
     this.#running.set(name, consumer)
     this.stopped.delete(name)
-    this.#duplicates.set(name, peers)
+    if (!share) this.#duplicates.set(name, peers)
     void consumer.ended.then(() => {
       this.#running.delete(name)
+      this.#unshared.delete(name)
       this.stopped.add(name)
       this.#stops.delete(consumer)
       this.#duplicates.delete(name)
@@ -442,19 +615,53 @@ export class Consumers {
     return [...new Set([...this.#running.keys(), ...saved])]
   }
 
-  async forget(name: string): Promise<boolean> {
+  /** Lists the consumers whose progress would be lost with this node. */
+  async unreplicatedNames(): Promise<string[]> {
+    const names = await this.names()
+    const areSafe = await Promise.all(names.map((name) => this.#copies.isReplicated(name)))
+    return names.filter((_, at) => !areSafe[at])
+  }
+
+  /** Answers another member. The progress of an unshared consumer is neither changed while it runs, nor deleted. */
+  async answer(call: ProgressCall): Promise<ProgressReply> {
+    const { name } = call
+    if (this.#unshared.has(name)) return { handled: [], runs: { isShared: false } }
+    if (call.forget || this.#forgetting.has(name)) this.#assertIdle(name)
+    const hadCopy = this.#copies.has(name)
+    if (call.forget) {
+      if (hadCopy) await this.forget(name, 'here')
+      return { handled: [] }
+    }
+    const reply = await this.#copies.answer(call)
+    if (!hadCopy && this.#isShared(name) && !this.#running.has(name)) this.stopped.add(name)
+    return reply
+  }
+
+  #isShared(name: string): boolean {
+    return this.#copies.has(name) && !this.#unshared.has(name) && !this.#forgetting.has(name)
+  }
+
+  async #merge(name: string, keys: readonly string[]): Promise<void> {
+    if (this.#isShared(name)) await this.#copies.open(name).tryMerge(keys)
+  }
+
+  /** Deletes this node's copy last, so that a failed call can be repeated. */
+  async forget(name: string, scope: 'here' | 'everywhere' = 'everywhere'): Promise<boolean> {
     this.#assertIdle(name)
     const { records } = this.#host
-    const { start, position, handled, pending } = progressKeys(name)
+    const { start, position, handled, pending, copy } = progressKeys(name)
     this.#forgetting.add(name)
+    this.#copies.close(name)
     try {
       const hadProgress = (await namesWithProgress(records)).has(name)
+      const mayBeShared = scope === 'everywhere' && (!hadProgress || this.#copies.has(name))
+      const wasShared = mayBeShared && (await this.#copies.forgetOnPeers(name))
       await this.#unreadOf(name).delete()
       for await (const page of records.pages(under(handled)))
         await records.write(page.map(([key]) => ({ key })))
-      await records.write([{ key: start }, { key: position }, { key: pending }])
+      await records.write([{ key: start }, { key: position }, { key: pending }, { key: copy }])
       this.stopped.delete(name)
-      return hadProgress
+      return hadProgress || wasShared
     } finally {
       this.#unread.delete(name)
       this.#forgetting.delete(name)
@@ -473,7 +680,8 @@ export class Consumers {
    */
   notePeer(peer: string, consumers: readonly ConsumerStatus[]): void {
     for (const [name, peers] of this.#duplicates) {
-      if (!consumers.some((one) => one.name === name)) peers.delete(peer)
+      // A shared consumer handles nothing twice: it waits while a member runs its name unshared.
+      if (!consumers.some((one) => one.name === name && !one.shared)) peers.delete(peer)
       else if (!peers.has(peer)) {
         peers.add(peer)
         this.#host.duplicate(name, peer)
@@ -484,7 +692,16 @@ export class Consumers {
   /** Counts the unread events among those that are about to expire, also for consumers that don't run now. */
   async countUnread(expiring: Expiring): Promise<void> {
     for await (const name of consumerNames(this.#host.records)) {
-      await this.#unreadOf(name).count(expiring)
+      const keys = (from: string) => this.#merging(name, expiring.keys(from))
+      await this.#unreadOf(name).count({ ...expiring, keys })
+    }
+  }
+
+  /** Keeps a member that was away from counting the events that others have handled. */
+  async *#merging(name: string, pages: AsyncIterable<readonly string[]>) {
+    for await (const keys of pages) {
+      await this.#merge(name, keys)
+      yield keys
     }
   }
 
@@ -536,6 +753,7 @@ export class Consumers {
       return this.#isShuttingDown ? consumer.ended : consumer.close()
     })
     await Promise.all(ends)
+    this.#copies.closeAll()
   }
 }
 

@@ -4,6 +4,7 @@ import { PREFIX_END } from '../log/digests.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { isOlder } from '../peers/member-list.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
+import type { ProgressCall, ProgressReply } from '../peers/progress-call.ts'
 import {
   COMPARED_AT_ONCE,
   isSameEvent,
@@ -127,6 +128,12 @@ export class Nodes {
       sources.map(async (source) => source.range({ from: PREFIX_END, limit: 1, digests: true })),
     )
     return pages.map((page) => (page.status === 'fulfilled' ? page.value : undefined))
+  }
+
+  async progress({ id, peer, available }: PlacedPeer, call: ProgressCall): Promise<ProgressReply> {
+    const reply = available ? this.#transport.progress?.(peer, call) : undefined
+    if (!reply) throw skerryError('EVENTS_INCOMPLETE', id)
+    return this.#withTimeout(reply)
   }
 
   async put(id: string, replica: Replica): Promise<void> {

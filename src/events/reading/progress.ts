@@ -1,4 +1,5 @@
 import { type KeyRange, type RecordChange, type Records, under } from '../log/records.ts'
+import type { CopyState, Position } from '../peers/progress-call.ts'
 import { progressKeys } from './unread.ts'
 
 /** The saved progress of one consumer: its position, and the keys that it has handled from there on. */
@@ -6,6 +7,7 @@ export class Progress {
   readonly #records: Records
   readonly #keys: ReturnType<typeof progressKeys>
   #position = ''
+  #moving: Promise<void> | undefined
   #newest: string | undefined
 
   constructor(records: Records, name: string) {
@@ -23,12 +25,28 @@ export class Progress {
     return this.#newest
   }
 
+  /** The position on the disk; undefined before the first start. */
+  get saved(): Position | undefined {
+    return this.#positionBy('get')
+  }
+
+  /** Undefined unless this is one member's copy of a shared consumer's progress. */
+  get copyState(): CopyState | undefined {
+    return this.#records.get(this.#keys.copy) as CopyState | undefined
+  }
+
+  async setCopyState(value: CopyState | undefined): Promise<void> {
+    const key = this.#keys.copy
+    if (value !== this.copyState || value !== this.#records.latest(key))
+      await this.#records.write([{ key, value }])
+  }
+
   /** Loads the progress. Without a saved position, saves `from`, or the oldest handled key if that is lower. */
   async open(from: string): Promise<void> {
     const { position, handled } = this.#keys
     if (this.#records.get(position) === undefined) {
       const oldest = (await this.#firstHandled(under(handled))) ?? from
-      await this.#startAt(oldest < from ? oldest : from)
+      await this.extendTo(oldest < from ? oldest : from)
     }
     await this.load()
   }
@@ -37,7 +55,9 @@ export class Progress {
   async load(): Promise<void> {
     const { position, handled } = this.#keys
     this.#position = this.#records.get(position) ?? ''
-    this.#newest = await this.#firstHandled({ ...under(handled), reverse: true })
+    const newest = await this.#firstHandled({ ...under(handled), reverse: true })
+    // Other members may have added keys meanwhile.
+    if ((newest ?? '') > (this.#newest ?? '')) this.#newest = newest
   }
 
   /**
@@ -45,8 +65,39 @@ export class Progress {
    * position has advanced, since the handled keys below it are then forgotten.
    */
   async extendTo(from: string): Promise<void> {
-    const isAtStart = this.#records.get(this.#keys.start) === this.#position
-    if (isAtStart && from < this.#position) await this.#startAt(from)
+    await this.adopt({ key: from, isStart: true })
+  }
+
+  /**
+   * Moves to a position if it wins over the current one, and resolves to true then. Of two starts the earlier wins,
+   * and of two advanced positions the later. An advanced one beats any start, so a new member's `from` skips nothing.
+   */
+  async adopt({ key, isStart }: Position): Promise<boolean> {
+    const own = this.#positionBy('latest')
+    if (own && !(isStart ? own.isStart && key < own.key : own.isStart || key > own.key)) {
+      // The winner may be uncommitted, and the caller relies on it in place of pruned keys.
+      await this.#moving
+      return false
+    }
+    const changes = [
+      { key: this.#keys.position, value: key },
+      { key: this.#keys.start, value: isStart ? key : undefined },
+    ]
+    const moving = (this.#moving = this.#records.write(changes))
+    try {
+      await moving
+      this.#position = key
+    } finally {
+      if (this.#moving === moving) this.#moving = undefined
+    }
+    return true
+  }
+
+  /** Lists handled keys in order. */
+  async list(from: string, limit: number): Promise<string[]> {
+    const { handled } = this.#keys
+    const found = await this.#records.range({ ...under(handled), from: handled + from, limit })
+    return found.map(([key]) => key.slice(handled.length))
   }
 
   /** Finds the highest handled key below `below`. */
@@ -55,7 +106,13 @@ export class Progress {
     return this.#firstHandled({ from: handled, below: handled + below, reverse: true })
   }
 
+  /** True if an event needs no handling. */
   has(key: string): boolean {
+    return key < this.#position || this.isListed(key)
+  }
+
+  /** True if a key is saved as handled, and not yet pruned. */
+  isListed(key: string): boolean {
     if (this.#newest === undefined || key > this.#newest) return false
     return this.#records.get(this.#keys.handled + key) !== undefined
   }
@@ -89,26 +146,30 @@ export class Progress {
 
   /** Moves the position past the last handled key below `below`, and no further: an empty range may be a lost disk. */
   async advance(below: string): Promise<void> {
-    const { handled } = this.#keys
-    const range = { from: handled, below: handled + below }
     const last = await this.newestBelow(below)
     if (last === undefined) return
-    if (last >= this.#position) await this.#moveTo(`${last}0`, [{ key: this.#keys.start }])
-    for await (const page of this.#records.pages(range))
+    if (last >= this.#position) await this.adopt({ key: `${last}0`, isStart: false })
+    await this.prune()
+  }
+
+  /** Deletes the handled keys below the position. */
+  async prune(isStopped = () => false): Promise<void> {
+    const { handled } = this.#keys
+    const range = { from: handled, below: handled + this.#position }
+    for await (const page of this.#records.pages(range)) {
+      if (isStopped()) return
       await this.#records.write(page.map(([key]) => ({ key })))
+    }
   }
 
   #pendingChange(keys: readonly string[]): RecordChange {
     return { key: this.#keys.pending, value: keys.length > 0 ? JSON.stringify(keys) : undefined }
   }
 
-  #startAt(position: string): Promise<void> {
-    return this.#moveTo(position, [{ key: this.#keys.start, value: position }])
-  }
-
-  async #moveTo(position: string, others: readonly RecordChange[]): Promise<void> {
-    await this.#records.write([{ key: this.#keys.position, value: position }, ...others])
-    this.#position = position
+  #positionBy(read: 'get' | 'latest'): Position | undefined {
+    const key = this.#records[read](this.#keys.position)
+    if (key === undefined) return undefined
+    return { key, isStart: this.#records[read](this.#keys.start) === key }
   }
 
   async #firstHandled(range: KeyRange & { reverse?: boolean }): Promise<string | undefined> {

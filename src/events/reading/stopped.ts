@@ -13,6 +13,9 @@ export interface StoppedHost {
   scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
   /** Returns the retention cutoff. */
   start(): string
+  isShared(name: string): boolean
+  /** Learns which of these keys the other members of a shared consumer have handled. */
+  merge(name: string, keys: readonly string[]): Promise<void>
   runInBackground(work: () => Promise<unknown>): void
 }
 
@@ -76,7 +79,9 @@ export class StoppedConsumers {
     for (const [name, waiting] of this.#waiting) {
       if (this.#isClosed) return
       const { next } = waiting
-      const known = next !== undefined && next >= this.#host.start() ? next : undefined
+      // Other members may have handled the next event of a shared consumer since.
+      const isValid = next !== undefined && next >= this.#host.start() && !this.#host.isShared(name)
+      const known = isValid ? next : undefined
       waiting.next = (await this.#findNext(name, known)) ?? known
     }
   }
@@ -89,8 +94,14 @@ export class StoppedConsumers {
     const newest = (await progress.newestBelow(to ?? keyAt(wallMs(env)))) ?? ''
     const from = newest > progress.position ? newest : progress.position
     for await (const page of this.#host.scan({ from, to, maxUnreachable: Infinity })) {
-      const next = page.find(({ key }) => !progress.has(key))
-      if (next) return next.key
+      const unhandled = page.map(({ key }) => key).filter((key) => !progress.has(key))
+      if (unhandled.length > 0 && this.#host.isShared(name)) {
+        await this.#host.merge(name, unhandled)
+        await progress.load()
+      }
+      if (this.#isClosed) break
+      const next = unhandled.find((key) => !progress.has(key))
+      if (next !== undefined) return next
     }
     return undefined
   }

@@ -26,13 +26,14 @@ const PREFIX = 'unread/'
 /** The names of the records in which a consumer saves its progress. */
 export function progressKeys(
   name: string,
-): Record<'start' | 'position' | 'handled' | 'pending', string> {
+): Record<'start' | 'position' | 'handled' | 'pending' | 'copy', string> {
   const part = segment(name)
   return {
     start: `start/${part}`,
     position: `at/${part}`,
     handled: `done/${part}/`,
     pending: `pending/${part}`,
+    copy: `copy/${part}`,
   }
 }
 
@@ -118,6 +119,12 @@ export class UnreadEvents {
     if (!count || count[1] === 0) return []
     count[1]--
     return [this.#change]
+  }
+
+  /** Like {@link handled}, for keys that may have been saved before. */
+  handledOnce(keys: readonly string[]): RecordChange[] {
+    const counted = keys.filter((key) => key < this.#saved.countedBelow && this.#isUnread(key))
+    return counted.flatMap((key) => this.handled(key)).slice(-1)
   }
 
   /** @param start the retention cutoff */

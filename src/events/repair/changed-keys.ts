@@ -7,7 +7,7 @@ import { Comparison, type ComparisonHost, type Findings, forgetBefore } from './
  */
 export function searchByDigests(host: Omit<ComparisonHost, 'findings'>): ChangeSearch {
   const findings: Findings = new Map()
-  return async ({ from, to }, handle, signal) => {
+  return async ({ from, to }, handle, signal, isFinal = () => true) => {
     // Only whole hours have digests.
     const hour = from.slice(0, HOUR_LENGTH)
     forgetBefore(findings, hour)
@@ -19,9 +19,10 @@ export function searchByDigests(host: Omit<ComparisonHost, 'findings'>): ChangeS
         isStopped: () => signal.aborted,
         unreachable: () => void (isComplete = false),
         inspect: async (rows) => {
-          const isHandled = await handle(rows.map(({ key }) => key).filter((key) => key >= from))
+          const keys = rows.map(({ key }) => key).filter((key) => key >= from)
+          const isHandled = await handle(keys)
           isComplete &&= isHandled
-          return isHandled ? { events: rows.length, unconfirmed: 0 } : undefined
+          return isHandled && isFinal(keys) ? { events: rows.length, unconfirmed: 0 } : undefined
         },
       },
       { from: hour, to },

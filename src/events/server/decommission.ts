@@ -90,7 +90,10 @@ export class DecommissionJob {
         if (!this.#log.isLeaving) await this.#drain.undo()
         throw error
       })
-      .then(async (report) => ({ consumers: await this.#coordinator.consumerNames(), ...report }))
+      .then(async (report) => ({
+        consumers: await this.#coordinator.unreplicatedConsumerNames(),
+        ...report,
+      }))
       .then(
         (report) => {
           end({ id, phase: 'verified', ...report })

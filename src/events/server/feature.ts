@@ -3,6 +3,7 @@ import { reachOf } from '../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext } from '../../server/feature.ts'
 import { silent, warnOperator } from '../../server/log.ts'
 import { INQUIRY_MS } from '../../sync/fleet/inquiries.ts'
+import type { MembershipStatus } from '../../cluster/server/membership.ts'
 import { streamsOf } from '../../cluster/server/streams.ts'
 import { wallMs } from '../log/key.ts'
 import { diagnoseEvents } from './findings.ts'
@@ -13,6 +14,7 @@ import { openEventNode } from './node.ts'
 import { operations } from './operations.ts'
 import { resolveServerEvents, type ServerEventsOptions } from './options.ts'
 import { Retirement } from './retirement.ts'
+import { hasSingleRegistry, sharingFindings } from './sharing.ts'
 
 /**
  * Starts the server feature that stores and replicates events.
@@ -43,6 +45,7 @@ export async function eventsFeature(
   }
   let retirement: Retirement
   let timeoutMs: number
+  let members = (): MembershipStatus['members'] => []
   return {
     name: 'events',
     members: { events: events.coordinator },
@@ -60,6 +63,13 @@ export async function eventsFeature(
     },
     setup(node) {
       timeoutMs = node.cluster.options.handoverTimeoutMs
+      members = () => node.cluster.status().members
+      events.coordinator.on('consumerShared', (consumer) => {
+        const cluster = node.status().cluster
+        if (!cluster || !hasSingleRegistry(cluster)) return
+        const message = `the shared consumer '${consumer}' pauses on all members if the one node that hosts the registry stops. For failover, keep the registry on PostgreSQL, Redis or keepers`
+        warnOperator(logger, { consumer }, message)
+      })
       eventMetrics(node.metrics, events.coordinator)
       events.membership.follow(node.cluster, () => isRegistryAway(node.status().cluster))
       node
@@ -73,13 +83,16 @@ export async function eventsFeature(
       retirement.routes(app)
     },
     status: () => events.coordinator.status(),
-    diagnose: () =>
-      diagnoseEvents(
-        store.nodeId,
-        events.coordinator.status(),
+    diagnose() {
+      const [{ nodeId }, status] = [store, events.coordinator.status()]
+      const { findings = [] } = diagnoseEvents(
+        nodeId,
+        status,
         wallMs(env),
         events.membership.displaced,
-      ),
+      )
+      return { findings: [...findings, ...sharingFindings(nodeId, status, members)] }
+    },
     inquire: () => events.coordinator.askPeers(INQUIRY_MS),
     audit: () => retirement.auditEvents(),
     auditMember: (id) => retirement.auditMember(id),

@@ -46,6 +46,12 @@ const CONSUMER_GAUGES: readonly ConsumerMetric[] = [
   ['lag_seconds', 'How far a consumer is behind, whether it runs or not.', lagSeconds, lagSeconds],
   ['running', '1 while a consumer runs, and 0 if only its progress is saved.', () => 1, () => 0],
   ['stuck', '1 while a consumer does not get past an event.', ({ stuck }) => (stuck ? 1 : 0)],
+  ['share', "This member's share of a consumer, from 0 to 1.", ({ shared }) => shared?.share ?? 1],
+  [
+    'dead_letters',
+    'Events passed to deadLetter since a consumer started.',
+    ({ deadLetters = 0 }) => deadLetters,
+  ],
   [
     'expired',
     'Events that expired before a consumer read them.',

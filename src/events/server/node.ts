@@ -108,6 +108,13 @@ export class EventNode {
       const message = `close() of the consumer '${consumer}' still waits for its handler. If the handler waits for that call in turn, neither ends: call close() there without waiting for it`
       warnOperator(logger, { consumer }, message)
     })
+    this.coordinator.on('consumerDeadLetter', (consumer, key, error) => {
+      logger.warn({ consumer, key, err: error }, 'a consumer has passed an event to deadLetter')
+    })
+    this.coordinator.on('consumerFewMembers', (consumer, members) => {
+      const message = `the shared consumer '${consumer}' runs on only ${members === 1 ? 'one member' : 'two members'}. For failover, run it on three: it pauses unless a majority of the cluster is up, with a member that runs it`
+      warnOperator(logger, { consumer, members }, message)
+    })
     this.log.on('error', (error) => logger.error({ err: error }, 'event log'))
     this.log.on('intervalClosed', (interval) => logger.info({ interval }, 'interval closed'))
     this.membership = new EventMembership({

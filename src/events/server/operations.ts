@@ -47,6 +47,7 @@ export const operations: Record<string, Operation> = {
   'DELETE /_skerry/events/decommission': look('Lets the member take events again.', 'id', 'direct'),
   'GET /_skerry/events/audit': look('What would be lost with a member.', 'id', 'direct'),
   'POST /_skerry/events/replicas': act('Takes replicas of other nodes.'),
+  'POST /_skerry/events/replicas/progress': act("Exchanges a shared consumer's progress."),
   'GET /_skerry/events/replicas': look(
     'Replicas, a page of them. One of over `most` characters comes as `#` and its digest.',
     'from',

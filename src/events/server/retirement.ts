@@ -111,7 +111,7 @@ export class Retirement {
       found.push({ what, stays: true })
     }
     if (hints > 0) found.push({ what: `${counted(hints, 'hint')} for other members` })
-    for (const name of await coordinator.consumerNames()) {
+    for (const name of await coordinator.unreplicatedConsumerNames()) {
       const what = `the progress of the consumer '${name}' (events.forgetConsumer deletes it)`
       found.push({ what, stays: true })
     }

@@ -12,6 +12,7 @@ import { type Coordinator, SCAN_OPTIONS } from '../coordinator.ts'
 import { eventLine } from '../reading/export.ts'
 import { type KeyGenerator, keyTimeMs } from '../log/key.ts'
 import type { EventLog } from '../log/log.ts'
+import { isProgressCall } from '../peers/progress-call.ts'
 import { type ReplicaRow, standInFor } from '../peers/storage.ts'
 import type { ScanOptions } from '../reading/reader.ts'
 import type { RepairOptions } from '../repair/sweep.ts'
@@ -39,6 +40,8 @@ const LATEST_CHARACTERS = 1000
 const PROGRESS_MS = 500
 /** Body size limit of a replication request; larger than any batch that a peer sends. */
 const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
+/** Body size limit of a call about a consumer's progress; larger than the keys of any batch. */
+const PROGRESS_BODY_LIMIT = 1024 * 1024
 
 /**
  * The routes of the event coordinator, as a Fastify plugin:
@@ -145,6 +148,13 @@ function replicaRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesOp
       if (errors[at] !== undefined) answers[index] = codeOf(errors[at])
     }
     return answers
+  })
+  const bodyLimit = PROGRESS_BODY_LIMIT
+  app.post<{ Body: string }>('/replicas/progress', { bodyLimit }, async ({ body = '' }) => {
+    scanData(body)
+    const call = parseJson(body)
+    if (isProgressCall(call)) return coordinator.answerProgress(call)
+    throw skerryError('JSON_INVALID', "a call about a consumer's progress is expected")
   })
   app.get<{ Params: { key: string }; Querystring: Query }>(
     '/replicas/:key',

@@ -6,6 +6,8 @@ import type { ReplicaPage, ReplicaRange } from '../../../src/events/peers/storag
 import { ReplicaPlaces } from '../../../src/events/placement/replica-places.ts'
 import { Nodes } from '../../../src/events/reading/nodes.ts'
 import { Progress } from '../../../src/events/reading/progress.ts'
+import { ProgressCopy } from '../../../src/events/reading/progress-copy.ts'
+import { Share } from '../../../src/events/reading/share.ts'
 import { AntiEntropy } from '../../../src/events/repair/anti-entropy.ts'
 import { UnderReplicatedEvents } from '../../../src/events/repair/under-replicated.ts'
 import { AgeingScenario } from './ageing.ts'
@@ -13,6 +15,7 @@ import { ConsumingScenario } from './consuming.ts'
 import { MaintenanceScenario } from './maintenance.ts'
 import { OutageScenario } from './outage.ts'
 import { EventsScenario } from './scenario.ts'
+import { SharingScenario } from './sharing.ts'
 
 /** Runs a simulation with each seed, and returns the first violation found. */
 async function firstFault(
@@ -115,6 +118,36 @@ test('a scan that ignores the members that its peers know is detected', async ()
 test('a consumer that forgets its handled keys is detected', async () => {
   vi.spyOn(Progress.prototype, 'has').mockReturnValue(false)
   expect(await consumed()).toContain('handled twice')
+})
+
+const shared = () =>
+  firstFault(
+    Array.from({ length: 40 }, (_, at) => at + 1),
+    (seed) => new SharingScenario(seed).run(),
+  )
+
+test('a shared consumer that saves its progress before the handler is detected', async () => {
+  const holding: Share['holding'] = Reflect.get(Share.prototype, 'holding')
+  vi.spyOn(Share.prototype, 'holding').mockImplementation(function (this: Share, batch, work) {
+    return holding.call(this, batch, () => this.copy.save(batch.map(({ key }) => key)).then(work))
+  })
+  expect(await shared()).toContain('never handled')
+})
+
+test('a shared consumer that saves only on its own disk is detected', async () => {
+  vi.spyOn(ProgressCopy.prototype, 'save').mockImplementation(async function (
+    this: ProgressCopy,
+    keys,
+  ) {
+    await this.progress.add(keys, [])
+    this.user?.noteHandled(keys)
+  })
+  expect(await shared()).toContain('handled twice')
+})
+
+test('a handover that does not wait for a shared consumer is detected', async () => {
+  vi.spyOn(Share.prototype, 'holding').mockImplementation((_batch, work) => work())
+  expect(await shared()).toContain('handled twice')
 })
 
 const inOutage = () => firstFault([1, 2, 3], (seed) => new OutageScenario(seed).run())

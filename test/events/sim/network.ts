@@ -54,6 +54,8 @@ export class SimNetwork {
         this.#call(caller, peer, (node) => node.running!.log.readReplica(key)),
       range: (peer: Peer, range: ReplicaRange) =>
         this.#call(caller, peer, (node) => node.running!.log.rangeReplicas(range)),
+      progress: (peer, call) =>
+        this.#call(caller, peer, (node) => node.running!.coordinator.answerProgress(call)),
     }
   }
 
@@ -67,7 +69,7 @@ export class SimNetwork {
       const answer = (settle: () => void) => {
         if (this.#env.random() < this.loss || this.silent.has(to)) return
         this.#env.setTimer(this.#delayMs(), () => {
-          if (!life.isOver && this.#reach(from, to)) settle()
+          if (this.#reach(from, to)) life.run(settle)
         })
       }
       if (life.isOver || this.#env.random() < this.loss) return
@@ -75,15 +77,17 @@ export class SimNetwork {
       this.#env.setTimer(this.#delayMs(), () => {
         const node = this.#nodes.get(to)
         if (!node?.running || !this.#reach(from, to)) {
-          if (isRefused && !life.isOver) reject(new Error('connection refused'))
+          if (isRefused) life.run(() => reject(new Error('connection refused')))
           return
         }
-        work(node)
-          .finally(() => check.answered(peer.id, node.id))
-          .then(
-            (value) => answer(() => resolve(value)),
-            (error: Error) => answer(() => reject(error)),
-          )
+        node.running.life.run(() =>
+          work(node)
+            .finally(() => check.answered(peer.id, node.id))
+            .then(
+              (value) => answer(() => resolve(value)),
+              (error: Error) => answer(() => reject(error)),
+            ),
+        )
       })
     })
   }

@@ -14,6 +14,8 @@ import type { VirtualEnv } from './env.ts'
 /** The clocks and timers of one run of a simulated node. The timers stop when the node crashes. */
 export class Life implements Env {
   isOver = false
+  /** The callbacks that wait for the end of a pause. */
+  #held: (() => void)[] | undefined
   readonly #env: VirtualEnv
   readonly #skewMs: () => number
 
@@ -31,8 +33,26 @@ export class Life implements Env {
   }
 
   setTimer(delayMs: number, callback: () => void): CancelTimer {
-    return this.#env.setTimer(delayMs, () => {
-      if (!this.isOver) callback()
+    let isCancelled = false
+    const cancel = this.#env.setTimer(delayMs, () => this.run(() => isCancelled || callback()))
+    return () => {
+      isCancelled = true
+      cancel()
+    }
+  }
+
+  /** Runs a callback in this process: later if it is paused, and never if it has crashed. */
+  run(callback: () => unknown): void {
+    if (this.#held) this.#held.push(callback)
+    else if (!this.isOver) callback()
+  }
+
+  /** Stops the process like SIGSTOP, while its clocks go on. */
+  pause(forMs: number): void {
+    const held = (this.#held ??= [])
+    this.#env.setTimer(forMs, () => {
+      this.#held = undefined
+      for (const callback of held.splice(0)) this.run(callback)
     })
   }
 
@@ -81,7 +101,7 @@ export class Disk {
     return new Promise((resolve) => {
       this.#env.setTimer(this.#env.random() * 4, () => {
         // A write interrupted by a crash may reach the disk, unacknowledged.
-        if (!life.isOver) void this.engine.write(ops).then(resolve)
+        if (!life.isOver) void this.engine.write(ops).then(() => life.run(resolve))
         else if (this.#env.random() < 0.5) void this.engine.write(ops)
       })
     })
@@ -173,6 +193,10 @@ export class SimNode {
   forget(other: SimNode): void {
     this.peers.delete(other.id)
     this.running?.coordinator.dropPeer({ id: other.id })
+  }
+
+  async wipe(): Promise<void> {
+    await Promise.all([this.disk.wipe(), this.#hintDisk.wipe()])
   }
 
   crash(): void {

@@ -134,6 +134,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
       ...[
         'POST /_skerry/events/repair',
         'POST /_skerry/events/replicas',
+        'POST /_skerry/events/replicas/progress',
         'POST /_skerry/events/decommission',
         'DELETE /_skerry/events/decommission',
       ],

@@ -1,0 +1,238 @@
+import { skerryError, type SkerryError } from '../../core/errors.ts'
+import { listed } from '../../core/fleet/format.ts'
+import type { RecordChange, Records } from '../log/records.ts'
+import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
+import {
+  type ConsumerMode,
+  MAX_CALL_KEYS,
+  type Position,
+  type ProgressCall,
+  type ProgressReply,
+} from '../peers/progress-call.ts'
+import { quorum } from '../placement/commit.ts'
+import { Progress } from './progress.ts'
+
+export interface CopyHost {
+  readonly records: Records
+  readonly peers: PeerBook
+  callProgress(peer: PlacedPeer, call: ProgressCall): Promise<ProgressReply>
+  /** Returns the changes that take newly handled keys out of the count of unread events. */
+  countHandled(name: string, keys: readonly string[]): RecordChange[]
+  runInBackground(work: () => Promise<unknown>): void
+}
+
+/** The shared consumer that runs on a copy. */
+export interface CopyUser {
+  readonly by: string | undefined
+  readonly waitingFrom: string | undefined
+  noteHandled(keys: readonly string[]): void
+}
+
+/** The replies of the peers to one call. */
+export interface Replies {
+  readonly replies: readonly (ProgressReply & { readonly peer: PlacedPeer })[]
+  /** The ids of the peers that are down or have failed. */
+  readonly silent: readonly string[]
+}
+
+const PAGE_KEYS = 2_000
+/** A peer with this many unanswered saves gets no further ones. It learns of their keys by its own merges. */
+const MAX_OPEN_SAVES = 8
+
+export async function askPeers(host: CopyHost, call: ProgressCall): Promise<Replies> {
+  const { list } = host.peers
+  const results = await Promise.allSettled(
+    list.map(async (peer) => ({ ...(await host.callProgress(peer, call)), peer })),
+  )
+  return {
+    replies: results.flatMap((one) => (one.status === 'fulfilled' ? one.value : [])),
+    silent: list.filter((_, at) => results[at]!.status === 'rejected').map(({ id }) => id),
+  }
+}
+
+/**
+ * This member's copy of a shared consumer's progress, replicated by quorums. That an event was handled stays true, so
+ * copies merge by union and need no fencing. A lost copy can repeat events, but never skips any.
+ */
+export class ProgressCopy {
+  readonly name: string
+  readonly progress: Progress
+  user: CopyUser | undefined
+  /** Why the last merge or save has failed, if other members are the cause. */
+  blocked: string | undefined
+  readonly #host: CopyHost
+  readonly #openSaves = new Map<Promise<unknown>, string>()
+  /** Where an interrupted fill resumes, by peer and the state of its copy. */
+  readonly #cursors = new Map<string, string>()
+  #filling: Promise<void> | undefined
+  #isLoaded = false
+  #isClosed = false
+
+  constructor(host: CopyHost, name: string) {
+    this.#host = host
+    this.name = name
+    this.progress = new Progress(host.records, name)
+  }
+
+  /** Ends all writes, so that a late reply can't bring back deleted progress. */
+  close(): void {
+    this.#isClosed = true
+  }
+
+  /** Resolves once no save is on its way to a peer. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#openSaves.keys())
+  }
+
+  async answer({ position, add = [], check = [], listFrom }: ProgressCall): Promise<ProgressReply> {
+    const { progress, user } = this
+    await this.#load()
+    if (position) {
+      await this.#markShared()
+      await this.#take(add, position)
+      if (!user && progress.copyState !== 'full')
+        this.#host.runInBackground(() => this.tryMerge([]))
+    }
+    const handled =
+      listFrom === undefined
+        ? check.filter((key) => progress.isListed(key))
+        : await progress.list(listFrom, PAGE_KEYS)
+    // Finding the lowest key takes a pass over all waiting ones, which a save does not need.
+    const waitingFrom = add.length === 0 ? user?.waitingFrom : undefined
+    const runs = user && { isShared: true, by: user.by, waitingFrom }
+    // Read the position last, since it stands for the keys that were pruned meanwhile.
+    return { handled, position: progress.saved, copy: progress.copyState, runs }
+  }
+
+  /**
+   * Saves keys as handled on all members. Resolves once this one and a majority have them.
+   * @throws SKERRY_EVENTS_CONSUMER_BLOCKED
+   */
+  async save(keys: readonly string[]): Promise<void> {
+    for (const result of await Promise.allSettled([this.#take(keys), this.#send(keys)]))
+      if (result.status === 'rejected') throw result.reason
+    this.blocked = undefined
+  }
+
+  /**
+   * Learns which of these keys the other members have saved, and exchanges the position with them.
+   * @returns the modes of the peers that run the consumer
+   * @throws SKERRY_EVENTS_CONSUMER_BLOCKED
+   */
+  async merge(keys: readonly string[]): Promise<ConsumerMode[]> {
+    await this.#load()
+    if (this.progress.copyState !== 'full')
+      await (this.#filling ??= this.#fill().finally(() => (this.#filling = undefined)))
+    const replies = await this.#read(keys.slice(0, MAX_CALL_KEYS))
+    if (keys.length > MAX_CALL_KEYS) return this.merge(keys.slice(MAX_CALL_KEYS))
+    this.blocked = undefined
+    return replies.flatMap(({ runs }) => runs ?? [])
+  }
+
+  /** Like {@link merge}, but makes do with the members that answer. The running consumers report those that don't. */
+  async tryMerge(keys: readonly string[]): Promise<void> {
+    try {
+      await this.merge(keys)
+    } catch (error) {
+      if (this.blocked === undefined && !this.#isClosed) throw error
+    }
+  }
+
+  /** Copies the whole progress, since this disk may replace one that was part of a majority. */
+  async #fill(): Promise<void> {
+    await this.#markShared()
+    for (const { peer, copy } of await this.#read([])) {
+      const cursor = `${copy === 'full'} ${peer.id}`
+      for (;;) {
+        const call = { name: this.name, listFrom: this.#cursors.get(cursor) ?? '' }
+        const { handled, position } = await this.#host.callProgress(peer, call).catch(() => {
+          throw this.#blockOnSilent([peer.id])
+        })
+        await this.#take(handled, position)
+        if (handled.length === 0) break
+        this.#cursors.set(cursor, `${handled.at(-1)} `)
+      }
+    }
+    this.#cursors.clear()
+    await this.#writable.setCopyState('full')
+  }
+
+  /** Needs all members, or full copies on half of them: those overlap each majority. */
+  async #read(check: readonly string[]): Promise<Replies['replies']> {
+    const { name, user, progress } = this
+    if (!this.#host.peers.isComplete) throw this.#block('the other members are not known yet')
+    const position = user && progress.saved
+    const { replies, silent } = await askPeers(this.#host, { name, check, position })
+    for (const { peer, runs } of replies) {
+      if (runs?.isShared === false) {
+        // That member's progress reaches no other, so it must be copied again once it has stopped.
+        this.#cursors.clear()
+        await this.#writable.setCopyState('partial')
+        throw this.#block(`${peer.id} runs it without the option 'worker'`)
+      }
+      if (runs && user && runs.by !== user.by)
+        throw this.#block(`${peer.id} runs it with another value of the option 'by'`)
+    }
+    for (const reply of replies) await this.#take(reply.handled, reply.position)
+    const states = [progress.copyState, ...replies.map(({ copy }) => copy)]
+    const full = states.filter((state) => state === 'full').length
+    if (silent.length === 0 || 2 * full >= states.length + silent.length) return replies
+    throw this.#blockOnSilent(silent)
+  }
+
+  #send(add: readonly string[]): Promise<void> {
+    const { list } = this.#host.peers
+    const call = { name: this.name, add, position: this.progress.saved }
+    const lacking = new Set(list.map(({ id }) => id))
+    const spare = list.length + 1 - quorum(list.length + 1)
+    const open = [...this.#openSaves.values()]
+    const ready = list.filter(({ id }) => open.filter((one) => one === id).length < MAX_OPEN_SAVES)
+    return new Promise((resolve, reject) => {
+      const saves = ready.map(async (peer) => {
+        const save = this.#host.callProgress(peer, call)
+        this.#openSaves.set(save, peer.id)
+        const { copy } = await save.finally(() => this.#openSaves.delete(save))
+        if (copy !== undefined) lacking.delete(peer.id)
+        if (lacking.size <= spare) resolve()
+      })
+      void Promise.allSettled(saves).then(() =>
+        lacking.size <= spare ? resolve() : reject(this.#blockOnSilent([...lacking])),
+      )
+    })
+  }
+
+  async #take(keys: readonly string[], position?: Position): Promise<void> {
+    const { progress } = this
+    if (position && (await this.#writable.adopt(position)) && !position.isStart)
+      this.#host.runInBackground(() => progress.prune(() => this.#isClosed))
+    const lacking = keys.filter((key) => !progress.has(key))
+    if (lacking.length === 0) return
+    await this.#writable.add(lacking, this.#host.countHandled(this.name, lacking))
+    this.user?.noteHandled(lacking)
+  }
+
+  async #load(): Promise<void> {
+    if (!this.#isLoaded) await this.progress.load()
+    this.#isLoaded = true
+  }
+
+  async #markShared(): Promise<void> {
+    if (this.progress.copyState === undefined) await this.#writable.setCopyState('partial')
+  }
+
+  get #writable(): Progress {
+    if (this.#isClosed) throw skerryError('EVENTS_CLOSED')
+    return this.progress
+  }
+
+  #blockOnSilent(ids: readonly string[]): SkerryError {
+    return this.#block(
+      `it needs the progress on ${listed(ids)}; start or upgrade ${ids.length === 1 ? 'that member' : 'those members'}`,
+    )
+  }
+
+  #block(why: string): SkerryError {
+    this.blocked = why
+    return skerryError('EVENTS_CONSUMER_BLOCKED', this.name, why)
+  }
+}

@@ -1,0 +1,235 @@
+import type { Worker } from '../../cluster/work/worker.ts'
+import { Deferred } from '../../core/deferred.ts'
+import type { Env } from '../../core/env.ts'
+import { PREFIX_END } from '../log/digests.ts'
+import { keyTimeMs } from '../log/key.ts'
+import { subjectOf } from '../log/subjects.ts'
+import type { ShareStatus } from '../peers/consumer-status.ts'
+import type { CopyUser, ProgressCopy } from './progress-copy.ts'
+import type { ScanOptions, StoredText } from './reader.ts'
+
+/** An event, with the job key and the epoch under which this member owns it if the consumer is shared. */
+export interface ClaimedText extends StoredText {
+  readonly jobKey?: string
+  readonly epoch?: number | undefined
+}
+
+export interface ShareHost {
+  readonly env: Env
+  scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
+  /** Returns the retention cutoff. */
+  start(): string
+  fewMembers(name: string, members: number): void
+}
+
+const MAX_WAITING = 10_000
+/** Pause between two merges of the waiting events, whose saves may not have reached this member. */
+const SYNC_MS = 10_000
+/** Waiting events are reread in one scan if their keys are at most this far apart. */
+const RANGE_GAP_MS = 10_000
+const FAILOVER_MEMBERS = 3
+/** The time that the other members get to start the consumer, before too few are reported. */
+const START_MS = 30_000
+
+/** Chooses the events that this member's worker owns, and tracks the unhandled ones, which it may come to own. */
+export class Share implements CopyUser {
+  readonly by: string | undefined
+  readonly copy: ProgressCopy
+  /** The lowest key that was unhandled when it was read, since {@link beginRecheck}. No position may pass it. */
+  unhandledFrom = PREFIX_END
+  isRereading = false
+  readonly #host: ShareHost
+  readonly #worker: Worker
+  /** The events that were read and are not known to be handled, with the last recheck that has seen each. */
+  readonly #waiting = new Map<string, { readonly jobKey: string; readonly recheck: number }>()
+  /** From this key on, waiting events did not fit into the map. */
+  #overflow = PREFIX_END
+  #recheck = 0
+  /** The worker's count of assignments when the last finished reread began. */
+  #assignments = 0
+  #isRereadDue = false
+  #syncAt = -Infinity
+  #countMembersAt: number
+  #unattendedKeys = 0
+  #running: { readonly batch: readonly ClaimedText[]; readonly done: Promise<unknown> } | undefined
+
+  constructor(host: ShareHost, copy: ProgressCopy, worker: Worker, by: string | undefined) {
+    this.#host = host
+    this.copy = copy
+    this.#worker = worker
+    this.by = by
+    this.#countMembersAt = host.env.monotonicMs() + START_MS
+    copy.user = this
+    worker.on('revoked', this.#delayHandover)
+  }
+
+  async close(): Promise<void> {
+    this.#worker.off('revoked', this.#delayHandover)
+    await this.copy.settled()
+    this.copy.user = undefined
+  }
+
+  get status(): ShareStatus {
+    const [{ by }, { name, blocked }, worker] = [this, this.copy, this.#worker]
+    return {
+      share: by === undefined ? Number(worker.epochOf(name) !== undefined) : worker.share,
+      ...(by !== undefined && { by }),
+      ...(blocked !== undefined && { blocked }),
+      ...(this.#unattendedKeys > 0 && { unattendedKeys: this.#unattendedKeys }),
+    }
+  }
+
+  get waitingFrom(): string | undefined {
+    let lowest = this.#overflow
+    for (const key of this.#waiting.keys()) lowest = lower(lowest, key)
+    return lowest === PREFIX_END ? undefined : lowest
+  }
+
+  noteHandled(keys: readonly string[]): void {
+    for (const key of keys) this.#waiting.delete(key)
+  }
+
+  /** Returns the lowest key that waits at another member, or `key` if that is lower. */
+  async backlogFrom(key: string): Promise<string> {
+    const peers = await this.copy.merge([])
+    return peers.reduce((lowest, { waitingFrom = key }) => lower(lowest, waitingFrom), key)
+  }
+
+  /** Updates the waiting events. Call it before each poll. */
+  async refresh(): Promise<void> {
+    const nowMs = this.#host.env.monotonicMs()
+    if (nowMs >= this.#syncAt || this.copy.blocked !== undefined) {
+      const members = 1 + (await this.copy.merge([...this.#waiting.keys()])).length
+      this.#syncAt = nowMs + SYNC_MS
+      this.#unattendedKeys = this.#worker.countUnattendedKeys()
+      if (nowMs >= this.#countMembersAt) {
+        this.#countMembersAt = Infinity
+        if (members < FAILOVER_MEMBERS) this.#host.fewMembers(this.copy.name, members)
+      }
+    }
+    const [start, { position }] = [this.#host.start(), this.copy.progress]
+    for (const key of this.#waiting.keys())
+      if (key < start || key < position) this.#waiting.delete(key)
+    this.#isRereadDue = true
+  }
+
+  beginRecheck(): void {
+    this.#recheck++
+    this.unhandledFrom = PREFIX_END
+  }
+
+  /** Drops the waiting events that a complete recheck has not seen, such as a failed put on a disk that is lost. */
+  endRecheck(): void {
+    for (const [key, { recheck }] of this.#waiting)
+      if (recheck < this.#recheck) this.#waiting.delete(key)
+  }
+
+  /** Yields this member's unhandled events of each page. The earlier events of newly assigned slots come first. */
+  async *select(pages: AsyncIterable<readonly StoredText[]>): AsyncGenerator<ClaimedText[], void> {
+    while (this.#mustReread) yield* this.#reread()
+    for await (const page of pages) {
+      while (this.#mustReread) yield* this.#reread()
+      yield await this.#claim(page)
+    }
+  }
+
+  /** True if the worker has held the event's slot ever since the event was selected. */
+  owns({ jobKey, epoch }: ClaimedText): boolean {
+    return epoch !== undefined && this.#worker.epochOf(jobKey!) === epoch
+  }
+
+  /** Runs the handler and the save of a batch. A handover of one of its slots waits for that. */
+  async holding<T>(batch: readonly ClaimedText[], work: () => Promise<T>): Promise<T> {
+    const finished = new Deferred<void>()
+    this.#running = { batch, done: finished.promise }
+    try {
+      return await work()
+    } finally {
+      this.#running = undefined
+      finished.resolve()
+    }
+  }
+
+  readonly #delayHandover = (event: { waitUntil(done: Promise<unknown>): void }): void => {
+    if (this.#running?.batch.some((one) => !this.owns(one))) event.waitUntil(this.#running.done)
+  }
+
+  get #mustReread(): boolean {
+    return this.#isRereadDue || this.#assignments !== this.#worker.assignments
+  }
+
+  /** Reads the waiting events that this member owns by now. It ends early if further slots are assigned. */
+  async *#reread(): AsyncGenerator<ClaimedText[], void> {
+    const { assignments } = this.#worker
+    const isOutdated = () => assignments !== this.#worker.assignments
+    const hasNewSlots = assignments !== this.#assignments
+    /** The start of the overflow that is left to read. */
+    let rest = PREFIX_END
+    this.isRereading = true
+    try {
+      for (const range of this.#ownedRanges()) {
+        for await (const page of this.#host.scan(range)) {
+          if (isOutdated()) return
+          yield await this.#claim(page)
+        }
+      }
+      if (this.#overflow !== PREFIX_END && (hasNewSlots || this.#waiting.size < MAX_WAITING / 2)) {
+        rest = this.#overflow
+        this.#overflow = PREFIX_END
+        for await (const page of this.#host.scan({ from: rest })) {
+          if (isOutdated()) return
+          yield await this.#claim(page)
+          rest = page.at(-1)?.key ?? rest
+          // Without new slots this only refills the map, so a long backlog is not read again and again.
+          if (!hasNewSlots && this.#overflow !== PREFIX_END) break
+        }
+        rest = PREFIX_END
+      }
+      this.#assignments = assignments
+      this.#isRereadDue = false
+    } finally {
+      this.#overflow = lower(this.#overflow, rest)
+      this.isRereading = false
+    }
+  }
+
+  /** Returns several ranges, since days of handled events may lie between a late event and the next. */
+  #ownedRanges(): ScanOptions[] {
+    const owned = [...this.#waiting].filter(
+      ([, one]) => this.#worker.epochOf(one.jobKey) !== undefined,
+    )
+    const ranges: { from: string; to: string }[] = []
+    let lastMs = -Infinity
+    for (const key of owned.map(([key]) => key).sort()) {
+      const timeMs = keyTimeMs(key) ?? 0
+      if (timeMs - lastMs > RANGE_GAP_MS) ranges.push({ from: key, to: '' })
+      ranges.at(-1)!.to = `${key}0`
+      lastMs = timeMs
+    }
+    return ranges
+  }
+
+  async #claim(page: readonly StoredText[]): Promise<ClaimedText[]> {
+    const [{ by }, { name, progress }] = [this, this.copy]
+    const isUnhandled = ({ key }: StoredText) => !progress.has(key)
+    // Take the epochs first: only a merge from after a handover has all keys of the former owner.
+    const events = page.filter(isUnhandled).map(({ key, text }) => {
+      const jobKey = (by === undefined ? undefined : subjectOf(text, by)) ?? name
+      return { key, text, jobKey, epoch: this.#worker.epochOf(jobKey) }
+    })
+    if (events.length === 0) return []
+    await this.copy.merge(events.map(({ key }) => key))
+    const unhandled = events.filter(isUnhandled)
+    for (const { key, jobKey } of unhandled) {
+      this.unhandledFrom = lower(this.unhandledFrom, key)
+      const fits = key < this.#overflow && this.#waiting.size < MAX_WAITING
+      if (fits || this.#waiting.has(key)) this.#waiting.set(key, { jobKey, recheck: this.#recheck })
+      else this.#overflow = lower(this.#overflow, key)
+    }
+    return unhandled.filter(({ epoch }) => epoch !== undefined)
+  }
+}
+
+export function lower(a: string, b: string): string {
+  return a < b ? a : b
+}

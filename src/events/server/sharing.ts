@@ -1,0 +1,72 @@
+import type { MembershipStatus } from '../../cluster/server/membership.ts'
+import type { Finding } from '../../core/fleet/findings.ts'
+import { listed } from '../../core/fleet/format.ts'
+import type { ConsumerStatus } from '../peers/consumer-status.ts'
+import type { CoordinatorStatus } from '../status.ts'
+
+/** The lag from which events without an owner are a finding. A failover or a new registry takes less. */
+const UNOWNED_MS = 60_000
+
+/** Reports shared consumers that are blocked, or leave events or job keys to nobody. All members say the same. */
+export function sharingFindings(
+  node: string,
+  status: CoordinatorStatus,
+  members: () => MembershipStatus['members'],
+): Finding[] {
+  const { consumers = [], peerConsumers = [], uncheckedPeers = [] } = status
+  const running = [...consumers.map((one) => ({ ...one, node })), ...peerConsumers]
+  const names = new Set(running.filter(({ shared }) => shared).map(({ name }) => name))
+  if (names.size === 0) return []
+  const workers = (members() ?? [])
+    .filter((one) => one.hasWorker && one.slots > 0 && one.status === 'alive' && !one.stopped)
+    .map(({ id }) => id)
+    .filter((id) => !uncheckedPeers.includes(id))
+  const findings = running.flatMap(memberFindings)
+  for (const name of names) {
+    const group = running.filter((one) => one.name === name)
+    const lacking = workers.filter((id) => !group.some((one) => one.node === id))
+    const idle = group.filter(({ shared, lagMs }) => shared?.share === 0 && lagMs >= UNOWNED_MS)
+    // A member with slots has a share, unless its consumer was given a worker that has been replaced since.
+    const hasStaleWorker = idle.some((one) => one.shared?.by && workers.includes(one.node))
+    if (lacking.length > 0) {
+      findings.push({
+        ...{ kind: 'consumer', urgency: 'now' },
+        says: `The shared consumer '${name}' does not run on ${listed(lacking)}, so the events of the slots there wait.`,
+        advice: 'Start the consumer on each member that has a worker, or stop that worker.',
+      })
+    } else if (idle.length === group.length || hasStaleWorker) {
+      findings.push({
+        ...{ kind: 'consumer', urgency: 'now', command: 'skerry cluster members' },
+        says: `No member owns the waiting events of the shared consumer '${name}'.`,
+        advice:
+          'Check that the registry runs, and that each consumer has a worker that is started and not stopped.',
+      })
+    }
+  }
+  return findings
+}
+
+function memberFindings({ name, node, shared }: ConsumerStatus & { node: string }): Finding[] {
+  const findings: Finding[] = []
+  if (shared?.blocked !== undefined) {
+    findings.push({
+      ...{ kind: 'consumer', urgency: 'now' },
+      says: `The shared consumer '${name}' on ${node} is blocked: ${shared.blocked}.`,
+      advice:
+        'It needs a majority of the members, all of them at its first start, and the same options everywhere. It then goes on by itself.',
+    })
+  }
+  if (shared?.unattendedKeys !== undefined) {
+    findings.push({
+      ...{ kind: 'consumer', urgency: 'now' },
+      says: `The worker of the shared consumer '${name}' on ${node} holds job keys, but runs no jobs.`,
+      advice: 'Call worker.run with the function of those jobs, in place of worker.start.',
+    })
+  }
+  return findings
+}
+
+/** True if a single node hosts the registry, as opposed to a database or keepers. */
+export function hasSingleRegistry({ registry, keepers }: MembershipStatus): boolean {
+  return keepers === undefined && (registry === 'own' || /^https?:[^,]*$/.test(registry))
+}

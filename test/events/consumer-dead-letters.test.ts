@@ -1,0 +1,53 @@
+import { expect, test, vi } from 'vitest'
+import type { ConsumedEvent, ConsumeOptions } from '../../src/events.ts'
+import { Site } from './site.ts'
+
+test('a failed batch is halved down to its poison event, which waits while `deadLetter` throws', async () => {
+  const site = await Site.of({}, 'a1')
+  const keys = await site.put('a1', 9)
+  const [poison, error, handled] = [keys[5]!, new Error('no reading'), [] as string[]]
+  let attempts = 0
+  const handler = (events: ConsumedEvent[]) => {
+    const batch = events.map(({ key }) => key)
+    if (!batch.includes(poison)) return handled.push(...batch)
+    if (batch.length === 1) attempts++
+    throw error
+  }
+  const deadLetter = vi.fn().mockRejectedValueOnce(new Error('the database is down'))
+  const consumer = site.at('a1').consumeBatches('totals', handler, { deadLetter, maxAttempts: 3 })
+  await site.env.advance(10_000)
+  expect(consumer.status()).toEqual({ name: 'totals', lagMs: 0, deadLetters: 1 })
+  await site.env.pass(consumer.close())
+  site.at('a1').consumeBatches('totals', handler, { deadLetter })
+  await site.env.advance(10_000)
+  const call = [{ key: poison, event: { key: poison } }, error]
+  expect([attempts, deadLetter.mock.calls]).toEqual([4, [call, call]])
+  expect(handled).toEqual(keys.filter((key) => key !== poison))
+})
+
+test('neither a stop nor a failed save makes a dead letter', async () => {
+  const site = await Site.of({}, 'a1')
+  await site.put('a1', 2)
+  const deadLetter = vi.fn()
+  const write = vi.spyOn(site.disks.get('a1')!.hints, 'write')
+  const handler = vi
+    .fn((_event: ConsumedEvent): void => {
+      void consumer.close()
+      throw new Error('the pool is closed')
+    })
+    .mockImplementationOnce(() => void write.mockRejectedValueOnce(new Error('full')))
+  const consumer = site.at('a1').consume('totals', handler, { deadLetter, maxAttempts: 1 })
+  await site.env.pass(consumer.ended)
+  expect(new Set(handler.mock.calls.map(([{ key }]) => key)).size).toBe(2)
+  expect(deadLetter).not.toHaveBeenCalled()
+})
+
+test.each([
+  [{ worker: 'a1' }, 'cluster.worker(id)'],
+  [{ deadLetter: 'dead/*' }, 'give a function'],
+  [{ deadLetter() {}, maxAttempts: 0 }, 'from 1 on'],
+])('the options %o are refused', async (options, why) => {
+  const node = (await Site.of({}, 'a1')).at('a1')
+  expect(() => node.consume('totals', vi.fn(), options as ConsumeOptions)).toThrow(why)
+  expect(await node.consumerNames()).toEqual([])
+})
