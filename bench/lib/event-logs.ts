@@ -22,6 +22,10 @@ export interface ReplicatedLog {
   read(count: number): Promise<unknown>
   /** Has a new consumer take the first `count` events, and save its progress for each event or for each batch. */
   consume(count: number, inBatches: boolean): Promise<unknown>
+  /** Has a new consumer with replicated progress take the whole log of `count` events, in batches. */
+  share(count: number): Promise<unknown>
+  /** Does the background work that is normally done by the time of a read. */
+  sweep?(): Promise<unknown>
   stop(): Promise<void>
 }
 
@@ -30,7 +34,18 @@ const NODE_PROGRAM = `
   import { createServer } from '${new URL('../../dist/src/index.js', import.meta.url).href}'
   const node = await createServer(JSON.parse(process.argv[1]))
   process.on('disconnect', () => process.exit())
-  process.on('message', ({ name, count, inBatches }) => {
+  let shared
+  process.on('message', async ({ step, name, count, inBatches }) => {
+    if (step === 'work') {
+      const cluster = await node.joined()
+      await cluster.worker(node.status().id).start()
+      return process.send(cluster.worker(node.status().id).share)
+    }
+    if (step === 'share') {
+      const options = { worker: node.cluster.worker(node.status().id), by: 'text', from: '' }
+      return (shared = node.events.consumeBatches(name, ({ length }) => process.send(length), options))
+    }
+    if (step === 'close') return shared.close().then(() => process.send('done'))
     const take = (events) => {
       count -= inBatches ? events.length : 1
       if (count <= 0) consumer.close().then(() => process.send('done'))
@@ -50,7 +65,13 @@ export async function skerryLog(): Promise<ReplicatedLog> {
       ...{ port, data: join(dir, `${n}`), cluster: n === 0 ? {} : { registry: urls[0] } },
       events: { replicationFactor: REPLICAS, ...timeouts },
     }
-    const args = ['--input-type=module', '-e', NODE_PROGRAM, JSON.stringify(options)]
+    const args = [
+      '--no-warnings',
+      '--input-type=module',
+      '-e',
+      NODE_PROGRAM,
+      JSON.stringify(options),
+    ]
     return spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
   })
   const inTime = () => ({ signal: AbortSignal.timeout(PATIENCE_MS) })
@@ -76,6 +97,10 @@ export async function skerryLog(): Promise<ReplicatedLog> {
       signal.throwIfAborted()
     }
   }
+  const tellAll = (message: object) => {
+    for (const node of nodes) node.send(message)
+    return Promise.all(nodes.map((node) => once(node, 'message', inTime())))
+  }
   let consumers = 0
   return {
     pids: nodes.map(({ pid }) => pid!),
@@ -88,6 +113,23 @@ export async function skerryLog(): Promise<ReplicatedLog> {
     consume(count, inBatches) {
       nodes[0]!.send({ name: `c${++consumers}`, count, inBatches })
       return once(nodes[0]!, 'message', inTime())
+    },
+    async share(count) {
+      const hasShare = ([share]: unknown[]) => Number(share) > 0.33
+      const { signal } = inTime()
+      while (!(await tellAll({ step: 'work' })).every(hasShare)) {
+        signal.throwIfAborted()
+        await elapsed(500)
+      }
+      const take = (handled: number) => (count -= handled)
+      const name = `c${++consumers}`
+      for (const node of nodes) node.on('message', take).send({ step: 'share', name })
+      for (; count > 0; await elapsed(20)) signal.throwIfAborted()
+      for (const node of nodes) node.off('message', take)
+      await tellAll({ step: 'close' })
+    },
+    async sweep() {
+      for (const url of urls) await ask('POST', '/repair', '', url)
     },
     async stop() {
       agents.destroy()
@@ -117,10 +159,10 @@ export async function natsLog(): Promise<ReplicatedLog> {
       `$JS.API.CONSUMER.CREATE.log.${name}`,
       JSON.stringify({ stream_name: 'log', config }),
     )
-    for (let left = count; left > 0; left -= BATCH) {
-      const replies = await client.pull('log', name, Math.min(BATCH, left))
-      const due = { none: [], explicit: replies, all: replies.slice(-1) }[policy]
-      await Promise.all(due.map((reply) => request(reply, '+ACK')))
+    const batch = policy === 'explicit' ? 1 : BATCH
+    for (let left = count; left > 0; left -= batch) {
+      const replies = await client.pull('log', name, Math.min(batch, left))
+      if (policy !== 'none') await request(replies.at(-1)!, '+ACK')
     }
   }
   return {
@@ -129,6 +171,7 @@ export async function natsLog(): Promise<ReplicatedLog> {
     putMany: (events) => Promise.all(events.map((event) => request('log', event))),
     read: (count) => pull(count, 'none'),
     consume: (count, inBatches) => pull(count, inBatches ? 'all' : 'explicit'),
+    share: (count) => pull(count, 'all'),
     async stop() {
       client.close()
       await servers.stop()

@@ -10,6 +10,7 @@ interface Workload {
   readonly question: string
   readonly events: number
   readonly run: (log: ReplicatedLog, events: number) => Promise<unknown>
+  readonly isAfterSweep?: boolean
   /** The highest ratio to NATS that is aimed at. */
   readonly aim?: number
 }
@@ -28,7 +29,19 @@ const PUTS: readonly Workload[] = [
 const STORED = ROUNDS * PUTS.reduce((sum, { events }) => sum + events, 0)
 
 const READS: readonly Workload[] = [
-  { question: 'read all', events: STORED, run: (log, events) => log.read(events), aim: 4 },
+  {
+    question: 'read all, just written',
+    events: STORED,
+    run: (log, events) => log.read(events),
+    aim: 4,
+  },
+  {
+    question: 'read all, after a sweep',
+    events: STORED,
+    run: (log, events) => log.read(events),
+    isAfterSweep: true,
+    aim: 2,
+  },
   {
     question: 'consume, saving each event',
     events: 1_000,
@@ -40,6 +53,11 @@ const READS: readonly Workload[] = [
     run: (log, events) => log.consume(events, true),
     aim: 1,
   },
+  {
+    question: 'consume in batches, shared by three',
+    events: STORED,
+    run: (log, events) => log.share(events),
+  },
 ]
 
 /** Measures the CPU time of three servers for each event of 200 bytes, in turns with NATS JetStream. */
@@ -48,6 +66,7 @@ export async function* eventLog(): AsyncGenerator<Row> {
   try {
     if (isInstalled('nats-server')) logs.push(await natsLog())
     for (const workload of [...PUTS, ...READS]) {
+      if (workload.isAfterSweep) for (const log of logs) await log.sweep?.()
       const costs = logs.map((): number[] => [])
       for (let round = 0; round < ROUNDS; round++) {
         for (const [at, log] of logs.entries()) costs[at]!.push(await costUs(log, workload))
