@@ -60,8 +60,6 @@ export interface ProviderOptions {
  */
 export class SkerryProvider extends ProviderEmitter {
   readonly doc: Y.Doc
-  /** The option `awareness`, where editors look for it. */
-  declare awareness?: AwarenessLike | undefined
   readonly #sharedAwareness: SharedAwareness | undefined
   readonly #host: ProviderHost
   readonly #userState: () => UserHandle['state']
@@ -124,7 +122,8 @@ export class SkerryProvider extends ProviderEmitter {
     this.#compactor = new Compactor(host, this.#stored)
     this.#addExistingContent()
     if (awareness) {
-      this.awareness = awareness
+      // Editors look for it here. The type leaves it out, since subclasses declare their own.
+      Object.assign(this, { awareness })
       this.#sharedAwareness = new SharedAwareness(host, awareness)
     }
 

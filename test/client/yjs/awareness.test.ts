@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Awareness, outdatedTimeout } from 'y-protocols/awareness'
 import * as Y from 'yjs'
 import { type Client, presence } from '../../../src/client.ts'
+import { SkerryProvider } from '../../../src/yjs.ts'
 import { nodeWithUsers } from '../../features/presence/scene.ts'
 import { attach, GLOB, open, PATH } from './editor.ts'
 
@@ -67,4 +68,19 @@ test('a reader is unseen without an error, and a filter that hides an editor is 
   for (const { others } of [guest, bob]) await others().toEqual([{ principal: 'ada' }])
   expect([guest.errors, bob.errors]).toEqual([[], ['SKERRY_PRESENCE_FILTERED']])
   expect(() => attach(as('ada'), { awareness: ada.awareness })).toThrow(/awareness/)
+})
+
+test('editors find the awareness on the provider, and a subclass may declare its own', async () => {
+  class Subclass extends SkerryProvider {
+    readonly #own = new Awareness(this.doc)
+    get awareness(): Awareness {
+      return this.#own
+    }
+  }
+  const client = (await nodeWithUsers()).as('ada')
+  const subclassed = new Subclass(client, PATH, new Y.Doc())
+  onTestFinished(() => subclassed.doc.destroy())
+  expect(subclassed.awareness.doc).toBe(subclassed.doc)
+  const { provider, awareness } = await editor(client)
+  expect(Reflect.get(provider, 'awareness')).toBe(awareness)
 })
