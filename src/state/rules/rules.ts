@@ -2,7 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { refusalMistake, writeFilterMistake } from '../../core/mistakes/filters.ts'
-import { covers, intersect, isGlob } from '../../core/path.ts'
+import { covers, intersect } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
 import type { Doubt } from '../../core/strictness.ts'
 import type { StateEntry } from '../../core/value.ts'
@@ -254,13 +254,16 @@ export class Rules {
     return this.reader(pattern) !== undefined || this.#of('beforeRead').all.some(overlaps)
   }
 
-  /** True if a write to this path, or to any path of this glob, may meet a `write` hook or a schema. */
-  hooksWrites(pattern: string): boolean {
-    if (!isGlob(pattern)) return this.judgesWrites(pattern)
-    return this.#rules.some(
-      ({ pattern: other, filter }) =>
-        (filter.write ?? filter.schema) !== undefined && intersect(other, pattern) !== undefined,
-    )
+  /** True if one of these parts of a filter may apply to this path, or to any path of this glob. */
+  mayApply(kinds: readonly Kind[], pattern: string): boolean {
+    return kinds.some((kind) => {
+      for (const { pattern: other, filter } of this.#of(kind).all) {
+        if (filter[kind] !== undefined && intersect(other, pattern) !== undefined) return true
+        // This filter has `open`, which overrides all broader ones.
+        if (covers(other, pattern)) break
+      }
+      return false
+    })
   }
 
   afterWrite(path: string): void {

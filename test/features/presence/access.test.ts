@@ -64,6 +64,28 @@ test('a static node has rooms only at open paths, and no node has them at reserv
   ])
 })
 
+test('`open` exempts a room from the same broader filters as its entries', async () => {
+  const pass = () => undefined
+  const { url } = await runningNode({
+    static: true,
+    openRead: ['**'],
+    open: ['lobby/*', 'part/ada', 'narrower/*', 'hooked/*', 'typed/*'],
+    filters: {
+      '**': { readList: () => [], write: pass },
+      'narrower/ada': { read: pass },
+      'hooked/**': { beforeRead: pass },
+      'typed/**': { schema: { type: 'object' } },
+    },
+  })
+  const client = connected(url)
+  const closed = ['part', 'narrower', 'hooked'].map((path) => presence(client, path, 1))
+  const unseen = presence(client, 'typed', 1)
+  presence(client, 'lobby', 1)
+  await members(presence(client, 'lobby')).toEqual([['', 1]])
+  for (const { failure } of closed) expect(failure?.code).toBe('SKERRY_PRESENCE_FILTERED')
+  await expect.poll(() => unseen.refused?.code).toBe('SKERRY_PRESENCE_FILTERED')
+})
+
 test('a refused token is a failure', async () => {
   const { as } = await nodeWithUsers()
   const room = presence(as('nobody'), ROOM, 1)

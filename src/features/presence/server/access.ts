@@ -14,7 +14,8 @@ export function assertMaySee(principal: Principal, path: string, rules: Rules): 
   const glob = `${path}/*`
   assertMay(principal, 'read', glob)
   rules.assertOpen(glob, 'read')
-  if (rules.hooksReads(glob)) throw skerryError('PRESENCE_FILTERED', glob)
+  if (rules.mayApply(['read', 'readList', 'beforeRead'], glob))
+    throw skerryError('PRESENCE_FILTERED', glob)
 }
 
 /** Throws unless the principal may be seen there. One whose name is no path segment needs all of `path/*`. */
@@ -24,5 +25,5 @@ export function assertMayAppear(principal: Principal, path: string, rules: Rules
   const own = `${path}/${isSegment ? name : '*'}`
   assertMay(principal, 'write', own)
   rules.assertOpen(own, 'write')
-  if (rules.hooksWrites(own)) throw skerryError('PRESENCE_FILTERED', own)
+  if (rules.mayApply(['write', 'schema'], own)) throw skerryError('PRESENCE_FILTERED', own)
 }
