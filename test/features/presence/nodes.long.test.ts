@@ -7,6 +7,7 @@ import { connected } from '../../client/connected.ts'
 import { open } from '../../client/yjs/editor.ts'
 import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
+import { RedisServer, whyNoRedis } from '../../support/redis-server.ts'
 import { members, ROOM } from './scene.ts'
 
 test('a node of 0.6.0 gives a clear error and keeps the socket, and the room opens after its upgrade', async () => {
@@ -37,6 +38,17 @@ test('a room at a linked node is not complete', async () => {
   const leader = await runningNode()
   const follower = await runningNode({ leader: leader.url, keys: ['trips/**'] })
   const room = presence(connected(follower.url), ROOM, 1)
+  await expect.poll(() => room.live).toBe(true)
+  expect(room.complete).toBe(false)
+})
+
+test('a room at a server of a shared store is not complete', async (context) => {
+  const why = whyNoRedis()
+  if (why !== undefined) context.skip(why)
+  const redis = await RedisServer.start()
+  onTestFinished(() => redis.stop())
+  const { url } = await runningNode({ memory: false, redis: redis.url, redisDurability: 'relaxed' })
+  const room = presence(connected(url), ROOM, 1)
   await expect.poll(() => room.live).toBe(true)
   expect(room.complete).toBe(false)
 })
