@@ -293,10 +293,16 @@ describe('import --into', () => {
   }
   const entry = '{"path":"x/7","created":1,"updated":0,"data":{"n":1}}'
 
+  test('takes repeated headings that --columns leaves out', async () => {
+    const { lines } = await imported('a.csv', 'id,n,n,x\n1,2,3,y', 'a/* --columns id,x')
+    expect(lines.join()).toContain('"x":"y"')
+  })
+
   test.each([
     ['a.csv', ' \n', 'a/*', 'the file is empty'],
     ['a.csv', 'id,n\nabc,\0', 'a/*', 'it is no text'],
     ['a.csv', 'id,n,n\n1,2,3', 'a/*', "two columns are called 'n'"],
+    ['a.csv', 'id,n,n\n1,2,3', 'a/* --columns id,n', "two columns are called 'n'"],
     ['a.csv', 'id,n,N\n1,2,3', 'a/* --number x', 'the header has'],
     ['a.json', '7', 'a/*', 'an array or object'],
     ['a.json', '[{"id":true}]', 'a/*', 'neither text nor a number'],

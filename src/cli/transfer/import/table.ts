@@ -25,7 +25,15 @@ export function tableRows(lines: readonly TableLine[], file: string, options: Ta
   const { header, records } = layoutOf(lines, file, options)
   if (header === undefined) return []
   const isOurs = isExport(header)
-  const columns = chosenColumns(columnsIn(header, file), options)
+  const all = columnsIn(header)
+  const columns = chosenColumns(all, options)
+  const twice = columns.find(({ name, at }) =>
+    all.some((each) => each.name === name && each.at !== at),
+  )
+  if (twice !== undefined) {
+    const why = `two columns are called '${twice.name}'; rename one, or leave both out by --columns`
+    throw lineFault(file, header.line, why)
+  }
   const numbers = new NumberFormat(file, options)
   numbers.learn(records, columns)
   const rows = records.map((record) => {
@@ -110,9 +118,9 @@ function exportedRows(
   })
 }
 
-function columnsIn(header: TableLine, file: string): Column[] {
+function columnsIn(header: TableLine): Column[] {
   const isOurs = isExport(header)
-  const columns = header.cells.flatMap((cell, at): Column[] => {
+  return header.cells.flatMap((cell, at): Column[] => {
     const name = cell.trim()
     if (name === '') return []
     if (!isOurs) return [{ at, name, type: 'text' }]
@@ -120,10 +128,6 @@ function columnsIn(header: TableLine, file: string): Column[] {
       ? []
       : [{ at, ...headingIn(name) }]
   })
-  const names = columns.map(({ name }) => name)
-  const twice = names.find((name, at) => names.indexOf(name) !== at)
-  if (twice !== undefined) throw lineFault(file, header.line, `two columns are called '${twice}'`)
-  return columns
 }
 
 function assertNamed({ line, cells }: TableLine, header: TableLine, file: string): void {
