@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { messageOf, SkerryError, skerryError } from '../core/errors.ts'
 import { isRecord } from '../core/value.ts'
+import { repeatedNames } from '../server/access/repeated-names.ts'
 import {
   assertOneStorage,
   checkOptions,
@@ -32,10 +33,14 @@ const STORAGE = Object.keys(writable).filter((name) => writable[name]!.isStorage
  * Merges flags, environment and config file. A flag wins over a variable, and a variable over the file.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID naming the flag, variable or field
  */
-export function resolveSettings({ config, ...given }: Flags, env: NodeJS.ProcessEnv): Settings {
+export function resolveSettings(
+  { config, ...given }: Flags,
+  env: NodeJS.ProcessEnv,
+  onRepeatedName?: (warning: string) => void,
+): Settings {
   const file = config ?? env['SKERRY_CONFIG']
   const sources = [
-    ...(typeof file === 'string' ? [fromFile(file)] : []),
+    ...(typeof file === 'string' ? [fromFile(file, onRepeatedName)] : []),
     fromEnvironment(env),
     { values: parsed(given), label: flagOf },
   ]
@@ -94,10 +99,12 @@ function partsOf(text: string | undefined): unknown {
   }
 }
 
-function fromFile(file: string): Source {
+function fromFile(file: string, onRepeatedName?: (warning: string) => void): Source {
   let values: unknown
   try {
-    values = JSON.parse(decodedText(readFileSync(file)))
+    const text = decodedText(readFileSync(file))
+    values = JSON.parse(text)
+    for (const warning of repeatedNames(text, 'the config file')) onRepeatedName?.(warning)
   } catch (error) {
     const why = `it must be a readable JSON file: ${messageOf(error)}`
     throw skerryError('OPTION_INVALID', '--config', file, why)

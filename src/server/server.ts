@@ -4,7 +4,7 @@ import {
   type FastifyRequest,
   type FastifyServerFactory,
 } from 'fastify'
-import type { Server as HttpServer } from 'node:http'
+import { maxHeaderSize, type Server as HttpServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Registry } from 'prom-client'
 import type { Entry } from '../core/entry.ts'
@@ -19,7 +19,7 @@ import { originForm, outsideUrl, serverUrl } from './http/address.ts'
 import { CloseHooks, type ClosePhase } from './close-hooks.ts'
 import { TimeBudget } from './http/budget.ts'
 import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } from './feature.ts'
-import type { Principal } from './access/access.ts'
+import { MAX_HEADER_BYTES, type Principal } from './access/access.ts'
 import { declareAccess, OPERATORS } from './access/policy.ts'
 import { answerClientError, answerFailure, failureOf, logFailure } from './http/failure.ts'
 import {
@@ -47,6 +47,7 @@ import { isAlone, standingOf } from './links/standing.ts'
 import { type Logger, silent } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import type { AccessControl } from './access-control.ts'
+import { diagnoseRepeatedNames } from './access/repeated-names.ts'
 import { warnOfUnguardedRoutes } from './exposure.ts'
 import { operations } from './openapi/operations.ts'
 import { DeviceRecovery } from './recovery/recovery.ts'
@@ -251,6 +252,10 @@ export class Server {
       { name: 'readers', diagnose: () => diagnoseReaders(this.id, this.store.disk) },
       { name: 'clock', diagnose: () => diagnoseTimestamps(this.id, this.store.stampsAheadMs) },
       { name: 'keep', diagnose: () => diagnoseKept(this.id, this.#text.keptFailures) },
+      {
+        name: 'tokens',
+        diagnose: () => diagnoseRepeatedNames(this.id, this.#accessControl.tokens?.repeatedNames),
+      },
       { name: 'set-aside', diagnose: () => this.#deviceRecovery.diagnose() },
       { name: 'links', diagnose: () => this.#links.diagnose() },
       ...this.#features,
@@ -515,7 +520,11 @@ export class Server {
   #serverFactory(): FastifyServerFactory {
     return listenerFactory({
       // Access control refuses a missing Host header, with an error code.
-      http: { ...httpTimeouts(this.#options.requestTimeoutMs), requireHostHeader: false },
+      http: {
+        ...httpTimeouts(this.#options.requestTimeoutMs),
+        requireHostHeader: false,
+        maxHeaderSize: Math.max(maxHeaderSize, MAX_HEADER_BYTES),
+      },
       tls: this.#accessControl.certificates?.serverOptions,
       failed: (error) => this.#logger.error({ err: error }, 'a connection could not be taken'),
       around: (handle) =>

@@ -215,7 +215,7 @@ test('a body that breaks off writes nothing, and is no fault of the server', asy
 test('a request that is not HTTP is answered, and its connection is closed', async () => {
   const { url } = await runningNode()
   expect(await raw(url, 'nonsense\r\n\r\n')).toMatch(/^HTTP\/1.1 400 [^]*"SKERRY_REQUEST_INVALID"/)
-  const long = `GET / HTTP/1.1\r\nhost: localhost\r\na: ${'x'.repeat(20_000)}\r\n\r\n`
+  const long = `GET / HTTP/1.1\r\nhost: localhost\r\na: ${'x'.repeat(33_000)}\r\n\r\n`
   expect(await raw(url, long)).toMatch(/^HTTP\/1.1 431 [^]*"SKERRY_HEADERS_TOO_LARGE"/)
   expect((await fetch(`${url}/healthz`)).status).toBe(200)
 })

@@ -185,7 +185,7 @@ test('hostile frames end their own socket only', async () => {
   const server = await runningNode()
   const calm = await Client.open(server.url, 'a')
   const large = await Client.open(server.url, 'a')
-  large.socket.send('x'.repeat(17_000))
+  large.socket.send('x'.repeat(33_000))
   expect(await large.closed).toBe(1009)
 
   const broken = await Client.open(server.url, 'a')

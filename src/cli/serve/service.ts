@@ -3,6 +3,7 @@ import { createStandalone } from '../../assembly/create.ts'
 import { plugins } from '../../assembly/plugins.ts'
 import type { Server, ServerOptions } from '../../index.ts'
 import { useEnvProxy } from '../../runtime/proxy.ts'
+import { diagnoseRepeatedNames } from '../../server/access/repeated-names.ts'
 import { MEDIA } from '../../server/disk-log.ts'
 import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
@@ -17,8 +18,13 @@ const POD_DRAIN_MS = 5000
 
 const NEW_NODE = 'no data was there, so a new node begins; if there should be, is its disk mounted?'
 
-export async function serve(settings: Settings): Promise<void> {
+/** @param repeatedNames the warnings about the config file */
+export async function serve(
+  settings: Settings,
+  repeatedNames: readonly string[] = [],
+): Promise<void> {
   const logger = stderrLogger(settings)
+  for (const warning of repeatedNames) logger.warn({}, warning)
   if (settings.useEnvProxy) useEnvProxy()
   const inPod = process.env['KUBERNETES_SERVICE_HOST'] !== undefined
   const { drainMs = inPod ? POD_DRAIN_MS : 0 } = settings
@@ -30,7 +36,7 @@ export async function serve(settings: Settings): Promise<void> {
     return drain
   })
   const { data = serveOptions.data.default } = settings
-  const server = await listening({ ...nodeOptions(settings), logger }, data, logger)
+  const server = await listening({ ...nodeOptions(settings), logger }, data, logger, repeatedNames)
   try {
     announce({ ...settings, data }, server)
     logger.info({ url: server.url, id: server.id }, 'serving')
@@ -43,11 +49,21 @@ export async function serve(settings: Settings): Promise<void> {
   logger.info({}, 'stopped')
 }
 
-async function listening(options: ServerOptions, data: string, logger: Logger): Promise<Server> {
+async function listening(
+  options: ServerOptions,
+  data: string,
+  logger: Logger,
+  repeatedNames: readonly string[],
+): Promise<Server> {
   const server = await createStandalone(options)
   // An empty store may also mean that the disk is not mounted.
   if (server.store.seq === 0 && server.store.durable) logger.info({ data }, NEW_NODE)
   try {
+    if (repeatedNames.length > 0)
+      server.use({
+        name: 'config',
+        diagnose: () => diagnoseRepeatedNames(server.id, repeatedNames),
+      })
     await server.listen()
     return server
   } catch (error) {

@@ -18,6 +18,9 @@ export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
  */
 export const BEARER_PROTOCOL = 'bearer'
 
+/** The room for a token and the other headers. Node's 16 KiB are too few for a JWT with 256 groups. */
+export const MAX_HEADER_BYTES = 32 * 1024
+
 export const VERBS: readonly Verb[] = ['read', 'write', 'delete', 'monitor', 'admin']
 
 /** The identity and permissions of a caller. */
@@ -98,6 +101,8 @@ export interface Session {
 export interface TokenAuthenticator extends Authenticator {
   /** The error of the last attempt to reload the tokens or JWT signing keys, if it failed. */
   readonly fault: string | undefined
+  /** The warnings about names that the token file in use has twice. */
+  readonly repeatedNames?: readonly string[]
   /** Keeps the identity provider's last keys in the store, for a start while the provider is out of reach. */
   keepKeysIn(store: Store): Promise<void>
   /** Returns the id of the user with this name, if the two differ, as after a rename. */

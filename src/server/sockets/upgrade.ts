@@ -3,7 +3,13 @@ import type { Duplex } from 'node:stream'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { skerryError } from '../../core/errors.ts'
 import { assertPattern, EVERYTHING, isGlob, isReserved, STATUS_PATH } from '../../core/path.ts'
-import { assertMay, BEARER_PROTOCOL, type Principal, type Session } from '../access/access.ts'
+import {
+  assertMay,
+  BEARER_PROTOCOL,
+  MAX_HEADER_BYTES,
+  type Principal,
+  type Session,
+} from '../access/access.ts'
 import { LINK_PATH, LIVE_PATH, targetPath, targetQuery } from '../http/address.ts'
 import { MAX_FRAME_BYTES } from '../../sync/protocol/carrier.ts'
 import { clientOf, ClientCounts } from '../access/client.ts'
@@ -21,7 +27,7 @@ import { queryOf } from '../../state/reads/range.ts'
 import { rangeOf } from '../rest/query.ts'
 
 /** Size limit of an incoming message on a subscription-only WebSocket, whose client sends only token renewals. */
-const MAX_CLIENT_MESSAGE_BYTES = 16 * 1024
+const MAX_CLIENT_MESSAGE_BYTES = MAX_HEADER_BYTES
 
 /** Size limit of a message on a client's request WebSocket (the live socket), which carries the data of writes. */
 const MAX_LIVE_MESSAGE_BYTES = 16 * 1024 * 1024

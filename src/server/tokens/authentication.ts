@@ -19,6 +19,7 @@ import { Jwt } from './jwt.ts'
 import type { ResolvedOptions } from '../options/resolve.ts'
 import { silent, warnOperator } from '../log.ts'
 import { readSecretFile, shownName, warnIfWritable } from '../access/secret-file.ts'
+import { repeatedNames } from '../access/repeated-names.ts'
 import { pitfallsOf } from './pitfalls.ts'
 import { Sessions } from './sessions.ts'
 import type { TokenFile } from './schema.ts'
@@ -59,6 +60,7 @@ export interface TokenFiles {
 
 /** Authenticates requests by their bearer token. */
 export class Authentication extends WatchedFiles implements TokenAuthenticator {
+  repeatedNames: readonly string[] = []
   readonly #options: ResolvedOptions
   readonly #jwt: Jwt | undefined
   /** The client WebSockets and replication links that were authenticated with a token. */
@@ -251,16 +253,19 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const { tokenFile, jwt } = this.#options
     if (tokenFile !== undefined) {
       try {
-        const file = parseTokenFile(readSecretFile(tokenFile, this.logger))
+        const text = readSecretFile(tokenFile, this.logger)
+        const file = parseTokenFile(text)
         this.#accounts?.check(file)
         this.#checkFile?.(file)
         this.#tokens = new Tokens(file, this.#tokens)
+        this.repeatedNames = repeatedNames(text, 'the token file')
       } catch (error) {
         const shown = shownName(tokenFile, error)
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))
       }
       warnIfWritable(tokenFile, this.logger)
-      for (const warning of pitfallsOf(this.#tokens.file, this.#options.askedHistory))
+      const pitfalls = pitfallsOf(this.#tokens.file, this.#options.askedHistory)
+      for (const warning of [...this.repeatedNames, ...pitfalls])
         warnOperator(this.#options.logger, {}, warning)
       if (jwt === undefined && this.#tokens.file.claims?.length)
         warnOperator(this.#options.logger, {}, "'claims' has no effect at a node without --jwks")

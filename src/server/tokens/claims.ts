@@ -3,7 +3,7 @@ import { isField, namesOf } from '../../core/query/field-name.ts'
 import { isObject } from '../../core/value.ts'
 import { PLACEHOLDER } from './conditional.ts'
 import type { Permission } from './permissions.ts'
-import { type ClaimRule, MAX_LISTED } from './schema.ts'
+import { type ClaimCondition, type ClaimRule, MAX_LISTED } from './schema.ts'
 import { roleOf, type Roles, TEAM, teamFault, teamRoleNamed } from './teams.ts'
 
 // Maps the claims of an identity provider's tokens to the roles of the token file.
@@ -26,7 +26,13 @@ interface Grant {
 
 /** @throws Error that describes the mistake */
 export function assertClaimRule({ role, when }: ClaimRule, roles: Roles): void {
-  const patterns = Object.values(when)
+  const conditions = Object.values(when)
+  // JSON rounds larger numbers, so that those of two tenants could be equal.
+  if (conditions.some((each) => typeof each === 'number' && !Number.isSafeInteger(each)))
+    throw new Error("a number in 'when' must be whole, and below 2^53")
+  if (conditions.some((each) => typeof each === 'object' && !/^[^ ]+$/.test(patternOf(each))))
+    throw new Error("'word' takes one word")
+  const patterns = conditions.map(patternOf)
   const literals = patterns.flatMap((pattern) => pattern.split(TEAM))
   if ([...Object.keys(when), ...literals].some((text) => PLACEHOLDER.test(text)))
     throw new Error(`the only placeholder of 'when' is ${TEAM}, in a value`)
@@ -89,8 +95,8 @@ function isOmitted(claims: Claims, name: string): boolean {
 
 function rolesByRule(claims: Claims, { role, when }: ClaimRule, roles: Roles): string[] {
   let granted = [role]
-  for (const [name, pattern] of Object.entries(when)) {
-    const values = valuesOf(claimNamed(claims, name))
+  for (const [name, condition] of Object.entries(when)) {
+    const [pattern, values] = [patternOf(condition), valuesFor(condition, claimNamed(claims, name))]
     const [prefix = '', suffix] = pattern.split(TEAM)
     if (suffix !== undefined) {
       granted = values
@@ -101,6 +107,39 @@ function rolesByRule(claims: Claims, { role, when }: ClaimRule, roles: Roles): s
     } else if (!values.includes(pattern)) return []
   }
   return granted
+}
+
+/** Names the conditions in quotes that would match this token in another form. It quotes no value of the token. */
+export function dormantConditions(claims: Claims, { rules }: ClaimMapping): string[] {
+  return rules.flatMap(({ when }, at) =>
+    Object.entries(when).flatMap(([name, text]) => {
+      const claim = claimNamed(claims, name)
+      if (typeof text !== 'string' || claim === undefined) return []
+      const fits = (form: ClaimCondition) =>
+        patternOf(form) === text &&
+        valuesFor(form, claim).some((value) => text === TEAM || value === text)
+      const form = [text, text === 'true', Number(text), { word: text }, { number: TEAM }].find(
+        fits,
+      )
+      if (form === undefined || form === text) return []
+      return `the rule /claims/${at} does not match the form of a token's claim '${name}'; if it should, write ${JSON.stringify(form)} in place of ${JSON.stringify(text)}`
+    }),
+  )
+}
+
+function patternOf(condition: ClaimCondition): string {
+  if (typeof condition !== 'object') return String(condition)
+  return 'word' in condition ? condition.word : condition.number
+}
+
+/** Lists the values of a claim that have the type of the condition, as texts. */
+function valuesFor(condition: ClaimCondition, claim: unknown): string[] {
+  if (typeof condition === 'string') return valuesOf(claim)
+  if (typeof condition === 'object' && 'word' in condition)
+    return typeof claim === 'string' ? claim.split(' ') : valuesOf(claim)
+  const hasType = (value: unknown) =>
+    typeof condition === 'boolean' ? typeof value === 'boolean' : Number.isSafeInteger(value)
+  return [claim].flat().filter(hasType).map(String)
 }
 
 /** Tries the name literally first, since namespaced claims such as `https://app.example/roles` have dots. */

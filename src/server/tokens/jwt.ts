@@ -9,10 +9,11 @@ import {
 } from 'jose'
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { warningOnce } from '../../core/strictness.ts'
 import type { Principal } from '../access/access.ts'
-import type { Logger } from '../log.ts'
+import { type Logger, warnOperator } from '../log.ts'
 import { isKeyFile, type JwtOptions } from './table.ts'
-import { claimedGrant, type CurrentMapping } from './claims.ts'
+import { claimedGrant, type CurrentMapping, dormantConditions } from './claims.ts'
 import { RemoteKeys } from './jwks.ts'
 import { VerifiedTokens } from './verified.ts'
 import {
@@ -30,6 +31,8 @@ import { withReason } from '../../core/error-reasons.ts'
 const DEFAULT_ALGORITHMS = ['RS256', 'ES256', 'EdDSA']
 const DEFAULT_PERMISSIONS_CLAIM = 'skerry'
 
+const NO_RULE = "no rule in 'claims' has matched a valid token, so its holder has no role"
+
 /** The allowed clock skew between issuer and node. */
 const CLOCK_TOLERANCE_SECONDS = 5
 
@@ -41,6 +44,7 @@ export class Jwt {
   readonly #cache: VerifiedTokens
   readonly #remote: RemoteKeys | undefined
   readonly #mapping: CurrentMapping
+  readonly #warn: (message: string) => void
   #keys: JWTVerifyGetKey | undefined
 
   constructor(
@@ -50,6 +54,7 @@ export class Jwt {
     mapping: CurrentMapping = () => undefined,
   ) {
     this.#mapping = mapping
+    this.#warn = warningOnce((message) => warnOperator(logger, {}, message))
     this.#options = options
     this.#cache = new VerifiedTokens(env, (token, nowMs) => this.#verify(token, nowMs))
     const { jwks } = options
@@ -106,7 +111,13 @@ export class Jwt {
     }).catch((error: unknown) => {
       throw refusalOf(error)
     })
-    return holderOf(payload, rightsClaim ?? DEFAULT_PERMISSIONS_CLAIM, this.#mapping)
+    const [claim, mapping] = [rightsClaim ?? DEFAULT_PERMISSIONS_CLAIM, this.#mapping()]
+    const holder = holderOf(payload, claim, this.#mapping)
+    if (mapping?.rules.length) {
+      if (!holder.roles?.length && payload[claim] === undefined) this.#warn(NO_RULE)
+      for (const warning of dormantConditions(payload, mapping)) this.#warn(warning)
+    }
+    return holder
   }
 }
 

@@ -60,7 +60,19 @@ export const tokenFileSchema = {
           when: {
             description: 'a value that each claim must have, such as { "groups": "/teams/{team}" }',
             type: 'object',
-            additionalProperties: { type: 'string' },
+            additionalProperties: {
+              type: ['string', 'boolean', 'number', 'object'],
+              additionalProperties: false,
+              minProperties: 1,
+              maxProperties: 1,
+              properties: {
+                word: {
+                  description: 'one of the words of a text, such as a scope',
+                  type: 'string',
+                },
+                number: { description: 'a whole number that names the team', enum: ['{team}'] },
+              },
+            },
           },
         },
       },
@@ -164,9 +176,12 @@ export interface UserRecord {
   readonly unlocks?: number | undefined
 }
 
+export type ClaimCondition =
+  string | boolean | number | { readonly word: string } | { readonly number: string }
+
 export interface ClaimRule {
   readonly role: string
-  readonly when: Readonly<Record<string, string>>
+  readonly when: Readonly<Record<string, ClaimCondition>>
 }
 
 export interface TokenFile {

@@ -180,6 +180,8 @@ const TYPES: Readonly<Record<string, string>> = {
   integer: 'a whole number',
   object: 'an object in { }',
   string: 'a text in quotes',
+  'string,boolean,number,object':
+    'a text in quotes, true, false, a number, or like { "word": "plans:read" }',
 }
 
 /** Words a schema violation without quoting any value. */

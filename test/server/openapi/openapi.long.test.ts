@@ -261,7 +261,7 @@ const BAD: readonly [name: string, head: string, status: number, code: string][]
   ['too many segments', `GET /${'a/'.repeat(64)}a HTTP/1.1`, 400, 'PATH_INVALID'],
   ['a reserved name', 'DELETE /metrics/a HTTP/1.1', 400, 'PATH_RESERVED'],
   ['an event that is none', 'GET /_skerry/none HTTP/1.1', 400, 'PATH_RESERVED'],
-  ['huge headers', `GET /a HTTP/1.1\r\na: ${'x'.repeat(20_000)}`, 431, 'HEADERS_TOO_LARGE'],
+  ['huge headers', `GET /a HTTP/1.1\r\na: ${'x'.repeat(33_000)}`, 431, 'HEADERS_TOO_LARGE'],
   ['a broken header', 'GET /a HTTP/1.1\r\na b: c', 400, 'REQUEST_INVALID'],
   [
     'two lengths',

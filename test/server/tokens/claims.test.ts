@@ -2,8 +2,13 @@ import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { expect, test } from 'vitest'
-import { claimedGrant, type ClaimMapping } from '../../../src/server/tokens/claims.ts'
-import type { ClaimRule, TokenFile } from '../../../src/server/tokens/schema.ts'
+import { silent } from '../../../src/server/log.ts'
+import {
+  claimedGrant,
+  type ClaimMapping,
+  dormantConditions,
+} from '../../../src/server/tokens/claims.ts'
+import type { ClaimCondition, ClaimRule, TokenFile } from '../../../src/server/tokens/schema.ts'
 import type { Roles } from '../../../src/server/tokens/teams.ts'
 import { checkTokenFile } from '../../../src/server/tokens/token-file.ts'
 import { officeWith, statusWith } from '../../features/users/fleet.ts'
@@ -52,6 +57,25 @@ test.each<[Claims, string]>([
   expect(rolesOf(claims)!.join()).toBe(expected)
 })
 
+test.each<[string, ClaimCondition, unknown, unknown[]]>([
+  ['true', true, true, [false, 'true', 1, undefined]],
+  ['false', false, false, [true, 0, null, undefined]],
+  ['42', 42, [7, 42], ['42', 420]],
+  ['a:read', { word: 'a:read' }, 'openid a:read', ['a:reader openid', ['not a:read']]],
+  ['{team}', { number: '{team}' }, 42, ['42', 4.2, 2 ** 53, true]],
+])('"%s" stays dormant and is explained, while %j matches', (quoted, form, claim, others) => {
+  const role = quoted === '{team}' ? 'editor' : 'editor:42'
+  const [dormant, explicit] = [[{ role, when: { a: quoted } }], [{ role, when: { a: form } }]]
+  checkTokenFile({ roles, claims: explicit })
+  expect(rolesOf({ a: claim }, dormant)).toEqual([])
+  expect(dormantConditions({ a: claim }, { roles, rules: dormant }).join()).toContain(
+    `write ${JSON.stringify(form)} in`,
+  )
+  expect(dormantConditions({ a: quoted }, { roles, rules: dormant })).toEqual([])
+  expect(rolesOf({ a: claim }, explicit)).toEqual(['editor:42'])
+  for (const a of others) expect(rolesOf({ a }, explicit)).toEqual([])
+})
+
 test('a rule without conditions matches each token, and needs no groups', () => {
   expect(rolesOf({ hasgroups: true }, [{ role: 'auditor', when: {} }])).toEqual(['auditor'])
 })
@@ -79,7 +103,11 @@ test.each<[string, object | undefined, string]>([
   ['editor', { 'a.{team}': 'x' }, 'the only placeholder'],
   ['editor:*', {}, 'one path segment'],
   ['nobody', {}, 'there is no role'],
-  ['auditor', { a: true }, 'must be a text'],
+  ['auditor', { a: ['x'] }, 'must be a text'],
+  ['auditor', { a: {} }, 'is empty'],
+  ['auditor', { a: { word: 'x y' } }, 'one word'],
+  ['auditor', { a: 2 ** 53 }, 'must be whole'],
+  ['auditor', { a: { number: '{team}' } }, 'would not limit'],
   ['auditor', undefined, "lacks 'when'"],
 ])('a rule for %s with %j is refused', (role, when, why) => {
   expect(() => checkTokenFile({ roles, claims: [{ role, when }] })).toThrow(why)
@@ -121,7 +149,12 @@ test.each<[string, Partial<TokenFile>]>([
       .setProtectedHeader({ alg: 'ES256' })
       .setExpirationTime('1h')
       .sign(privateKey)
-  const { office, change } = await officeWith({ roles, claims: rules, anonymous: [] }, { jwt })
+  const warnings: string[] = []
+  const logger = { ...silent, warn: (_: object, message: string) => void warnings.push(message) }
+  const { office, change } = await officeWith(
+    { roles, claims: rules, anonymous: [] },
+    { jwt, logger },
+  )
   const token = await sign({
     organization: ['red'],
     skerry: [{ verbs: ['read'], paths: ['news/*'] }],
@@ -132,6 +165,11 @@ test.each<[string, Partial<TokenFile>]>([
     )
   expect(await statuses()).toEqual([200, 200, 403])
   expect(await statusWith(office, await sign({ hasgroups: true }))).toBe(401)
+  const groups = Array.from({ length: 256 }, (_, n) => `/teams/${`${n}`.padStart(36, '0')}/editors`)
+  expect(await statusWith(office, await sign({ groups }), `teams/${'0'.repeat(36)}/*`)).toBe(200)
+  expect(warnings.join()).not.toContain('no rule')
+  expect(await statusWith(office, await sign({ organization: 7 }))).toBe(403)
+  expect(warnings.join()).toMatch(/no rule in 'claims'.*\/claims\/3/)
   const { socket, first } = await new Caller(office, 'ada', token).open('/_skerry/live')
   expect(first).toContain('"roles":["editor:red"]')
   await Promise.all([once(socket, 'close'), change(edit)])

@@ -5,6 +5,7 @@ import { dirname } from 'node:path'
 import { messageOf, SkerryError, skerryErrorFrom } from '../../../../core/errors.ts'
 import { PRIVATE_FILE } from '../../../../core/mode.ts'
 import { syncUpwards } from '../../../../runtime/fsync.ts'
+import { repeatedNames } from '../../../../server/access/repeated-names.ts'
 import { readSecretFile } from '../../../../server/access/secret-file.ts'
 import type { PasswordCost } from '../../../../server/tokens/password.ts'
 import { stateFileOf } from '../../../../server/tokens/state-file.ts'
@@ -15,7 +16,7 @@ import { readState } from './state.ts'
 
 /**
  * Edits a token file and its state, or creates them. Nothing is written if the file is invalid before or after.
- * @param warn called if the file has users but no state, as after an upgrade or a partial restore
+ * @param warn called if the file has users but no state, as after an upgrade or a partial restore, or has a name twice
  * @returns what `change` returns
  * @throws SKERRY_TOKEN_FILE_UNCHANGED, SKERRY_TOKEN_FILE_BUSY, SKERRY_FILE_FAILED, and the SkerryErrors of `change`
  */
@@ -29,7 +30,8 @@ export async function editAccounts<T>(
     const target = existsSync(path) ? await realpath(path) : path
     return await withLock(target, async (assertHeld) => {
       const original = statSync(target, { throwIfNoEntry: false })
-      const file = original ? parseTokenFile(readSecretFile(target)) : { tokens: [] }
+      const text = original ? readSecretFile(target) : '{"tokens":[]}'
+      const file = parseTokenFile(text)
       const state = await readState(target)
       const accounts = new Accounts(file, state, cost)
       const result = applyChange(path, accounts, change)
@@ -40,6 +42,8 @@ export async function editAccounts<T>(
       texts.set(target, textOf(accounts.file))
       await replaceAll(texts, original, assertHeld)
       if (state.usedIds.length === 0 && file.people?.length) warn?.(formerUsersWarning(target))
+      for (const warning of repeatedNames(text, 'the token file'))
+        warn?.(`${warning}; this edit has removed the others, so check what the file allows`)
       return result
     })
   } catch (error) {

@@ -1,0 +1,39 @@
+import { excerpt } from '../../core/errors/excerpt.ts'
+import type { Diagnosis } from '../../core/fleet/findings.ts'
+
+const MAX_WARNINGS = 20
+
+/** Matches a string with the colon that makes it a name, a brace, or the end of a line. */
+const TOKEN = /("[^"\\]*(?:\\.[^"\\]*)*")(?=\s*(:)?)|[{}\n]/g
+
+/**
+ * Lists a warning for each name that an object has twice, since `JSON.parse` silently keeps the last.
+ * @param json a valid JSON text
+ * @param file what to call it, such as `the token file`
+ */
+export function repeatedNames(json: string, file: string): string[] {
+  const [warnings, objects] = [[] as string[], [] as Set<string>[]]
+  let line = 1
+  for (const [token, quoted, colon] of json.matchAll(TOKEN)) {
+    if (token === '\n') line++
+    else if (token === '{') objects.push(new Set())
+    else if (token === '}') objects.pop()
+    else if (colon) {
+      const [name, names] = [JSON.parse(quoted!) as string, objects.at(-1)!]
+      if (names.has(name) && warnings.length < MAX_WARNINGS)
+        warnings.push(
+          `line ${line} of ${file} repeats the name '${excerpt(name)}', and only its last value counts`,
+        )
+      names.add(name)
+    }
+  }
+  return warnings
+}
+
+export function diagnoseRepeatedNames(node: string, warnings: readonly string[] = []): Diagnosis {
+  if (warnings.length === 0) return {}
+  const says = `ignores a setting: ${warnings[0]}.`
+  const advice =
+    'Give each name once; the log lists all. A dropped condition may allow more than you meant. A changed config file needs a restart.'
+  return { findings: [{ kind: 'repeated-name', urgency: 'now', node, says, advice }] }
+}

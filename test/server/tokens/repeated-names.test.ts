@@ -1,0 +1,43 @@
+import { writeFile } from 'node:fs/promises'
+import { expect, test } from 'vitest'
+import { resolveSettings } from '../../../src/cli/settings.ts'
+import { editAccounts } from '../../../src/features/users/server/accounts/files.ts'
+import { repeatedNames } from '../../../src/server/access/repeated-names.ts'
+import { silent } from '../../../src/server/log.ts'
+import { directory } from '../directory.ts'
+import { runningNode } from '../running.ts'
+
+test.each([
+  ['{"a":"a","b":[{"a":1},{"a":"\\"a\\":}"}],"c":["a","a"]}', 0],
+  ['{"a":{"b":"{"},"\\u0061" :2}', 1],
+])('%s repeats %i names', (json, count) => {
+  expect(repeatedNames(json, 'it')).toHaveLength(count)
+})
+
+test('the log, the status and an edit name the line of a repeated name', async () => {
+  const [tokenFile, warnings] = [`${await directory()}/tokens.json`, [] as string[]]
+  await writeFile(
+    tokenFile,
+    '{"roles":{"a":[]},\n"claims":[{"role":"a","when":{"g":"x",\n"g":"y"}}]}',
+  )
+  const logger = { ...silent, warn: (_: object, text: string) => void warnings.push(text) }
+  const node = await runningNode({ tokenFile, logger, strict: true })
+  const expected = "line 3 of the token file repeats the name 'g'"
+  const status = () => JSON.stringify(node.status().fleet[0]!.findings ?? [])
+  expect(warnings.splice(0).join()).toContain(expected)
+  expect(status()).toContain(expected)
+  await editAccounts(
+    tokenFile,
+    () => undefined,
+    (text) => warnings.push(text),
+  )
+  expect(warnings.join()).toContain(expected)
+  await expect.poll(status).not.toContain(expected)
+})
+
+test('a config file is checked too', async () => {
+  const [config, warnings] = [`${await directory()}/skerry.json`, [] as string[]]
+  await writeFile(config, '{"port":1,\n"port":2}')
+  expect(resolveSettings({ config }, {}, (text) => warnings.push(text)).port).toBe(2)
+  expect(warnings.join()).toContain("line 2 of the config file repeats the name 'port'")
+})
