@@ -1,4 +1,4 @@
-import { createHmac, randomBytes } from 'node:crypto'
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { decodeJwt, decodeProtectedHeader, errors, jwtVerify, SignJWT } from 'jose'
 import { NS_PER_MS } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
@@ -10,6 +10,7 @@ import type { LocalUser } from '../../../server/tokens/tokens.ts'
 import { VerifiedTokens } from '../../../server/tokens/verified.ts'
 import { RECORD } from '../../../store/records.ts'
 import { readRecord, readRecords, recordOf } from '../records.ts'
+import { type AccountState, cachedState } from './accounts/state.ts'
 import type { UserDirectory } from './user-directory.ts'
 import type { IssuedToken } from './route.ts'
 import { TOKEN_EXPIRED, withReason } from '../../../core/error-reasons.ts'
@@ -34,12 +35,15 @@ export class Signer {
   readonly #verified: VerifiedTokens
   /** The node's signing keys by id. There are several if servers of one store each created a key at the same time. */
   readonly #keys = new Map<string, string>()
+  readonly #accountState: (() => Promise<AccountState>) | undefined
   #loading: Promise<void> | undefined
 
   constructor(context: NodeContext, users: UserDirectory, failed: (error: unknown) => void) {
     this.#context = context
     this.#users = users
     this.#failed = failed
+    const { tokenFile } = context.options
+    this.#accountState = tokenFile === undefined ? undefined : cachedState(tokenFile)
     this.#verified = new VerifiedTokens(
       context.env,
       async (token, nowMs) => (await this.#verify(token, nowMs)).principal,
@@ -70,7 +74,8 @@ export class Signer {
     await this.#save(kid).catch(this.#failed)
     const expiresMs = Math.min(nowMs + options.sessionMs, this.#endOf(signedInMs))
     const times = { auth_time: signedInMs / 1000, iat: nowMs / 1000, exp: expiresMs / 1000 }
-    const token = await new SignJWT({ sub: id, aud: store.nodeId, ...times })
+    const proof = this.#proofOf(kid, id)
+    const token = await new SignJWT({ sub: id, aud: store.nodeId, ...times, proof })
       .setProtectedHeader({ alg: ALGORITHM, kid })
       .sign(this.#keyOf(kid, password))
     return { token, expires: new Date(expiresMs).toISOString(), name }
@@ -109,6 +114,31 @@ export class Signer {
     return createHmac('sha256', this.#keys.get(kid)!).update(passwordHash).digest()
   }
 
+  /** Shows that this node has issued a token to the user. The signature can't, once their password hash is gone. */
+  #proofOf(kid: string, id: string): string {
+    const text = JSON.stringify(['issued', this.#context.store.nodeId, id])
+    return createHmac('sha256', this.#keys.get(kid)!)
+      .update(text)
+      .digest()
+      .toString('base64url', 0, 16)
+  }
+
+  /** True if the token's user was removed on purpose. An expired token counts too, since a device may return late. */
+  async #isOfRemovedUser(token: string): Promise<boolean> {
+    const { kid, sub } = claimsOf(token)!
+    const { proof } = decodeJwt(token)
+    const given = Buffer.from(typeof proof === 'string' ? proof : '')
+    const right = Buffer.from(this.#proofOf(kid, sub))
+    if (given.length !== right.length || !timingSafeEqual(given, right)) return false
+    if (this.#users.withId(sub) || !this.#users.isAbsentFromFile(sub)) return false
+    try {
+      return (await this.#accountState?.())?.removedIds?.includes(sub) === true
+    } catch (error) {
+      this.#failed(error)
+      return false
+    }
+  }
+
   #nowMs(): number {
     return Number(this.#context.env.now() / NS_PER_MS)
   }
@@ -137,7 +167,15 @@ export class Signer {
       audience: store.nodeId,
       requiredClaims: ['exp'],
       currentDate: new Date(nowMs),
-    }).catch((error: unknown) => {
+    }).catch(async (error: unknown) => {
+      if (await this.#isOfRemovedUser(token))
+        throw withReason(
+          'account-deleted',
+          skerryError(
+            'UNAUTHENTICATED',
+            'the one it brings was withdrawn, since its user was removed',
+          ),
+        )
       if (error instanceof errors.JWTExpired) throw expired()
       throw error instanceof errors.JOSEError ? unknown() : error
     })

@@ -2,7 +2,7 @@ import { foldedName } from '../../../core/author.ts'
 import type { Env } from '../../../core/env.ts'
 import type { Principal } from '../../../server/access/access.ts'
 import type { Authentication } from '../../../server/tokens/authentication.ts'
-import type { TokenFile } from '../../../server/tokens/schema.ts'
+import { idOf, type TokenFile } from '../../../server/tokens/schema.ts'
 import { isTeamRole, roleOf } from '../../../server/tokens/teams.ts'
 import { checkTokenFile, digestOf, expiryMs } from '../../../server/tokens/token-file.ts'
 import { type LocalUser, Tokens } from '../../../server/tokens/tokens.ts'
@@ -75,6 +75,12 @@ export class UserDirectory {
 
   withId(id: string): LocalUser | undefined {
     return this.#own?.usersById.get(id) ?? this.#unlessShadowed(this.#received?.usersById.get(id))
+  }
+
+  /** True if the node's own file is current, and has no user with this id, not even for another place. */
+  isAbsentFromFile(id: string): boolean {
+    const file = this.#own?.file
+    return file !== undefined && !file.people?.some((user) => idOf(user) === id)
   }
 
   /** Hides a user of the leader's list whose name or id is in the node's own file. */

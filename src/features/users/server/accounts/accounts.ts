@@ -13,6 +13,7 @@ const MAX_USED_IDS = 500_000
 export class Accounts {
   file: TokenFile
   readonly #usedIds: Set<string>
+  readonly #removedIds: Set<string>
   readonly #invitations: Map<string, InvitationRecord>
   readonly #cost: PasswordCost | undefined
 
@@ -20,6 +21,7 @@ export class Accounts {
     this.#cost = cost
     this.file = file
     this.#usedIds = new Set([...state.usedIds, ...this.people.map(idOf)])
+    this.#removedIds = new Set(state.removedIds)
     this.#invitations = new Map(state.invitations?.map((record) => [record.id, record]))
   }
 
@@ -29,7 +31,15 @@ export class Accounts {
 
   get state(): AccountState {
     const invitations = [...this.#invitations.values()]
-    return { usedIds: [...this.#usedIds], ...(invitations.length > 0 && { invitations }) }
+    const present = new Set(this.people.map(idOf))
+    const removedIds = [...this.#removedIds].filter(
+      (id) => this.#usedIds.has(id) && !present.has(id),
+    )
+    return {
+      usedIds: [...this.#usedIds],
+      ...(removedIds.length > 0 && { removedIds }),
+      ...(invitations.length > 0 && { invitations }),
+    }
   }
 
   named(name: string): UserRecord | undefined {
@@ -80,6 +90,7 @@ export class Accounts {
   }
 
   remove(user: UserRecord): void {
+    this.#removedIds.add(idOf(user))
     this.#invitations.delete(idOf(user))
     this.file = { ...this.file, people: this.people.filter((each) => each !== user) }
   }

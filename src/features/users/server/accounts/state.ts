@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { messageOf, skerryErrorFrom } from '../../../../core/errors.ts'
+import { fileSignature } from '../../../../server/access/watch.ts'
 import { stateFileOf } from '../../../../server/tokens/state-file.ts'
 import { parseSecretJson } from '../../../../server/tokens/token-file.ts'
 import { ajv } from '../../../../server/tokens/ajv.ts'
@@ -13,6 +14,8 @@ import type { InvitationRecord } from './invitations.ts'
 export interface AccountState {
   /** Every user id that an edit has seen. Current ones count too, since a user may be removed by hand. */
   readonly usedIds: readonly string[]
+  /** The users whom a command or the admin API has removed, until their id is added again. */
+  readonly removedIds?: readonly string[]
   /** At most one for each user. */
   readonly invitations?: readonly InvitationRecord[]
 }
@@ -24,6 +27,7 @@ const isState = ajv.compile<AccountState>({
   required: ['usedIds'],
   properties: {
     usedIds: { type: 'array', items: text },
+    removedIds: { type: 'array', items: text },
     invitations: {
       type: 'array',
       items: {
@@ -46,5 +50,15 @@ export async function readState(tokenFile: string): Promise<AccountState> {
   } catch (error) {
     const why = `${messageOf(error)}; repair it, or restore it from a backup`
     throw skerryErrorFrom(error, 'FILE_FAILED', file, why)
+  }
+}
+
+/** Returns a reader that parses the state again only after a change, since callers without a valid token cause reads. */
+export function cachedState(tokenFile: string): () => Promise<AccountState> {
+  let cached: { signature: string; state: AccountState } | undefined
+  return async () => {
+    const signature = await fileSignature(stateFileOf(tokenFile))
+    if (cached?.signature !== signature) cached = { signature, state: await readState(tokenFile) }
+    return cached.state
   }
 }

@@ -2,7 +2,6 @@ import { accessSync, constants, existsSync, realpathSync, statSync } from 'node:
 import { dirname } from 'node:path'
 import { NS_PER_MS } from '../../../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../../core/errors.ts'
-import { fileSignature } from '../../../../server/access/watch.ts'
 import type { NodeContext } from '../../../../server/feature.ts'
 import { warnOperator } from '../../../../server/log.ts'
 import type { Authentication } from '../../../../server/tokens/authentication.ts'
@@ -12,7 +11,7 @@ import type { Accounts } from '../accounts/accounts.ts'
 import { editAccounts } from '../accounts/files.ts'
 import type { InvitationRecord } from '../accounts/invitations.ts'
 import { stateFileOf } from '../../../../server/tokens/state-file.ts'
-import { readState } from '../accounts/state.ts'
+import { type AccountState, cachedState } from '../accounts/state.ts'
 import { boundedQueue } from './queue.ts'
 
 const MAX_WAITING_EDITS = 32
@@ -35,15 +34,16 @@ export class ManagedFile {
   readonly #context: NodeContext
   readonly #host: FileHost
   readonly #inTurn = boundedQueue(MAX_WAITING_EDITS)
+  readonly #state: () => Promise<AccountState>
   #confirming: Promise<void> | undefined
   #isRunning = false
-  #cached: { signature: string; invitations: readonly InvitationRecord[] } | undefined
 
   /** @throws SKERRY_OPTION_INVALID if this process can't replace the file */
   constructor(context: NodeContext, host: FileHost) {
     this.#path = context.options.tokenFile!
     this.#context = context
     this.#host = host
+    this.#state = cachedState(this.#path)
     assertReplaceable(this.#path)
   }
 
@@ -62,12 +62,8 @@ export class ManagedFile {
     return this.#unlessOutdated(authentication.file!.file)
   }
 
-  /** Cached, since callers without a token make the node look here. */
   async invitations(): Promise<readonly InvitationRecord[]> {
-    const signature = await fileSignature(stateFileOf(this.#path))
-    if (this.#cached?.signature !== signature)
-      this.#cached = { signature, invitations: (await readState(this.#path)).invitations ?? [] }
-    return this.#cached.invitations
+    return (await this.#state()).invitations ?? []
   }
 
   /** Resolves once the change is on disk, and in effect at this server. */
