@@ -6,6 +6,7 @@ import { State } from '../state/state.ts'
 import { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
 import type { Conflict } from '../sync/options.ts'
+import { warningOnce } from '../core/strictness.ts'
 import { silent, warnOperator } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
@@ -47,8 +48,10 @@ export function stateOn(
         "reads under a permission with 'where' scan the whole glob; name its fields by --index, which serves no glob with a read filter",
       ),
   })
-  return new ValueState(text, (path, error) =>
-    logger.warn({ err: error, path }, 'a listener of a watch threw'),
+  return new ValueState(
+    text,
+    (path, error) => logger.warn({ err: error, path }, 'a listener of a watch threw'),
+    warningOnce((message) => warnOperator(options.logger, {}, message)),
   )
 }
 

@@ -28,6 +28,7 @@ import {
   optionsMistake,
   watchMistake,
 } from '../core/mistakes/arguments.ts'
+import { cursorWarning } from '../core/mistakes/cursor.ts'
 import { checkOptions, FOLLOW_OPTIONS } from '../core/mistakes/options.ts'
 import { readTimeMistake } from '../core/query/milliseconds.ts'
 import { type Doubt, report } from '../core/strictness.ts'
@@ -115,9 +116,11 @@ export class ValueState {
   readonly text: State
   readonly #listenerFailed: ListenerFailed
   readonly #doubt: Doubt
+  readonly #warn: ((message: string) => void) | undefined
   readonly #mirrors = new Map<string, Mirror>()
 
-  constructor(text: State, listenerFailed: ListenerFailed) {
+  constructor(text: State, listenerFailed: ListenerFailed, warn?: (message: string) => void) {
+    this.#warn = warn
     this.#doubt = text.parts.doubt
     this.text = text
     this.#listenerFailed = listenerFailed
@@ -373,6 +376,7 @@ export class ValueState {
     checkOptions('list', range, READ_OPTIONS.list, this.#doubt)
     report(watchMistake(given) ?? optionsMistake(options) ?? readTimeMistake(range), this.#doubt)
     const name = listName(pattern, queryOf(range))
+    this.#checkCursor(options)
     const mirror =
       this.#mirrors.get(name) ??
       new Mirror(
@@ -419,7 +423,14 @@ export class ValueState {
     const ofGlob = listMistake(glob)
     report(ofGlob ?? readTimeMistake(options), this.#doubt)
     const hints = checkOptions(read, options, READ_OPTIONS[read], this.#doubt)
-    return hints.concat(ofGlob?.message ?? [])
+    return hints.concat(ofGlob?.message ?? [], this.#checkCursor(options) ?? [])
+  }
+
+  /** Only warns, also under `strict`. */
+  #checkCursor(options: object | undefined): string | undefined {
+    const warning = cursorWarning(options)
+    if (warning) this.#warn?.(warning)
+    return warning
   }
 
   #versioned<T>(entry: Entry): VersionedEntry<T> {

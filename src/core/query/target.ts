@@ -60,15 +60,21 @@ export function patternOf(target: string): string {
 export function withPlace(options: ListOptions): ListOptions {
   const { after, orderBy } = options
   if (!after) return options
-  const { path, created, data } = after
+  const { path, data, updated = 0n } = after as typeof after & { updated?: bigint }
+  const created = timeOf(after.created)
   const valuesOf = (field: string): unknown[] => {
-    const value = ownKey(after, field) ?? fieldOf(data, field)
+    const value = ownKey({ path, created, updated: timeOf(updated) }, field) ?? fieldOf(data, field)
     return value === undefined ? [] : [isObject(value) ? {} : value]
   }
   const sortKeys = termsIn(orderBy)?.map(({ field }) => valuesOf(field))
   const [key] = sortKeys || typeof orderBy !== 'string' || orderBy === PATH ? [] : valuesOf(orderBy)
   const place = { path, created, ...(key !== undefined && { key }), ...(sortKeys && { sortKeys }) }
   return { ...options, after: place }
+}
+
+/** The JSON of an entry has its times as texts. */
+function timeOf(given: unknown): bigint {
+  return typeof given === 'string' && /^\d{1,19}$/.test(given) ? BigInt(given) : (given as bigint)
 }
 
 /** Serializes as JSON with exact bigints and sorted fields, so that equal values give the same text. */
