@@ -5,6 +5,7 @@ import { timestampOf } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import type { Positions } from '../storage/positions.ts'
+import type { AnsweredList } from './gaps.ts'
 import { notedAt, unknownAt } from './own-writes.ts'
 import { candidates } from './search.ts'
 import type { Selector } from './selector.ts'
@@ -32,12 +33,16 @@ export interface IntakeHost extends Requester {
   arrived(path: string): void
   /** Called when an entry was evicted that the token may still read. */
   mayLack(version: Version): void
+  /** Called with the versions of a node's answer, before the table has them. */
+  adding?(versions: readonly Version[], list?: AnsweredList): void
   failed(error: unknown): void
 }
 
 /** A node's update about some paths. */
 interface News {
   readonly versions: readonly Version[]
+  /** The list that they belong to. */
+  readonly list?: AnsweredList
   /** The paths that the node has left out, though the device expected them. */
   readonly missing: readonly string[]
   /** Set if the node had no entry at the missing paths after this time. A query leaves that open. */
@@ -125,6 +130,7 @@ export class Intake {
     if (!isWatch) for (const path of missing) this.#ahead.delete(path)
     return this.take({
       ...{ versions, missing },
+      list: { selector, last },
       goneSinceMs:
         conditions.length === 0 && !last ? (askedAtMs ?? this.#table.nowMs()) : undefined,
       needsDigits: isWatch ? (each) => isGlob(target) && selector.mayMisplace(each) : undefined,
@@ -160,6 +166,7 @@ export class Intake {
     }
     const checks = unverified.size > 0 ? await this.#ask([...unverified]) : []
     this.#assertOpen()
+    this.#host.adding?.(versions, news.list)
     const absent = new Set(missing)
     for (const check of checks) this.#settle(check, absent.has(check[0]))
     for (const version of versions)
@@ -193,6 +200,7 @@ export class Intake {
     const answer = checkAnswerIn(json)
     const version = this.#versionIn(path, answer)
     const isOlder = rankOf(version) < rankOf(stored) && (version.data ?? stored!.data) !== null
+    this.#host.adding?.([version])
     if (isOlder || this.#mayLackOwn(version)) await this.check([path])
     else this.#takeChecks([[path, answer, undefined]])
   }

@@ -227,7 +227,8 @@ export class KeptGlob {
       this.#release(missing)
       then?.()
     }
-    return this.#intake.take({ versions, missing, goneSinceMs, left, taken })
+    const list = { selector: this.#selector }
+    return this.#intake.take({ versions, list, missing, goneSinceMs, left, taken })
   }
 
   readonly #release = (missing: readonly string[]): void => {

@@ -12,6 +12,7 @@ import type { KeptState } from '../../status.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { type Answer, Answers } from './answers.ts'
 import { Eviction } from './eviction.ts'
+import { type AnsweredList, leavesGap } from './gaps.ts'
 import { Intake, type IntakeHost } from './intake.ts'
 import { KeptGlob } from './kept-glob.ts'
 import { type KeptGroup, KeptLists } from './kept-lists.ts'
@@ -97,6 +98,7 @@ export class Replica {
       },
       changed: () => this.#progressed(false),
       adopted: (versions) => this.#adopted(versions),
+      isInUse: (target) => this.#targetsInUse().has(target),
       failed: (error) => host.failed(error),
     })
   }
@@ -203,6 +205,8 @@ export class Replica {
       progressed: () => this.#progressed(),
       release: (paths: readonly string[]) => this.#release(paths),
       mayLack: (version: Version) => this.#uncover(version),
+      adding: (versions: readonly Version[], list?: AnsweredList) =>
+        this.#uncoverGaps(versions, list),
     }
     const intake: Intake = new Intake(table, hello, { ...host, changed: () => this.#changed() })
     this.#intake = intake
@@ -561,11 +565,28 @@ export class Replica {
    * Ends the claim that lists are complete which may contain an evicted entry, unless the node keeps them up to date.
    */
   #uncover({ path }: Version): void {
-    const watched = [...this.#views.values()].map(({ selector }) => selector.target)
-    const live = [...this.#lists.targets, ...watched]
+    const live = this.#targetsInUse()
     for (const { target, globs } of this.#table.coverages.values())
-      if (!live.includes(target) && areCovered([path], globs))
-        this.#table.setCoverage(target, undefined)
+      if (!live.has(target) && areCovered([path], globs)) this.#table.setCoverage(target, undefined)
+  }
+
+  /** Ends that claim too for the lists in which a node's answer would leave a gap. */
+  #uncoverGaps(versions: readonly Version[], list: AnsweredList | undefined): void {
+    const table = this.#table
+    const added = versions.filter(
+      ({ path, data }) => data !== null && !table.get(path)?.data && !this.#overlay.isUnsent(path),
+    )
+    if (added.length === 0) return
+    const live = this.#targetsInUse()
+    for (const [target, coverage] of table.coverages)
+      if (!live.has(target) && leavesGap(table, coverage, added, list))
+        table.setCoverage(target, undefined)
+  }
+
+  /** The lists that the node keeps up to date. */
+  #targetsInUse(): Set<string> {
+    const watched = [...this.#views.keys()].filter(({ watches }) => watches > 0)
+    return new Set([...this.#lists.targets, ...watched.map(({ pattern }) => pattern)])
   }
 
   async #check(paths: readonly string[]): Promise<void> {

@@ -46,6 +46,8 @@ interface Saved {
   readonly generation: string
   readonly lines: Line[]
   readonly coverages: Coverage[]
+  /** The lists that are no longer complete. Tabs up to 0.6.0 omit it. */
+  readonly uncovered?: readonly string[]
   readonly positions?: readonly NodePosition[]
 }
 
@@ -61,6 +63,8 @@ interface StoreHost {
   changed(): void
   /** Called with the versions that were adopted from another tab. */
   adopted?(versions: readonly Version[]): void
+  /** True if this tab keeps or watches the list. */
+  isInUse?(target: string): boolean
   failed(error: unknown): void
 }
 
@@ -121,7 +125,10 @@ export class TableStore {
     this.#broadcast = openChannel(this.#host.platform, `${name}\nentries`)
     this.#broadcast?.addEventListener('message', ({ data }) => {
       if (held) held.push(data as Saved)
-      else this.#receive(data as Saved)
+      else {
+        this.#receive(data as Saved)
+        if ((data as Saved).uncovered?.some((target) => this.#targets.has(target))) this.schedule()
+      }
     })
     this.#generation = ''
     try {
@@ -135,11 +142,16 @@ export class TableStore {
     }
   }
 
-  #receive({ storage, generation, lines, coverages, positions }: Saved): void {
+  #receive({ storage, generation, lines, coverages, uncovered = [], positions }: Saved): void {
     // A storage of the same name may be another user's: in the memory of another tab, or in another directory.
     if (storage !== undefined && storage !== this.#storage.id) return
     this.#generation ??= generation
     this.#positions.adopt(positions)
+    for (const target of uncovered) {
+      // The node keeps this tab's own lists complete, so their records are saved again.
+      if (!this.#host.isInUse?.(target)) this.#table.coverages.delete(target)
+      else if (this.#table.coverages.has(target)) this.#targets.add(target)
+    }
     const adopted = this.#adopt(lines, generation === this.#generation ? coverages : [])
     this.#host.adopted?.(adopted)
     this.#host.changed()
@@ -366,6 +378,7 @@ export class TableStore {
         if (hasLostLast(each)) this.#targets.add(each.target)
     }
     const targets = [...(forgets ? table.coverages.keys() : this.#targets)]
+    const uncovered = targets.filter((target) => !table.coverages.has(target))
     const coverages = targets
       .flatMap((target) => table.coverages.get(target) ?? [])
       .filter((each) => this.#hasRoomFor(each.globs) && !hasLostLast(each))
@@ -411,7 +424,15 @@ export class TableStore {
       ...positions,
     })
     if (kept) tables.layout.put({ pattern: LAYOUT_KEY, kept, savedIn: generation })
-    return { storage: this.#storage.id, generation, lines, coverages, directory, ...positions }
+    return {
+      storage: this.#storage.id,
+      generation,
+      lines,
+      coverages,
+      uncovered,
+      directory,
+      ...positions,
+    }
   }
 
   /** Chooses the layout of a save. Regroups the blocks if that is new, or if a tab of 0.3.0 has saved since. */
