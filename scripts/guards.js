@@ -152,7 +152,8 @@ export const GUARDS = {
   outbox: {
     files: ['src/client/offline/outbox/*.ts'],
     tests: [
-      'test/client/offline/{outbox,outbox-guards,delivery,refused,clock,storage,takeover}.test.ts',
+      'test/client/offline/{outbox,outbox-guards,delivery,refused,folding,clock,storage,takeover}.test.ts',
+      'test/client/yjs/unloading.test.ts',
     ],
   },
   sessions: {

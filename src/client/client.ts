@@ -20,6 +20,7 @@ import {
   selectionMistake,
   watchMistake,
 } from '../core/mistakes/arguments.ts'
+import { cursorWarning } from '../core/mistakes/cursor.ts'
 import { readTimeMistake } from '../core/query/milliseconds.ts'
 import type { Mistake } from '../core/strictness.ts'
 import { Connection, type Hello } from './connection.ts'
@@ -43,6 +44,7 @@ import { Requests } from './requests.ts'
 import { delivered, nextChange, type SyncState, SyncStatus, unloaded } from './status.ts'
 import { type Credentials, type SignedIn, signInAtAll } from './sign-in.ts'
 import { notify, system } from './system.ts'
+import { SAVE_AT_UNLOAD } from './unload.ts'
 import { SharedWatch } from './shared-watch.ts'
 import {
   assertText,
@@ -142,6 +144,7 @@ export class Client {
         resubscribe: (shared) => this.#resubscribe(shared),
         follow: (fields, listener) => this.#follow(fields, listener),
         isConnected: () => this.#hello !== undefined,
+        isReauthenticating: () => this.#connection.isReauthenticating,
         isUnreachable: () => this.#hello === undefined && this.#hasTriedConnecting,
         read: (fields, target) => this.#ask(identity.current!, fields, target),
         reconnect: () => this.#connection.renew(),
@@ -158,12 +161,13 @@ export class Client {
       isUnreachable: () => !this.#hello && this.#hasTriedConnecting,
     })
     Object.defineProperty(this, OPEN_CHANNEL, { value: this.#openChannel.bind(this) })
+    Object.defineProperty(this, SAVE_AT_UNLOAD, { value: this.#offline?.saveAtUnload })
     this.#connection = new Connection(resolved, {
       identity,
       dialing: () => (this.#placeholders.mayReceive = true),
       opened: (hello) => void this.#opened(hello),
       message: (id, body) => this.#message(id, body),
-      lost: (reason) => this.#lost(reason),
+      lost: (...given) => this.#lost(...given),
       refused: (reason) => this.#refused(reason),
       mayMove: () => this.#requests.areRepeatable,
     })
@@ -609,6 +613,8 @@ export class Client {
   #targetFor(pattern: string, options: object | undefined): string {
     const target = targetFor(pattern, options)
     this.#report(optionsMistake(options) ?? readTimeMistake(options))
+    const warning = cursorWarning(options)
+    if (warning) this.#warn(warning)
     return target
   }
 
@@ -744,16 +750,17 @@ export class Client {
     else if (change || this.sync.state.online || this.#hasUserHandles) this.sync.change({})
   }
 
-  #lost(reason: ClientError | undefined): void {
+  #lost(reason: ClientError | undefined, isReauthenticating = false): void {
+    const isUnreachable = reason !== undefined && !isReauthenticating
     this.#hello = undefined
     this.#placeholders.lost()
-    this.#hasTriedConnecting = true
-    this.#requests.lost(this.#offline !== undefined && reason !== undefined)
+    this.#hasTriedConnecting = !isReauthenticating
+    this.#requests.lost(this.#offline !== undefined && isUnreachable)
     this.#offline?.lost()
     for (const shared of this.#watchesById.values()) {
       shared.setLive(false)
       // Offline mode looks on the device first.
-      if (!this.#offline && reason) shared.setUnreachable(true)
+      if (!this.#offline && isUnreachable) shared.setUnreachable(true)
     }
     this.sync.change({ online: false, lastError: reason })
     if (reason) this.#identity.unreached()

@@ -36,6 +36,12 @@ const RETURN_MS = 5000
  */
 const ATTEMPTS_PER_SOCKET = 10
 
+/** The code with which a node closes a socket whose token has ended, or has other permissions now. */
+const CLOSED_FOR_TOKEN = 1008
+
+/** The longest time after that for which the node still counts as reachable. */
+const REAUTHENTICATION_MS = 5000
+
 const PING = '{"id":0,"op":"ping"}'
 
 const OPEN = 1
@@ -77,6 +83,8 @@ export interface Hello {
   readonly renames?: boolean
   /** True if the node accepts `seen`, `serial`, `stepMs` and `base` with a delivered write. */
   readonly causal?: boolean
+  /** True if the node accepts `ifAbsent` with a delivered `set`. */
+  readonly creates?: boolean
   /** True if the node keeps a list of devices. */
   readonly devices?: boolean
   /** True if the node has rooms for presence. */
@@ -92,7 +100,7 @@ export interface ConnectionHost {
   opened(hello: Hello): void
   message(id: number, body: string): void
   /** Called when the connection is lost, or without a reason when it is left for another node. */
-  lost(reason: ClientError | undefined): void
+  lost(reason: ClientError | undefined, isReauthenticating?: boolean): void
   /** Called when the node refuses the token; the retry fetches the token again. */
   refused(reason: ClientError): void
   /** True if a change of nodes would leave the outcome of no write unknown. */
@@ -138,6 +146,7 @@ export class Connection {
   #cancelDial: (() => void) | undefined
   #cancelReceipt: (() => void) | undefined
   #cancelSaveCheck: (() => void) | undefined
+  #cancelReauthentication: (() => void) | undefined
   #unconfirmedCharacters = 0
   /** Joins the requests of one event-loop turn into one message; undefined if the node does not support that. */
   #joiner: Joining | undefined
@@ -167,6 +176,11 @@ export class Connection {
       () => this.#checkSavedToken(),
     )
     void this.#dial()
+  }
+
+  /** True during the first attempt to connect after the node has closed the socket for its token. */
+  get isReauthenticating(): boolean {
+    return this.#cancelReauthentication !== undefined
   }
 
   /** Sends a message; returns false if there is no connection. */
@@ -319,6 +333,7 @@ export class Connection {
   #use({ socket, url, token, greeting }: Dialed, tokens: Tokens): void {
     const fields = fieldsIn(greeting.slice(2))
     const hello = JSON.parse(fields.get('hello')!) as Omit<Hello, 'time'>
+    this.#endReauthentication()
     this.#socket = socket
     this.#url = url
     this.#acceptedTokens.set(url, token)
@@ -372,8 +387,8 @@ export class Connection {
   }
 
   #listen(socket: SocketLike): void {
-    const lost = (): void => {
-      if (this.#socket === socket) this.#reconnectLater()
+    const lost = (event?: { code?: unknown }): void => {
+      if (this.#socket === socket) this.#reconnectLater(event?.code === CLOSED_FOR_TOKEN)
     }
     let pieces = ''
     socket.addEventListener('error', lost)
@@ -443,7 +458,7 @@ export class Connection {
     this.#reconnectLater()
   }
 
-  #reconnectLater(): void {
+  #reconnectLater(isForToken = false): void {
     this.#drop()
     if (this.#closed) return
     if (!this.#frozen) {
@@ -452,12 +467,22 @@ export class Connection {
         () => void this.#dial(),
       )
     }
-    this.#host.lost(
-      this.#refusal ?? clientError('CLIENT_UNREACHED', this.#target.urls.join(' or ')),
-    )
+    const reason = this.#refusal ?? clientError('CLIENT_UNREACHED', this.#target.urls.join(' or '))
+    if (isForToken)
+      this.#cancelReauthentication = this.#platform.after(REAUTHENTICATION_MS, () => {
+        this.#endReauthentication()
+        this.#host.lost(reason)
+      })
+    this.#host.lost(reason, isForToken)
+  }
+
+  #endReauthentication(): void {
+    this.#cancelReauthentication?.()
+    this.#cancelReauthentication = undefined
   }
 
   #drop(): void {
+    this.#endReauthentication()
     const socket = this.#socket
     this.#socket = this.endpoint = this.#updateToken = undefined
     this.#ended?.abort()

@@ -6,9 +6,9 @@ import { Scene } from './client-scene.ts'
 shareChromium()
 
 /** The most that the client may weigh for who uses it online, compressed, in bytes. */
-const MAX_BUNDLE_BYTES = 30_000
+const MAX_BUNDLE_BYTES = 31_000
 
-test('the client weighs less than 30 kB, and offline mode is loaded only where it is used', async () => {
+test('the client weighs less than 31 kB, and offline mode is loaded only where it is used', async () => {
   const weight = await weightOf('src/client.ts')
   expect(weight).toBeLessThanOrEqual(MAX_BUNDLE_BYTES)
   expect(await weightOf('src/client/offline/session/device.ts')).toBeGreaterThan(4000)

@@ -59,3 +59,29 @@ test('in Chromium: CodeMirror in two profiles and a second tab keeps all offline
   }
   expect(profiles.flatMap(({ failures }) => failures)).toEqual([])
 })
+
+test.for(['plain', 'encrypted'])(
+  'in Chromium: a reload keeps the unsaved typing of two documents: %s',
+  async (kind, context) => {
+    const why = whyNoChromium()
+    if (why !== undefined) context.skip(why)
+    const pages = await PageServer.open('test/browser/pages/editor.ts')
+    const node = await runningNode({ allowedOrigins: [pages.origin] })
+    const page = await (
+      await Browser.open()
+    ).visit(`${pages.origin}/?node=${node.url}&saveMs=60000&${kind}`)
+    let typed = ''
+    for (const letter of 'abc') {
+      await until(page, 'provider.synced && title.synced')
+      await page.evaluate('client.sync.caughtUp()')
+      await type(page, 'End', letter)
+      await page.evaluate(`title.doc.getText().insert(${typed.length}, '${letter}')`)
+      typed += letter
+      await page.reload()
+      await shows(page, `soup${typed}`)
+      await until(page, `title.doc.getText().toString() === '${typed}'`)
+    }
+    await page.evaluate('client.sync.caughtUp()')
+    expect((await node.state.list('texts/title/*')).length).toBeGreaterThanOrEqual(3)
+  },
+)

@@ -49,6 +49,8 @@ export interface OfflineHost extends Requester {
   follow(fields: string, listener: (fields: ReadonlyMap<string, string>) => void): () => void
   readonly route: Route
   isConnected(): boolean
+  /** True while the client connects anew because its permissions may have changed. */
+  isReauthenticating?(): boolean
   /** True if there is no connection, and the first try to get one is over. */
   isUnreachable(): boolean
   /** Sends a read of `target`, which waits for a connection and is repeated after a lost one. */

@@ -60,6 +60,12 @@ export function writeJson(
   return `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)}${value}${moved}${order}${base}${placed}${lenient}${checked}}`
 }
 
+/** Builds a `set` that the node refuses if the entry exists. It needs `creates` in the greeting. */
+export function creationJson(write: PendingWrite, outbox: string): string {
+  const json = writeJson(write, { outbox, after: write.stamp - 1n }, false, true)
+  return `${json.slice(0, -1)},"ifAbsent":true}`
+}
+
 /** Builds the fields that put a write in order where a wrong clock keeps its timestamp from doing so. */
 function orderJson({ stamp, seen, stepMs = 0 }: PendingWrite): string {
   const [read = 0, serial] = seen?.[0] ?? []

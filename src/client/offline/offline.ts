@@ -11,6 +11,7 @@ import { readOf } from '../find.ts'
 import type { UserScope } from '../identity.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import { delivered, type Undone } from '../status.ts'
+import type { SaveAtUnload } from '../unload.ts'
 import {
   assertSendable,
   batchJson,
@@ -211,6 +212,8 @@ export class Offline {
     return done
   }
 
+  readonly saveAtUnload: SaveAtUnload = (entries) => this.#device?.latest?.saveAtUnload(entries)
+
   async putFile(scope: UserScope, file: FileReference, content: Content): Promise<void> {
     await this.#change(scope, ({ files }) => files.put(file, content))
     // The caller would go on to write the reference as the next user.
@@ -338,7 +341,8 @@ export class Offline {
     const host = this.#host
     const reconnected = this.#retryKey()
     await this.#queued
-    const isLocal = (replica: Replica) => !host.isConnected() || replica.keeps(target)
+    const isLocal = (replica: Replica) =>
+      !(host.isConnected() || host.isReauthenticating?.()) || replica.keeps(target)
     const known = await this.#withSession(async ({ replica }) => {
       if (!isLocal(replica)) return undefined
       return (await early?.(replica)) ?? replica.whenLoaded(() => local(replica, false))

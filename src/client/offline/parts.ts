@@ -2,7 +2,7 @@ import type { Refusal } from '../error.ts'
 import type { PendingWrite } from '../writes.ts'
 
 export interface ShownWrite extends PendingWrite {
-  /** The node's error, if it refused this write. A refused write is shown only if it would create an entry. */
+  /** The node's error, if it refused this write. A refused write is shown only if it would create an entry, or patches one that would. */
   readonly refused?: Refusal
 }
 

@@ -20,12 +20,17 @@ import type { ProviderHost } from './host.ts'
 import { OverruledEdits } from './overruled.ts'
 import { claim } from './owner.ts'
 import { StoredChunks } from './stored.ts'
+import { saveOnUnload } from './unloading.ts'
 import { hasGap, initialUpdate } from './updates.ts'
 import { Writer } from './writer.ts'
 
 const SEAL_IDLE_MS = 60_000
 const MAX_SAVE_MS = 60_000
 const STORAGE_ERROR = /^SKERRY_(STORAGE|ENCRYPTION)_/
+
+const FOREIGN_IDS =
+  "'initial' has content with another Y.Doc's client id, which appears twice unless all devices have the same bytes; " +
+  'fill its argument directly, as by prosemirrorJSONToYXmlFragment(schema, json, doc.getXmlFragment(name))'
 
 /** The backoff of saves that no edit has caused. A node may refuse or drop the same update again and again. */
 const RESEND_MS = { least: 500, most: 60_000 }
@@ -72,6 +77,7 @@ export class SkerryProvider extends ProviderEmitter {
   readonly #saveMs: number
   readonly #timers: Record<'save' | 'resend' | 'seal', Timer>
   readonly #unsubscribe: () => void
+  readonly #stopSavingOnUnload: () => void
   readonly #loading = deferred<this>()
   readonly #syncing = deferred<this>()
   #isLoaded = false
@@ -97,7 +103,8 @@ export class SkerryProvider extends ProviderEmitter {
       refuse('saveMs', `it must be from 0 to ${MAX_SAVE_MS}`)
     this.doc = doc
     this.#saveMs = saveMs
-    this.#initial = initial && initialUpdate(initial, doc)
+    const template = initial && initialUpdate(initial, doc)
+    this.#initial = template?.update
     this.#userState = claim(doc, client.currentUser())
     if (this.#userState() === 'ended') throw clientError('USER_CHANGED')
     // Its content would be merged into this document for good, and shown to other readers.
@@ -111,6 +118,7 @@ export class SkerryProvider extends ProviderEmitter {
       newPath: () => `${path}/${platform.randomHex(24)}`,
       report: (error) => this.emit('error', error) || this.#warn(error.message),
     })
+    if (template?.hasForeignIds) this.#warn(FOREIGN_IDS)
     this.#timers = {
       save: new Timer(platform),
       resend: new Timer(platform),
@@ -134,6 +142,15 @@ export class SkerryProvider extends ProviderEmitter {
     this.#unsubscribe = client.sync.subscribe(this.#update)
     doc.on('updateV2', this.#edited)
     doc.on('destroy', this.#docDestroyed)
+    this.#stopSavingOnUnload = saveOnUnload(host, {
+      unsavedEntry: () => (host.isCurrent() ? this.#writer.unsavedEntry() : undefined),
+      // The writer reports each failure.
+      save: () =>
+        this.#save(true).then(
+          () => true,
+          () => !this.unsaved,
+        ),
+    })
     platform.globals.document?.addEventListener('visibilitychange', this.#seal)
     // Let the caller add its listeners first.
     void Promise.resolve().then(this.#update)
@@ -371,6 +388,7 @@ export class SkerryProvider extends ProviderEmitter {
     this.#watch.close()
     this.#sharedAwareness?.close()
     this.#unsubscribe()
+    this.#stopSavingOnUnload()
     this.doc.off('updateV2', this.#edited)
     this.doc.off('destroy', this.#docDestroyed)
     this.#host.platform.globals.document?.removeEventListener('visibilitychange', this.#seal)

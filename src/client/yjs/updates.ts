@@ -36,7 +36,10 @@ export function onlyDeletesFormats(transaction: Y.Transaction): boolean {
 }
 
 /** Makes the same update on every device. Its Yjs client id is a hash, since different content must not share one. */
-export function initialUpdate(fill: (doc: Y.Doc) => unknown, attached: Y.Doc): Uint8Array {
+export function initialUpdate(
+  fill: (doc: Y.Doc) => unknown,
+  attached: Y.Doc,
+): { update: Uint8Array; hasForeignIds: boolean } {
   const invalid = (why: string) => clientError('CLIENT_OPTION_INVALID', 'initial', why)
   const before = Y.snapshot(attached)
   const madeBy = (clientID: number): Uint8Array => {
@@ -56,6 +59,8 @@ export function initialUpdate(fill: (doc: Y.Doc) => unknown, attached: Y.Doc): U
   }
   const id = crc32(madeBy(0))
   const update = madeBy(id)
-  if (crc32(madeBy(0)) === id) return update
-  throw invalid('it must make the same content each time')
+  const hasForeignIds = Y.decodeUpdateV2(update).structs.some((each) => each.id.client !== id)
+  if (crc32(madeBy(0)) === id) return { update, hasForeignIds }
+  const advice = hasForeignIds ? '; for ProseMirror, use prosemirrorJSONToYXmlFragment' : ''
+  throw invalid(`it must make the same content each time${advice}`)
 }

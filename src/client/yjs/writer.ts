@@ -1,5 +1,6 @@
 import * as Y from 'yjs'
 import type { ClientError } from '../error.ts'
+import type { UnloadEntry } from '../unload.ts'
 import { documentError } from './error.ts'
 import { type Chunk, decode, encode, encodeCopy } from './format.ts'
 import type { ProviderHost } from './host.ts'
@@ -40,6 +41,8 @@ export class Writer {
   #buffer: Uint8Array[] = []
   /** The writes under way, each with the edits that it is the first to carry. */
   readonly #writes = new Map<Promise<void>, readonly Uint8Array[]>()
+  /** The edits that {@link Writer.unsavedEntry} has returned. */
+  readonly #returned = new WeakSet<Uint8Array>()
   #open: OwnEntry | undefined
   #node: string | undefined
   #hasCopied = false
@@ -123,6 +126,17 @@ export class Writer {
       if (!online && storage && this.hasRoom) this.#copyDocument()
     } else if (seal && this.#open && this.hasRoom) this.#writeEntry(true)
     await this.finished()
+  }
+
+  /** Makes a sealed entry of the edits that may exist only in memory; undefined if the last one had them all. */
+  unsavedEntry(): UnloadEntry | undefined {
+    // The first edit is unreadable without the initial content.
+    if (this.hasBuffered && this.#stored.mayLack) this.#addMissing()
+    const edits = this.#buffer.concat(...this.#writes.values())
+    if (edits.every((edit) => this.#returned.has(edit))) return undefined
+    for (const edit of edits) this.#returned.add(edit)
+    const data = encode({ update: Y.mergeUpdatesV2(edits), n: 1, sealed: true })
+    return { path: this.#host.newPath(), data }
   }
 
   async finished(): Promise<void> {

@@ -185,6 +185,8 @@ export interface Count extends Total {
   /** One total per value of the `groupBy` field, sorted. The group of entries without that field has no `value`. */
   readonly groups?: readonly (Total & { readonly value?: unknown })[]
   readonly source: Source
+  /** The number of counted entries that exist only on this device, since the node refused them; absent if none. */
+  readonly refused?: number
   /** Warnings about likely mistakes in the query, such as a sum over texts; absent if there are none. */
   readonly hints?: readonly string[]
 }

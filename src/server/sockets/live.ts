@@ -229,6 +229,7 @@ class LiveSocket {
       pieces: true,
       renames: true,
       causal: true,
+      creates: true,
       devices: true,
       presence: this.#context.joinRoom !== undefined,
       alone,

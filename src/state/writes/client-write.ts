@@ -33,6 +33,7 @@ const FIELDS = [
   'outbox',
   'after',
   'ifExists',
+  'ifAbsent',
 ]
 
 /** A write that a client queued locally, possibly while offline, and has now sent to this node. */
@@ -47,6 +48,8 @@ export interface ClientWrite extends Pick<Delivery, 'place' | 'setBack' | 'step'
   readonly stamp: bigint
   /** True to overrule the delete of a missing or hidden entry under a row-level permission, instead of refusing it. */
   readonly ifExists?: boolean
+  /** True to refuse a `set` of an entry that exists. */
+  readonly ifAbsent?: boolean
   /** The checksums of the values that the device had. Without them, the write is not checked for conflicts. */
   readonly base?: string | undefined
   readonly by?: Writer | undefined
@@ -149,6 +152,7 @@ function readWrite(fields: ReadonlyMap<string, string>): ClientWrite {
     path,
     data: fields.get('data') ?? '',
     stamp: timestampIn(fields, 'stamp'),
+    ...(fields.get('ifAbsent') === 'true' && { ifAbsent: true }),
     setBack,
     step: fields.has('stepMs') ? stepIn(fields) : undefined,
     seen: fields.has('seen') ? seenIn(fields) : undefined,

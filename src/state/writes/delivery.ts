@@ -320,9 +320,10 @@ export function requestOf({
   data,
   by,
   doubt,
+  ifAbsent,
 }: Omit<ClientWrite, 'stamp'>): WriteRequest {
   if (kind === 'delete') return { op: 'delete', path, by }
-  if (kind === 'set') return { op: 'set', path, data, by }
+  if (kind === 'set') return { op: 'set', path, data, by, ...(ifAbsent && { ifNoneMatch: '*' }) }
   if (kind === 'add') return { op: 'patch', path, data, by, form: kind }
   return { op: 'patch', path, data, by, form: 'merge-patch', [DOUBT]: doubt, [CHECKS_PATCH]: true }
 }

@@ -10,7 +10,10 @@ declare const location: { search: string }
 declare const document: { body: never }
 
 const query = new URLSearchParams(location.search)
-const client = connect(query.get('node')!, { offline: 'editor' })
+const client = connect(query.get('node')!, {
+  offline: 'editor',
+  ...(query.has('encrypted') && { encryption: { key: () => new Uint8Array(32) } }),
+})
 const provider = new SkerryProvider(client, 'texts/menu', new Y.Doc(), {
   initial: (doc) => doc.getText().insert(0, 'soup'),
   saveMs: Number(query.get('saveMs')),
@@ -24,4 +27,6 @@ void provider.whenLoaded.then(({ doc }) => {
   })
 })
 
-Object.assign(globalThis, { client, provider })
+const title = new SkerryProvider(client, 'texts/title', new Y.Doc(), { saveMs: 60_000 })
+
+Object.assign(globalThis, { client, provider, title })

@@ -71,7 +71,10 @@ export class Keyring {
   async #enrol(name: string, engine: Engine): Promise<WrappedKey> {
     // Look for rows first: another tab stores the key before any row.
     const hasRows =
-      !this.#cipher && (await engine.read(['record'], ({ record }) => record.all())).length > 0
+      !this.#cipher &&
+      (await engine.read(['record'], ({ record }) => record.all())).some(
+        (row) => !isOfErasedKey(row, undefined),
+      )
     const stored = await this.#withKeys((keys) =>
       keys.read(['record'], ({ record }) => keyIn(record)),
     )
@@ -131,4 +134,10 @@ function storeIfAbsent(engine: Engine, key: WrappedKey, listed?: string): Promis
     record.put({ ...key, key: KEY_ROW })
     return key
   })
+}
+
+/** True for a row that a closing tab has sealed after its key was erased. Nobody can read it, and it is no damage. */
+export function isOfErasedKey(row: unknown, current: WrappedKey | undefined): boolean {
+  const { sealedBy } = row as { sealedBy?: string }
+  return sealedBy !== undefined && sealedBy !== current?.checksum
 }

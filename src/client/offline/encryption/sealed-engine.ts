@@ -15,7 +15,7 @@ import { HEAD_KEY, KEY_ROW, LAYOUT_KEY } from '../storage/schema.ts'
 import { fromText, toText } from '../storage/text.ts'
 import type { Cipher } from './cipher.ts'
 import { encryptionError } from './error.ts'
-import { keyIn } from './keyring.ts'
+import { isOfErasedKey, keyIn } from './keyring.ts'
 
 type Key = string | number
 type Fields = Readonly<Record<string, unknown>>
@@ -38,6 +38,7 @@ export class SealedEngine implements Engine {
   readonly readsOnDemand: boolean
   readonly chunkCipher: ChunkCipher
   readonly compactLog?: () => Promise<void>
+  readonly putAtOnce?: (row: Row) => void
   readonly #inner: Engine
   readonly #sealing: Sealing
   readonly #encoder = new TextEncoder()
@@ -52,6 +53,12 @@ export class SealedEngine implements Engine {
     this.holdsBlobs = inner.holdsBlobs === true
     this.readsOnDemand = inner.readsOnDemand === true
     if (inner.compactLog) this.compactLog = () => inner.compactLog!()
+    if (inner.putAtOnce)
+      this.putAtOnce = (row) =>
+        inner.putAtOnce!({
+          ...this.#seal('record', row as Fields),
+          sealedBy: cipher.wrappedKey.checksum,
+        })
     this.chunkCipher = {
       seal: (key, bytes) => cipher.seal([name, 'chunk', key], bytes),
       open: (key, bytes) => cipher.open([name, 'chunk', key], bytes),
@@ -128,7 +135,10 @@ export class SealedEngine implements Engine {
       },
       all: async () =>
         ((await inner().all()) as Fields[])
-          .filter((stored) => stored[field] !== KEY_ROW)
+          .filter(
+            (stored) =>
+              stored[field] !== KEY_ROW && !isOfErasedKey(stored, this.#sealing.cipher.wrappedKey),
+          )
           .flatMap(listed)
           .map((row): [Key, Row] => [row[field] as Key, row])
           .sort(byKey)

@@ -21,6 +21,7 @@ import { ConflictStore } from './conflict-store.ts'
 import { readReceipts, receiptKeys, saveReceipts } from './receipts.ts'
 import { claimsOf, type IsKnown, noteReferences } from './references.ts'
 import type { Settlement } from './settlement.ts'
+import { unloadRowsIn } from './unload-writes.ts'
 
 /** Limit on the overruled writes that wait to be dismissed. An app that never looks must not fill the disk. */
 const MAX_OVERRULED = 10_000
@@ -158,7 +159,7 @@ export class OutboxStore {
     const { storage } = this
     const { written, refused, overruled, receipts = [], mustSync = false } = settlement
     const isPlain = !mustSync && refused.length + overruled.length + receipts.length === 0
-    const marks = !(settlement.isBacklog && isPlain)
+    const marks = !(settlement.isBacklog && isPlain && !settlement.folded)
     const [earlier, keys] = [this.#unmarked, [...written].map(keyOf)]
     const position = this.positions?.current
     const landed = { landed: true, ...(position && { position }) } as const
@@ -331,6 +332,9 @@ async function apply(
     refused.map(({ write, batch = write }) => tables.outbox.get(keyOf(batch))),
   )
   await saveReceipts(tables, receipts)
+  const folded = new Set(settlement.folded?.map(({ stamp }) => stamp))
+  for (const { key, write } of folded.size > 0 ? await tables.refused.all() : [])
+    if (folded.has(write.stamp)) tables.refused.delete(key)
   const earlier = overruled.length > 0 ? await tables.overruled.all() : []
   for (const { key } of earlier.slice(0, overruled.length - MAX_OVERRULED))
     tables.overruled.delete(key)
@@ -372,7 +376,8 @@ export function putRecord({ client }: Tables, record: ClientRecord): void {
 /** Counts the writes and files of which the device has the only copy. */
 export async function unsentIn(tables: Tables): Promise<number> {
   const files = (await tables.files.all()).filter(({ isUnsent }) => isUnsent)
-  return (await unsentWritesIn(tables)) + files.length
+  const { own } = await unloadRowsIn(tables)
+  return (await unsentWritesIn(tables)) + files.length + own.length
 }
 
 export async function unsentWritesIn(tables: Tables): Promise<number> {

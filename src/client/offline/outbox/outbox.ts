@@ -382,13 +382,13 @@ export class Outbox {
   }
 
   async #onSettled(
-    { settled, written, refused, overruled }: Settlement,
+    { settled, written, refused, overruled, folded = [] }: Settlement,
     hasConflicts: boolean,
   ): Promise<void> {
     this.#host.onAcknowledged?.([...written], this.writes.length - settled.length >= BACKLOG)
     const lastError = refused.at(-1)?.error
     if (lastError) this.#report(new ClientError(lastError))
-    if (refused.length + overruled.length === 0 && !hasConflicts) {
+    if (refused.length + overruled.length + folded.length === 0 && !hasConflicts) {
       const gone = new Set(settled.map(({ stamp }) => stamp))
       const writes = this.writes.filter(({ stamp }) => !gone.has(stamp))
       this.#publish({ writes }, { settled: settled.flatMap(partsOf) })
@@ -401,6 +401,7 @@ export class Outbox {
       await this.refresh()
       for (const { write, error } of refused)
         this.#outcomes.resolve(write.stamp, refusedOutcome(error))
+      for (const { stamp } of folded) this.#outcomes.resolve(stamp, 'written')
       for (const { write, partly } of overruled)
         this.#outcomes.resolve(write.stamp, partly ? 'written' : 'overruled')
     }

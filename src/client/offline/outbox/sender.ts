@@ -1,13 +1,15 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
+import { renamedClient } from '../../../core/write-base.ts'
 import type { Hello } from '../../connection.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { assertSendable, type PendingWrite } from '../../writes.ts'
 import { storageError } from '../error.ts'
 import type { OfflineHost } from '../host.ts'
-import { deliver, type DeliveryAnswer } from '../node-requests.ts'
+import { creationJson, deliver, type DeliveryAnswer } from '../node-requests.ts'
 import type { Receipt } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
 import { deliveriesOf, type Delivery, exclusively } from './delivery.ts'
+import { foldsOf, isFoldable, withFold } from './folding.ts'
 import type { OutboxStore, Outgoing } from './outbox-store.ts'
 import type { Outcomes } from './outcomes.ts'
 import { conflictsIn, type Settlement, settlementOf } from './settlement.ts'
@@ -187,13 +189,30 @@ export class Sender {
     return deliver(this.#host, client, texts, receipts)
   }
 
+  /** Sends refused creations again with their patches. Nothing is stored before, so a lost answer loses no original. */
+  async #fold(store: OutboxStore, answered: Settlement): Promise<Settlement> {
+    const hello = this.#hello
+    const stored = await store.outgoing()
+    let settlement = answered
+    for (const fold of foldsOf(answered, stored, hello?.principal)) {
+      if (this.#hello !== hello) break
+      const { creation } = fold
+      const { client: refusedAs = stored.client, outbox = stored.client } = creation
+      const client = renamedClient(refusedAs, this.#host.platform.randomHex(32))
+      const texts = [creationJson(creation, outbox)]
+      const { results } = await this.#send({ client, writes: [creation], texts }, [])
+      settlement = withFold(settlement, fold, results[0])
+    }
+    return settlement
+  }
+
   async #settle(
     store: OutboxStore,
     writes: readonly PendingWrite[],
     { results, receipts }: DeliveryAnswer,
     how: { mustSync: boolean; isBacklog?: boolean },
   ): Promise<void> {
-    const { outcomes, transient, ...settlement } = settlementOf(writes, results)
+    const { outcomes, transient, ...answered } = settlementOf(writes, results)
     const isOwn = store === this.#store
     // A write of another storage may share its timestamp with one of this.
     if (isOwn)
@@ -204,6 +223,8 @@ export class Sender {
       await this.#store.conflicts
         .add(conflicts)
         .catch((error: unknown) => this.#host.status.change({ lastError: storageError(error) }))
+    const mayFold = this.#hello?.creates && answered.refused.some(isFoldable)
+    const settlement = mayFold ? await this.#fold(store, answered) : answered
     await store.settle({ ...settlement, receipts, ...how })
     if (settlement.settled.length > 0) this.#failures = 0
     if (isOwn) await this.#host.onSettled(settlement, conflicts.length > 0)

@@ -14,6 +14,8 @@ export interface Settlement {
   /** The writes that the node has refused. A write that is part of a batch refers to that batch. */
   readonly refused: (RefusedWrite & { readonly batch?: PendingWrite })[]
   readonly overruled: OverruledWrite[]
+  /** The refused creations and patches that the node has now accepted as one write. */
+  readonly folded?: readonly PendingWrite[]
 }
 
 interface Verdict extends Settlement {

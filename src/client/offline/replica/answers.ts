@@ -73,7 +73,11 @@ export class Answers {
       candidates(set, selector).filter((version) => isShown(version) && selector.accepts(version)),
     )
     for (const version of found) tally.add(fieldsOf(version))
-    return tally.result('device', this.hints(selector, found))
+    const refused = found.filter((version) => version.refused).length
+    return {
+      ...tally.result('device', this.hints(selector, found)),
+      ...(refused > 0 && { refused }),
+    }
   }
 
   /** Lists likely mistakes in a query. Judges a large glob by examples from its indexes. */

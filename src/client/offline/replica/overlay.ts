@@ -5,7 +5,7 @@ import type { EntryTable } from './table.ts'
 import { VersionSet } from './version-set.ts'
 import { deletion, type Version } from './version.ts'
 import type { Translator } from '../../../core/merge/migration/translation.ts'
-import { isRecord } from '../../../core/value.ts'
+import { mergePatched } from '../merge-patch.ts'
 
 /** A device's table as the app sees it: with the writes of the outbox on top. */
 export class Overlay {
@@ -149,7 +149,8 @@ export class Overlay {
       (hasAdditions ? undefined : patched(version, write))
     const patch = write.kind === 'set' ? undefined : write.data
     const next = raw && (this.#translator?.translate(raw, patch) ?? raw)
-    const { refused } = write
+    const refused =
+      write.refused && (isCorrection(version, write) ? version!.refused : write.refused)
     return next ? { pending: true as const, ...(refused && { refused }), ...next } : version
   }
 
@@ -178,6 +179,11 @@ function isAddition({ kind, refused }: ShownWrite): boolean {
   return kind === 'add' && refused === undefined
 }
 
+/** True for a patch of a refused creation. It shows even if it is refused too, or the mistake would return. */
+function isCorrection(version: Version | undefined, { kind }: Pick<ShownWrite, 'kind'>): boolean {
+  return kind === 'patch' && version?.refused !== undefined
+}
+
 /** Shows a patch on a newer version: only the node can tell if that has set the same fields. */
 function patched(stored: Version | undefined, { kind, data, refused }: ShownWrite) {
   if (kind !== 'patch' || refused || !stored?.data) return undefined
@@ -200,23 +206,12 @@ export function written(
 ): Version | undefined {
   if (stored && timestampOf(stored) >= stamp) return undefined
   const before = stored?.data ? stored : undefined
-  if (refused !== undefined && (before || kind !== 'set')) return undefined
+  const creates = !before && kind === 'set'
+  if (refused && !creates && !isCorrection(before, { kind })) return undefined
   if (kind === 'delete') return deletion(path, stamp, node, atMs)
   if (kind !== 'set' && !before) return undefined
   const value =
     kind === 'set' ? data : mergePatched(JSON.parse(before!.data!), data, kind === 'add')
   const [created, updated] = before ? [before.created, stamp] : [stamp, 0n]
   return { path, created, updated, data: JSON.stringify(value), node, atMs }
-}
-
-/** Applies a merge patch (RFC 7396). If `adds` is true, numbers are added instead of replaced. */
-function mergePatched(target: unknown, patch: unknown, adds: boolean): unknown {
-  if (adds && typeof target === 'number') return +(target + Number(patch)).toFixed(9)
-  if (!isRecord(patch)) return patch
-  const merged = new Map(Object.entries(isRecord(target) ? target : {}))
-  for (const [name, value] of Object.entries(patch)) {
-    if (value === null) merged.delete(name)
-    else merged.set(name, mergePatched(merged.get(name), value, adds))
-  }
-  return Object.fromEntries(merged)
 }

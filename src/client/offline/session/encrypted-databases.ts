@@ -1,5 +1,5 @@
 import { type ClientError, clientError } from '../../error.ts'
-import { keyIn, Keyring } from '../encryption/keyring.ts'
+import { isOfErasedKey, keyIn, Keyring } from '../encryption/keyring.ts'
 import { SealedEngine } from '../encryption/sealed-engine.ts'
 import type { OfflineHost } from '../host.ts'
 import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
@@ -69,8 +69,8 @@ export class EncryptedDatabases {
         // Each database that was opened has a client record.
         const bare: unknown[] = [KEY_ROW, cipher.name([name, 'record', CLIENT_KEY])]
         for (const table of all)
-          for (const { key } of (await tables[table].all()) as { key?: unknown }[])
-            if (!bare.includes(key)) return false
+          for (const row of (await tables[table].all()) as { key?: unknown }[])
+            if (!bare.includes(row.key) && !isOfErasedKey(row, cipher.wrappedKey)) return false
         return true
       }
     const purge = (name: string, step: Step<void>) =>

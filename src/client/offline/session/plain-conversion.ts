@@ -4,6 +4,7 @@ import { type FileStore, isDraft } from '../files/file-store.ts'
 import type { OfflineHost } from '../host.ts'
 import { pendingIn, putRecord, recordIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { tellTabs } from '../outbox/outbox.ts'
+import { queueUnloadWrites } from '../outbox/unload-writes.ts'
 import { plainName } from '../storage/names.ts'
 import { Quota } from '../storage/quota.ts'
 import {
@@ -170,6 +171,7 @@ async function copy(
   from: UserStorage,
   into: UserStorage,
 ): Promise<Copied> {
+  await queueUnloadWrites(from.storage)
   const takeover: Takeover = {
     platform,
     author: undefined,

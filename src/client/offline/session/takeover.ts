@@ -11,6 +11,7 @@ import {
 } from '../outbox/outbox-store.ts'
 import { readReceipts, receiptKeys, saveReceipts } from '../outbox/receipts.ts'
 import { noteReferences, queuedClaims, withPaths } from '../outbox/references.ts'
+import { queueUnloadWrites } from '../outbox/unload-writes.ts'
 import { byTimestamp, partsOf } from '../parts.ts'
 import {
   type ClaimRow,
@@ -70,6 +71,7 @@ export interface UnsentWork {
 
 /** Moves unsent writes and files from one open storage to another. Returns the number of writes. */
 export async function takeOver(from: Storage, into: Storage, takeover: Takeover): Promise<number> {
+  if (from.putsAtOnce) await queueUnloadWrites(from)
   const work = await from.change(WRITE_TABLES, (tables) => release(tables, takeover))
   if (work === undefined) return 0
   if (!(await into.change(WRITE_TABLES, (tables) => adopt(tables, work, takeover)))) return 0

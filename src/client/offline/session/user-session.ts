@@ -4,6 +4,7 @@ import { patchMistake } from '../../../core/mistakes/patch.ts'
 import { timestampOf } from '../../entry.ts'
 import type { Hello } from '../../connection.ts'
 import type { Undone } from '../../status.ts'
+import type { SaveAtUnload } from '../../unload.ts'
 import { type Draft, type PendingWrite, type Written, written } from '../../writes.ts'
 import { storageError } from '../error.ts'
 import { DeviceFiles } from '../files/device-files.ts'
@@ -11,6 +12,11 @@ import type { OfflineHost } from '../host.ts'
 import { isSuspect } from '../outbox/draft.ts'
 import { Outbox } from '../outbox/outbox.ts'
 import { claimsOf } from '../outbox/references.ts'
+import {
+  queueUnloadWrites,
+  removeStaleUnloadWrites,
+  storeAtUnload,
+} from '../outbox/unload-writes.ts'
 import { partsOf, type ShownChange } from '../parts.ts'
 import { SetAside } from '../recovery/set-aside.ts'
 import type { EntryTable } from '../replica/table.ts'
@@ -100,6 +106,7 @@ export class UserSession {
         if (this.outbox.unmoved.length > 0) await this.moveReserved()
         this.#followLists()
         await this.files.load().catch(failed)
+        if (stored.storage.putsAtOnce) await queueUnloadWrites(stored.storage).catch(failed)
       },
       changed: (change) => {
         this.replica.showWrites(change)
@@ -144,6 +151,7 @@ export class UserSession {
         files.load().catch(failed),
         stored.roles.load(status).catch(failed),
         setAside.load(),
+        stored.storage.putsAtOnce ? queueUnloadWrites(stored.storage).catch(failed) : undefined,
       ])
       await this.outbox.load()
       if (replica.isLoading) {
@@ -233,6 +241,14 @@ export class UserSession {
     } finally {
       this.#storing.delete(drafts)
     }
+  }
+
+  readonly saveAtUnload: SaveAtUnload = (entries) => {
+    const { platform, failed } = this.#host
+    const remove = !this.isClosed && storeAtUnload(platform, this.stored.storage, entries)
+    if (!remove) return undefined
+    this.outbox.tellTabs()
+    return () => void remove().catch(failed)
   }
 
   /** Dates the write after the versions that it replaces, and keeps the order of the calls. */
@@ -329,6 +345,8 @@ export class UserSession {
    * it.
    */
   async countUnsent(): Promise<number> {
+    const { storage } = this.stored
+    if (storage.putsAtOnce && (await queueUnloadWrites(storage))) await this.outbox.adopted()
     const { writes, refused } = await this.stored.writes.outgoing()
     await this.files.load()
     return writes.length + refused.length + this.files.unsent
@@ -374,6 +392,8 @@ export class UserSession {
     await this.#savingRoles
     await this.#listsInOrder(() => undefined)
     if (this.#isErased) await this.stored.files.abandon()
+    if (this.#isErased && this.stored.storage.putsAtOnce)
+      await removeStaleUnloadWrites(this.stored.storage).catch(this.#host.failed)
     this.stored.storage.onErased =
       this.stored.storage.onReused =
       this.stored.writes.isKnown =

@@ -17,6 +17,7 @@ const USER_ROWS = [
   'refused',
   'files',
   'claims',
+  'unloads',
   'overruled',
   'conflicts',
   'setAside',

@@ -41,6 +41,8 @@ export interface Engine {
   purge?(names: readonly TableName[], run: Step<void>): Promise<void>
   /** Rewrites the storage's files without deleted and replaced rows. Only a storage that appends to a log needs it. */
   compactLog?(): Promise<void>
+  /** Commits a row of the table `record` without waiting for anything. Only the storage of a web page needs it. */
+  putAtOnce?(row: Row): void
   close(): void
 }
 

@@ -1,5 +1,5 @@
 import { isFull } from '../error.ts'
-import { type Engine, type Step, type Table, type TableName, TABLES } from './engine.ts'
+import { type Engine, type Row, type Step, type Table, type TableName, TABLES } from './engine.ts'
 
 // Structural types for the parts of IndexedDB in use.
 
@@ -25,6 +25,7 @@ interface Transaction {
   readonly error: Error | null
   objectStore(name: string): ObjectStore
   abort(): void
+  commit(): void
   oncomplete: (() => void) | null
   onabort: (() => void) | null
 }
@@ -110,6 +111,12 @@ export class IndexedEngine implements Engine {
       done.catch(() => undefined)
       return this.#fail(error)
     }
+  }
+
+  putAtOnce(row: Row): void {
+    const transaction = this.#database.transaction(['record'], 'readwrite')
+    transaction.objectStore('record').put(row)
+    transaction.commit()
   }
 
   close(): void {

@@ -3,6 +3,7 @@ import type { FileReference } from '../../../core/file.ts'
 import type { Visible } from '../../../core/hash-tree.ts'
 import type { Value } from '../../../core/value.ts'
 import type { Refusal } from '../../error.ts'
+import type { UnloadEntry } from '../../unload.ts'
 import type { OverruledWrite, PendingWrite, RefusedWrite } from '../../writes.ts'
 import type { Table, TableName } from './engine.ts'
 
@@ -75,6 +76,16 @@ export interface OutboxRow extends QueuedWrite {
 export interface RefusedRow extends RefusedWrite {
   /** Release 0.1.0 numbered these rows. */
   readonly key: string | number
+}
+
+/** Writes of a page that may have ended before they reached the outbox. */
+export interface UnloadRow {
+  /** `unload ID`. */
+  readonly key: string
+  readonly unloaded: readonly UnloadEntry[]
+  /** The `firstClient` of the storage, as that page knew it. */
+  readonly storage: string | undefined
+  readonly atMs: number
 }
 
 export const REPORT_KEY = 'report'
@@ -350,6 +361,7 @@ export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
     receipts: new Rows<ReceiptRow>(record, 'members'),
     files: new Rows<FileRow>(record, 'file'),
     claims: new Rows<ClaimRow>(record, 'reference'),
+    unloads: new Rows<UnloadRow>(record, 'unloaded'),
     /** File chunks have separate storages, and are never listed. */
     chunks: new Rows<ChunkRow>(record) as Omit<Rows<ChunkRow>, 'all'>,
     /** All of the above. */

@@ -4,7 +4,7 @@ import type { PendingWrite } from '../../writes.ts'
 import { ReusedError } from '../error.ts'
 import { byTimestamp } from '../parts.ts'
 import { Timer } from '../timer.ts'
-import type { ChunkCipher, Engine, Step, TableName } from './engine.ts'
+import type { ChunkCipher, Engine, Row, Step, TableName } from './engine.ts'
 import {
   CLIENT_KEY,
   type ClientRecord,
@@ -60,6 +60,7 @@ export class Storage {
   /** See {@link originOf}. */
   #origin: string | undefined
   #opening: Promise<Engine> | undefined
+  #opened: Engine | undefined
   #isClosed = false
 
   constructor(
@@ -146,6 +147,23 @@ export class Storage {
   /** Changes the rows of the table `record` that belong to all users of the device, and so outlive an erase. */
   changeShared<T>(run: Transaction<T>): Promise<T> {
     return this.withEviction(() => this.#run((engine) => engine.change(['record'], typed(run))))
+  }
+
+  /** True if the storage is open, and is of a kind that has {@link Engine.putAtOnce}. */
+  get putsAtOnce(): boolean {
+    return this.#opened?.putAtOnce !== undefined
+  }
+
+  /** Returns false if the row is certainly not stored. It can't check for an erase, so the row's reader must. */
+  putAtOnce(row: Row): boolean {
+    if (!this.putsAtOnce || this.mayBeErased) return false
+    try {
+      this.#opened!.putAtOnce!(row)
+      return true
+    } catch {
+      // The database is closed. The next transaction reopens it, or reports why it can't.
+      return false
+    }
   }
 
   /** Deletes rows, as {@link Engine.purge} does. */
@@ -276,6 +294,7 @@ export class Storage {
       for (const write of writes) outbox.put(outboxRowOf(write))
     })
     await engine.change(['record', 'outbox', 'refused'], create)
+    this.#opened = engine
     this.#hasLog = engine.compactLog !== undefined
     this.readsOnDemand = engine.readsOnDemand === true
     return engine

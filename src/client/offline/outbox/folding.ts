@@ -1,0 +1,101 @@
+import { matches } from '../../../core/path.ts'
+import { isRecord } from '../../../core/value.ts'
+import { parseBase } from '../../../core/write-base.ts'
+import { isYjsChunk } from '../../../core/yjs-chunk.ts'
+import type { Refusal } from '../../error.ts'
+import type { PendingWrite, RefusedWrite } from '../../writes.ts'
+import { refusalOf } from '../error.ts'
+import { mergePatched } from '../merge-patch.ts'
+import type { WriteResult } from '../node-requests.ts'
+import { byTimestamp, partsOf } from '../parts.ts'
+import type { Outgoing } from './outbox-store.ts'
+import type { Settlement } from './settlement.ts'
+
+// A patch can't correct a creation that the node has refused, since it finds no entry. So both are sent as one write.
+
+export interface Fold {
+  /** The creation with the patches applied. It keeps its timestamp, so a node takes only it or the original. */
+  readonly creation: PendingWrite
+  readonly originals: readonly PendingWrite[]
+}
+
+/** A refused write, or without `error` an unanswered one. */
+type Unsent = Partial<RefusedWrite> & { readonly write: PendingWrite }
+
+/** True if a refused write may be a part of a fold. */
+export function isFoldable({ write, error, held }: Unsent): boolean {
+  const { kind, data, checked, base } = write
+  if (!error || held || checked || !isRecord(data) || isYjsChunk(data)) return false
+  // Under a row-level permission, the patch of a missing entry is forbidden.
+  if (kind === 'patch') return isInvalid(error) || /^SKERRY_(NOT_FOUND|FORBIDDEN)$/.test(error.code)
+  const replaced = base?.[0] ? parseBase(base[0])?.checksums : undefined
+  return kind === 'set' && isInvalid(error) && replaced === undefined
+}
+
+/**
+ * Lists the folds that include a refusal of this settlement.
+ * @param stored the outbox before the settlement
+ * @param principal the author of the writes that name none
+ */
+export function foldsOf(settlement: Settlement, stored: Outgoing, principal?: string): Fold[] {
+  const settled = new Set(settlement.settled.map(({ stamp }) => stamp))
+  const others: Unsent[] = [...stored.refused, ...stored.writes.map((write) => ({ write }))]
+  const unsent = others
+    .filter(({ write }) => !settled.has(write.stamp))
+    .concat(settlement.refused)
+    .sort((a, b) => byTimestamp(a.write, b.write))
+  const paths = new Set(settlement.refused.filter(isFoldable).map(({ write }) => write.path))
+  const patched = new Set(unsent.map(({ write }) => write.kind === 'patch' && write.path))
+  return [...paths].flatMap((path) => {
+    if (!patched.has(path)) return []
+    const own = unsent.filter(({ write }) =>
+      partsOf(write).some((part) => matches(part.path, path)),
+    )
+    const originals = foldableRun(own, principal)
+    if (originals.length < 2 || !originals.some(({ stamp }) => settled.has(stamp))) return []
+    const data = originals.map((each) => each.data).reduce((a, b) => mergePatched(a, b, false))
+    return { creation: { ...originals[0]!, data }, originals }
+  })
+}
+
+/** Returns the last creation among one path's writes, and the patches right after it. None may overtake another write. */
+function foldableRun(writes: readonly Unsent[], principal?: string): PendingWrite[] {
+  const start = writes.map(({ write }) => write.kind).lastIndexOf('set')
+  const authorOf = ({ write }: Unsent) => write.author ?? principal
+  const run: PendingWrite[] = []
+  for (const each of start < 0 ? [] : writes.slice(start)) {
+    if (!isFoldable(each) || authorOf(each) !== authorOf(writes[start]!)) break
+    run.push(each.write)
+  }
+  return run
+}
+
+/** Adds the node's answer to a fold. After `known` the originals stay, since the node may lack some of the patches. */
+export function withFold(
+  settlement: Settlement,
+  { creation, originals }: Fold,
+  { outcome, error, partly }: WriteResult = {},
+): Settlement {
+  const { settled, written, refused, folded = [] } = settlement
+  const isOriginal = ({ stamp }: PendingWrite) => originals.some((each) => each.stamp === stamp)
+  if (error && isInvalid(error)) {
+    // Say what is still wrong, instead of that the entry is missing.
+    const explained = refused.map((each) =>
+      isOriginal(each.write) ? { ...each, error: refusalOf(error) } : each,
+    )
+    return { ...settlement, refused: explained }
+  }
+  if (outcome !== 'written' || partly) return settlement
+  const others = settled.filter((write) => !isOriginal(write))
+  return {
+    ...settlement,
+    settled: [...others, creation, ...originals.slice(1)].sort(byTimestamp),
+    written: new Set([...written, creation].sort(byTimestamp)),
+    refused: refused.filter(({ write }) => !isOriginal(write)),
+    folded: [...folded, ...originals],
+  }
+}
+
+function isInvalid({ code }: Pick<Refusal, 'code'>): boolean {
+  return code === 'SKERRY_SCHEMA_VIOLATED' || code === 'SKERRY_FILTER_REFUSED'
+}

@@ -1,0 +1,115 @@
+import { expect, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { foldsOf } from '../../../src/client/offline/outbox/folding.ts'
+import type { PendingWrite, RefusedWrite } from '../../../src/client/writes.ts'
+import { runningNode } from '../../server/running.ts'
+import { dataOf, tablet } from './tablet.ts'
+
+const GLOB = 'expenses/*'
+const schema = { type: 'object', properties: { cents: { type: 'integer', maximum: 100 } } }
+const office = () => runningNode({ filters: { [GLOB]: { schema } } })
+
+async function correctedOffline() {
+  const device = tablet({ keep: [GLOB] })
+  const client = await device.start()
+  await client.set('expenses/fuel', { cents: 8000, note: 'x' })
+  await client.patch('expenses/fuel', { cents: 80, note: null })
+  await client.set('expenses/tea', { cents: 3 })
+  return device
+}
+
+test('an offline correction arrives with its creation, and stays after a reload', async () => {
+  const [node, device] = [await office(), await correctedOffline()]
+  const right = { fuel: { cents: 80 }, tea: { cents: 3 } }
+  expect((await device.visit(node)).sync.state).toMatchObject({ refused: [], overruled: [] })
+  expect(dataOf(await node.state.list(GLOB))).toEqual(right)
+  expect(dataOf(await (await device.start()).list(GLOB))).toEqual(right)
+})
+
+test('patches after the refusal count too, and a sum names the refused entry until then', async () => {
+  const node = await office()
+  const client = await tablet({ keep: [GLOB] }).visit(node)
+  const invalid = { code: 'SKERRY_SCHEMA_VIOLATED', kept: true }
+  const total = () => client.count(GLOB, { sum: 'cents' })
+  await expect(client.set('expenses/1', { cents: 8000 })).rejects.toMatchObject(invalid)
+  await expect(client.patch('expenses/1', { cents: 800, a: 1 })).rejects.toMatchObject(invalid)
+  expect(client.sync.state.refused.map(({ write }) => write.data)).toEqual([
+    { cents: 8000 },
+    { cents: 800, a: 1 },
+  ])
+  expect(await total()).toEqual({ count: 1, sum: 800, refused: 1, source: 'device' })
+  expect(await client.patch('expenses/1', { cents: 80 })).toMatchObject({ outcome: 'written' })
+  expect(client.sync.state).toMatchObject({ pending: 0, refused: [] })
+  expect((await node.state.get('expenses/1'))?.data).toEqual({ cents: 80, a: 1 })
+  expect(await total()).toStrictEqual({ count: 1, sum: 80, source: 'device' })
+})
+
+test('a fold replaces no entry', async () => {
+  const write = (_: string, data: unknown) => {
+    if (Object.keys(data as object).length > 1) throw new Error('only one field')
+    return data
+  }
+  const node = await runningNode({ filters: { [GLOB]: { write } } })
+  await node.state.set('expenses/1', { other: 1 })
+  const client = await tablet().visit(node)
+  await expect(client.set('expenses/1', { a: 1, b: 1 })).rejects.toThrow()
+  await expect(client.patch('expenses/1', { a: 2, b: null })).rejects.toThrow()
+  expect((await node.state.get('expenses/1'))?.data).toEqual({ other: 1 })
+  expect(client.sync.state.refused).toHaveLength(2)
+})
+
+test('a fold whose answer is lost ends with the right value, and nothing refused', async () => {
+  const [node, device] = [await office(), await correctedOffline()]
+  let folds = 0
+  class Losing extends WebSocket {
+    override send(text: string): void {
+      super.send(text)
+      if (!text.includes('ifAbsent') || ++folds > 1) return
+      this.removeAllListeners('message')
+      node.state.watch('expenses/fuel', (entry) => void (entry && this.terminate()))
+    }
+  }
+  const { sync } = await device.visit(node, { WebSocket: Losing })
+  await sync.retry()
+  await sync.caughtUp()
+  expect([folds, sync.state.refused]).toEqual([1, []])
+  expect((await node.state.get('expenses/fuel'))?.data).toEqual({ cents: 80 })
+})
+
+test('only a creation and the answered, single patches of its author are folded', () => {
+  const refusal = (
+    stamp: bigint,
+    code: string,
+    more: Partial<PendingWrite> = {},
+  ): RefusedWrite => ({
+    write: {
+      kind: stamp === 1n ? 'set' : 'patch',
+      path: 'a/1',
+      data: { n: `${stamp}` },
+      stamp,
+      ...more,
+    },
+    error: { code: `SKERRY_${code}`, status: 400, message: '' },
+  })
+  const creation = (more?: Partial<PendingWrite>) => refusal(1n, 'FILTER_REFUSED', more)
+  const between = (more?: Partial<PendingWrite>) => refusal(5n, 'NOT_FOUND', more)
+  const last = refusal(9n, 'FORBIDDEN')
+  const settlement = { settled: [last.write], written: new Set([]), refused: [last], overruled: [] }
+  const folded = (refused: RefusedWrite[], writes: PendingWrite[] = []) =>
+    foldsOf(settlement, { client: '', writes, refused }, 'ada').map((fold) => fold.creation.data)
+  expect(folded([creation({ author: 'ada' }), between()])).toEqual([{ n: '9' }])
+  expect(folded([creation()], [between().write])).toEqual([])
+  expect(folded([], [creation().write])).toEqual([])
+  for (const refused of [
+    [{ ...creation(), held: true as const }],
+    [creation({ author: 'bob' })],
+    [creation({ base: ['["1",{"n":7}]'] })],
+    [creation({ data: { v: 1, n: 1, sum: 0, update: '' } })],
+    [creation({ kind: 'batch', data: [creation().write] })],
+    [refusal(1n, 'FORBIDDEN')],
+    [creation(), between({ kind: 'add' })],
+    [creation(), between({ kind: 'delete', path: 'a/*' })],
+    [creation(), between({ kind: 'batch', data: [between().write] })],
+  ])
+    expect(folded(refused)).toEqual([])
+})
