@@ -95,7 +95,7 @@ async function partsOf({ code, dir, node }: Scene) {
   return {
     ...{ ...own, React, applySetting: client.applySetting },
     ...{ url: node.url, client: own.connect(node.url, options) },
-    server: code.includes('server.use(') ? await own.createServer({}) : node,
+    server: /server\.(use|app)\b/.test(code) ? await own.createServer({}) : node,
     cluster: code.includes('.worker(') && (await withWork(own.createCluster(), node)),
   }
 }
