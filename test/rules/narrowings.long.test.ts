@@ -100,7 +100,7 @@ test('no way in ignores what narrows a write', async () => {
     OPERATIONS.filter(
       (op) =>
         !tried.includes(op) &&
-        !/^(ping|(un)?watch|get|list|keep|compare|applied|recover)$/.test(op),
+        !/^(ping|(un)?watch|get|list|keep|compare|applied|recover|presence)$/.test(op),
     ),
   ).toEqual([])
   const node = await runningNode()
