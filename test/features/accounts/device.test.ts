@@ -5,6 +5,8 @@ import type { createAuthClient as forReact } from 'better-auth/react'
 import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { followAccount } from '../../../src/account.ts'
 import type { Strict, TypedClient } from '../../../src/client.ts'
+import { clientError } from '../../../src/client/error.ts'
+import { system } from '../../../src/client/system.ts'
 import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
@@ -12,6 +14,7 @@ import { connected, untilOnline } from '../../client/connected.ts'
 import { type App, backUp, OPERATOR, PASSWORD, signUp, startApp } from './scene.ts'
 
 const DIARY = 'a day of sunshine'
+const RETRY_MS = 10_000
 
 /** Signs Ada up on a device, and has it write her diary. */
 async function deviceAt(app: App) {
@@ -22,15 +25,17 @@ async function deviceAt(app: App) {
     getItem: (key: string) => saved.get(key) ?? null,
     setItem: (key: string, value: string) => void saved.set(key, value),
   }
-  const auth = createAuthClient({
-    baseURL: `http://${line.host}/_skerry/auth`,
-    fetchOptions: { customFetchImpl: ada.fetch },
-  })
+  const newAuth = () =>
+    createAuthClient({
+      baseURL: `http://${line.host}/_skerry/auth`,
+      fetchOptions: { customFetchImpl: ada.fetch },
+    })
+  const auth = newAuth()
   const keep = [{ glob: 'users/*/*', readable: true }]
-  const open = () => {
+  const open = (tabsAuth = auth, folder = directory) => {
     const connect = (token: () => string) =>
-      connected(line.host, { offline: 'trips', token, directory, keep })
-    const account = followAccount(auth, connect, { storage })
+      connected(line.host, { offline: 'trips', token, directory: folder, keep })
+    const account = followAccount(tabsAuth, connect, { storage })
     onTestFinished(() => account.close())
     return account
   }
@@ -38,6 +43,8 @@ async function deviceAt(app: App) {
     ...{ ada, line, saved, path: `users/${ada.id}/diary`, account: open() },
     client: () => device.account.state.client!,
     until: (status: string) => expect.poll(() => device.account.state.status).toBe(status),
+    /** Opens a tab that shares the cookies and the saved session, but hears of no change by itself. */
+    frozenTab: () => open(newAuth(), scratchDir()),
     async reload() {
       await device.account.close()
       device.account = open()
@@ -77,7 +84,9 @@ test('after a restore, a sign-out asks before it erases the last copies', async 
   expect((await device.client().get(device.path))?.data).toBe(DIARY)
 
   await signUp(app, 'ada')
+  const client = device.client()
   await device.signIn()
+  expect(device.client()).toBe(client)
   expect(await device.account.signOut(ask)).toBe(false)
   expect(ask).toHaveBeenLastCalledWith('unsent')
 
@@ -120,7 +129,7 @@ test('an offline sign-out asks, outlasts the cookie, and ends the session later'
   await untilOnline(device.client())
 })
 
-test('a device erases even unsent writes once the account is deleted', async () => {
+test('a device erases even unsent writes once the account is deleted, and tries again after a failure', async () => {
   const device = await deviceAt(await started())
   device.line.cut()
   await untilOnline(device.client(), false)
@@ -128,8 +137,41 @@ test('a device erases even unsent writes once the account is deleted', async () 
   await device.ada.must('delete-user', { password: PASSWORD })
   device.line.mend()
   await device.reload()
+  vi.spyOn(device.client(), 'erase').mockRejectedValue(new Error('the disk is busy'))
+  const warn = vi.spyOn(console, 'warn').mockReturnValue()
+  const after = system.after.bind(system)
+  const timers = vi
+    .spyOn(system, 'after')
+    .mockImplementation((delayMs, work) =>
+      delayMs === RETRY_MS ? () => undefined : after(delayMs, work),
+    )
+  onTestFinished(() => void vi.restoreAllMocks())
+  await expect.poll(() => warn.mock.calls.join()).toContain('the disk is busy')
+  await expect
+    .poll(() => device.client().sync.state.lastError?.refusal.reason)
+    .toBe('account-deleted')
+  expect(device.hasDiary()).toBe(true)
+  timers.mock.calls.findLast(([delayMs]) => delayMs === RETRY_MS)![1]()
   await device.until('signed-out')
   expect(device.hasDiary()).toBe(false)
+})
+
+test('a tab that wakes after a sign-out and a sign-in does not end the new session', async () => {
+  const device = await deviceAt(await started())
+  const tab = device.frozenTab()
+  const stale = tab.state.client!
+  await tab.refresh()
+  await stale.close()
+  expect(await device.account.signOut(refusal())).toBe(true)
+  await device.signIn()
+  await tab.refresh()
+  // A client finds only with its next transaction that its storage was erased.
+  stale.sync.change({ lastError: clientError('CLIENT_ERASED') })
+  for (const account of [tab, device.account]) {
+    await account.refresh()
+    expect(account.state.status).toBe('signed-in')
+  }
+  await untilOnline(tab.state.client!)
 })
 
 test('the next user gets another client, and the writes of an ended session wait for their user', async () => {

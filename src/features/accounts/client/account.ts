@@ -61,13 +61,18 @@ interface Session {
   readonly user: AccountUser
 }
 
+interface SignedIn extends Session {
+  /** The user's first session since a sign-out. A frozen tab tells by it that its client was erased meanwhile. */
+  readonly firstSession: string
+}
+
 /** A sign-out leaves the id of its session, so that a cookie which outlives it signs nobody in. */
-type Saved = Session | { readonly session: string; readonly user?: undefined }
+type Saved = SignedIn | { readonly session: string; readonly user?: undefined }
 
 interface Opened<C> {
   readonly client: C
   readonly unsubscribe: () => void
-  saved: Session
+  saved: SignedIn
 }
 
 /**
@@ -166,7 +171,11 @@ export class Account<C extends UserClient = Client> {
       if (isOutdated) this.#onSignal()
       else if (answer === 'unreached') this.#cancelRetry = system.after(RETRY_MS, this.#onSignal)
       else if (answer === 'refused') this.#expired = before?.session
-      else this.#save(answer)
+      else {
+        const firstSession =
+          now?.user && now.user.id === answer.user.id ? now.firstSession : answer.session
+        this.#save({ ...answer, firstSession })
+      }
       await this.#follow()
     })
   }
@@ -245,7 +254,7 @@ export class Account<C extends UserClient = Client> {
   /** Brings the client into line with the storage. */
   async #follow(): Promise<void> {
     const [opened, saved] = [this.#opened, this.#read()]
-    if (opened && saved?.user && opened.saved.user.id === saved.user.id) {
+    if (opened && saved?.user && opened.saved.firstSession === saved.firstSession) {
       const isNewToken = saved.token !== opened.saved.token
       opened.saved = saved
       // That fails only if the client closes first.
@@ -268,7 +277,7 @@ export class Account<C extends UserClient = Client> {
     notify(this.#listeners, (this.#state = state))
   }
 
-  #open(saved: Session): Opened<C> {
+  #open(saved: SignedIn): Opened<C> {
     // The token is never another user's, whatever other tabs have saved.
     const own = { saved }
     const client = this.#connect(() => own.saved.token)
