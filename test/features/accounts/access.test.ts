@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
+import { APIError } from 'better-auth/api'
 import { bearer } from 'better-auth/plugins/bearer'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { freePort } from '../../support/free-port.ts'
@@ -98,6 +99,52 @@ test('an invite link admits users until a removal, a revocation or its expiry', 
     expect(await accept(ended)).toBe(400)
   }
   expect(await bob.write(plan)).toBe(403)
+})
+
+test('no earlier invitation or link brings a removed member back, even if a hook of the removal fails', async () => {
+  const afterRemoveMember = () => Promise.reject(new APIError('BAD_GATEWAY'))
+  const app = await startApp({
+    inviteLinks: true,
+    teams: { organizationHooks: { afterRemoveMember } },
+  })
+  const { ada, bob, organizationId, plan } = await tripAt(app)
+  const [cy, dan] = [await signUp(app, 'cy'), await signUp(app, 'dan')]
+  const [toBob, toDan] = [
+    await ada.invite(bob, organizationId),
+    await ada.invite(dan, organizationId),
+  ]
+  const link = await ada.must('invite-link/create', { organizationId })
+  const { id } = await app.auth.api.addMember({
+    body: { organizationId, userId: bob.id, role: 'admin' },
+  })
+  const fromBob = await bob.invite(cy, organizationId)
+  const accept = (user: Visitor, invitation: object) =>
+    user.statusOf('organization/accept-invitation', invitation)
+  expect(await accept(bob, toBob)).toBe(400)
+  await ada.call('organization/remove-member', { organizationId, memberIdOrEmail: id })
+  expect([await accept(bob, toBob), await accept(cy, fromBob), await accept(dan, toDan)]).toEqual([
+    400, 400, 200,
+  ])
+  expect([await bob.statusOf('invite-link/accept', link), await bob.write(plan)]).toEqual([
+    400, 403,
+  ])
+})
+
+test('a failure of the store does not pass for an ended session', async () => {
+  const app = await startApp()
+  const [ada, { store }] = [await signUp(app, 'ada'), app.node]
+  const fail = () => Promise.reject(new Error('the store has failed'))
+  // The session is due to be extended, which is a write.
+  skipDays(2)
+  store.changeNotes = fail
+  expect(await ada.statusOf('skerry-token')).toBe(200)
+  store.catchUp = fail
+  expect([await ada.statusOf('skerry-token'), await ada.statusOf('skerry-sign-out', {})]).toEqual([
+    500, 500,
+  ])
+  delete store.catchUp
+  vi.setSystemTime(Date.now() + 90 * 86_400_000)
+  expect(await ada.statusOf('skerry-token')).toBe(401)
 })
 
 test('the rate limit counts by the socket, or by the address that a named proxy adds', async () => {

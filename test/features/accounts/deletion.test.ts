@@ -104,3 +104,30 @@ test('the oldest member succeeds the last owner, and a team is deleted with its 
   await cy.must('delete-user', {})
   await expect.poll(() => app.node.state.keys()).toEqual([])
 })
+
+test('with disableOrganizationDeletion, a team outlasts its members, and keeps none of their addresses', async () => {
+  const app = await startApp({ teams: { disableOrganizationDeletion: true } })
+  const [ada, bob] = [await signUp(app, 'ada'), await signUp(app, 'bob')]
+  const trip = await ada.newTrip('north')
+  await ada.add(bob, trip)
+  await ada.write(`trips/${trip}/plan`)
+  await bob.must('delete-user', {})
+  const records = await app.node.store.notes('accounts/')
+  expect(Buffer.concat(records.map(({ value }) => value)).includes(bob.email)).toBe(false)
+  await ada.must('delete-user', {})
+  await expect.poll(() => app.node.status()).toMatchObject({ accounts: { pendingDeletions: 0 } })
+  expect(await app.node.state.keys()).toEqual([`trips/${trip}/plan`])
+})
+
+test('no team gets the id of a deleted one, even if the app chooses ids', async () => {
+  const beforeCreateOrganization = async () => ({ data: { id: 'north' } })
+  const app = await startApp({
+    onDeleted: {},
+    teams: { organizationHooks: { beforeCreateOrganization } },
+  })
+  const [ada, bob] = [await signUp(app, 'ada'), await signUp(app, 'bob')]
+  expect(await ada.newTrip('north')).toBe('north')
+  await ada.must('delete-user', {})
+  const status = await bob.statusOf('organization/create', { name: 'North', slug: 'north' })
+  expect([status, await bob.write('trips/north/plan')]).toEqual([400, 403])
+})

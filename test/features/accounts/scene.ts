@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { organization } from 'better-auth/plugins/organization'
+import { organization, type OrganizationOptions } from 'better-auth/plugins/organization'
 import { expect, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import { type AccountOptions, addAccounts } from '../../../src/better-auth.ts'
@@ -42,7 +42,10 @@ const password = {
 export type App = Awaited<ReturnType<typeof startApp>>
 
 /** Starts an app for group trips. `links` has the last link that was mailed to each address. */
-export async function startApp(accounts: Partial<AccountOptions> = {}, server: ServerOptions = {}) {
+export async function startApp(
+  { teams, ...accounts }: Partial<AccountOptions> & { teams?: OrganizationOptions } = {},
+  server: ServerOptions = {},
+) {
   const port = server.port ?? (await freePort())
   const url = accounts.baseURL ?? `http://127.0.0.1:${port}`
   const memory = !server.data && !server.store
@@ -68,7 +71,7 @@ export async function startApp(accounts: Partial<AccountOptions> = {}, server: S
       sendResetPassword: send,
       ...accounts.emailAndPassword,
     },
-    plugins: [organization(), ...(accounts.plugins ?? [])],
+    plugins: [organization(teams), ...(accounts.plugins ?? [])],
   })
   await node.listen()
   return { node, auth, url, port, links }

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { signUp, startApp, Visitor } from './scene.ts'
 
 test('concurrent sign-ups of one address make one user with one password', async () => {
@@ -35,4 +35,15 @@ test('concurrent transactions lose no update, and break no unique field or refer
   })
   expect(joins).toMatchObject([{ status: 'fulfilled' }, { status: 'rejected' }])
   expect(await adapter.findMany({ model: 'member' })).toMatchObject([{ userId: ada.id }])
+})
+
+test('a slug that is taken during the call is refused like one that was taken before', async () => {
+  const beforeCreateOrganization = vi.fn().mockImplementationOnce(() => ada.newTrip('north'))
+  const app = await startApp({ teams: { organizationHooks: { beforeCreateOrganization } } })
+  const ada: Visitor = await signUp(app, 'ada')
+  const create = async () => {
+    const response = await ada.call('organization/create', { name: 'North', slug: 'north' })
+    return [response.status, await response.text()]
+  }
+  expect(await create()).toEqual(await create())
 })

@@ -18,7 +18,7 @@ const SESSION_SECONDS = 90 * 86_400
 const MAX_TEAMS_OF_CREATOR = 100
 
 /** The tables whose rows the node reads by the names of their fields. */
-const READ_MODELS = ['user', 'session', 'account', 'verification', 'member']
+const READ_MODELS = ['user', 'session', 'account', 'verification', 'member', 'invitation']
 
 interface Parts {
   readonly database: Database
@@ -34,7 +34,7 @@ export async function createAuth(
 ): Promise<Auth> {
   const { secret, emailAndPassword: passwords, emailVerification } = options
   const { origin, pathname } = new URL(options.baseURL + BASE_PATH)
-  // The plugin reads its options at each request.
+  // The plugin reads its options at each request. That is not documented, so addresses.test.ts checks it.
   const teams: OrganizationOptions = pluginIn(options, 'organization')?.options ?? {}
   teams.requireEmailVerificationOnInvitation = true
   teams.organizationLimit ??= MAX_TEAMS_OF_CREATOR
@@ -42,7 +42,7 @@ export async function createAuth(
     ...options,
     baseURL: origin,
     basePath: pathname,
-    database: adapterOn(database, deleteTrigger(teams.creatorRole)),
+    database: adapterOn(database, deleteTrigger(teams)),
     telemetry: { enabled: false },
     // Better Auth lets NODE_ENV decide on the rate limit and on the check of origins.
     rateLimit: { ...options.rateLimit, enabled: options.rateLimit?.enabled ?? true },

@@ -7,6 +7,7 @@ import type { Authentication } from '../../../server/tokens/authentication.ts'
 import { createAuth } from './auth.ts'
 import { Cleaner } from './cleaner.ts'
 import { Database } from './database/database.ts'
+import { refuseDeletedIds } from './deletion.ts'
 import { Limits } from './limits.ts'
 import type { AccountOptions } from './options.ts'
 import { authRoute } from './route.ts'
@@ -32,7 +33,10 @@ export async function openAccounts(
   const tokens = new AccountTokens({ store, tables, authentication }, options)
   tokens.check(authentication.file!.file)
   const limits = new Limits(tables, options.maxUsers)
-  database.onCommit = (changes) => limits.admit(changes)
+  database.onCommit = (changes) => {
+    refuseDeletedIds(tables, changes)
+    limits.admit(changes)
+  }
   await retryAfterDamage(
     () => tables.open(),
     context.options.logger,

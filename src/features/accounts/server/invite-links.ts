@@ -1,11 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import type { Auth, BetterAuthPlugin, GenericEndpointContext } from 'better-auth'
-import {
-  APIError,
-  createAuthEndpoint,
-  createAuthMiddleware,
-  sensitiveSessionMiddleware,
-} from 'better-auth/api'
+import { APIError, createAuthEndpoint, sensitiveSessionMiddleware } from 'better-auth/api'
 import type {
   DefaultOrganizationPlugin,
   OrganizationOptions,
@@ -29,8 +24,6 @@ export function inviteLinksPlugin(
   const isLive = (link: Row) => Date.parse(String(link['expiresAt'])) > Date.now()
   const codeOf = ({ id, nonce }: Row) =>
     id + sign(secret, `invite ${id} ${String(nonce)}`, 'hex').slice(0, SIGNATURE_LENGTH)
-  const revoke = (id: string) =>
-    database.transact((draft) => draft.put('inviteLink', id, undefined))
 
   /** Resolves to the team that the call names, if its user may invite to it. */
   async function managedTeam(call: GenericEndpointContext): Promise<string> {
@@ -46,19 +39,8 @@ export function inviteLinksPlugin(
     })
   }
 
-  // A removed member may still have the link.
-  const afterRemoval = createAuthMiddleware(async ({ context }) => {
-    const { member } = context.returned as { member?: { organizationId: string } }
-    if (member) await revoke(member.organizationId)
-  })
-
   return {
     id: 'skerry-invite-links',
-    hooks: {
-      after: [
-        { matcher: ({ path }) => path === '/organization/remove-member', handler: afterRemoval },
-      ],
-    },
     endpoints: {
       createInviteLink: createAuthEndpoint('/invite-link/create', route, async (call) => {
         const id = await managedTeam(call)
@@ -71,7 +53,8 @@ export function inviteLinksPlugin(
         })
       }),
       revokeInviteLink: createAuthEndpoint('/invite-link/revoke', route, async (call) => {
-        await revoke(await managedTeam(call))
+        const id = await managedTeam(call)
+        await database.transact((draft) => draft.put('inviteLink', id, undefined))
         return {}
       }),
       acceptInviteLink: createAuthEndpoint('/invite-link/accept', route, async (call) => {

@@ -1,5 +1,6 @@
 // Anybody can register any address. So a verification keeps only the credential that was chosen in the same browser,
-// which proves that by a cookie.
+// which proves that by a cookie. Better Auth documents neither the claims of its links nor the identifiers of its reset
+// tokens; addresses.test.ts checks both.
 import { randomUUID } from 'node:crypto'
 import type {
   AuthContext,

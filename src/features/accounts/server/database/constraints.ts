@@ -1,4 +1,5 @@
 import type { AdapterFactoryCustomizeAdapterCreator } from 'better-auth/adapters'
+import { APIError } from 'better-auth/api'
 import type { Draft } from './draft.ts'
 import type { Row } from './tables.ts'
 
@@ -15,6 +16,15 @@ interface ForeignKey {
   readonly parent: string
   readonly parentField: string
   readonly onDelete: string
+}
+
+/** Better Auth gives these answers if it finds the duplicate itself, but a 500 if only its database does. */
+const DUPLICATE_ANSWERS: Partial<Record<string, { code: string; message: string }>> = {
+  organization: { code: 'ORGANIZATION_ALREADY_EXISTS', message: 'Organization already exists' },
+  member: {
+    code: 'USER_IS_ALREADY_A_MEMBER_OF_THIS_ORGANIZATION',
+    message: 'User is already a member of this organization',
+  },
 }
 
 /** Enforces the unique fields and foreign keys of Better Auth's schema, which it leaves to a database. */
@@ -90,7 +100,10 @@ export class Constraints {
 
 /** Better Auth knows a duplicate by the code and the words of SQL databases. */
 function duplicate(model: string, fields: readonly string[]): Error {
-  const error = new Error(`a unique constraint of ${model} failed: ${fields.join(', ')}`)
+  const answer = DUPLICATE_ANSWERS[model]
+  const error = answer
+    ? APIError.from('BAD_REQUEST', answer)
+    : new Error(`a unique constraint of ${model} failed: ${fields.join(', ')}`)
   return Object.assign(error, { code: '23505' })
 }
 
