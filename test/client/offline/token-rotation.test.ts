@@ -4,6 +4,7 @@ import {
   selectByPrincipal,
   storagesOfNobody,
 } from '../../../src/client/offline/session/storage-map.ts'
+import { Storages } from '../../../src/client/offline/session/storages.ts'
 import { UserStorage } from '../../../src/client/offline/session/user-storage.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
@@ -260,4 +261,24 @@ test('an unmoved file stays on the device while its write is still to come', asy
     quota.rows.some((row) => row.includes($file) && row.includes('"isUnsent":true'))
   await expect.poll(() => isUnsent(sent)).toBe(false)
   expect(isUnsent(waiting)).toBe(true)
+})
+
+test('without Web Locks, an erase leaves a storage assigned that a new token has just taken', async () => {
+  vi.stubGlobal('navigator', undefined)
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const { node, quota, device, arrived } = await rotated('sales/1')
+  const storage = sharedByTabs(quota)
+  const leaving = await device.visit(node, { ...as('ada', 2), storage })
+  const tab = tablet({ ...as('ada', 3), storage })
+  const unassign = vi.spyOn(Storages.prototype, 'unassign')
+  onTestFinished(() => unassign.mockRestore())
+  unassign.mockImplementationOnce(async function (this: Storages, ...given) {
+    const client = await tab.start()
+    await client.set('sales/2', 1)
+    await client.close()
+    return this.unassign(...given)
+  })
+  await leaving.erase()
+  await tab.visit(node)
+  expect(arrived).toEqual(['sales/1', 'sales/2'])
 })

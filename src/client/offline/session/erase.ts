@@ -40,7 +40,8 @@ export class Eraser {
         names.length > 0 ? [map, names.at(-1)!] : [storages.map, storages.map['last']!]
       const isOwn = (author: string) => this.mayErase(known, own, author)
       const completed: boolean[] = []
-      for (const name of names) completed.push(await this.#eraseStorage(name, { unsent, isOwn }))
+      for (const name of names)
+        completed.push(await this.#eraseStorage(map, name, { unsent, isOwn }))
       // An app may remove the token first, so without one, any user may be meant.
       for (const name of new Set(storagesOfNobody(known).includes(own) ? Object.values(map) : []))
         if (!names.includes(name)) completed.push(await this.#eraseAsNobody(map, name, unsent))
@@ -53,7 +54,7 @@ export class Eraser {
   async #eraseAsNobody(map: StorageMap, name: string, unsent: boolean): Promise<boolean> {
     try {
       const isOfNobody = storagesOfNobody(map).includes(name)
-      return await this.#eraseStorage(name, { unsent: unsent && isOfNobody })
+      return await this.#eraseStorage(map, name, { unsent: unsent && isOfNobody })
     } catch (error) {
       if (storageError(error).code !== 'SKERRY_WRITES_UNSENT') throw error
       return false
@@ -61,7 +62,7 @@ export class Eraser {
   }
 
   /** Resolves to false if the work of other users stays. */
-  async #eraseStorage(name: string, options: EraseOptions): Promise<boolean> {
+  async #eraseStorage(map: StorageMap, name: string, options: EraseOptions): Promise<boolean> {
     const stored = this.#storages.named(name)
     const copies = options.unsent ? 0 : await stored.copies.count()
     // An app that only reads has no reason to expect a refusal, which would leave its user signed in.
@@ -70,7 +71,7 @@ export class Eraser {
     if (copies > 0) this.#host.warn(COPIES_ERASED)
     tellTabs(this.#host.platform, name, 'erased')
     // The next takeover finds spared work only by the map.
-    if (isComplete) await this.#storages.unassign(name)
+    if (isComplete) await this.#storages.unassign(name, map)
     return isComplete
   }
 

@@ -180,12 +180,17 @@ export class Storages {
     return stored['last'] ? { ...map, last: stored['last'] } : map
   }
 
-  /** Removes a storage's user from the map. On a full device with other users, the user's names are kept. */
-  async unassign(name: string): Promise<void> {
+  /**
+   * Removes a storage's user from the map. On a full device with other users, the user's names are kept.
+   * @param known the map before the erase. Without Web Locks, another tab may have given the storage to a new token since.
+   */
+  async unassign(name: string, known: StorageMap): Promise<void> {
     const base = this.#database(this.#host.name)
     this.#erased.add(name)
     const others = (map: StorageMap): StorageMap =>
-      Object.fromEntries(Object.entries(map).filter(([, each]) => !this.#erased.has(each)))
+      Object.fromEntries(
+        Object.entries(map).filter(([key, each]) => !(key in known && this.#erased.has(each))),
+      )
     let isShared = false
     await base.purge(['record'], async (tables) => {
       isShared = Object.keys(others(await mapIn(tables))).length > 0
