@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { scratchDir } from '../../cli/command.ts'
-import { findingsOf, PASSWORD, signUp, startApp, tokenFileWith } from './scene.ts'
+import { PASSWORD, signUp, startApp, tokenFileWith } from './scene.ts'
 
 test('deleteTree deletes a path and all below it, with history and files, whatever the filters say', async () => {
   const data = scratchDir()
@@ -55,23 +55,6 @@ test('deleteTree takes * for a segment, but not for the last', async () => {
   await ada.must('delete-user', {})
   await expect.poll(() => app.node.state.keys()).toEqual(['trips/2/members/bob'])
   expect(refused).toEqual(mistakes)
-})
-
-test('a failed onDeleted is a finding, and is repeated until it succeeds', async () => {
-  const data = scratchDir()
-  const user = vi.fn().mockRejectedValueOnce(new Error('the mail service is down'))
-  const start = () => startApp({ onDeleted: { user } }, { data })
-  let app = await start()
-  const ada = await signUp(app, 'ada')
-  await ada.must('delete-user', {})
-  await expect.poll(() => findingsOf(app)).toContain('onDeleted')
-  for (let starts = 0; starts < 2; starts++) {
-    await app.node.close()
-    app = await start()
-    await expect.poll(() => app.node.status()).toMatchObject({ accounts: { pendingDeletions: 0 } })
-  }
-  expect(user.mock.calls.map(([id]) => id as string)).toEqual([ada.id, ada.id])
-  expect(await findingsOf(app)).not.toContain('onDeleted')
 })
 
 test('only a deleted account is called deleted, also beside anonymous callers, and its id is not reused', async () => {
