@@ -1,4 +1,4 @@
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { resolveSettings } from '../../../src/cli/settings.ts'
 import { editAccounts } from '../../../src/features/users/server/accounts/files.ts'
@@ -31,8 +31,30 @@ test('the log, the status and an edit name the line of a repeated name', async (
     () => undefined,
     (text) => warnings.push(text),
   )
-  expect(warnings.join()).toContain(expected)
-  await expect.poll(status).not.toContain(expected)
+  const moved = expected.replace('line 3', 'line 9')
+  expect(warnings.join()).toContain(moved)
+  await expect.poll(status).toContain(moved)
+  await writeFile(tokenFile, '{"tokens":[]}')
+  await expect.poll(status).not.toContain('repeats')
+})
+
+test('an edit keeps a repeated name, except in an object that it changes', async () => {
+  const [path, warnings] = [`${await directory()}/tokens.json`, [] as string[]]
+  const rules = '[{"role":"a","when":{"g":"y"}},{"role":"a","when":{"g":"$&","g":"y"}}]'
+  await writeFile(path, `{"roles":{"a":[],"a":[]},"claims":${rules}}`)
+  await editAccounts(
+    path,
+    ({ file }) => Object.assign(file.roles!, { b: [] }),
+    (text) => warnings.push(text),
+  )
+  const text = await readFile(path, 'utf8')
+  expect(JSON.parse(text)).toEqual({
+    roles: { a: [], b: [] },
+    claims: JSON.parse(rules) as unknown,
+  })
+  expect(text).toContain('{"g":"$&","g":"y"}')
+  expect(repeatedNames(text, 'it')).toHaveLength(1)
+  expect(warnings[0]).toMatch(/'a'.*may have removed/)
 })
 
 test('a config file is checked too', async () => {

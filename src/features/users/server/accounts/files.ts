@@ -11,6 +11,7 @@ import type { PasswordCost } from '../../../../server/tokens/password.ts'
 import { stateFileOf } from '../../../../server/tokens/state-file.ts'
 import { checkTokenFile, parseTokenFile } from '../../../../server/tokens/token-file.ts'
 import { Accounts } from './accounts.ts'
+import { objectsWithRepeats, textOf } from './file-text.ts'
 import { withLock } from './lock.ts'
 import { readState } from './state.ts'
 
@@ -32,6 +33,9 @@ export async function editAccounts<T>(
       const original = statSync(target, { throwIfNoEntry: false })
       const text = original ? readSecretFile(target) : '{"tokens":[]}'
       const file = parseTokenFile(text)
+      const repeats = repeatedNames(text, 'the token file')
+      // Without its repeated name, a rule would lose its finding and the only trace of the dropped condition.
+      const verbatim = new Map(repeats.length > 0 ? objectsWithRepeats(file, text) : [])
       const state = await readState(target)
       const accounts = new Accounts(file, state, cost)
       const result = applyChange(path, accounts, change)
@@ -39,17 +43,25 @@ export async function editAccounts<T>(
       const stateText = textOf(accounts.state)
       // Write the state first, so that no crash leaves a removed user's id free.
       if (stateText !== textOf(state)) texts.set(stateFileOf(target), stateText)
-      texts.set(target, textOf(accounts.file))
+      const newText = textOf(accounts.file, verbatim)
+      texts.set(target, newText)
       await replaceAll(texts, original, assertHeld)
       if (state.usedIds.length === 0 && file.people?.length) warn?.(formerUsersWarning(target))
-      for (const warning of repeatedNames(text, 'the token file'))
-        warn?.(`${warning}; this edit has removed the others, so check what the file allows`)
+      for (const warning of repeatWarnings(repeats, newText)) warn?.(warning)
       return result
     })
   } catch (error) {
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'FILE_FAILED', path, messageOf(error))
   }
+}
+
+function repeatWarnings(before: readonly string[], newText: string): string[] {
+  const left = before.length > 0 ? repeatedNames(newText, 'the token file') : []
+  if (left.length === before.length) return left
+  return before.map(
+    (each) => `${each}; this edit may have removed the others, so check what the file allows`,
+  )
 }
 
 function formerUsersWarning(tokenFile: string): string {
@@ -68,10 +80,6 @@ function applyChange<T>(path: string, accounts: Accounts, change: (accounts: Acc
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'TOKEN_FILE_UNCHANGED', path, messageOf(error))
   }
-}
-
-function textOf(content: object): string {
-  return `${JSON.stringify(content, null, 2)}\n`
 }
 
 /** Replaces each file atomically, in order. All are written before the first is replaced, in case the disk is full. */
