@@ -60,6 +60,7 @@ async function play(steps: readonly Step[]): Promise<Read[]> {
   const [node, device] = [await runningNode(), tablet()]
   let client = await device.visit(node)
   let length = 0
+  let hasLookedUp = false
   const lengthAtRead = new Map<Read | null, number>()
   for (const [posts, read, isWatch] of steps) {
     for (const end = length + posts; length < end; length++)
@@ -67,6 +68,8 @@ async function play(steps: readonly Step[]): Promise<Read[]> {
     if (!read) await client.get(`chat/${length - 1}`)
     else await (isWatch ? watchOnce(client, read) : client.list(GLOB, queryOf(read)))
     lengthAtRead.set(read, length)
+    const isCut = read !== null && modelAnswer(read, length).length === read.limit
+    if (!isCut) hasLookedUp = !read || read.isEven === true || read.below !== undefined
   }
   client = await device.start()
   const complete: Read[] = []
@@ -80,7 +83,7 @@ async function play(steps: readonly Step[]): Promise<Read[]> {
     )
   }
   const total = await client.count(GLOB, { sum: 'n' }).catch(unlessOffline)
-  if (total?.count) expect(total.sum).toBe((total.count * (total.count - 1)) / 2)
+  if (total?.count && !hasLookedUp) expect(total.sum).toBe((total.count * (total.count - 1)) / 2)
   const last = steps.at(-1)![1]
   if (last) expect(complete).toContainEqual(last)
   await client.close()
@@ -109,7 +112,7 @@ test.each<[Read, number, Read | null, boolean]>([
   },
 )
 
-test('a complete list or a count has no gap, whatever was read before', async () => {
+test('a complete list has no gap, nor has a count after windows and pages', async () => {
   const step = fc.tuple(fc.nat(6), fc.option(fc.constantFrom(...READS)), fc.boolean())
   await fc.assert(
     fc.asyncProperty(
@@ -119,6 +122,23 @@ test('a complete list or a count has no gap, whatever was read before', async ()
     { seed: firstSeed(), numRuns: runCount(3, { long: 30, soak: 300 }) },
   )
 })
+
+test.each(['get', 'where'])(
+  'counts and empty reads still work after a new entry by %s',
+  async (how) => {
+    const [node, device] = [await runningNode(), tablet()]
+    let client = await device.visit(node)
+    await node.state.set('chat/0', { n: 0 })
+    await client.list(GLOB)
+    await node.state.set('chat/1', { n: 1 })
+    await (how === 'get' ? client.get('chat/1') : client.list(GLOB, { where: { n: 1 } }))
+    client = await device.start()
+    expect((await client.count(GLOB)).count).toBe(2)
+    expect(await client.get('chat/7')).toBeNull()
+    expect(await client.list(GLOB, { where: { n: 7 } })).toHaveLength(0)
+    expect((await client.list(GLOB)).complete).toBe(false)
+  },
+)
 
 test('another tab learns of the gap with the new entries', async () => {
   const [node, engines] = [await runningNode(), new Map<string, MemoryEngine>()]

@@ -32,7 +32,7 @@ export class Answers {
     const { target, query, globs } = selector
     if (!isGlob(target)) {
       const version = this.#overlay.get(target)
-      const complete = version !== undefined || this.#table.hasAll(selector)
+      const complete = version !== undefined || this.#table.hasReadAll(selector)
       return { versions: version?.data ? [version] : [], complete }
     }
     const hasAll = this.#table.hasAll(selector)
@@ -46,6 +46,8 @@ export class Answers {
           firstAccepted(set, selector, (version) => isShown(version) && accepts(version)),
         ),
     )
+    // An empty answer has no gap.
+    if (versions.length === 0) return { versions, complete: this.#table.hasReadAll(selector) }
     const isFull = last !== undefined && versions.length === query.limit
     return { versions, complete: hasAll || (isFull && selector.accepts(versions.at(-1)!, last)) }
   }
@@ -68,7 +70,7 @@ export class Answers {
   /** Counts entries; undefined if the device may lack some. */
   count(selector: Selector): Count | undefined {
     const tally = new Tally(selector.options, refuse)
-    if (!this.#table.hasAll(selector)) return undefined
+    if (!this.#table.hasReadAll(selector)) return undefined
     const found = this.#overlay.search((set, isShown) =>
       candidates(set, selector).filter((version) => isShown(version) && selector.accepts(version)),
     )

@@ -578,9 +578,12 @@ export class Replica {
     )
     if (added.length === 0) return
     const live = this.#targetsInUse()
-    for (const [target, coverage] of table.coverages)
-      if (!live.has(target) && leavesGap(table, coverage, added, list))
-        table.setCoverage(target, undefined)
+    for (const [target, coverage] of table.coverages) {
+      if (live.has(target) || !leavesGap(table, coverage, added, list)) continue
+      // A lookup is no sign of further entries, so counts and empty reads of a whole list must not begin to fail.
+      const stays = !list?.last && !coverage.last
+      table.setCoverage(target, stays ? { ...coverage, mayHaveGap: true } : undefined)
+    }
   }
 
   /** The lists that the node keeps up to date. */

@@ -152,7 +152,10 @@ export class TableStore {
       if (!this.#host.isInUse?.(target)) this.#table.coverages.delete(target)
       else if (this.#table.coverages.has(target)) this.#targets.add(target)
     }
-    const adopted = this.#adopt(lines, generation === this.#generation ? coverages : [])
+    const lists = coverages.filter(
+      (each) => !(each.mayHaveGap && this.#host.isInUse?.(each.target)),
+    )
+    const adopted = this.#adopt(lines, generation === this.#generation ? lists : [])
     this.#host.adopted?.(adopted)
     this.#host.changed()
   }
@@ -378,7 +381,9 @@ export class TableStore {
         if (hasLostLast(each)) this.#targets.add(each.target)
     }
     const targets = [...(forgets ? table.coverages.keys() : this.#targets)]
-    const uncovered = targets.filter((target) => !table.coverages.has(target))
+    const uncovered = targets.filter(
+      (target) => !table.coverages.has(target) || table.coverages.get(target)!.mayHaveGap,
+    )
     const coverages = targets
       .flatMap((target) => table.coverages.get(target) ?? [])
       .filter((each) => this.#hasRoomFor(each.globs) && !hasLostLast(each))

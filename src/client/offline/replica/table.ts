@@ -49,12 +49,20 @@ export class EntryTable extends VersionSet {
    * @param counts selects the coverages to rely on, by their targets; default all
    */
   hasAll(
-    { globs, conditions }: Pick<Selector, 'globs' | 'conditions'>,
+    list: Pick<Selector, 'globs' | 'conditions'>,
     counts?: (target: string) => boolean,
+  ): boolean {
+    return this.hasReadAll(list, (each) => !each.mayHaveGap && counts?.(each.target) !== false)
+  }
+
+  /** Like {@link hasAll}, but also true if single entries have joined the list since it was read. */
+  hasReadAll(
+    { globs, conditions }: Pick<Selector, 'globs' | 'conditions'>,
+    counts?: (coverage: Coverage) => boolean,
   ): boolean {
     const wider = [...this.coverages.values()]
       .filter((each) => !each.last && each.conditions.every((one) => conditions.includes(one)))
-      .flatMap((each) => (counts?.(each.target) === false ? [] : each.globs))
+      .flatMap((each) => (counts?.(each) === false ? [] : each.globs))
     return areCovered(globs, wider)
   }
 

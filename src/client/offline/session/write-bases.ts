@@ -19,7 +19,7 @@ export function basesOf(
   return drafts.map(({ op, path, data }) => {
     if (op === 'add' || isGlob(path)) return null
     const version = table.get(path)
-    if (!version && !table.hasAll({ globs: [path], conditions: [] })) return null
+    if (!version && !table.hasReadAll({ globs: [path], conditions: [] })) return null
     const text = version?.data ?? ''
     if (text.length > MAX_BASE_CHARACTERS || (room -= text.length) < 0) return null
     const value: unknown = text ? JSON.parse(text) : undefined

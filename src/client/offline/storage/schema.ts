@@ -283,6 +283,8 @@ export interface Coverage {
   readonly conditions: readonly string[]
   /** The last entry, if a limit cut the list short. The record says nothing of what sorts after it. */
   readonly last?: (Visible & { readonly node: string; atMs: number }) | undefined
+  /** Set if a later read has added single entries, and may have skipped others. */
+  readonly mayHaveGap?: true
   readonly atMs: number
   /** The time at which some tab last watched or kept the list; 0 if none did. */
   readonly pinnedAtMs: number
