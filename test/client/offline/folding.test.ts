@@ -96,7 +96,7 @@ test('only a creation and the answered, single patches of its author are folded'
   const last = refusal(9n, 'FORBIDDEN')
   const settlement = { settled: [last.write], written: new Set([]), refused: [last], overruled: [] }
   const folded = (refused: RefusedWrite[], writes: PendingWrite[] = []) =>
-    foldsOf(settlement, { client: '', writes, refused }, 'ada').map((fold) => fold.creation.data)
+    foldsOf(settlement, { writes, refused }, 'ada').map((fold) => fold.creation.data)
   expect(folded([creation({ author: 'ada' }), between()])).toEqual([{ n: '9' }])
   expect(folded([creation()], [between().write])).toEqual([])
   expect(folded([], [creation().write])).toEqual([])
@@ -113,3 +113,49 @@ test('only a creation and the answered, single patches of its author are folded'
   ])
     expect(folded(refused)).toEqual([])
 })
+
+test.each(['expenses/fuel', GLOB])('a fold does not undo a later delete of %s', async (target) => {
+  const [node, device] = [await office(), await correctedOffline()]
+  await (await device.start()).delete(target)
+  const client = await device.visit(node)
+  await client.sync.retry()
+  await client.sync.caughtUp()
+  expect(dataOf(await node.state.list(GLOB))).not.toHaveProperty('fuel')
+})
+
+test('a delete after the refusal ends the folding too', async () => {
+  const node = await office()
+  const client = await tablet({ keep: [GLOB] }).visit(node)
+  await expect(client.set('expenses/1', { cents: 8000 })).rejects.toThrow()
+  await client.delete(GLOB)
+  await expect(client.patch('expenses/1', { cents: 80 })).rejects.toThrow()
+  expect(await node.state.list(GLOB)).toHaveLength(0)
+})
+
+test.each([true, false])(
+  'the last patch wins if the connection ends at a later fold; the node got it: %s',
+  async (arrives) => {
+    const [node, device] = [await office(), tablet({ keep: [GLOB] })]
+    let client = await device.visit(node)
+    await expect(client.set('expenses/1', { cents: 8000 })).rejects.toThrow()
+    await expect(client.patch('expenses/1', { note: 'old' })).rejects.toThrow()
+    client = await device.start()
+    await client.patch('expenses/1', { cents: 80, note: 'new' })
+    await client.set('expenses/tea', { cents: 3 })
+    let folds = 0
+    class Losing extends WebSocket {
+      override send(text: string): void {
+        if (!/"new".*ifAbsent/.test(text) || ++folds > 1) return super.send(text)
+        if (!arrives) return this.terminate()
+        super.send(text)
+        this.removeAllListeners('message')
+        node.state.watch('expenses/1', (entry) => void (entry && this.terminate()))
+      }
+    }
+    const { sync } = await device.visit(node, { WebSocket: Losing })
+    await sync.retry()
+    await sync.caughtUp()
+    expect((await node.state.get('expenses/1'))?.data).toEqual({ cents: 80, note: 'new' })
+    expect([folds, sync.state.refused]).toEqual([arrives ? 1 : 2, []])
+  },
+)

@@ -8,7 +8,6 @@ import { refusalOf } from '../error.ts'
 import { mergePatched } from '../merge-patch.ts'
 import type { WriteResult } from '../node-requests.ts'
 import { byTimestamp, partsOf } from '../parts.ts'
-import type { Outgoing } from './outbox-store.ts'
 import type { Settlement } from './settlement.ts'
 
 // A patch can't correct a creation that the node has refused, since it finds no entry. So both are sent as one write.
@@ -25,11 +24,30 @@ type Unsent = Partial<RefusedWrite> & { readonly write: PendingWrite }
 /** True if a refused write may be a part of a fold. */
 export function isFoldable({ write, error, held }: Unsent): boolean {
   const { kind, data, checked, base } = write
-  if (!error || held || checked || !isRecord(data) || isYjsChunk(data)) return false
+  if (!error || held || checked || write.isDeleted || !isRecord(data) || isYjsChunk(data))
+    return false
   // Under a row-level permission, the patch of a missing entry is forbidden.
   if (kind === 'patch') return isInvalid(error) || /^SKERRY_(NOT_FOUND|FORBIDDEN)$/.test(error.code)
   const replaced = base?.[0] ? parseBase(base[0])?.checksums : undefined
   return kind === 'set' && isInvalid(error) && replaced === undefined
+}
+
+/** Lists the deletes that leave the outbox for good. */
+export function deletesIn({ settled, refused }: Settlement): PendingWrite[] {
+  const kept = new Set(refused.map(({ write }) => write))
+  return settled
+    .flatMap((write) => (kept.has(write) ? [] : partsOf(write)))
+    .filter(({ kind }) => kind === 'delete')
+}
+
+/** Marks a refused creation that a later delete covers. That may have left no tombstone, so a fold would undo it. */
+export function noteDeletion<T extends Unsent>(unsent: T, deletes: readonly PendingWrite[]): T {
+  const { write } = unsent
+  const isDeleted =
+    write.kind === 'set' &&
+    isFoldable(unsent) &&
+    deletes.some(({ path, stamp }) => stamp > write.stamp && matches(path, write.path))
+  return isDeleted ? { ...unsent, write: { ...write, isDeleted } } : unsent
 }
 
 /**
@@ -37,12 +55,18 @@ export function isFoldable({ write, error, held }: Unsent): boolean {
  * @param stored the outbox before the settlement
  * @param principal the author of the writes that name none
  */
-export function foldsOf(settlement: Settlement, stored: Outgoing, principal?: string): Fold[] {
+export function foldsOf(
+  settlement: Settlement,
+  stored: { writes: readonly PendingWrite[]; refused: readonly RefusedWrite[] },
+  principal?: string,
+): Fold[] {
   const settled = new Set(settlement.settled.map(({ stamp }) => stamp))
   const others: Unsent[] = [...stored.refused, ...stored.writes.map((write) => ({ write }))]
+  const deletes = deletesIn(settlement)
   const unsent = others
     .filter(({ write }) => !settled.has(write.stamp))
     .concat(settlement.refused)
+    .map((each) => noteDeletion(each, deletes))
     .sort((a, b) => byTimestamp(a.write, b.write))
   const paths = new Set(settlement.refused.filter(isFoldable).map(({ write }) => write.path))
   const patched = new Set(unsent.map(({ write }) => write.kind === 'patch' && write.path))

@@ -18,6 +18,7 @@ import {
 import type { Positions } from '../storage/positions.ts'
 import type { Storage } from '../storage/storage.ts'
 import { ConflictStore } from './conflict-store.ts'
+import { deletesIn, noteDeletion } from './folding.ts'
 import { readReceipts, receiptKeys, saveReceipts } from './receipts.ts'
 import { claimsOf, type IsKnown, noteReferences } from './references.ts'
 import type { Settlement } from './settlement.ts'
@@ -333,8 +334,12 @@ async function apply(
   )
   await saveReceipts(tables, receipts)
   const folded = new Set(settlement.folded?.map(({ stamp }) => stamp))
-  for (const { key, write } of folded.size > 0 ? await tables.refused.all() : [])
-    if (folded.has(write.stamp)) tables.refused.delete(key)
+  const deletes = deletesIn(settlement)
+  for (const row of folded.size + deletes.length > 0 ? await tables.refused.all() : []) {
+    const noted = noteDeletion(row, deletes)
+    if (folded.has(row.write.stamp)) tables.refused.delete(row.key)
+    else if (noted !== row) tables.refused.put(noted)
+  }
   const earlier = overruled.length > 0 ? await tables.overruled.all() : []
   for (const { key } of earlier.slice(0, overruled.length - MAX_OVERRULED))
     tables.overruled.delete(key)
@@ -353,7 +358,9 @@ async function apply(
       ...(row.outbox && { outbox: row.outbox }),
       ...(row.author && { author: row.author }),
     }
-    tables.refused.put({ key: keyOf(write), write: withoutRowFields(named), error })
+    tables.refused.put(
+      noteDeletion({ key: keyOf(write), write: withoutRowFields(named), error }, deletes),
+    )
   }
 }
 

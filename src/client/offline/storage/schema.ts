@@ -407,6 +407,7 @@ export function withoutRowFields(write: PendingWrite): PendingWrite {
     stamp,
     ...(setBack && { setBack }),
     ...(checked && { checked }),
+    ...(write.isDeleted && { isDeleted: true }),
     ...(stepMs !== undefined && { stepMs }),
     ...(seen && { seen }),
     ...(write.base && { base: write.base }),
