@@ -85,3 +85,50 @@ test.for(['plain', 'encrypted'])(
     expect((await node.state.list('texts/title/*')).length).toBeGreaterThanOrEqual(3)
   },
 )
+
+/** Begins a transaction that lasts as long as the page, in each database. */
+const HOLD_DATABASES = `indexedDB.databases().then((all) => Promise.all(all.map(({ name }) => new Promise((held) => {
+  indexedDB.open(name).onsuccess = ({ target }) => {
+    const store = target.result.transaction('record', 'readwrite').objectStore('record')
+    const read = () => (store.get('').onsuccess = () => held(void read()))
+    read()
+  }
+}))))`
+
+test.for(['plain', 'encrypted'])(
+  'in Chromium: typing outlasts a page whose database is busy, but not an erase: %s',
+  async (kind, context) => {
+    const why = whyNoChromium()
+    if (why !== undefined) context.skip(why)
+    const pages = await PageServer.open('test/browser/pages/editor.ts')
+    const node = await runningNode({ allowedOrigins: [pages.origin] })
+    const browser = await Browser.open()
+    const visit = () => browser.visit(`${pages.origin}/?node=${node.url}&saveMs=60000&${kind}`)
+    let page = await visit()
+    const typeWhileBusy = async (text: string) => {
+      await until(page, 'provider.synced')
+      await page.evaluate('client.sync.caughtUp()')
+      await page.evaluate(HOLD_DATABASES)
+      await type(page, 'End', text)
+    }
+    await typeWhileBusy('a')
+    await page.reload()
+    await shows(page, 'soupa')
+    await typeWhileBusy('b')
+    await page.close()
+    page = await visit()
+    await shows(page, 'soupab')
+    await until(page, 'localStorage.length === 0')
+
+    const other = await visit()
+    await shows(other, 'soupab')
+    await typeWhileBusy('c')
+    await page.evaluate("dispatchEvent(new Event('pagehide'))")
+    await until(other, 'localStorage.length === 1')
+    const copy = await other.evaluate<string>('JSON.stringify(localStorage)')
+    expect(copy.includes('texts/menu')).toBe(kind === 'plain')
+    await page.close()
+    await other.evaluate('client.erase({ unsent: true })')
+    expect(await other.evaluate('localStorage.length')).toBe(0)
+  },
+)

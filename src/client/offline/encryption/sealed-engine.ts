@@ -56,7 +56,7 @@ export class SealedEngine implements Engine {
     if (inner.putAtOnce)
       this.putAtOnce = (row) =>
         inner.putAtOnce!({
-          ...this.#seal('record', row as Fields),
+          ...this.#seal('record', row as Fields, true),
           sealedBy: cipher.wrappedKey.checksum,
         })
     this.chunkCipher = {
@@ -96,6 +96,10 @@ export class SealedEngine implements Engine {
     const [inner, step] = [this.#inner, this.#sealed(run)]
     const purge = () => inner.purge?.(names, step) ?? inner.change(names, step)
     return purge().catch((error: unknown) => this.#repair(error).then(purge))
+  }
+
+  repeatPuts(): void {
+    this.#inner.repeatPuts?.()
   }
 
   close(): void {
@@ -154,14 +158,14 @@ export class SealedEngine implements Engine {
     return table === 'outbox' ? key : this.#sealing.cipher.name([this.#sealing.name, table, key])
   }
 
-  #seal(table: TableName, row: Fields): Row {
+  #seal(table: TableName, row: Fields, asText = !this.holdsBlobs): Row {
     const { cipher, name } = this.#sealing
     const key = this.#storedKey(table, row[TABLES[table]] as Key)
     if (row['isSealed']) return chunkOf(key, row)
     const bytes = cipher.seal([name, table, key], this.#encoder.encode(toText(row)))
     return {
       [TABLES[table]]: key,
-      sealed: this.holdsBlobs ? bytes : bytesToBase64(bytes),
+      sealed: asText ? bytesToBase64(bytes) : bytes,
       // These flags let `unsentIn` count without the key. A reader with the key ignores them.
       ...(row['landed'] === true && { landed: true }),
       ...(row['isUnsent'] === true && { file: true, isUnsent: true }),

@@ -34,6 +34,7 @@ export async function removeStaleUnloadWrites(storage: Storage): Promise<void> {
 
 /** Moves the writes that pages have left in an open storage to its outbox. Resolves to false if there were none. */
 export async function queueUnloadWrites(storage: Storage): Promise<boolean> {
+  if (storage.putsAtOnce) await storage.repeatPuts()
   const { own, stale } = await storage.read(['record'], unloadRowsIn)
   if (stale.length > 0) await removeStaleUnloadWrites(storage)
   if (own.length === 0) return false

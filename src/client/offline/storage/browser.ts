@@ -3,6 +3,7 @@ import { type Frame, type PageDocument, type Platform, sleep } from '../../platf
 import { isFull } from '../error.ts'
 import type { Engine } from './engine.ts'
 import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
+import { PutJournal } from './put-journal.ts'
 
 /** The number of attempts to open IndexedDB. Opening can fail while the browser is clearing the database. */
 const OPEN_TRIES = 5
@@ -85,7 +86,8 @@ export function hasIndexedDb({ globals }: Platform): boolean {
 }
 
 function connectIn(window: Frame['contentWindow'], name: string): Promise<Engine> {
-  return IndexedEngine.connect(window?.indexedDB as DatabaseFactory, name)
+  const journal = new PutJournal(window ?? {}, name)
+  return IndexedEngine.connect(window?.indexedDB as DatabaseFactory, name, journal)
 }
 
 /** Firefox signals a private window by InvalidStateError, and Chromium says that blocked site data is "denied". */

@@ -43,6 +43,8 @@ export interface Engine {
   compactLog?(): Promise<void>
   /** Commits a row of the table `record` without waiting for anything. Only the storage of a web page needs it. */
   putAtOnce?(row: Row): void
+  /** Repeats each `putAtOnce` that a closed page has left unfinished. Later transactions see those rows. */
+  repeatPuts?(): void
   close(): void
 }
 

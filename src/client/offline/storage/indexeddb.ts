@@ -1,5 +1,6 @@
 import { isFull } from '../error.ts'
 import { type Engine, type Row, type Step, type Table, type TableName, TABLES } from './engine.ts'
+import type { PutJournal } from './put-journal.ts'
 
 // Structural types for the parts of IndexedDB in use.
 
@@ -67,14 +68,20 @@ export class IndexedEngine implements Engine {
   readonly lasts = true
   readonly holdsBlobs = true
   readonly #database: Database
+  readonly #journal: PutJournal | undefined
 
-  constructor(database: Database) {
+  constructor(database: Database, journal?: PutJournal) {
+    this.#journal = journal
     this.#database = database
     // Don't block the upgrade by a page with a newer version of this code.
     database.onversionchange = () => database.close()
   }
 
-  static async connect(factory: DatabaseFactory, name: string): Promise<IndexedEngine> {
+  static async connect(
+    factory: DatabaseFactory,
+    name: string,
+    journal?: PutJournal,
+  ): Promise<IndexedEngine> {
     const request = factory.open(name, FORMAT)
     request.onupgradeneeded = () => {
       for (const [table, keyPath] of Object.entries(TABLES)) {
@@ -84,7 +91,9 @@ export class IndexedEngine implements Engine {
         if (table === 'copies') store.createIndex('keptAtMs', 'keptAtMs')
       }
     }
-    return new IndexedEngine(await resultOf(request))
+    const engine = new IndexedEngine(await resultOf(request), journal)
+    engine.repeatPuts()
+    return engine
   }
 
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T> {
@@ -114,7 +123,19 @@ export class IndexedEngine implements Engine {
   }
 
   putAtOnce(row: Row): void {
-    const transaction = this.#database.transaction(['record'], 'readwrite')
+    this.#put(row)
+    this.#journal?.add(row)
+  }
+
+  repeatPuts(): void {
+    for (const row of this.#journal?.rows() ?? []) this.#put(row)
+  }
+
+  #put(row: Row): void {
+    const transaction = this.#database.transaction(['record'], 'readwrite', {
+      durability: 'strict',
+    })
+    transaction.oncomplete = () => this.#journal?.remove(row)
     transaction.objectStore('record').put(row)
     transaction.commit()
   }

@@ -102,6 +102,7 @@ export class Storage {
   /** Gives the storage a new client record if `isEmpty` holds. From then on, tabs that had it open can't change it. */
   async reuse(isEmpty: Transaction<boolean>): Promise<boolean> {
     await this.open()
+    if (this.putsAtOnce) await this.repeatPuts()
     return this.change(['record', 'outbox', 'refused', 'copies'], async (tables) => {
       if (!(await isEmpty(tables))) return false
       tables.client.put({ ...newRecord(this.#platform.randomHex(32)), reusedFrom: this.#origin! })
@@ -166,10 +167,19 @@ export class Storage {
     }
   }
 
+  /** See {@link Engine.repeatPuts}. */
+  repeatPuts(): Promise<void> {
+    return this.#run(async (engine) => engine.repeatPuts?.())
+  }
+
   /** Deletes rows, as {@link Engine.purge} does. */
   async purge(names: readonly TableName[], run: Transaction<void>): Promise<void> {
     const step = typed(run)
-    const purge = (engine: Engine) => engine.purge?.(names, step) ?? engine.change(names, step)
+    const purge = (engine: Engine) => {
+      // An erase must cover those rows too.
+      engine.repeatPuts?.()
+      return engine.purge?.(names, step) ?? engine.change(names, step)
+    }
     if (this.#opening !== undefined) return this.#run(purge)
     // Skip the initialisation, which needs room.
     const engine = await this.#connect((bare) => Promise.resolve(bare))
