@@ -191,6 +191,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       slowClose: (name) => this.emit('consumerSlowClose', name),
       deadLettered: (name, key, error) => this.emit('consumerDeadLetter', name, key, error),
       fewMembers: (name, members) => this.emit('consumerFewMembers', name, members),
+      fieldMissing: (name, by) => this.emit('consumerFieldMissing', name, by),
       callProgress: async (peer, call) => {
         if (!nodes) throw skerryError('EVENTS_WRITE_ONLY', 'a shared consumer')
         return nodes.progress(peer, call)

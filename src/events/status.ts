@@ -34,6 +34,8 @@ export interface CoordinatorEvents {
   consumerShared: [consumer: string]
   /** Emitted if fewer than three members run a shared consumer, 30 s after its start here. */
   consumerFewMembers: [consumer: string, members: number]
+  /** Emitted if none of the first 20 events that a shared consumer reads here has a value for its option `by`. */
+  consumerFieldMissing: [consumer: string, by: string]
   /** Emitted when a background task fails. The task is retried. */
   error: [error: unknown]
 }

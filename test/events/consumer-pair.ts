@@ -9,10 +9,10 @@ import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
 export const FAST = { pollMs: 20 }
 
 /** Two members without loggers, with one event of a minute ago. */
-export async function pair() {
+export async function pair(leaseMs = LONG_LEASE_MS) {
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => warn.mockRestore())
-  const [cluster, events] = [{ slots: 8, leaseMs: LONG_LEASE_MS }, PATIENT_EVENTS]
+  const [cluster, events] = [{ slots: 8, leaseMs }, PATIENT_EVENTS]
   const a = await runningNode({ id: 'a', events, cluster })
   const b = await runningNode({ id: 'b', events, cluster: { ...cluster, registry: a.url } })
   await b.joined()

@@ -1,11 +1,17 @@
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { sleep } from '../../src/core/sleep.ts'
-import type { ConsumedEvent } from '../../src/events.ts'
+import { type ConsumedEvent, generateKey } from '../../src/events.ts'
+import { createServer } from '../../src/index.ts'
+import { scratchDir } from '../cli/command.ts'
+import { releasedBuild } from '../released/builds.ts'
+import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
 import { FAST, pair, skerry } from './consumer-pair.ts'
 import { group, IDS } from './group.ts'
 
 const HOUR_MS = 3_600_000
 const SLOW = { pollMs: 600_000 }
+/** Short, since a new registry grants no slot for one lease. A lone worker that loses its lease repeats nothing. */
+const LEASE_MS = 2000
 
 test('a backlog beyond the remembered events keeps the order of each device through a join and a stop', async () => {
   const { site, env, cluster, work } = await group()
@@ -94,4 +100,108 @@ test('retention reports the events that no member has handled, and not those who
   const again = consume('a2')
   await env.advance(1000)
   expect(again.status()).toMatchObject({ lagMs: 0, expired: { events: 2 } })
+})
+
+test.each([
+  ['devcie', 1],
+  ['device', 0],
+])("the node warns only if its first events all lack the field '%s'", async (by, warnings) => {
+  const { a, count } = await pair(LEASE_MS)
+  const events = Array.from({ length: 50 }, (_, n) => (n === 5 ? { device: n } : {}))
+  await a.events.putMany(events.map((event) => ({ key: generateKey(), event })))
+  const [worker, handler] = [a.cluster.worker('a'), vi.fn()]
+  a.events.consume('totals', handler, { ...FAST, worker, by })
+  await worker.start()
+  await expect.poll(() => handler).toHaveBeenCalledTimes(51)
+  expect(count(`field '${by}'`)).toBe(warnings)
+})
+
+test('a handover does not wait for a handler that awaits the close of its node', async () => {
+  const cluster = { slots: 8, leaseMs: LEASE_MS, handoverTimeoutMs: HOUR_MS }
+  const node = await runningNode({ cluster, events: PATIENT_EVENTS })
+  const worker = (await node.joined()).worker(node.id)
+  await worker.start()
+  await node.events.put(generateKey(), 'stop')
+  let hasClosed = false
+  const handler = async () => {
+    await node.close()
+    hasClosed = true
+  }
+  const consumer = node.events.consume('totals', handler, { ...FAST, worker })
+  await expect.poll(() => hasClosed).toBe(true)
+  await consumer.ended
+})
+
+/** A group with three pages of progress, of which each takes 10 s to reach the empty disk of a3. */
+async function withSlowCopy() {
+  const scene = await group(PATIENT_EVENTS)
+  const { site, env, work, consume } = scene
+  await work('a1')
+  consume('a1')
+  const add = Array.from({ length: 6000 }, site.nextKey)
+  await site.at('a1').answerProgress({ name: 'totals', add, position: { key: '', isStart: true } })
+  await env.advance(1000)
+  await site.remove('a3')
+  await site.start('a3')
+  const calls = vi.spyOn(site.transport, 'progress').mockImplementation(async ({ id }, call) => {
+    if (call.listFrom !== undefined) await sleep(env, 10_000)
+    return site.at(id).answerProgress(call)
+  })
+  return { ...scene, calls }
+}
+
+test('a long copy of the progress shows in the status, and does not delay a stop', async () => {
+  const { site, env, consume, copyOn } = await withSlowCopy()
+  const [consumer, closed, failed] = [consume('a3'), vi.fn(), vi.fn()]
+  site.at('a3').on('error', failed)
+  await env.advance(15_000)
+  const { shared } = consumer.status()
+  void consumer.close().then(closed)
+  await env.advance(10_000)
+  expect(closed).toHaveBeenCalled()
+  expect(shared?.blocked).toContain('still copying')
+  const again = consume('a3')
+  await env.advance(90_000)
+  expect([(await copyOn('a3')).copy, again.status().shared?.blocked]).toEqual(['full', undefined])
+  expect(failed).not.toHaveBeenCalled()
+})
+
+test('saves during a long copy cause no burst of calls at its end', async () => {
+  const { site, env, calls, copyOn } = await withSlowCopy()
+  const position = { key: '', isStart: true }
+  for (let save = 0; save < 200; save++)
+    await site.at('a3').answerProgress({ name: 'totals', add: [site.nextKey()], position })
+  await env.advance(90_000)
+  expect((await copyOn('a3')).copy).toBe('full')
+  expect(calls.mock.calls.length).toBeLessThan(100)
+})
+
+test('a shared consumer waits for a member on 0.6.0, and keeps its progress through the upgrade', async () => {
+  const { a } = await pair(LEASE_MS)
+  const cluster = { slots: 8, leaseMs: LEASE_MS, registry: a.url }
+  const options = { id: 'c', data: scratchDir(), cluster, events: PATIENT_EVENTS }
+  const start = async (create: typeof createServer, port: number) => {
+    const node = await create({ ...options, port })
+    onTestFinished(() => node.close())
+    await node.listen()
+    await node.joined()
+    await expect.poll(() => [a, node].map(({ events }) => events.status().peers)).toEqual([2, 2])
+    return node
+  }
+  const old = await start((await releasedBuild('4de540a1')).createServer, 0)
+  const handled: unknown[] = []
+  const handler = ({ event }: ConsumedEvent) => handled.push(event)
+  const unshared = old.events.consume('totals', handler, FAST)
+  const worker = a.cluster.worker('a')
+  await worker.start()
+  const shared = a.events.consume('totals', handler, { ...FAST, worker })
+  await expect.poll(() => shared.status().shared?.blocked).toContain('on c; start or upgrade')
+  await a.events.put(generateKey(), 2)
+  await expect.poll(() => handled).toEqual([1, 2])
+  await unshared.close()
+  await old.events.put(generateKey(), 3)
+  const { port } = new URL(old.url)
+  await old.close()
+  await start(createServer, Number(port))
+  await expect.poll(() => handled).toEqual([1, 2, 3])
 })

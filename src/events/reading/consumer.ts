@@ -97,6 +97,7 @@ export interface ConsumerHost {
   slowClose?(name: string): void
   deadLettered(name: string, key: string, error: unknown): void
   fewMembers(name: string, members: number): void
+  fieldMissing(name: string, by: string): void
   callProgress(peer: PlacedPeer, call: ProgressCall): Promise<ProgressReply>
   runInBackground(work: () => Promise<unknown>): void
 }
@@ -273,7 +274,7 @@ export class Consumer {
         this.#behindSinceMs = undefined
       } catch (error) {
         this.#behindSinceMs ??= beganMs
-        this.#host.failed(error)
+        if (!this.#stop.hasCaused(error)) this.#host.failed(error)
       }
       await sleep(this.#host.env, this.#options.pollMs ?? POLL_MS, this.#closing.signal)
     } while (!this.#isClosed)
@@ -580,7 +581,7 @@ export class Consumers {
     const alsoOn = () => [...peers].filter((peer) => this.#host.peers.get(peer)?.available).sort()
     const stop = new ConsumerStop(this.#host.env)
     const { worker, by } = options
-    const share = worker && new Share(this.#host, this.#copies.open(name), worker, by)
+    const share = worker && new Share({ ...this.#host, stop }, this.#copies.open(name), worker, by)
     if (!share) {
       this.#unshared.add(name)
       this.#copies.close(name)

@@ -25,6 +25,8 @@ export interface CopyHost {
 export interface CopyUser {
   readonly by: string | undefined
   readonly waitingFrom: string | undefined
+  /** Aborts when the consumer begins to stop. */
+  readonly signal: AbortSignal
   noteHandled(keys: readonly string[]): void
 }
 
@@ -58,7 +60,7 @@ export class ProgressCopy {
   readonly name: string
   readonly progress: Progress
   user: CopyUser | undefined
-  /** Why the last merge or save has failed, if other members are the cause. */
+  /** Why the last merge or save has failed, if other members are the cause, or why a merge takes long. */
   blocked: string | undefined
   readonly #host: CopyHost
   readonly #openSaves = new Map<Promise<unknown>, string>()
@@ -90,7 +92,8 @@ export class ProgressCopy {
     if (position) {
       await this.#markShared()
       await this.#take(add, position)
-      if (!user && progress.copyState !== 'full')
+      // Merges that wait for a long fill would all call the peers at its end.
+      if (!user && !this.#filling && progress.copyState !== 'full')
         this.#host.runInBackground(() => this.tryMerge([]))
     }
     const handled =
@@ -151,6 +154,10 @@ export class ProgressCopy {
         await this.#take(handled, position)
         if (handled.length === 0) break
         this.#cursors.set(cursor, `${handled.at(-1)} `)
+        if (!this.user || handled.length < PAGE_KEYS) continue
+        // Millions of keys take minutes, which the status must explain and a stop must not wait for.
+        this.blocked = 'it is still copying the progress from the other members'
+        if (this.user.signal.aborted) throw this.user.signal.reason
       }
     }
     this.#cursors.clear()

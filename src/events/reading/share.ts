@@ -7,6 +7,7 @@ import { subjectOf } from '../log/subjects.ts'
 import type { ShareStatus } from '../peers/consumer-status.ts'
 import type { CopyUser, ProgressCopy } from './progress-copy.ts'
 import type { ScanOptions, StoredText } from './reader.ts'
+import type { ConsumerStop } from './stopping.ts'
 
 /** An event, with the job key and the epoch under which this member owns it if the consumer is shared. */
 export interface ClaimedText extends StoredText {
@@ -16,10 +17,12 @@ export interface ClaimedText extends StoredText {
 
 export interface ShareHost {
   readonly env: Env
+  readonly stop: ConsumerStop
   scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
   /** Returns the retention cutoff. */
   start(): string
   fewMembers(name: string, members: number): void
+  fieldMissing(name: string, by: string): void
 }
 
 const MAX_WAITING = 10_000
@@ -30,6 +33,8 @@ const RANGE_GAP_MS = 10_000
 const FAILOVER_MEMBERS = 3
 /** The time that the other members get to start the consumer, before too few are reported. */
 const START_MS = 30_000
+/** `by` is reported as a likely mistake if this many first events all lack a value for it. */
+const SAMPLE_EVENTS = 20
 
 /** Chooses the events that this member's worker owns, and tracks the unhandled ones, which it may come to own. */
 export class Share implements CopyUser {
@@ -51,6 +56,8 @@ export class Share implements CopyUser {
   #syncAt = -Infinity
   #countMembersAt: number
   #unattendedKeys = 0
+  /** The keys of the first events, until one has a value for `by` or the lack is reported. */
+  #withoutValue: Set<string> | undefined = new Set()
   #running: { readonly batch: readonly ClaimedText[]; readonly done: Promise<unknown> } | undefined
 
   constructor(host: ShareHost, copy: ProgressCopy, worker: Worker, by: string | undefined) {
@@ -67,6 +74,10 @@ export class Share implements CopyUser {
     this.#worker.off('revoked', this.#delayHandover)
     await this.copy.settled()
     this.copy.user = undefined
+  }
+
+  get signal(): AbortSignal {
+    return this.#host.stop.controller.signal
   }
 
   get status(): ShareStatus {
@@ -151,7 +162,9 @@ export class Share implements CopyUser {
   }
 
   readonly #delayHandover = (event: { waitUntil(done: Promise<unknown>): void }): void => {
-    if (this.#running?.batch.some((one) => !this.owns(one))) event.waitUntil(this.#running.done)
+    if (!this.#running?.batch.some((one) => !this.owns(one))) return
+    // A shutdown waits for the handover, so a handler that awaits the shutdown can't finish first.
+    event.waitUntil(Promise.race([this.#running.done, this.#host.stop.awaitsShutdown.promise]))
   }
 
   get #mustReread(): boolean {
@@ -209,12 +222,24 @@ export class Share implements CopyUser {
     return ranges
   }
 
+  #jobKeyOf(key: string, text: string): string {
+    const [{ by }, { name }] = [this, this.copy]
+    if (by === undefined) return name
+    const value = subjectOf(text, by)
+    if (value !== undefined) this.#withoutValue = undefined
+    if (this.#withoutValue?.add(key).size === SAMPLE_EVENTS) {
+      this.#withoutValue = undefined
+      this.#host.fieldMissing(name, by)
+    }
+    return value ?? name
+  }
+
   async #claim(page: readonly StoredText[]): Promise<ClaimedText[]> {
-    const [{ by }, { name, progress }] = [this, this.copy]
+    const { progress } = this.copy
     const isUnhandled = ({ key }: StoredText) => !progress.has(key)
     // Take the epochs first: only a merge from after a handover has all keys of the former owner.
     const events = page.filter(isUnhandled).map(({ key, text }) => {
-      const jobKey = (by === undefined ? undefined : subjectOf(text, by)) ?? name
+      const jobKey = this.#jobKeyOf(key, text)
       return { key, text, jobKey, epoch: this.#worker.epochOf(jobKey) }
     })
     if (events.length === 0) return []

@@ -115,6 +115,10 @@ export class EventNode {
       const message = `the shared consumer '${consumer}' runs on only ${members === 1 ? 'one member' : 'two members'}. For failover, run it on three: it pauses unless a majority of the cluster is up, with a member that runs it`
       warnOperator(logger, { consumer, members }, message)
     })
+    this.coordinator.on('consumerFieldMissing', (consumer, by) => {
+      const message = `the first events of the shared consumer '${consumer}' have no string or number in the top-level field '${by}', so one member handles them all. Check the option 'by'`
+      warnOperator(logger, { consumer, by }, message)
+    })
     this.log.on('error', (error) => logger.error({ err: error }, 'event log'))
     this.log.on('intervalClosed', (interval) => logger.info({ interval }, 'interval closed'))
     this.membership = new EventMembership({
