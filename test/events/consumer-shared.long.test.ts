@@ -176,6 +176,22 @@ test('saves during a long copy cause no burst of calls at its end', async () => 
   expect(calls.mock.calls.length).toBeLessThan(100)
 })
 
+test('one call forgets a progress whose deletion outlasts the timeout of a call', async () => {
+  const { site, env } = await group()
+  const add = Array.from({ length: 6000 }, site.nextKey)
+  for (const id of IDS)
+    await site.at(id).answerProgress({ name: 'totals', add, position: { key: '', isStart: true } })
+  await env.advance(1000)
+  const disk = site.disks.get('a2')!.hints
+  const write = disk.write.bind(disk)
+  vi.spyOn(disk, 'write').mockImplementation(async (...given) => {
+    await sleep(env, 200)
+    return write(...given)
+  })
+  expect(await env.pass(site.at('a1').forgetConsumer('totals'))).toBe(true)
+  for (const id of IDS) expect(await site.at(id).consumerNames()).toEqual([])
+})
+
 test('a shared consumer waits for a member on 0.6.0, and keeps its progress through the upgrade', async () => {
   const { a } = await pair(LEASE_MS)
   const cluster = { slots: 8, leaseMs: LEASE_MS, registry: a.url }

@@ -21,7 +21,7 @@ export interface ProgressCall {
   readonly check?: readonly string[]
   /** Asks for a page of the handled keys from this one on. */
   readonly listFrom?: string
-  /** Deletes the copy. */
+  /** Deletes a part of the copy, since the whole could outlast the call's timeout. Repeat it while the reply has `copy`. */
   readonly forget?: boolean
 }
 

@@ -630,8 +630,8 @@ export class Consumers {
     if (call.forget || this.#forgetting.has(name)) this.#assertIdle(name)
     const hadCopy = this.#copies.has(name)
     if (call.forget) {
-      if (hadCopy) await this.forget(name, 'here')
-      return { handled: [] }
+      if (hadCopy) await this.forget(name, 'page')
+      return { handled: [], copy: this.#copies.has(name) ? 'partial' : undefined }
     }
     const reply = await this.#copies.answer(call)
     if (!hadCopy && this.#isShared(name) && !this.#running.has(name)) this.stopped.add(name)
@@ -646,8 +646,11 @@ export class Consumers {
     if (this.#isShared(name)) await this.#copies.open(name).tryMerge(keys)
   }
 
-  /** Deletes this node's copy last, so that a failed call can be repeated. */
-  async forget(name: string, scope: 'here' | 'everywhere' = 'everywhere'): Promise<boolean> {
+  /**
+   * Deletes this node's copy last, so that a failed call can be repeated.
+   * @param scope `page` deletes one page of this node's handled keys, or else the rest of its copy
+   */
+  async forget(name: string, scope: 'page' | 'everywhere' = 'everywhere'): Promise<boolean> {
     this.#assertIdle(name)
     const { records } = this.#host
     const { start, position, handled, pending, copy } = progressKeys(name)
@@ -658,8 +661,12 @@ export class Consumers {
       const mayBeShared = scope === 'everywhere' && (!hadProgress || this.#copies.has(name))
       const wasShared = mayBeShared && (await this.#copies.forgetOnPeers(name))
       await this.#unreadOf(name).delete()
-      for await (const page of records.pages(under(handled)))
-        await records.write(page.map(([key]) => ({ key })))
+      for await (const page of records.pages(under(handled))) {
+        // A copy that lacks keys must not count towards a read quorum.
+        const state = this.#copies.has(name) ? [{ key: copy, value: 'partial' }] : []
+        await records.write([...page.map(([key]) => ({ key })), ...state])
+        if (scope === 'page') return true
+      }
       await records.write([{ key: start }, { key: position }, { key: pending }, { key: copy }])
       this.stopped.delete(name)
       return hadProgress || wasShared

@@ -58,8 +58,10 @@ export class ProgressCopies {
     if (running.length > 0) throw refusal(`it still runs on ${listed(running)}`)
     if (!this.#host.peers.isComplete) throw refusal('the other members are not known yet')
     if (silent.length > 0) throw refusal(`${listed(silent)} did not answer`)
-    const { silent: failed } = await askPeers(this.#host, { name, forget: true })
-    if (failed.length > 0) throw refusal(`${listed(failed)} did not confirm the deletion`)
-    return true
+    for (;;) {
+      const { replies: left, silent: failed } = await askPeers(this.#host, { name, forget: true })
+      if (failed.length > 0) throw refusal(`${listed(failed)} did not confirm the deletion`)
+      if (left.every(({ copy }) => copy === undefined)) return true
+    }
   }
 }
