@@ -66,7 +66,7 @@ async function started() {
   return { office, issue }
 }
 
-test('tokens in the shapes of Keycloak, Auth0, Entra and Clerk open only their team', async () => {
+test('tokens in the shapes of Keycloak, Auth0, Entra, Cognito and Clerk open only their team', async () => {
   const { office, issue } = await started()
   for (const claims of [
     { groups: ['/teams/blue', '/teams/red/editors'] },
@@ -76,12 +76,15 @@ test('tokens in the shapes of Keycloak, Auth0, Entra and Clerk open only their t
     { org_id: 'red', 'https://board.example/roles': ['Editor'] },
     { roles: ['Task.Write'], tid: 'blue' },
     { groups: ['GROUP-ID'] },
-    { v: 2, o: { id: 'red', slg: 'blue', rol: 'admin' } },
+    { 'cognito:groups': ['red'] },
+    { v: 2, sts: 'active', o: { id: 'red', slg: 'blue', rol: 'admin' } },
   ]) {
     const token = await issue(claims)
     const statuses = ['red', 'blue'].map((team) => statusWith(office, token, `teams/${team}/*`))
     expect(await Promise.all(statuses), JSON.stringify(claims)).toEqual([200, 403])
   }
+  const pending = await issue({ v: 2, sts: 'pending', o: { id: 'red', rol: 'admin' } })
+  expect(await statusWith(office, pending, 'teams/red/*')).toBe(403)
   for (const token of [
     await issue({ organization: ['red'] }, 'urn:another-app'),
     await issue({ organization: ['red'], _claim_names: { groups: 'src1' } }),
