@@ -131,7 +131,7 @@ async function statusOf(node: CappedNode, ask: Ask): Promise<number> {
     0,
     200,
   )
-  expect(answer).toMatch(/^1\n\{"(result|error|snapshot)":/)
+  expect(answer).toMatch(/^1\n\{"(result|error|snapshot|members)":/)
   return Number(/^1\n\{"error":.*?"status":(\d+)/.exec(answer)?.[1] ?? 200)
 }
 

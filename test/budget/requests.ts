@@ -230,6 +230,7 @@ export class Requests {
     'watch, entry': () => message('watch', this.#path()),
     keep: () => message('keep', this.#pick(GLOBS)),
     compare: () => message('compare', this.#pick(GLOBS), JSON.stringify(Array(256).fill(['', 0]))),
+    presence: () => message('presence', this.#path(), this.#data()),
     recover: () => {
       const copy = `{"path":"${this.#path()}","created":1,"stamp":1,"data":${this.#data()}}`
       const run = `e ${'0'.repeat(32)} 000000.0.0`

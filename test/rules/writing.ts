@@ -79,6 +79,8 @@ export const OTHERS = [
   /^GET |^(ping|watch|unwatch|get|list|keep|compare)$/,
   // It writes only at an operator's request; see test/server/recovery.
   /^recover$/,
+  // It stores nothing; see test/features/presence.
+  /^presence$/,
   /^POST \/_skerry\/(files|sign-in|refresh|compare|validate)$/,
   /^applied$| \/_skerry\/(applied|rollout)\//,
   / \/_skerry\/(people|invitation|password)/,
