@@ -79,23 +79,27 @@ export async function changeAccounts<T>(
   change: (accounts: Accounts) => T,
 ): Promise<T> {
   const { editAccounts } = await import('../../features/users/server/accounts/files.ts')
-  const { result, after } = await editAccounts(
+  const { result, before, after } = await editAccounts(
     tokenFile,
     (accounts) => {
+      const before = plainHoldersIn(accounts.file)
       const mayUpgrade = upgradeFile ?? isUpgraded(accounts.file)
       const result = change(accounts)
       if (!mayUpgrade && isUpgraded(accounts.file))
         throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, UPGRADE_ADVICE)
       const { revision } = accounts.file
       if (revision !== undefined) accounts.file = { ...accounts.file, revision: revision + 1 }
-      return { result, after: accounts.file }
+      return { result, before, after: accounts.file }
     },
     (message) => writeErr(`Warning: ${message}.\n`),
   )
   if (after.claims !== undefined || Object.values(after.roles ?? {}).some(isTeamRole)) {
-    writeErr(
-      `Note: ${tokenFile} has team roles or 'claims'. A node on 0.5.0 or older ignores all changes to it, removals too.\n`,
-    )
+    // The note matters only if an old node may go on granting what this change has taken away.
+    const unchanged = new Set(plainHoldersIn(after))
+    if (before.some((holder) => !unchanged.has(holder)))
+      writeErr(
+        `Note: ${tokenFile} has team roles or 'claims'. A node on 0.5.0 or older ignores all changes to it, removals too.\n`,
+      )
   } else if (isUpgraded(after) && after.revision === undefined) {
     // A revision would show that a newer node reads the file.
     writeErr(
@@ -103,6 +107,12 @@ export async function changeAccounts<T>(
     )
   }
   return result
+}
+
+/** Lists, as JSON, the tokens and users to which a node without team roles may have granted something. */
+function plainHoldersIn({ tokens = [], people = [], roles = {} }: TokenFile): string[] {
+  const users = people.filter((user) => user.roles.some((name) => Object.hasOwn(roles, name)))
+  return [...tokens, ...users].map((holder) => JSON.stringify(holder))
 }
 
 /** A command can't detect which release reads the file, so the operator must confirm the upgrade. */

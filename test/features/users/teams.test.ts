@@ -63,12 +63,32 @@ test('person change adds and removes single roles, and changes nothing after a m
     expect(code).not.toBe(0)
     expect(stderr).toContain(why)
   }
-  expect((await change('--add-role viewer:blue --add-role editor:red')).stderr).toContain(
-    '0.5.0 or older ignores',
+  expect((await change('--add-role viewer:blue --add-role editor:red')).stderr).not.toContain(
+    'Note',
   )
   expect(await held()).toEqual(['editor:red', 'viewer:blue'])
   await change('--remove-role editor:red')
   expect(await held()).toEqual(['viewer:blue'])
+})
+
+test('a command mentions old nodes only if it changes what they may have granted', async () => {
+  const { path } = await tokenFileWith({
+    roles: TEAM_ROLES,
+    people: [
+      await account('ada', undefined, 'editor:red'),
+      await account('bob', undefined, 'reader'),
+    ],
+  })
+  for (const [command, isNoted] of [
+    ['token add till --read prices/*', false],
+    ['person change ada --role editor:blue', false],
+    ['person change bob --add-role editor:blue', true],
+    ['person remove bob', true],
+    ['token remove till', true],
+  ] as const) {
+    const { code, stderr } = await run([...command.split(' '), '--token-file', path])
+    expect([code, stderr.includes('0.5.0 or older ignores')], command).toEqual([0, isNoted])
+  }
 })
 
 test('an old follower gets no part of a permission on a set', () => {
