@@ -50,7 +50,7 @@ export const access = group('Access', {
   },
   allowUnboundSignatures: {
     kind: toggle,
-    text: 'Accept signed requests that name no address, while a [fleet is upgraded](operate/upgrading.md#from-010).',
+    text: 'Accept signed requests that name no address, while a [fleet is upgraded](operate/older-versions.md#from-010).',
     default: false,
   },
   allowedPeerNetworks: {
