@@ -60,29 +60,20 @@ export function Access({ held, refusal, changed }: AccessProps) {
 }
 
 /** Explains why a token is needed or was refused, and what to do next. */
-function whyOf(held: boolean, refusal = ''): readonly [what: string, next: string] {
-  if (refusal === '') return ['Sign in.', 'Your permissions decide what you can see and do.']
-  if (!held) {
-    return ['This node asks who you are.', 'Whoever runs it can give you a password or a token.']
-  }
-  if (refusal === 'token-expired') {
-    return ['Your token has expired.', 'Sign in again, or ask whoever runs the node for a new one.']
-  }
-  return [
-    'The node does not take this token.',
-    'Check that it is whole. It may also have been withdrawn, or belong to another node.',
-  ]
+function whyOf(held: boolean, refusal = ''): string {
+  if (refusal === '') return 'Your permissions decide what you can see and do.'
+  if (!held) return 'Whoever runs this node can give you a password or a token.'
+  if (refusal === 'token-expired')
+    return 'Your token has expired. Sign in again, or ask whoever runs the node for a new one.'
+  return 'The node does not take this token. Check that it is whole. It may also have been withdrawn, or belong to another node.'
 }
 
 /** Asks for a name and password or for a token, with the reason why the previous token was refused. */
 export function SignIn({ held, refusal, changed }: AccessProps) {
-  const [what, next] = whyOf(held, refusal)
   return (
     <div class="panel token">
-      <div role="alert">
-        <h2>{what}</h2>
-      </div>
-      <p>{next}</p>
+      <h2>Sign in</h2>
+      <p role="alert">{whyOf(held, refusal)}</p>
       <PasswordForm changed={changed} />
       <TokenForm changed={changed} />
       <p class="quiet hint">You stay signed in until this tab is closed, or the token ends.</p>

@@ -1,4 +1,4 @@
-import { useCallback } from 'preact/hooks'
+import { useCallback, useRef } from 'preact/hooks'
 import type { DevicesPage } from '../core/devices.ts'
 import { counted, countOf } from '../features/status/format.ts'
 import { Meter, Pill } from './parts.tsx'
@@ -9,8 +9,18 @@ import { ago } from './time.ts'
 
 const POLL_MS = 3000
 
+/**
+ * Polls the list of devices. A client identifies itself a moment after it connects, as this page's own does during the
+ * first poll. So connections count as unidentified only if two polls in a row find them.
+ */
 export function useDevices(session: Session, query: string) {
-  const load = () => session.json<DevicesPage>(`_skerry/devices?${query}`)
+  const lastUnidentified = useRef(0)
+  const load = async (): Promise<DevicesPage> => {
+    const page = await session.json<DevicesPage>(`_skerry/devices?${query}`)
+    const unidentified = Math.min(page.unidentified, lastUnidentified.current)
+    lastUnidentified.current = page.unidentified
+    return { ...page, unidentified }
+  }
   return usePolled(useCallback(load, [session, query]), POLL_MS)
 }
 

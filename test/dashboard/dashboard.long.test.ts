@@ -233,7 +233,7 @@ test(
     const asked: string[] = []
     dashboard.page.on('request', (request) => asked.push(request.url()))
     dashboard.page.on('websocket', (socket) => asked.push(socket.url()))
-    await dashboard.shows('This node asks who you are.')
+    await dashboard.shows('can give you a password or a token.')
     expect(await dashboard.page.getByText('secret').count()).toBe(0)
     const token = dashboard.page.getByRole('textbox', { name: 'Token' })
     await token.fill('wrong-0123456789abcdef')
@@ -251,7 +251,7 @@ test(
     await dashboard.open('closed/a')
     await dashboard.entry.getByText('SKERRY_FORBIDDEN').waitFor()
     await dashboard.button('Sign out').click()
-    await dashboard.shows('This node asks who you are.')
+    await dashboard.shows('can give you a password or a token.')
     expect(await dashboard.page.getByText('secret').count()).toBe(0)
     await token.fill(ADMIN)
     await token.press('Enter')

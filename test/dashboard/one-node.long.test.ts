@@ -4,9 +4,11 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
+import { encode, encodeCopy } from '../../src/client/yjs/format.ts'
 import { restoreBackup } from '../../src/index.ts'
 import { shareChromium } from '../browser/chromium.ts'
 import { scratchDir } from '../cli/command.ts'
+import { connected } from '../client/connected.ts'
 import { withPendingConflict } from '../client/offline/conflict-scene.ts'
 import { tablet } from '../client/offline/tablet.ts'
 import { account, TEAM_ROLES, tokenFileWith, tokenOf } from '../features/users/fleet.ts'
@@ -71,6 +73,39 @@ test('the overview of a restored node names a device until it has connected', as
   await expect.poll(verdict).toContain('Not seen since the restore: 1 device')
   await device.visit(node)
   await expect.poll(verdict).not.toContain('Not seen')
+})
+
+test('the entries of a Yjs document show as text edits with their size', async (context) => {
+  const visitor = await Visitor.open(context)
+  const node = await builtNode()
+  for (const n of [1, 2])
+    await node.state.set(`texts/${n}`, encode({ update: new Uint8Array(n), n, sealed: false }))
+  await node.state.set('copies/1', encodeCopy(new Uint8Array(3000)))
+  await node.state.set('jars/1', { v: 1, n: 3, sealed: true })
+  const dashboard = await visitor.visit(node.url)
+  await panel(dashboard, 'Recent writes').toMatch(
+    /sealed true.*text edit, 4\.1 kB.*text edit, 61 B/s,
+  )
+  await dashboard.moves('data?filter=texts/*')
+  await expect
+    .poll(() => dashboard.page.locator('td.preview').allInnerTexts())
+    .toEqual(['text edit, 61 B', 'text edit, 61 B'])
+})
+
+test('a connection counts as not identified only from the second poll on', async (context) => {
+  const visitor = await Visitor.open(context)
+  const node = await builtNode()
+  await tablet({ appVersion: '2.0' }).visit(node)
+  await connected(node.url).get('a')
+  let [polls, isHeld] = [0, true]
+  await visitor.context.route('**/_skerry/devices?*', (route) =>
+    isHeld && polls++ > 0 ? route.abort() : route.continue(),
+  )
+  const dashboard = await visitor.visit(node.url, 'devices')
+  await panel(dashboard, 'App versions').toContain('2.0')
+  expect(await dashboard.page.getByText('not identified').count()).toBe(0)
+  isHeld = false
+  await dashboard.shows('1 connection not identified')
 })
 
 test('an admin reads devices and roles, whose names stay text', async (context) => {

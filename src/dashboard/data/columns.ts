@@ -1,5 +1,6 @@
 import { fieldsOf } from '../json.ts'
 import type { Line } from './listing.ts'
+import { textEditOf } from './text-edit.ts'
 import { isChecksumField } from '../../core/migration.ts'
 
 /** A table column for a JSON field that most listed entries have. */
@@ -45,8 +46,9 @@ export function columnsOf(
   return found
 }
 
-/** Parses the JSON fields of an entry; undefined if it is not an object or was truncated. */
+/** Parses the JSON fields of an entry; undefined if it is not an object, was truncated, or is a text edit. */
 function fieldsIn({ text = '', characters }: Line): ReadonlyMap<string, string> | undefined {
+  if (textEditOf(text) !== undefined) return undefined
   return text.startsWith('{') && text.length === characters ? fieldsOf(text) : undefined
 }
 

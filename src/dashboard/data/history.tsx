@@ -4,6 +4,7 @@ import type { Loaded } from '../poll.ts'
 import { momentMs } from '../time.ts'
 import { Changes, signatureOf } from './changes.tsx'
 import { Preview } from './preview.tsx'
+import { textEditOf } from './text-edit.ts'
 import { Restore } from './restore.tsx'
 import { Value } from './value.tsx'
 import type { Addition, Version, Versions } from './versions.ts'
@@ -112,10 +113,10 @@ function Line({ one, base, path, undo, restore, counts }: LineProps) {
         {data === null && <Pill>deleted</Pill>}
         {isFirst && !base?.data && <Pill>created</Pill>}
         {data !== null &&
-          (base?.data ? (
+          (base?.data && textEditOf(data) === undefined ? (
             <Changes before={base.data} after={data} />
           ) : (
-            <Preview value={{ text: data.slice(0, PREVIEW_CHARACTERS) }} />
+            <Preview value={{ text: data.slice(0, PREVIEW_CHARACTERS), characters: data.length }} />
           ))}
       </div>
       <button

@@ -1,4 +1,5 @@
 import { cut, fieldsOf, visible } from '../json.ts'
+import { textEditOf } from './text-edit.ts'
 
 /** Matches the reference to a file, of which a list shows only the type. */
 const FILE = /\{"\$file":"\w{64}","size":\d+,"type":"([^"]+)"\}/g
@@ -12,7 +13,7 @@ const CONTEXT_CHARACTERS = 24
 /** A value in a list, possibly truncated. */
 export interface Previewed {
   /** The length of the complete JSON text. */
-  readonly characters?: number
+  readonly characters?: number | undefined
   /** The start of the JSON text. */
   readonly text?: string
   /** The text around a search match in a long value. */
@@ -54,7 +55,13 @@ export function Preview({ value, words = [], hitsOnly = false }: PreviewProps) {
   )
 }
 
-function partsOf({ text = '', excerpt }: Previewed): (readonly [name: string, text: string])[] {
+function partsOf({
+  text = '',
+  characters,
+  excerpt,
+}: Previewed): (readonly [name: string, text: string])[] {
+  const edit = textEditOf(text, characters)
+  if (edit !== undefined) return [['', edit]]
   if (excerpt !== undefined) return [['', `…${excerpt}…`]]
   // The complete fields of a truncated text can still be parsed.
   const fields = text.startsWith('{') ? [...fieldsOf(text)] : []

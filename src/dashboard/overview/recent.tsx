@@ -11,13 +11,15 @@ export interface RecentRow {
   readonly by?: string | undefined
   /** The start of the value; null for a delete. */
   readonly text?: string | null
+  /** The length of the complete value. */
+  readonly characters?: number
 }
 
 export function Recent({ rows, none }: { rows: readonly RecentRow[] | undefined; none?: string }) {
   if (!rows?.length) return rows && none ? <p class="quiet">{none}</p> : null
   return (
     <ul class="recent">
-      {rows.map(({ path, atMs, by, text }, at) => (
+      {rows.map(({ path, atMs, by, text, characters }, at) => (
         <li key={text === undefined ? at : path}>
           <PathLink
             path={path}
@@ -27,7 +29,7 @@ export function Recent({ rows, none }: { rows: readonly RecentRow[] | undefined;
           <span class="who">{shortMoment(atMs)}</span>
           {text !== undefined && (
             <div>
-              {text === null ? <Pill>deleted</Pill> : <Preview value={{ text }} />}
+              {text === null ? <Pill>deleted</Pill> : <Preview value={{ text, characters }} />}
               {by && <span class="who">{visible(by)}</span>}
             </div>
           )}

@@ -74,7 +74,7 @@ test('in Chromium: the dashboard signs out after twelve hours without input', as
   expect(await kept()).not.toBeNull()
   ahead.hours = 13
   await page.clock.fastForward(6 * HOUR_MS)
-  await dashboard.shows('This node asks who you are.')
+  await dashboard.shows('can give you a password or a token.')
   expect(await kept()).toBeNull()
 })
 
@@ -86,6 +86,6 @@ test('in Chromium: the dashboard works past the expiry of its first token', asyn
   await expect.poll(() => dashboard.value.innerText()).toBe('"tea"')
   await page.reload()
   await dashboard.button('Sign out').click()
-  await dashboard.shows('This node asks who you are.')
+  await dashboard.shows('can give you a password or a token.')
   expect(await kept()).toBeNull()
 })

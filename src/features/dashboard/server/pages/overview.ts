@@ -32,7 +32,8 @@ export async function overviewPage(
     const shown = await shownVersion(source, entry)
     if (shown === undefined) continue
     const { atMs, by } = await storedSideOf(source.inspector, entry, shown, principal)
-    writes.push({ path, atMs, by, text: shown.data?.slice(0, PREVIEW_CHARACTERS) ?? null })
+    const text = shown.data?.slice(0, PREVIEW_CHARACTERS) ?? null
+    writes.push({ path, atMs, by, text, characters: shown.data?.length })
     if (writes.length === MAX_WRITES) break
   }
   return { writes, lastBackupMs: await lastBackupMs(source.store) }
