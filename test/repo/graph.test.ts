@@ -57,7 +57,14 @@ function folderOrFile(path: string): string {
 
 test('walks through ARCHITECTURE.md follow the imports down, and never turn back', () => {
   const sections = read('ARCHITECTURE.md').split(/^## /m)
-  const names = ['A write', 'A link', 'A subscription', 'Distributed work', 'An event']
+  const names = [
+    'An offline write',
+    'A write',
+    'A link',
+    'A subscription',
+    'Distributed work',
+    'An event',
+  ]
   for (const name of names) {
     const text = sections.find((section) => section.startsWith(name)) ?? ''
     const walk = Array.from(text.matchAll(/`([\w-]+\/[\w/-]+\.ts)`/g), ([, file]) => `src/${file}`)

@@ -70,6 +70,14 @@ const USES = [
     sign: /socket: \{ server\?/,
     test: 'test/server/mount.test.ts',
   },
+  {
+    // V8's async stack trace. Without it, a handler that awaits its own stop waits, and the node warns.
+    dependency: 'node',
+    tried: '>=20.19',
+    file: 'src/server/machine/call-tracker.ts',
+    sign: /prepareStackTrace/,
+    test: 'test/events/consumer-stop.test.ts',
+  },
 ]
 
 /** Each method of Node or a dependency that is replaced, with the check that shows whether the patch still works. */

@@ -16,6 +16,7 @@ const MAX_SOURCES = 100
 /**
  * Decides through which paths a file may be read. A reference alone is only a claim, since anybody can write a hash. It
  * becomes an attachment if its writer has sent the bytes, or may read a path to which they are attached.
+ * `README.md` defines the terms.
  */
 export class Attachments {
   readonly #context: FileContext
