@@ -77,7 +77,7 @@ test('the overview of a restored node names a device until it has connected', as
 
 test('the entries of a Yjs document show as text edits with their size', async (context) => {
   const visitor = await Visitor.open(context)
-  const node = await builtNode()
+  const node = await builtNode({})
   for (const n of [1, 2])
     await node.state.set(`texts/${n}`, encode({ update: new Uint8Array(n), n, sealed: false }))
   await node.state.set('copies/1', encodeCopy(new Uint8Array(3000)))
@@ -90,11 +90,13 @@ test('the entries of a Yjs document show as text edits with their size', async (
   await expect
     .poll(() => dashboard.page.locator('td.preview').allInnerTexts())
     .toEqual(['text edit, 61 B', 'text edit, 61 B'])
+  await dashboard.open('copies/1')
+  await dashboard.shows('This is a text edit, 4.1 kB')
 })
 
 test('a connection counts as not identified only from the second poll on', async (context) => {
   const visitor = await Visitor.open(context)
-  const node = await builtNode()
+  const node = await builtNode({})
   await tablet({ appVersion: '2.0' }).visit(node)
   await connected(node.url).get('a')
   let [polls, isHeld] = [0, true]

@@ -1,6 +1,7 @@
 import { useMemo, useState } from 'preact/hooks'
 import { indented } from '../json.ts'
 import { bytes } from '../time.ts'
+import { textEditOf } from './text-edit.ts'
 
 /** The length to which a value is cut until the user asks for all of it. */
 const SHOWN_CHARACTERS = 20_000
@@ -12,8 +13,12 @@ export function Value({ data, label }: { data: string; label: string }) {
     () => indented(data, all ? Infinity : SHOWN_CHARACTERS),
     [data, all],
   )
+  const edit = textEditOf(data)
   return (
     <div class="value">
+      {edit && (
+        <p class="quiet">This is a {edit}. Changing or deleting it can damage its Yjs document.</p>
+      )}
       <pre tabIndex={0} aria-label={label}>
         {text}
         {!whole && '…'}
