@@ -16,6 +16,7 @@ import {
   Consumers,
   type EventHandler,
 } from './reading/consumer.ts'
+import type { LinkedDatabase } from './reading/progress-copy.ts'
 import { Nodes } from './reading/nodes.ts'
 import type { Poll } from './reading/walk.ts'
 import { keyBound } from './log/bounds.ts'
@@ -115,6 +116,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     storage: EventStorage | ReplicaStore,
     options: CoordinatorOptions,
     doubt: Doubt = () => undefined,
+    database?: LinkedDatabase,
   ) {
     super(options.env)
     this.doubt = doubt
@@ -179,6 +181,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#consumers = new Consumers({
       env: this.#options.env,
       records: new Records(this.#options.engine ?? new MemoryEngine(), 'consumers/'),
+      database,
       peers,
       scan: (range, poll) => this.#scan(range, poll),
       newSearch: () => searchByDigests({ options: this.#options, nodes: nodes!, peers }),

@@ -44,6 +44,8 @@ export interface ProgressReply {
   readonly copy?: CopyState | undefined
   /** Absent if the member does not run the consumer. */
   readonly runs?: ConsumerMode | undefined
+  /** The members that this one replicates entries with, also while their links are down. Absent if there are none. */
+  readonly linkedWith?: readonly string[] | undefined
 }
 
 export function isProgressCall(value: unknown): value is ProgressCall {
@@ -62,12 +64,14 @@ export function isProgressCall(value: unknown): value is ProgressCall {
 
 export function isProgressReply(value: unknown): value is ProgressReply {
   if (!isObject(value)) return false
-  const { handled, position, copy, runs } = value
+  const { handled, position, copy, runs, linkedWith = [] } = value
   return (
     areKeys(handled) &&
     (position === undefined || isPosition(position)) &&
     (copy === undefined || copy === 'partial' || copy === 'full') &&
-    (runs === undefined || isMode(runs))
+    (runs === undefined || isMode(runs)) &&
+    Array.isArray(linkedWith) &&
+    linkedWith.every((id) => typeof id === 'string')
   )
 }
 

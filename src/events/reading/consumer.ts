@@ -10,6 +10,7 @@ import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
 import type { ProgressCall, ProgressReply } from '../peers/progress-call.ts'
 import { ProgressCopies } from './progress-copies.ts'
+import type { LinkedDatabase } from './progress-copy.ts'
 import { Progress } from './progress.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
 import { type ClaimedText, lower, Share } from './share.ts'
@@ -83,6 +84,7 @@ export interface ConsumerHost {
   /** Stores the consumers' positions and the keys of handled events. */
   readonly records: Records
   readonly peers: PeerBook
+  readonly database?: LinkedDatabase | undefined
   scan(options: ScanOptions, poll?: Poll): AsyncIterable<readonly StoredText[]>
   newSearch(): ChangeSearch
   /** Returns the key below which the event log accepts no new events. */

@@ -12,7 +12,16 @@ import {
 import { quorum } from '../placement/commit.ts'
 import { Progress } from './progress.ts'
 
+/** The entries of the node, which handlers read and write. */
+export interface LinkedDatabase {
+  /** Returns the members that it replicates with, also while their links are down. */
+  peersAmong(members: readonly string[]): string[]
+  /** Says why it may lack entries that these members have. Resolves to undefined once it has caught up. */
+  whyBehind(members: Replies): Promise<string | undefined>
+}
+
 export interface CopyHost {
+  readonly database?: LinkedDatabase | undefined
   readonly records: Records
   readonly peers: PeerBook
   callProgress(peer: PlacedPeer, call: ProgressCall): Promise<ProgressReply>
@@ -103,8 +112,10 @@ export class ProgressCopy {
     // Finding the lowest key takes a pass over all waiting ones, which a save does not need.
     const waitingFrom = add.length === 0 ? user?.waitingFrom : undefined
     const runs = user && { isShared: true, by: user.by, waitingFrom }
+    const linkedWith = this.#host.database?.peersAmong(this.#host.peers.list.map(({ id }) => id))
+    const links = linkedWith?.length ? { linkedWith } : undefined
     // Read the position last, since it stands for the keys that were pruned meanwhile.
-    return { handled, position: progress.saved, copy: progress.copyState, runs }
+    return { handled, position: progress.saved, copy: progress.copyState, runs, ...links }
   }
 
   /**
@@ -126,10 +137,12 @@ export class ProgressCopy {
     await this.#load()
     if (this.progress.copyState !== 'full')
       await (this.#filling ??= this.#fill().finally(() => (this.#filling = undefined)))
-    const replies = await this.#read(keys.slice(0, MAX_CALL_KEYS))
+    const members = await this.#read(keys.slice(0, MAX_CALL_KEYS))
     if (keys.length > MAX_CALL_KEYS) return this.merge(keys.slice(MAX_CALL_KEYS))
+    const whyBehind = this.user && (await this.#host.database?.whyBehind(members))
+    if (whyBehind !== undefined) throw this.#block(whyBehind)
     this.blocked = undefined
-    return replies.flatMap(({ runs }) => runs ?? [])
+    return members.replies.flatMap(({ runs }) => runs ?? [])
   }
 
   /** Like {@link merge}, but makes do with the members that answer. The running consumers report those that don't. */
@@ -144,7 +157,7 @@ export class ProgressCopy {
   /** Copies the whole progress, since this disk may replace one that was part of a majority. */
   async #fill(): Promise<void> {
     await this.#markShared()
-    for (const { peer, copy } of await this.#read([])) {
+    for (const { peer, copy } of (await this.#read([])).replies) {
       const cursor = `${copy === 'full'} ${peer.id}`
       for (;;) {
         const call = { name: this.name, listFrom: this.#cursors.get(cursor) ?? '' }
@@ -165,7 +178,7 @@ export class ProgressCopy {
   }
 
   /** Needs all members, or full copies on half of them: those overlap each majority. */
-  async #read(check: readonly string[]): Promise<Replies['replies']> {
+  async #read(check: readonly string[]): Promise<Replies> {
     const { name, user, progress } = this
     if (!this.#host.peers.isComplete) throw this.#block('the other members are not known yet')
     const position = user && progress.saved
@@ -183,7 +196,7 @@ export class ProgressCopy {
     for (const reply of replies) await this.#take(reply.handled, reply.position)
     const states = [progress.copyState, ...replies.map(({ copy }) => copy)]
     const full = states.filter((state) => state === 'full').length
-    if (silent.length === 0 || 2 * full >= states.length + silent.length) return replies
+    if (silent.length === 0 || 2 * full >= states.length + silent.length) return { replies, silent }
     throw this.#blockOnSilent(silent)
   }
 

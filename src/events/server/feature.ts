@@ -6,6 +6,7 @@ import { INQUIRY_MS } from '../../sync/fleet/inquiries.ts'
 import type { MembershipStatus } from '../../cluster/server/membership.ts'
 import { streamsOf } from '../../cluster/server/streams.ts'
 import { wallMs } from '../log/key.ts'
+import { DatabaseLinks } from './database-links.ts'
 import { diagnoseEvents } from './findings.ts'
 import { tokenOverTls } from './plain-token.ts'
 import { isRegistryAway } from './membership.ts'
@@ -31,8 +32,9 @@ export async function eventsFeature(
     tls: accessControl.peerTls,
     reach: reachOf(options.allowedPeerNetworks),
   }
+  const database = new DatabaseLinks(env, store.nodeId)
   const events = await openEventNode({
-    ...{ ...calls, env, logger, id: store.nodeId, doubt: context.doubt },
+    ...{ ...calls, env, logger, database, id: store.nodeId, doubt: context.doubt },
     options: resolveServerEvents(given, env),
     directory: options.data,
     isRegistryElsewhere: options.cluster?.registry !== undefined,
@@ -51,6 +53,7 @@ export async function eventsFeature(
     members: { events: events.coordinator },
     operations,
     attach(parts) {
+      database.attach(parts.links)
       const { coordinator, log, membership } = events
       const own = {
         id: store.nodeId,

@@ -11,6 +11,7 @@ import { HttpTransport, REQUEST_TIMEOUT_MS } from '../http/transport.ts'
 import { createKeyGenerator, type KeyGenerator } from '../log/key.ts'
 import { openEventLog, type EventLog } from '../log/log.ts'
 import type { Interval } from '../log/interval.ts'
+import type { LinkedDatabase } from '../reading/progress-copy.ts'
 import { Tail } from '../reading/tail.ts'
 import { backupBytes } from '../../store/disk/backup.ts'
 import type { Engine } from '../../store/engine.ts'
@@ -34,6 +35,7 @@ export interface EventNodeParts {
   readonly env: Env
   readonly logger: Logger
   readonly doubt?: Doubt
+  readonly database?: LinkedDatabase
   readonly id: string
   readonly options: ResolvedServerEvents
   readonly headers: PeerHeaders
@@ -235,7 +237,7 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
       }),
       ...{ env, id, transport, engine: hints },
     }
-    const coordinator: Coordinator = new Coordinator(log, given, parts.doubt)
+    const coordinator: Coordinator = new Coordinator(log, given, parts.doubt, parts.database)
     return new EventNode(parts, { engine, hints, log, transport, coordinator })
   } catch (error) {
     for (const opened of toClose.toReversed()) await opened.close()
