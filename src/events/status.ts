@@ -32,7 +32,7 @@ export interface CoordinatorEvents {
   consumerDeadLetter: [consumer: string, key: string, error: unknown]
   /** Emitted when a consumer starts with the option `worker`. */
   consumerShared: [consumer: string]
-  /** Emitted if fewer than three members run a shared consumer, 30 s after its start here. */
+  /** Emitted if fewer than three members run a shared consumer, once it and all members have been up for 30 s. */
   consumerFewMembers: [consumer: string, members: number]
   /** Emitted if none of the first 20 events that a shared consumer reads here has a value for its option `by`. */
   consumerFieldMissing: [consumer: string, by: string]

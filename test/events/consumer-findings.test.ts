@@ -4,6 +4,7 @@ import { run } from '../cli/in-process.ts'
 import { LONG_LEASE_MS } from '../cluster/leases.ts'
 import { until } from '../support/redis-server.ts'
 import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
+import { FAST, pair, skerry } from './consumer-pair.ts'
 
 test('a stuck consumer is one finding at each member, linked or not, until it stops', async () => {
   const [own, events] = [{ slots: 8, leaseMs: LONG_LEASE_MS }, PATIENT_EVENTS]
@@ -24,4 +25,16 @@ test('a stuck consumer is one finding at each member, linked or not, until it st
   expect((await run(['status', '--url', a.url])).stdout).toMatch(/^Not checked: .* \(c\)\.$/m)
   await consumer.close()
   await expect.poll(() => mentions(unlinked)).toBe(0)
+})
+
+test('the status counts dead letters, and calls no consumer of a silent member running', async () => {
+  const { a, b } = await pair()
+  const handler = vi.fn().mockRejectedValue(new Error('no amount'))
+  a.events.consume('billing', handler, { ...FAST, deadLetter: vi.fn(), maxAttempts: 1 })
+  const status = async () => (await skerry(b, 'status')).stdout
+  await expect.poll(status).toContain('billing on a: running, no lag, 1 dead letter\n')
+  vi.spyOn(a.events, 'consumers', 'get').mockImplementation(() => {
+    throw new Error('out of order')
+  })
+  await expect.poll(status).toContain('billing on a: no answer, lag unknown\n')
 })

@@ -128,6 +128,26 @@ test('too few members, events without an owner and job keys without a function a
   expect(few.mock.calls).toEqual([['totals', 2]])
 })
 
+test('neither a member that is down nor a short handover with an old event is reported', async () => {
+  const { site, env, cluster, work, consume } = await group()
+  const [few, late] = [vi.fn(), site.nextKey()]
+  site.at('a1').on('consumerFewMembers', few)
+  await work('a1')
+  const [first] = ['a1', 'a2'].map((id) => consume(id, { pollMs: 10_000 }))
+  await env.advance(1000)
+  site.away.add('a3')
+  await env.advance(120_000)
+  await env.pass(cluster.worker('a1').stop())
+  await env.pass(site.at('a1').put(late, 1))
+  await env.advance(15_000)
+  expect(first!.status().lagMs).toBeGreaterThan(120_000)
+  expect(sharingFindings('a1', site.at('a1').status(), () => cluster.status().members)).toEqual([])
+  expect(few).not.toHaveBeenCalled()
+  site.away.clear()
+  await env.advance(40_000)
+  expect(few.mock.calls).toEqual([['totals', 2]])
+})
+
 test('a consumer whose worker has been replaced is reported, though another member has a share', async () => {
   const { site, env, cluster, work, consume } = await group()
   await work('a1', 'a2')

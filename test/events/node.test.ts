@@ -71,6 +71,15 @@ describe('the events of a node', () => {
     expect(() => node.events).toThrow(/option 'events'/)
   })
 
+  test('log once a minute that a consumer waits for members', async () => {
+    const { env, logger, node } = await eventNode({ replicationFactor: 3 })
+    onTestFinished(() => node.close())
+    node.coordinator.consume('billing', vi.fn())
+    await passTime(env, 1.5 * MINUTE_MS, 1000)
+    expect(node.coordinator.status().errors).toBeGreaterThan(10)
+    expect(logger.warn).toHaveBeenCalledTimes(2)
+  })
+
   test('log conflicts, handoffs, closed intervals and failures, and leave no timer', async () => {
     const options = { interval: 'PT5M', closeGraceMs: 0, replicationFactor: 2 } as const
     const { env, logger, node, key } = await eventNode(options)

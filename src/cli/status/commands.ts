@@ -87,7 +87,8 @@ function statusLines(status: NodeStatus): string[] {
       ...(status.fileTransfers ? [['files', fileWords(status.fileTransfers)]] : []),
       ...consumerRows(id, status.events).map((one) => {
         const share = one.share === undefined ? '' : `, share ${one.share}`
-        return ['consumer', `${one.name} on ${one.node}: ${one.state}${share}, ${one.lag}`]
+        const dead = one.deadLetters === undefined ? '' : `, ${one.deadLetters}`
+        return ['consumer', `${one.name} on ${one.node}: ${one.state}${share}, ${one.lag}${dead}`]
       }),
       ...decisionRows(sync),
       ...conflictRows('overruled', status.overruled),

@@ -1,9 +1,10 @@
-import { spanOf } from './format.ts'
+import { counted, spanOf } from './format.ts'
 
 interface ConsumerLag {
   readonly name: string
   readonly lagMs: number
   readonly stuck?: object
+  readonly deadLetters?: number
   readonly shared?: { readonly share: number; readonly blocked?: string }
 }
 
@@ -14,19 +15,26 @@ export interface KnownConsumers {
   readonly consumers?: readonly ConsumerLag[]
   readonly peerConsumers?: readonly Located[]
   readonly stoppedConsumers?: readonly Located[]
+  readonly uncheckedPeers?: readonly string[]
 }
 
 type ConsumerRow = Readonly<Record<'name' | 'node' | 'state' | 'lag', string>> & {
   /** Absent unless the consumer is shared. */
   readonly share?: string
+  /** Absent if there are none. */
+  readonly deadLetters?: string
 }
 
 /** Describes the consumers that the node `id` knows of, for `skerry status` and the dashboard. */
 export function consumerRows(id: string, known: KnownConsumers = {}): ConsumerRow[] {
-  const { consumers = [], peerConsumers = [], stoppedConsumers = [] } = known
+  const { consumers = [], peerConsumers = [], stoppedConsumers = [], uncheckedPeers = [] } = known
   const running = [...consumers.map((one) => ({ ...one, node: id })), ...peerConsumers]
   const rows = [
-    ...running.map((one) => rowOf(one, stateOf(one))),
+    ...running.map((one) =>
+      uncheckedPeers.includes(one.node)
+        ? { name: one.name, node: one.node, state: 'no answer', lag: 'lag unknown' }
+        : rowOf(one, stateOf(one)),
+    ),
     ...stoppedConsumers.map((one) => rowOf(one, 'not running')),
   ]
   // Keeps the members of a shared consumer together.
@@ -40,7 +48,17 @@ function stateOf({ stuck, shared }: ConsumerLag): string {
   return stuck ? 'stuck' : 'running'
 }
 
-function rowOf({ name, node, lagMs, shared }: Located, state: string): ConsumerRow {
+function rowOf(
+  { name, node, lagMs, shared, deadLetters = 0 }: Located,
+  state: string,
+): ConsumerRow {
   const lag = lagMs < 1000 ? 'no lag' : `${spanOf(lagMs)} behind`
-  return { name, node, state, lag, ...(shared && { share: `${Math.round(100 * shared.share)}%` }) }
+  return {
+    name,
+    node,
+    state,
+    lag,
+    ...(shared && { share: `${Math.round(100 * shared.share)}%` }),
+    ...(deadLetters > 0 && { deadLetters: counted(deadLetters, 'dead letter') }),
+  }
 }

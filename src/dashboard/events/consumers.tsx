@@ -9,11 +9,11 @@ export function Consumers({ id, events }: { id: string; events: KnownConsumers }
   return (
     <Panel title="Consumers">
       <Table label="Consumers" heads={heads}>
-        {rows.map(({ name, node, state, share, lag }) => (
+        {rows.map(({ name, node, state, share, lag, deadLetters }) => (
           <tr key={`${node} ${name}`}>
             <th scope="row">{name}</th>
             <td>{node}</td>
-            <td>{state}</td>
+            <td>{deadLetters ? `${state}, ${deadLetters}` : state}</td>
             {hasShares && <td>{share ?? '–'}</td>}
             <td>{lag}</td>
           </tr>

@@ -15,6 +15,8 @@ export interface ShareStatus {
   /** From 0 to 1: the member's fraction of the slots. Without `by`, it is 1 on the member that handles all events. */
   readonly share: number
   readonly by?: string
+  /** The time for which `share` has been 0, in milliseconds; absent while the member has a share. */
+  readonly idleMs?: number
   /** Why the member can't read or save the shared progress. It handles no event meanwhile. */
   readonly blocked?: string
   /** The number of job keys that its worker holds without running them. */

@@ -3,7 +3,6 @@ import { listed } from '../../core/fleet/format.ts'
 import type { RecordChange, Records } from '../log/records.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
 import {
-  type ConsumerMode,
   MAX_CALL_KEYS,
   type Position,
   type ProgressCall,
@@ -130,10 +129,9 @@ export class ProgressCopy {
 
   /**
    * Learns which of these keys the other members have saved, and exchanges the position with them.
-   * @returns the modes of the peers that run the consumer
    * @throws SKERRY_EVENTS_CONSUMER_BLOCKED
    */
-  async merge(keys: readonly string[]): Promise<ConsumerMode[]> {
+  async merge(keys: readonly string[]): Promise<Replies> {
     await this.#load()
     if (this.progress.copyState !== 'full')
       await (this.#filling ??= this.#fill().finally(() => (this.#filling = undefined)))
@@ -142,7 +140,7 @@ export class ProgressCopy {
     const whyBehind = this.user && (await this.#host.database?.whyBehind(members))
     if (whyBehind !== undefined) throw this.#block(whyBehind)
     this.blocked = undefined
-    return members.replies.flatMap(({ runs }) => runs ?? [])
+    return members
   }
 
   /** Like {@link merge}, but makes do with the members that answer. The running consumers report those that don't. */

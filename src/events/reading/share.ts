@@ -55,6 +55,8 @@ export class Share implements CopyUser {
   #isRereadDue = false
   #syncAt = -Infinity
   #countMembersAt: number
+  /** The monotonic time of the start, or of the last poll at which this member had a share. */
+  #ownedAt: number
   #unattendedKeys = 0
   /** The keys of the first events, until one has a value for `by` or the lack is reported. */
   #withoutValue: Set<string> | undefined = new Set()
@@ -66,6 +68,7 @@ export class Share implements CopyUser {
     this.#worker = worker
     this.by = by
     this.#countMembersAt = host.env.monotonicMs() + START_MS
+    this.#ownedAt = host.env.monotonicMs()
     copy.user = this
     worker.on('revoked', this.#delayHandover)
   }
@@ -81,13 +84,19 @@ export class Share implements CopyUser {
   }
 
   get status(): ShareStatus {
-    const [{ by }, { name, blocked }, worker] = [this, this.copy, this.#worker]
+    const [{ by }, { blocked }, share] = [this, this.copy, this.#fraction]
     return {
-      share: by === undefined ? Number(worker.epochOf(name) !== undefined) : worker.share,
+      share,
+      ...(share === 0 && { idleMs: Math.round(this.#host.env.monotonicMs() - this.#ownedAt) }),
       ...(by !== undefined && { by }),
       ...(blocked !== undefined && { blocked }),
       ...(this.#unattendedKeys > 0 && { unattendedKeys: this.#unattendedKeys }),
     }
+  }
+
+  get #fraction(): number {
+    if (this.by !== undefined) return this.#worker.share
+    return Number(this.#worker.epochOf(this.copy.name) !== undefined)
   }
 
   get waitingFrom(): string | undefined {
@@ -102,18 +111,22 @@ export class Share implements CopyUser {
 
   /** Returns the lowest key that waits at another member, or `key` if that is lower. */
   async backlogFrom(key: string): Promise<string> {
-    const peers = await this.copy.merge([])
-    return peers.reduce((lowest, { waitingFrom = key }) => lower(lowest, waitingFrom), key)
+    const { replies } = await this.copy.merge([])
+    return replies.reduce((lowest, { runs }) => lower(lowest, runs?.waitingFrom ?? key), key)
   }
 
   /** Updates the waiting events. Call it before each poll. */
   async refresh(): Promise<void> {
     const nowMs = this.#host.env.monotonicMs()
+    if (this.#fraction > 0) this.#ownedAt = nowMs
     if (nowMs >= this.#syncAt || this.copy.blocked !== undefined) {
-      const members = 1 + (await this.copy.merge([...this.#waiting.keys()])).length
+      const { replies, silent } = await this.copy.merge([...this.#waiting.keys()])
       this.#syncAt = nowMs + SYNC_MS
       this.#unattendedKeys = this.#worker.countUnattendedKeys()
+      // A member that is down, as in a rolling deploy, may run the consumer too.
+      if (silent.length > 0) this.#countMembersAt = Math.max(this.#countMembersAt, nowMs + START_MS)
       if (nowMs >= this.#countMembersAt) {
+        const members = 1 + replies.filter(({ runs }) => runs).length
         this.#countMembersAt = Infinity
         if (members < FAILOVER_MEMBERS) this.#host.fewMembers(this.copy.name, members)
       }

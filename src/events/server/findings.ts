@@ -46,7 +46,8 @@ export function diagnoseEvents(
     findings.push({
       ...{ kind: 'events', urgency: 'later', action: 'Copy them now' },
       says: `${counted(count, 'event')} ${count === 1 ? 'has' : 'have'} fewer copies than ${count === 1 ? 'it' : 'they'} should.`,
-      advice: 'Copies are made by themselves once enough nodes are there. A sweep does it now.',
+      advice:
+        'Copies are made by themselves once enough nodes are there. If all members run, a sweep does it now.',
       command: 'skerry events repair',
     })
   }

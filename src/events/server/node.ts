@@ -20,6 +20,7 @@ import { MemoryEngine } from '../../store/memory.ts'
 import type { BackupPart } from '../../server/feature.ts'
 import { logConversion, logDamage } from '../../server/disk-log.ts'
 import { EventDamage } from './damage.ts'
+import { errorLog } from './error-log.ts'
 import { inRounds } from './shares.ts'
 import { EventMembership } from './membership.ts'
 import { eventRoutes, refuseRepeats, unreachableOf } from './routes.ts'
@@ -81,7 +82,7 @@ export class EventNode {
     for (const [part, damage] of this.damage.found) logDamage(logger, part, damage)
     const node = `${hostname()} ${id}`
     this.#generateKey = createKeyGenerator({ env, process: machineThreadId(), node })
-    this.coordinator.on('error', (error) => logger.warn({ err: error }, 'events'))
+    this.coordinator.on('error', errorLog(env, logger))
     this.coordinator.on('conflict', (key, nodes) => {
       logger.error({ key, nodes }, 'nodes hold different events under one key')
     })

@@ -4,7 +4,7 @@ import { listed } from '../../core/fleet/format.ts'
 import type { ConsumerStatus } from '../peers/consumer-status.ts'
 import type { CoordinatorStatus } from '../status.ts'
 
-/** The lag from which events without an owner are a finding. A failover or a new registry takes less. */
+/** The wait from which events without an owner are a finding. A failover or a new registry takes less. */
 const UNOWNED_MS = 60_000
 
 /** Reports shared consumers that are blocked, or leave events or job keys to nobody. All members say the same. */
@@ -25,7 +25,10 @@ export function sharingFindings(
   for (const name of names) {
     const group = running.filter((one) => one.name === name)
     const lacking = workers.filter((id) => !group.some((one) => one.node === id))
-    const idle = group.filter(({ shared, lagMs }) => shared?.share === 0 && lagMs >= UNOWNED_MS)
+    // The lag alone is the age of a key, which may have arrived just now.
+    const idle = group.filter(
+      ({ shared, lagMs }) => Math.min(shared?.idleMs ?? 0, lagMs) >= UNOWNED_MS,
+    )
     // A member with slots has a share, unless its consumer was given a worker that has been replaced since.
     const hasStaleWorker = idle.some((one) => one.shared?.by && workers.includes(one.node))
     if (lacking.length > 0) {
