@@ -24,7 +24,7 @@ test('each new link to a member must catch up once', async () => {
   const { env, askAll, link, why } = member()
   link('shop')
   expect(await why('a')).toContain('linked with b again')
-  await env.advance(3_600_000)
+  env.advance(3_600_000)
   expect(await why('a')).toContain('linked with b again')
   for (const inquiries of [2, 4]) {
     link('b')
@@ -45,7 +45,7 @@ test('an unknown member waits for a link only beside linked ones, and not foreve
   const { env, why } = member()
   expect(await why()).toBeUndefined()
   expect(await why('c')).toContain('first link')
-  await env.advance(40_000)
+  env.advance(40_000)
   expect(await why('c')).toBeUndefined()
 })
 
