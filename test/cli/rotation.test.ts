@@ -27,12 +27,14 @@ test('--keep removes the oldest of its own backups, and nothing else', async () 
   const unfinished = 'skerry-2020-01-01T000000.000Z'
   await mkdir(`${parent}/${unfinished}`)
   const names: string[] = []
+  const own = ['notes.txt', 'tokens.json', 'tokens.json.age']
   for (let night = 0; night < 4; night++) {
     names.push((await backUp(node, parent)).name)
-    if (night === 0) await writeFile(`${parent}/${names[0]}/notes.txt`, 'mine')
+    if (night === 0)
+      for (const file of own) await writeFile(`${parent}/${names[0]}/${file}`, 'mine')
   }
   expect(await readdir(parent)).toEqual(['monday', unfinished, names[0], names[2], names[3]])
-  expect(await readdir(`${parent}/${names[0]}`)).toEqual(['notes.txt'])
+  expect(await readdir(`${parent}/${names[0]}`)).toEqual(own)
   expect(await restoreBackup(`${parent}/${names[3]}`, scratchDir())).toMatchObject({
     node: 'office',
   })

@@ -100,6 +100,8 @@ export const RECORDS_FILE = 'records.msgpack.gz'
 export const ENCRYPTED_FILE = `${RECORDS_FILE}.age`
 export const TOKEN_FILE = 'tokens.json'
 export const STATE_FILE = `${TOKEN_FILE}.state`
+/** A backup has one of these. */
+export const RECORDS_FILES = [RECORDS_FILE, ENCRYPTED_FILE]
 /** The files that a backup may have beside its manifest. */
 export const CONTENT_FILES = [RECORDS_FILE, TOKEN_FILE, STATE_FILE].flatMap((name) => [
   name,

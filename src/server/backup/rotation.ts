@@ -1,6 +1,6 @@
 import { readdir, readFile, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type AnyManifest, gapsIn, MANIFEST_FILE, CONTENT_FILES } from './backup.ts'
+import { type AnyManifest, gapsIn, MANIFEST_FILE, CONTENT_FILES, RECORDS_FILES } from './backup.ts'
 import { LOCK } from '../../store/sqlite/files.ts'
 
 const NAME = /^skerry-\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z$/
@@ -85,9 +85,9 @@ export async function rotate(
   const newest = (all: DatedBackup[]) => all.toReversed().slice(0, keep - 1)
   // Count the backups with users apart, so that none is displaced by one without them.
   const kept = new Set([...newest(older), ...newest(older.filter((each) => each.manifest.users))])
-  const removed = older.filter((each) => !kept.has(each)).map((each) => each.name)
-  for (const old of removed) await remove(join(parent, old))
-  return { removed, ...listed }
+  const removed = older.filter((each) => !kept.has(each))
+  for (const old of removed) await remove(join(parent, old.name), old.manifest)
+  return { removed: removed.map((each) => each.name), ...listed }
 }
 
 export function recipientsOf(manifest: AnyManifest): string {
@@ -111,8 +111,9 @@ async function manifestIn(folder: string): Promise<Partial<AnyManifest>> {
 }
 
 /** Removes the manifest first, so that an interruption leaves nothing that looks complete. Other files stay. */
-async function remove(folder: string): Promise<void> {
-  for (const file of [MANIFEST_FILE, ...CONTENT_FILES, LOCK])
+async function remove(folder: string, { users }: AnyManifest): Promise<void> {
+  // A token file in a backup without users is the operator's own copy.
+  for (const file of [MANIFEST_FILE, ...(users ? CONTENT_FILES : RECORDS_FILES), LOCK])
     await rm(join(folder, file), { force: true })
   await removeIfEmpty(folder)
 }
