@@ -208,6 +208,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       this.#retention?.check()
     })
     if (nodes) this.#antiEntropy.runInBackground(() => this.#consumers.stopped.open())
+    // Its timer must not keep a program alive that closes only its log.
+    this.#store?.addCloseListener?.(() => this.#consumers.stopped.close())
     this.#opening.catch((error: unknown) => this.#failed(error))
   }
 
@@ -436,8 +438,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#readerFor('consume')
     this.#checkHandler(handler)
     checkOptions('consumer', options, [...CONSUME_OPTIONS, 'batchSize'], this.doubt)
-    const resolved = this.#withKeyBounds(options)
-    checkDelivery(resolved, this.doubt)
+    const resolved = checkDelivery(this.#withKeyBounds(options), this.doubt)
     if (resolved.worker && !this.#options.transport?.progress)
       throw skerryError('OPTION_INVALID', 'worker', 'given', "the transport has no 'progress'")
     const consumer = this.#consumers.begin(name, handler, resolved)

@@ -45,9 +45,21 @@ test('neither a stop nor a failed save makes a dead letter', async () => {
 test.each([
   [{ worker: 'a1' }, 'cluster.worker(id)'],
   [{ deadLetter: 'dead/*' }, 'give a function'],
-  [{ deadLetter() {}, maxAttempts: 0 }, 'from 1 on'],
-])('the options %o are refused', async (options, why) => {
+  [{ worker: null, deadLetter: null }, 'is ignored'],
+])('the options %o are ignored with a warning, as in 0.6.0', async (options, why) => {
+  const site = await Site.of({}, 'a1')
+  await site.put('a1', 2)
+  const doubt = vi.spyOn(site.at('a1'), 'doubt')
+  const handler = vi.fn().mockRejectedValueOnce(new Error('down'))
+  site.at('a1').consumeBatches('totals', handler, options as unknown as ConsumeOptions)
+  await site.env.advance(5000)
+  expect(handler.mock.calls.map(([batch]) => (batch as unknown[]).length)).toEqual([2, 2])
+  expect(doubt).toHaveBeenCalledWith(expect.stringContaining(why))
+})
+
+test('`maxAttempts: 0` is refused', async () => {
+  const options = { deadLetter() {}, maxAttempts: 0 }
   const node = (await Site.of({}, 'a1')).at('a1')
-  expect(() => node.consume('totals', vi.fn(), options as ConsumeOptions)).toThrow(why)
+  expect(() => node.consume('totals', vi.fn(), options)).toThrow('from 1 on')
   expect(await node.consumerNames()).toEqual([])
 })

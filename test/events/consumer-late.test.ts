@@ -145,3 +145,26 @@ test.for([
   expect(calls[0]).toEqual(repeated)
   expect(calls.flat()).toEqual([...new Set([...calls.flat(), 0, 2, 5, 6, 'recent', 'new'])])
 })
+
+test('after a start, the lag does not return to 0 before the late events are handled', async () => {
+  const { site, consumer, handled, old } = await caughtUp()
+  await consumer.close()
+  await site.at('a2').put(old(0), 'late')
+  await site.at('a2').put(site.nextKey(), 'new')
+  await site.env.advance(1000)
+  const range = site.transport.range.bind(site.transport)
+  site.transport.range = (...given) => sleep(site.env, 50).then(() => range(...given))
+  const next = site.at('a1').consume('c', ({ event }) => handled.push(event))
+  while (handled.length === 0 || next.status().lagMs > 0) await site.env.advance(20)
+  expect(handled).toEqual(['new', 'late'])
+})
+
+test('a stopped consumer is no longer measured once its log is closed', async () => {
+  const { site, consumer } = await caughtUp()
+  await consumer.close()
+  await site.env.advance(1000)
+  const read = vi.spyOn(site.log('a1'), 'rangeReplicas')
+  site.log('a1').close()
+  await site.env.advance(30_000)
+  expect(read).not.toHaveBeenCalled()
+})

@@ -105,6 +105,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   #closedUpTo: string
   #isLeaving: boolean
   #cancelRotation: CancelTimer | undefined
+  readonly #closeListeners: (() => void)[] = []
   #isClosed = false
 
   constructor(records: Records, options: EventLogOptions) {
@@ -165,6 +166,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     this.#isClosed = true
     this.#cancelRotation?.()
     this.#digests.close()
+    for (const listener of this.#closeListeners.splice(0)) listener()
   }
 
   /**
@@ -286,6 +288,10 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     const stored = this.#records.checksums(EVENTS + keys[0], EVENTS + keys.at(-1), keys.length)
     // Hash the keys that were really read, so that no peer leaves out an event that is damaged here.
     return stored && this.#env.hash(this.#records.joinKeys(EVENTS, keys) + stored.sums)
+  }
+
+  addCloseListener(listener: () => void): void {
+    this.#closeListeners.push(listener)
   }
 
   hourDigest(hour: string): PrefixDigest | undefined {

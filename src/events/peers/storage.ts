@@ -147,6 +147,8 @@ export interface ReplicaStore {
   hourDigest?(hour: string): PrefixDigest | undefined
   /** Discards the digests of the hours of these keys. */
   damaged?(keys: readonly string[]): void
+  /** Calls the listener when the store is closed. */
+  addCloseListener?(listener: () => void): void
 }
 
 export interface DroppingStore extends ReplicaStore {

@@ -126,15 +126,19 @@ const MAX_BATCH_SIZE = 10_000
 const MAX_BATCH_CHARACTERS = 4 << 20
 
 /**
- * Checks the options for sharing and dead letters.
+ * Checks the options for sharing and dead letters, and returns them without an unusable `worker` or `deadLetter`.
  * @throws SKERRY_OPTION_INVALID
  */
-export function checkDelivery(options: ConsumeOptions, doubt: Doubt): void {
-  const { worker, by, deadLetter, maxAttempts } = options
-  if (worker !== undefined && typeof worker?.countUnattendedKeys !== 'function')
-    throw skerryError('OPTION_INVALID', 'worker', typeof worker, 'give cluster.worker(id)')
-  if (deadLetter !== undefined && typeof deadLetter !== 'function')
-    throw skerryError('OPTION_INVALID', 'deadLetter', typeof deadLetter, 'give a function')
+export function checkDelivery<T extends ConsumeOptions>(options: T, doubt: Doubt): T {
+  const { by, maxAttempts } = options
+  // Programs of 0.6.0 may pass settings of their own under these names.
+  const worker =
+    typeof options.worker?.countUnattendedKeys === 'function' ? options.worker : undefined
+  const deadLetter = typeof options.deadLetter === 'function' ? options.deadLetter : undefined
+  if (worker !== options.worker)
+    doubt("'worker' is ignored, so this node handles all events; give cluster.worker(id)")
+  if (deadLetter !== options.deadLetter)
+    doubt("'deadLetter' is ignored, so an event is retried forever; give a function")
   if (by !== undefined) {
     if (!worker) doubt("'by' is ignored without 'worker', so this node handles all events")
     else if (typeof by !== 'string' || by === '')
@@ -151,6 +155,7 @@ export function checkDelivery(options: ConsumeOptions, doubt: Doubt): void {
         'give a whole number from 1 on',
       )
   }
+  return { ...options, worker, deadLetter }
 }
 
 /**
@@ -335,7 +340,8 @@ export class Consumer {
   #polled(beganMs: number): void {
     this.#poll.recent = keyAt(beganMs - OVERLAP_MS)
     this.#pollAt = this.#host.env.monotonicMs() + (this.#options.pollMs ?? POLL_MS)
-    this.#behindSinceMs = undefined
+    // A scan for late events may still find some, and a lag of 0 says that all are handled.
+    this.#behindSinceMs &&= beganMs - 1
   }
 
   /** Keeps new events from waiting for a long scan. That scan waits instead, so calls of the handler never overlap. */
