@@ -3,28 +3,30 @@ import type { Diagnosis } from '../../core/fleet/findings.ts'
 
 const MAX_WARNINGS = 20
 
-/** Matches a string with the colon that makes it a name, a brace, or the end of a line. */
-const TOKEN = /("[^"\\]*(?:\\.[^"\\]*)*")(?=\s*(:)?)|[{}\n]/g
+/** Matches a string with the colon that makes it a name and any scalar after that, a brace, or the end of a line. */
+const TOKEN = /("[^"\\]*(?:\\.[^"\\]*)*")(?=\s*(?:(:)\s*("[^"\\]*"|[\w.+-]+)?)?)|[{}\n]/g
 
 /**
- * Lists a warning for each name that an object has twice, since `JSON.parse` silently keeps the last.
+ * Lists a warning for each name that an object has twice, since `JSON.parse` silently keeps the last. A repeat of
+ * the same scalar loses nothing, and gets none.
  * @param json a valid JSON text
  * @param file what to call it, such as `the token file`
  */
 export function repeatedNames(json: string, file: string): string[] {
-  const [warnings, objects] = [[] as string[], [] as Set<string>[]]
+  const [warnings, objects] = [[] as string[], [] as Map<string, string | undefined>[]]
   let line = 1
-  for (const [token, quoted, colon] of json.matchAll(TOKEN)) {
+  for (const [token, quoted, colon, scalar] of json.matchAll(TOKEN)) {
     if (token === '\n') line++
-    else if (token === '{') objects.push(new Set())
+    else if (token === '{') objects.push(new Map())
     else if (token === '}') objects.pop()
     else if (colon) {
       const [name, names] = [JSON.parse(quoted!) as string, objects.at(-1)!]
-      if (names.has(name) && warnings.length < MAX_WARNINGS)
+      const isSame = scalar !== undefined && scalar === names.get(name)
+      if (names.has(name) && !isSame && warnings.length < MAX_WARNINGS)
         warnings.push(
           `line ${line} of ${file} repeats the name '${excerpt(name)}', and only its last value counts`,
         )
-      names.add(name)
+      names.set(name, scalar)
     }
   }
   return warnings

@@ -10,6 +10,8 @@ import { runningNode } from '../running.ts'
 test.each([
   ['{"a":"a","b":[{"a":1},{"a":"\\"a\\":}"}],"c":["a","a"]}', 0],
   ['{"a":{"b":"{"},"\\u0061" :2}', 1],
+  ['{"a":true,"b":"x","a": true,"b":"x"}', 0],
+  ['{"a":[1],"a":[2],"b":1.5,"b":1.6}', 2],
 ])('%s repeats %i names', (json, count) => {
   expect(repeatedNames(json, 'it')).toHaveLength(count)
 })
