@@ -56,7 +56,7 @@ async function create(options: ServerConfig, time: Env, isEmbedded: boolean): Pr
   const env = guarded(time, faultsTo(resolved.logger))
   await warmUp()
   // Loaded here, so that a program that starts no node does not pay for it.
-  const metrics = new (await import('prom-client')).Registry()
+  const metrics = new (await import('../server/metric-registry.ts')).MetricRegistry()
   if (Object.values(resolved.filters).some((filter) => filter?.schema)) await loadValidators()
   const checking = resolved.authenticates ? plugins.find((one) => 'authenticate' in one) : undefined
   const tokens = await checking?.authenticate?.(resolved, env)

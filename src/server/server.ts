@@ -273,7 +273,7 @@ export class Server {
       ...this.#facts(),
       sync: this.#links.sync.status(),
       fleet: this.#links.sync.fleet.reports,
-      unseenDevices: this.#deviceRecovery.unseen,
+      ...(this.#deviceRecovery.unseen && { unseenDevices: this.#deviceRecovery.unseen }),
     } satisfies Partial<NodeStatus>
     const added = this.#features.map((one) => one.status && { [one.name]: one.status() })
     const fields = this.#builtIn.map((one) => one.statusFields?.(caller))

@@ -139,12 +139,12 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /** The fraction of all slots that this worker holds, from 0 to 1. */
-  get share(): number {
+  shareOfSlots(): number {
     return this.#lease.session === undefined ? 0 : this.#leased.size / this.#parts.options.slots
   }
 
   /** The number of `assigned` events so far. For shared consumers; not a public API. */
-  get assignments(): number {
+  countAssignments(): number {
     return this.#assignments
   }
 

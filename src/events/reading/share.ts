@@ -95,7 +95,7 @@ export class Share implements CopyUser {
   }
 
   get #fraction(): number {
-    if (this.by !== undefined) return this.#worker.share
+    if (this.by !== undefined) return this.#worker.shareOfSlots()
     return Number(this.#worker.epochOf(this.copy.name) !== undefined)
   }
 
@@ -181,13 +181,13 @@ export class Share implements CopyUser {
   }
 
   get #mustReread(): boolean {
-    return this.#isRereadDue || this.#assignments !== this.#worker.assignments
+    return this.#isRereadDue || this.#assignments !== this.#worker.countAssignments()
   }
 
   /** Reads the waiting events that this member owns by now. It ends early if further slots are assigned. */
   async *#reread(): AsyncGenerator<ClaimedText[], void> {
-    const { assignments } = this.#worker
-    const isOutdated = () => assignments !== this.#worker.assignments
+    const assignments = this.#worker.countAssignments()
+    const isOutdated = () => assignments !== this.#worker.countAssignments()
     const hasNewSlots = assignments !== this.#assignments
     /** The start of the overflow that is left to read. */
     let rest = PREFIX_END

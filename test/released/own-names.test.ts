@@ -1,0 +1,26 @@
+import { Gauge } from 'prom-client'
+import { expect, onTestFinished, test } from 'vitest'
+import { createCluster } from '../../src/cluster.ts'
+import { runningNode } from '../server/running.ts'
+
+// Programs of 0.6.0 may use names that were free then.
+
+test("a program's metric replaces a newer one of the node", async () => {
+  const { metrics } = await runningNode()
+  const gauge = (name: string) => new Gauge({ name, help: 'Mine.', registers: [metrics] })
+  gauge('skerry_backup_age_seconds').set(7)
+  expect(await metrics.metrics()).toContain('\nskerry_backup_age_seconds 7\n')
+  expect(() => gauge('skerry_info')).toThrow('already been registered')
+})
+
+test('the status of a node that was not restored has no key for unseen devices', async () => {
+  expect(Object.keys((await runningNode()).status())).not.toContain('unseenDevices')
+})
+
+test('a program can keep its own fields on a worker', async () => {
+  const cluster = createCluster()
+  onTestFinished(() => cluster.destroy())
+  await cluster.start()
+  const own = { assignments: ['a'], share: 'half' }
+  expect(Object.assign(cluster.worker('a'), own)).toMatchObject(own)
+})
