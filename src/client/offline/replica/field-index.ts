@@ -8,7 +8,7 @@ import {
   MAX_KEY_CHARACTERS,
   type Span,
 } from '../../../core/query/key.ts'
-import type { Clause } from '../../../core/query/query.ts'
+import type { Clause, Position, Query } from '../../../core/query/query.ts'
 import { spansOf, TYPE_SPANS } from '../../../core/query/spans.ts'
 import { collation, folded } from '../../../core/query/texts.ts'
 import { sorting, STEP_ITEMS, type Steps } from '../slices.ts'
@@ -28,6 +28,8 @@ interface Item {
   readonly isInArray: boolean
   /** The key as `contains` compares it; set by the first such search. */
   folded: string | undefined
+  /** The values of all sort fields; only in the index of a compound order. */
+  readonly place?: Position
 }
 
 /** Adjacent items, without the one at `to`. */
@@ -44,12 +46,23 @@ export interface Lookup {
 export interface Start {
   readonly key: Key
   readonly path?: string
+  /** The whole cursor, for the index of a compound order. */
+  readonly place?: Position
+}
+
+/** An order other than the default. An index with one serves only {@link FieldIndex.walk}. */
+interface Order {
+  /** The order of texts, as in a query. */
+  readonly collate?: string | undefined
+  /** A query that sorts by the index's field and further ones, which then break ties. */
+  readonly compound?: Query
 }
 
 /** The entries of a glob, sorted by one field and then by path. It serves lookups, ranges, prefixes and sorting. */
 export class FieldIndex {
   /** The steps that are left of the build. A read runs them at once. */
   building: Steps | undefined
+  readonly compound: Query | undefined
   readonly #glob: string
   readonly #field: string
   readonly #keysOf: KeysOf
@@ -60,8 +73,9 @@ export class FieldIndex {
   #items: Item[] = []
   #itemsInArrays = 0
 
-  /** @param collate the order of texts, as in a query. Such an index serves only {@link FieldIndex.walk}. */
-  constructor(glob: string, field: string, versions: readonly Version[], collate?: string) {
+  constructor(glob: string, field: string, versions: readonly Version[], order: Order = {}) {
+    const { collate, compound } = order
+    this.compound = compound
     this.#glob = glob
     this.#field = field
     this.#keysOf = keysOfField(field)
@@ -110,9 +124,9 @@ export class FieldIndex {
     this.#applyChanges()
     const runs = this.#runsOf(this.#isCollated || this.#itemsInArrays > 0 ? [] : clauses)
     const mayMeet = testOf(clauses)
-    const order = ({ key, version }: Item) =>
+    const order = (item: Item) =>
       start
-        ? this.#compareKeys(key, start.key) || compareKeys(version.path, start.path ?? version.path)
+        ? this.#compareKeys(item.key, start.key) || this.#breakTie(item, start.path, start.place)
         : 0
     const edge = this.#firstWhere((item) => (isDescending ? order(item) > 0 : order(item) >= 0))
     for (const run of isDescending ? runs.reverse() : runs) {
@@ -164,7 +178,14 @@ export class FieldIndex {
   }
 
   readonly #compare = (a: Item, b: Item): number =>
-    this.#compareKeys(a.key, b.key) || compareKeys(a.version.path, b.version.path);
+    this.#compareKeys(a.key, b.key) || this.#breakTie(a, b.version.path, b.place)
+
+  #breakTie(item: Item, path = item.version.path, place?: Position): number {
+    const { compound } = this
+    if (!compound) return compareKeys(item.version.path, path)
+    // A descending walk runs backwards.
+    return (compound.isDescending ? -1 : 1) * compound.compare(item.place!, place!)
+  }
 
   *#build(versions: readonly Version[]): Steps {
     try {
@@ -209,9 +230,12 @@ export class FieldIndex {
 
   /** Appends the items of a version to `items`, and returns these. */
   #itemsOf(version: Version | undefined, items: Item[] = []): Item[] {
+    if (!version?.data) return items
+    const place = this.compound?.placeOf(version, fieldsOf(version))
     let isInArray = false
     for (const key of this.#keysOf(version)) {
-      items.push({ key, version: version!, isInArray, folded: undefined })
+      const item: Item = { key, version, isInArray, folded: undefined }
+      items.push(place ? Object.assign(item, { place }) : item)
       if (this.#isCollated) break
       isInArray = true
     }

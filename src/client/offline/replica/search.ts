@@ -47,21 +47,31 @@ export function firstAccepted(
     query.clauses.includes(clause) &&
     (collate === undefined || clause.operator === 'contains')
   const lookup = lookUp(set, glob, query, (each) => isIndexable(each) && !isLeftToWalk(each))
-  const index = lookup && lookup.size <= FEW ? undefined : set.indexOf(glob, orderBy, collate)
+  const compound = () => set.compoundIndexOf(glob, query)
+  const sorted = () =>
+    set.hasCompoundIndex(glob, query) ? compound() : set.indexOf(glob, orderBy, collate)
+  const index = lookup && lookup.size <= FEW ? undefined : sorted()
   // If the matches are spread evenly, a walk finds one in each `index.size / lookup.size` entries.
   if (index && (!lookup || lookup.size ** 2 > query.limit * index.size))
-    return walk(index, query, accepts)
+    return walk(index, query, accepts, compound)
   return (versionsOf(lookup) ?? set.matching(glob)).filter(accepts)
 }
 
-function walk(index: FieldIndex, query: Query, accepts: (version: Version) => boolean): Version[] {
+/** @param compound builds the index by all sort fields, which pays only once a walk has met many ties */
+function walk(
+  index: FieldIndex,
+  query: Query,
+  accepts: (version: Version) => boolean,
+  compound?: () => FieldIndex | undefined,
+): Version[] {
   const { isDescending, limit, sortField } = query
   const { after } = query.options
-  // The index breaks ties by path in the direction of the walk. Any other order needs all entries that tie.
-  const needsTies = query.terms.length !== 1
+  // A plain index breaks ties by path in the direction of the walk. Any other order needs all entries that tie.
+  const needsTies = query.terms.length !== 1 && !index.compound
+  let spareTies = compound && needsTies && query.terms.length > 1 ? Math.max(FEW, limit) : Infinity
   const start: Start | undefined = after && {
     key: sortField === undefined ? keyOf(after.created) : after.key,
-    ...(!needsTies && { path: after.path }),
+    ...(!needsTies && { path: after.path, place: after }),
   }
   const clauses = query.clauses.filter(({ field }) => field === (sortField ?? CREATED))
   const found: Version[] = []
@@ -70,10 +80,13 @@ function walk(index: FieldIndex, query: Query, accepts: (version: Version) => bo
     if (found.length >= limit && !(needsTies && query.compareValues(key, lastKey) === 0))
       return false
     lastKey = key
-    if (accepts(version)) found.push(version)
-    return true
+    const isAccepted = accepts(version)
+    if (isAccepted) found.push(version)
+    const mayPrecedeCursor = !isAccepted && start && query.compareValues(key, start.key) === 0
+    if (found.length > limit || mayPrecedeCursor) spareTies--
+    return spareTies >= 0
   })
-  return found
+  return spareTies >= 0 ? found : walk(compound?.() ?? index, query, accepts)
 }
 
 /** Reads the candidates of a full-text search, best first, until no further one can be within the limit. */

@@ -1,5 +1,6 @@
 import { EVERYTHING, isGlob, matches } from '../../../core/path.ts'
 import type { Key } from '../../../core/query/key.ts'
+import type { Query } from '../../../core/query/query.ts'
 import type { TextIndex } from '../../../core/query/text-index.ts'
 import type { Platform } from '../../platform.ts'
 import { inSlices, type Steps } from '../slices.ts'
@@ -64,8 +65,20 @@ export class VersionSet {
 
   /** Returns the index of a glob's entries by a field; undefined while they are so few that a scan is as fast. */
   indexOf(glob: string, field: string, collate?: string): FieldIndex | undefined {
-    const create = (versions: Version[]) => new FieldIndex(glob, field, versions, collate)
+    const create = (versions: Version[]) => new FieldIndex(glob, field, versions, { collate })
     return this.#cached(glob, `${collate ?? ''}\n${field}`, create)
+  }
+
+  /** Like {@link VersionSet.indexOf}, for all sort fields of a query. */
+  compoundIndexOf(glob: string, compound: Query): FieldIndex | undefined {
+    const order = { collate: compound.options.collate, compound }
+    const create = (versions: Version[]) =>
+      new FieldIndex(glob, compound.sortField!, versions, order)
+    return this.#cached(glob, nameOfOrder(compound), create)
+  }
+
+  hasCompoundIndex(glob: string, query: Query): boolean {
+    return query.terms.length > 1 && this.#indexes.has(`${glob}\n${nameOfOrder(query)}`)
   }
 
   /** Like {@link VersionSet.indexOf}, for the words in some fields. */
@@ -127,6 +140,10 @@ export class VersionSet {
   searchedExamples(glob: string, fields: readonly string[], field: string): Key[] {
     return this.textIndexOf(glob, fields)?.examples(field) ?? this.examples(glob, field)
   }
+}
+
+function nameOfOrder({ terms, options: { collate } }: Query): string {
+  return JSON.stringify({ terms, collate })
 }
 
 function folderOf(path: string): string {
