@@ -190,6 +190,9 @@ export function matches(pattern: string, path: string): boolean {
 export function intersect(a: string, b: string): string | undefined {
   if (a === EVERYTHING) return b
   if (b === EVERYTHING) return a
+  // Most patterns differ before their first `*`.
+  for (let at = 0; at < a.length && a[at] !== '*' && b[at] !== '*'; at++)
+    if (a[at] !== b[at]) return undefined
   const left = a.split('/')
   const right = b.split('/')
   const [shorter, longer] = left.length < right.length ? [left, right] : [right, left]
@@ -227,6 +230,13 @@ export function sharedKeys(mine: readonly string[], theirs: readonly string[]): 
       if (shared !== undefined) both.add(shared)
     }
   }
-  const keys = [...both]
-  return keys.filter((key) => !keys.some((other) => other !== key && covers(other, key))).sort()
+  const keys = [...both].sort()
+  for (const [at, key] of keys.entries()) {
+    // All that a key covers begin with its literal prefix, so they sort next to it.
+    const prefix = literalPrefix(key)
+    for (const step of [-1, 1])
+      for (let near = at + step; keys[near]?.startsWith(prefix); near += step)
+        if (covers(key, keys[near]!)) both.delete(keys[near]!)
+  }
+  return keys.filter((key) => both.has(key))
 }

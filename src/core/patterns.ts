@@ -1,4 +1,4 @@
-import { isGlob, literalPrefix, matches } from './path.ts'
+import { covers, isGlob, literalPrefix, matches } from './path.ts'
 
 /** A set of items that each have a path or glob. Finds those that match a path without testing all of them. */
 export class Patterns<Item extends { readonly pattern: string }> {
@@ -27,6 +27,30 @@ export class Patterns<Item extends { readonly pattern: string }> {
       if (end === path.length) return found
     }
   }
+
+  /** Finds the items whose pattern includes all of a path or glob. */
+  covering(inner: string): Item[] {
+    return this.matching(inner).filter(({ pattern }) => covers(pattern, inner))
+  }
+}
+
+/** The number of patterns from which a lookup is faster than testing each. */
+const INDEXED_FROM = 8
+
+const indexes = new WeakMap<readonly string[], Patterns<{ pattern: string }>>()
+
+/**
+ * True if a path or glob lies within one of `wider`.
+ * @param wider must not change afterwards, since its index is cached
+ */
+export function isCovered(inner: string, wider: readonly string[]): boolean {
+  if (wider.length < INDEXED_FROM) return wider.some((outer) => covers(outer, inner))
+  let index = indexes.get(wider)
+  if (index === undefined) {
+    indexes.set(wider, (index = new Patterns()))
+    for (const pattern of new Set(wider)) index.add({ pattern })
+  }
+  return index.covering(inner).length > 0
 }
 
 function prefixOf(pattern: string): string {

@@ -27,6 +27,8 @@ export class EarlyAnswers {
   readonly #snapshot: Snapshot
   readonly #nowMs: () => number
   readonly #translator: OfflineHost['translator']
+  /** A table with the saved coverages, and no entries. */
+  #covered: EntryTable | undefined
 
   constructor(snapshot: Snapshot, host: Pick<OfflineHost, 'platform' | 'translator'>) {
     this.#snapshot = snapshot
@@ -41,7 +43,7 @@ export class EarlyAnswers {
   }
 
   hasAll(selector: Selector): boolean {
-    return this.#emptyTable().hasAll(selector)
+    return (this.#covered ??= this.#emptyTable()).hasAll(selector)
   }
 
   /** Makes a table that has what the loaded one will have at these paths. */

@@ -28,7 +28,7 @@ export interface IntakeHost extends Requester {
   readonly roams: boolean
   readonly positions: Positions
   observe(timestamp: bigint): void
-  changed(): void
+  changed(isStep?: boolean): void
   /** Called when a node that was behind has received an entry. */
   arrived(path: string): void
   /** Called when an entry was evicted that the token may still read. */
@@ -53,6 +53,8 @@ interface News {
   readonly needsDigits?: ((version: Version) => boolean) | undefined
   /** Called once the table has the update, before any watch shows it. */
   readonly taken?: (missing: readonly string[]) => void
+  /** True for a step in the comparison of a synced list, which watches may show together with later ones. */
+  readonly isStep?: boolean
 }
 
 /**
@@ -181,7 +183,7 @@ export class Intake {
       else if (table.get(path) === stored) this.#evictGone(stored, left)
     }
     taken?.(missing)
-    this.#host.changed()
+    this.#host.changed(news.isStep)
   }
 
   #evictGone(stored: Version, left: Selector | undefined): void {

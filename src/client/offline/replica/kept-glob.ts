@@ -228,7 +228,8 @@ export class KeptGlob {
       then?.()
     }
     const list = { selector: this.#selector }
-    return this.#intake.take({ versions, list, missing, goneSinceMs, left, taken })
+    const isStep = this.#isComparing
+    return this.#intake.take({ versions, list, missing, goneSinceMs, left, taken, isStep })
   }
 
   readonly #release = (missing: readonly string[]): void => {

@@ -1,4 +1,5 @@
 import { isGlob, pathFault, sharedKeys } from '../../../core/path.ts'
+import { Patterns } from '../../../core/patterns.ts'
 import { assertField } from '../../../core/query/query.ts'
 import { testsSet } from '../../../core/query/sets.ts'
 import { patternOf, targetOf } from '../../../core/query/target.ts'
@@ -24,6 +25,16 @@ export interface KeptGroup {
   readonly error: ClientError | undefined
 }
 
+/** All that is computed from the lists and the permissions, and lasts until either changes. */
+interface Resolved {
+  readonly rights: readonly string[]
+  readonly groups: readonly KeptGroup[]
+  readonly selectors: readonly Selector[]
+  readonly targets: ReadonlySet<string>
+  readonly readable: ReadonlySet<Selector>
+  readonly byPattern: Patterns<{ pattern: string; list: Selector }>
+}
+
 /** The lists of the option `keep` and of `sync.keep`, as far as the token may read them. */
 export class KeptLists {
   /** The paths and globs of all lists, whatever the token may read. */
@@ -31,7 +42,7 @@ export class KeptLists {
   readonly #option: readonly KeptTarget[]
   readonly #table: EntryTable
   #named: NamedLists | undefined
-  #known: { rights: readonly string[]; groups: KeptGroup[]; selectors: Selector[] } | undefined
+  #known: Resolved | undefined
 
   constructor(option: readonly KeptTarget[], table: EntryTable) {
     this.#option = option
@@ -110,14 +121,18 @@ export class KeptLists {
     return { name, selectors, indexes: indexesOf(valid), error }
   }
 
-  get #current() {
+  get #current(): Resolved {
     const { rights } = this.#table
     if (this.#known?.rights === rights) return this.#known
     const named = this.#named?.map(([name, lists]) => this.#groupOf(name, lists)) ?? []
     const groups = [this.#groupOf(undefined, this.#option), ...named]
     const all = groups.flatMap(({ selectors }) => selectors)
     const selectors = [...new Map(all.map((each) => [each.target, each])).values()]
-    return (this.#known = { rights, groups, selectors })
+    const targets = new Set(selectors.map(({ target }) => target))
+    const readable = new Set(selectors.filter(({ globs }) => areCovered(globs, rights)))
+    const byPattern: Resolved['byPattern'] = new Patterns()
+    for (const list of selectors) byPattern.add({ pattern: patternOf(list.target), list })
+    return (this.#known = { rights, groups, selectors, targets, readable, byPattern })
   }
 
   /** The group of the option, and then one for each name. */
@@ -140,40 +155,39 @@ export class KeptLists {
     return this.#option.length > 0 || this.#named !== undefined
   }
 
-  get targets(): string[] {
-    return this.selectors.map(({ target }) => target)
+  get targets(): ReadonlySet<string> {
+    return this.#current.targets
   }
 
   /** The lists that the token may read. */
   get readable(): Selector[] {
-    return this.selectors.filter(({ globs }) => areCovered(globs, this.#table.rights))
+    return [...this.#current.readable]
   }
 
   /** True if the lists include all that a read may find. */
   cover({ globs, conditions }: Selector): boolean {
-    const wider = this.readable.filter((list) =>
-      list.conditions.every((one) => conditions.includes(one)),
-    )
-    return (
-      globs.length > 0 &&
-      areCovered(
-        globs,
-        wider.flatMap((list) => list.globs),
-      )
-    )
+    const { readable, byPattern } = this.#current
+    const isWider = ({ list }: { list: Selector }) =>
+      readable.has(list) && list.conditions.every((one) => conditions.includes(one))
+    return globs.length > 0 && globs.every((glob) => byPattern.covering(glob).some(isWider))
   }
 
   accept(version: Version): boolean {
-    return this.selectors.some((list) =>
-      list.conditions.length === 0 ? list.matches(version.path) : list.accepts(version),
+    return this.#listsAt(version).some(
+      (list) => list.conditions.length === 0 || list.accepts(version),
     )
   }
 
   /** True if the version belongs to a list with conditions, which it may leave without being deleted. */
   acceptConditionally(version: Version | undefined): boolean {
-    return this.selectors.some(
-      (list) => version && list.conditions.length > 0 && list.accepts(version),
+    if (version === undefined) return false
+    return this.#listsAt(version).some(
+      (list) => list.conditions.length > 0 && list.accepts(version),
     )
+  }
+
+  #listsAt({ path }: Version): Selector[] {
+    return this.#current.byPattern.matching(path).map(({ list }) => list)
   }
 }
 

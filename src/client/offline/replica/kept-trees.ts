@@ -1,4 +1,5 @@
 import { HashTree } from '../../../core/hash-tree.ts'
+import { Patterns } from '../../../core/patterns.ts'
 import { patternOf } from '../../../core/query/target.ts'
 import { serial } from '../../../core/serial.ts'
 import type { Platform } from '../../platform.ts'
@@ -7,7 +8,7 @@ import type { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
 
 interface Cached {
-  readonly selector: Selector
+  readonly pattern: string
   readonly tree: HashTree
   /** The paths that have changed since the tree was last asked for. */
   readonly changed: Set<string>
@@ -17,6 +18,7 @@ interface Cached {
 export class KeptTrees {
   readonly #table: EntryTable
   readonly #cached = new Map<string, Cached>()
+  readonly #byPattern = new Patterns<Cached>()
   readonly #platform: Platform
   readonly #inOrder = serial()
 
@@ -34,9 +36,8 @@ export class KeptTrees {
   *#updating(selector: Selector): Steps<HashTree> {
     const { target } = selector
     const cached = this.#cached.get(target)
-    const { tree, changed } = cached ?? { tree: new HashTree(), changed: new Set<string>() }
-    this.#cached.set(target, { selector, tree, changed })
-    const all = cached ? [] : this.#table.matching(patternOf(target)).map(({ path }) => path)
+    const { pattern, tree, changed } = cached ?? this.#add(target)
+    const all = cached ? [] : this.#table.matching(pattern).map(({ path }) => path)
     let count = 0
     // The set also yields the paths that change between two steps.
     for (const paths of [all, changed]) {
@@ -50,14 +51,23 @@ export class KeptTrees {
     return tree
   }
 
+  #add(target: string): Cached {
+    const cached = { pattern: patternOf(target), tree: new HashTree(), changed: new Set<string>() }
+    this.#cached.set(target, cached)
+    this.#byPattern.add(cached)
+    return cached
+  }
+
   /** Frees the trees of all other lists. */
-  retain(targets: readonly string[]): void {
-    for (const target of this.#cached.keys())
-      if (!targets.includes(target)) this.#cached.delete(target)
+  retain(targets: ReadonlySet<string>): void {
+    for (const [target, cached] of this.#cached) {
+      if (targets.has(target)) continue
+      this.#cached.delete(target)
+      this.#byPattern.delete(cached)
+    }
   }
 
   #note(path: string): void {
-    for (const { selector, changed } of this.#cached.values())
-      if (selector.matches(path)) changed.add(path)
+    for (const { changed } of this.#byPattern.matching(path)) changed.add(path)
   }
 }

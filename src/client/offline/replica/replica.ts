@@ -1,5 +1,6 @@
 import { elementsIn, fieldsIn } from '../../../core/json.ts'
-import { EVERYTHING, isGlob, sharedKeys } from '../../../core/path.ts'
+import { EVERYTHING, intersect, isGlob } from '../../../core/path.ts'
+import { isCovered } from '../../../core/patterns.ts'
 import { type Count, type Found, type Source, withSource } from '../../../core/query/options.ts'
 import { patternOf } from '../../../core/query/target.ts'
 import type { Hello } from '../../connection.ts'
@@ -23,6 +24,7 @@ import { partsOf, type ShownChange } from '../parts.ts'
 import type { Positions } from '../storage/positions.ts'
 import type { Quota } from '../storage/quota.ts'
 import { timeSlice } from '../slices.ts'
+import { Timer } from '../timer.ts'
 import { QuickStart } from './quick-start.ts'
 import { firstAccepted } from './search.ts'
 import { openSnapshot, type Snapshot } from './snapshot.ts'
@@ -48,7 +50,15 @@ interface View {
   isFresh?: boolean
   /** True while a synced glob that the watch depends on fails. */
   hasKeptFailed?: boolean
+  /** The synced lists that the watch depends on, as found among `all`, and whether they have all its entries. */
+  lists?: { all: readonly KeptGlob[]; kept: KeptGlob[]; suffice: boolean }
 }
+
+/** The most reports of progress while each synced list takes one step. */
+const REPORTS_PER_ROUND = 8
+
+/** The longest wait of a step for its report. */
+const REPORT_DELAY_MS = 100
 
 /** The entries that watches have shown, so that unchanged ones keep their identity. */
 const shownEntries = new WeakMap<Version, Entry>()
@@ -68,7 +78,10 @@ export class Replica {
   #start: QuickStart | undefined
   #loaded = Promise.resolve()
   #intake: Intake | undefined
-  #kept: KeptGlob[] = []
+  /** Replaced whenever the connection, the lists or the permissions change. */
+  #kept: readonly KeptGlob[] = []
+  #unreportedSteps = 0
+  readonly #reportTimer: Timer
   /** Starts to sync a list over the current connection. */
   #startSync: ((list: Selector) => KeptGlob) | undefined
   /** Resolves once this connection has removed the cached entries that conditional permissions now hide. */
@@ -78,6 +91,7 @@ export class Replica {
   constructor(storage: Storage, host: ReplicaHost) {
     this.#host = host
     this.#storage = storage
+    this.#reportTimer = new Timer(host.platform)
     this.#table = new EntryTable(host.platform.nowMs)
     this.#overlay = new Overlay(this.#table, host.translator)
     this.#answers = new Answers(this.#table, this.#overlay)
@@ -98,7 +112,7 @@ export class Replica {
       },
       changed: () => this.#progressed(false),
       adopted: (versions) => this.#adopted(versions),
-      isInUse: (target) => this.#targetsInUse().has(target),
+      isInUse: (target) => this.#inUse()(target),
       failed: (error) => host.failed(error),
     })
   }
@@ -129,7 +143,7 @@ export class Replica {
     const host = this.#host
     const keptUnder = (rights: readonly string[]) => {
       this.#table.rights = rights
-      return this.#lists.targets
+      return [...this.#lists.targets]
     }
     const snapshot =
       this.#lists.globs.length > 0
@@ -202,13 +216,14 @@ export class Replica {
     const failed = (error: unknown) => void (this.#intake === intake && this.#host.failed(error))
     const host = {
       ...{ ...this.#host, failed, trees: this.#trees },
-      progressed: () => this.#progressed(),
+      progressed: () => this.#stepped(),
       release: (paths: readonly string[]) => this.#release(paths),
       mayLack: (version: Version) => this.#uncover(version),
       adding: (versions: readonly Version[], list?: AnsweredList) =>
         this.#uncoverGaps(versions, list),
     }
-    const intake: Intake = new Intake(table, hello, { ...host, changed: () => this.#changed() })
+    const changed = (isStep?: boolean) => this.#changed(isStep)
+    const intake: Intake = new Intake(table, hello, { ...host, changed })
     this.#intake = intake
     table.restrict(hello.rights?.read ?? [EVERYTHING])
     this.#startSync = (list) => new KeptGlob(list, table, intake, host)
@@ -251,14 +266,15 @@ export class Replica {
     const [{ selectors, targets }, start] = [this.#lists, this.#startSync]
     this.#trees.retain(targets)
     const running = new Map(this.#kept.map((each) => [each.target, each]))
-    for (const [target, each] of running) if (!targets.includes(target)) each.end()
+    for (const [target, each] of running) if (!targets.has(target)) each.end()
     this.#kept = start ? selectors.map((list) => running.get(list.target) ?? start(list)) : []
   }
 
   lost(): void {
     this.#intake?.end()
     this.#intake = this.#startSync = undefined
-    for (const kept of this.#kept.splice(0)) kept.end()
+    for (const kept of this.#kept) kept.end()
+    this.#kept = []
     // The node must send again what has not reached the table.
     for (const shared of this.#views.keys()) if (shared.isTaking) shared.forget()
     this.#progressed()
@@ -315,9 +331,10 @@ export class Replica {
 
   /** True if the read concerns only synced entries that the node keeps up to date, and so needs no node. */
   keeps(target: string): boolean {
-    if (sharedKeys(this.#lists.globs, [patternOf(target)]).length === 0) return false
+    const pattern = patternOf(target)
+    if (!this.#lists.globs.some((glob) => intersect(glob, pattern))) return false
     const selector = new Selector(target, this.#table)
-    const hasFailed = this.#keptAmong(selector.globs).some(({ failure }) => failure)
+    const hasFailed = this.#kept.some(({ failure, glob }) => failure && overlaps(glob, selector))
     return !hasFailed && this.#lists.cover(selector)
   }
 
@@ -516,8 +533,11 @@ export class Replica {
       this.#views.set(shared, { selector: new Selector(shared.pattern, this.#table) })
   }
 
-  #keptAmong(globs: readonly string[]): KeptGlob[] {
-    return this.#kept.filter(({ glob }) => sharedKeys([glob], globs).length > 0)
+  #listsOf(view: View): NonNullable<View['lists']> {
+    const [all, { selector }] = [this.#kept, view]
+    if (view.lists?.all === all) return view.lists
+    const kept = all.filter(({ glob }) => overlaps(glob, selector))
+    return (view.lists = { all, kept, suffice: kept.length > 0 && this.#lists.cover(selector) })
   }
 
   get #lacksKept(): boolean {
@@ -565,9 +585,9 @@ export class Replica {
    * Ends the claim that lists are complete which may contain an evicted entry, unless the node keeps them up to date.
    */
   #uncover({ path }: Version): void {
-    const live = this.#targetsInUse()
+    const isInUse = this.#inUse()
     for (const { target, globs } of this.#table.coverages.values())
-      if (!live.has(target) && areCovered([path], globs)) this.#table.setCoverage(target, undefined)
+      if (!isInUse(target) && areCovered([path], globs)) this.#table.setCoverage(target, undefined)
   }
 
   /** Ends that claim too for the lists in which a node's answer would leave a gap. */
@@ -577,19 +597,20 @@ export class Replica {
       ({ path, data }) => data !== null && !table.get(path)?.data && !this.#overlay.isUnsent(path),
     )
     if (added.length === 0) return
-    const live = this.#targetsInUse()
+    const isInUse = this.#inUse()
     for (const [target, coverage] of table.coverages) {
-      if (live.has(target) || !leavesGap(table, coverage, added, list)) continue
+      if (isInUse(target) || !leavesGap(table, coverage, added, list)) continue
       // A lookup is no sign of further entries, so counts and empty reads of a whole list must not begin to fail.
       const stays = !list?.last && !coverage.last
       table.setCoverage(target, stays ? { ...coverage, mayHaveGap: true } : undefined)
     }
   }
 
-  /** The lists that the node keeps up to date. */
-  #targetsInUse(): Set<string> {
-    const watched = [...this.#views.keys()].filter(({ watches }) => watches > 0)
-    return new Set([...this.#lists.targets, ...watched.map(({ pattern }) => pattern)])
+  /** Returns a test for the lists that the node keeps up to date. */
+  #inUse(): (target: string) => boolean {
+    const open = [...this.#views.keys()].filter(({ watches }) => watches > 0)
+    const [{ targets }, watched] = [this.#lists, new Set(open.map(({ pattern }) => pattern))]
+    return (target) => targets.has(target) || watched.has(target)
   }
 
   async #check(paths: readonly string[]): Promise<void> {
@@ -605,13 +626,26 @@ export class Replica {
     }
   }
 
-  #changed(): void {
+  #changed(isStep = false): void {
     this.#store.schedule()
-    this.#show()
+    if (!isStep || this.#unreportedSteps === 0) this.#show()
+  }
+
+  /** Reports the progress of a synced list. A report visits all lists and watches, so many lists share one. */
+  #stepped(): void {
+    const mayWait =
+      ++this.#unreportedSteps < this.#kept.length / REPORTS_PER_ROUND &&
+      this.#kept.findLast(({ isCaughtUp, failure }) => !isCaughtUp && !failure)
+    if (mayWait) this.#reportTimer.set(REPORT_DELAY_MS, () => this.#progressed())
+    else this.#progressed()
   }
 
   /** @param isDue false to leave the sync state alone unless the copy has become complete */
   #progressed(isDue = true): void {
+    if (isDue) {
+      this.#unreportedSteps = 0
+      this.#reportTimer.cancel()
+    }
     this.#show()
     const { status, quota } = this.#host
     if (this.#isClosed) return
@@ -619,13 +653,14 @@ export class Replica {
     quota.report('keep', this.#lacksKept)
     const lists = this.#lists
     if (!lists.isUsed && !status.state.kept) return
-    const forbidden = this.#kept
-      .filter((each) => this.#isForbidden(each))
-      .map(({ target }) => target)
-    const required = lists.selectors.filter(({ target }) => !forbidden.includes(target))
-    const whole = this.#stateOf({ selectors: required, error: lists.failure }, status.state)
+    const failed = this.#kept.filter(({ failure }) => failure)
+    const forbidden = new Set(
+      failed.filter((each) => this.#isForbidden(each)).map(({ target }) => target),
+    )
+    const required = lists.selectors.filter(({ target }) => !forbidden.has(target))
+    const whole = this.#stateOf({ selectors: required, error: lists.failure }, failed, status.state)
     const complete = whole.complete && lists.globs.length > 0
-    const kept = this.#namedStates()
+    const kept = this.#namedStates(failed)
     // An index that is built during a first load would be voided by each save.
     const loaded = lists.groups.filter((each) => each.indexes.length > 0 && this.#hasAll(each))
     if (!this.#start) this.#store.indexer.declare(loaded.flatMap(({ indexes }) => indexes))
@@ -639,23 +674,22 @@ export class Replica {
   }
 
   /** Returns `sync.state.kept`, as the same object if nothing has changed. */
-  #namedStates(): Readonly<Record<string, KeptState>> | undefined {
+  #namedStates(failed: readonly KeptGlob[]): Readonly<Record<string, KeptState>> | undefined {
     const before = this.#host.status.state.kept
     const states = this.#lists.groups
       .slice(1)
-      .map((group) => [group.name!, this.#stateOf(group, before?.[group.name!])] as const)
+      .map((group) => [group.name!, this.#stateOf(group, failed, before?.[group.name!])] as const)
     const kept = states.length > 0 ? Object.fromEntries(states) : undefined
     return JSON.stringify(kept) === JSON.stringify(before) ? before : kept
   }
 
   #stateOf(
     group: Pick<KeptGroup, 'selectors' | 'error'>,
+    failed: readonly KeptGlob[],
     before?: { complete: boolean },
   ): KeptState {
     const targets = group.selectors.map(({ target }) => target)
-    const error =
-      group.error ??
-      this.#kept.find(({ failure, target }) => failure && targets.includes(target))?.failure
+    const error = group.error ?? failed.find(({ target }) => targets.includes(target))?.failure
     // Report a first load as complete only once a reload would find it.
     const isSaved = before?.complete || !targets.some((target) => this.#store.isUnsaved(target))
     return { complete: !this.#lacksKept && isSaved && !error && this.#hasAll(group), error }
@@ -688,8 +722,9 @@ export class Replica {
     view.answer = answer
     const { versions, complete } = answer
     if (complete && !before?.complete) this.#storeIndexes(selector)
-    const kept = this.#keptAmong(selector.globs)
-    const isKept = kept.length > 0 && this.keeps(shared.pattern)
+    const { kept, suffice } = this.#listsOf(view)
+    const hasFailed = kept.some(({ failure }) => failure)
+    const isKept = suffice && !hasFailed
     const live = isKept ? kept.every(({ isLive }) => isLive) : shared.live || view.isFresh === true
     view.isFresh = false
     // Wait for the node's list rather than show a part of it first.
@@ -703,8 +738,14 @@ export class Replica {
     shared.setLive(live)
     shared.setUnreachable(this.#host.isUnreachable())
     // A watch whose synced glob has failed gets its changes by a subscription of its own.
-    const hasFailed = kept.some(({ failure }) => failure)
     if (hasFailed && !view.hasKeptFailed) this.#host.resubscribe(shared)
     view.hasKeptFailed = hasFailed
   }
+}
+
+/** True if a read may find entries of the glob. */
+function overlaps(glob: string, { target, globs }: Selector): boolean {
+  const shared = intersect(glob, patternOf(target))
+  if (shared === undefined) return false
+  return isCovered(shared, globs) || globs.some((each) => intersect(shared, each))
 }

@@ -1,4 +1,5 @@
 import { matches, sharedKeys } from '../../../core/path.ts'
+import { isCovered } from '../../../core/patterns.ts'
 import { fieldsOf } from '../../../core/query/fields.ts'
 import { exactCursor, hasLongKey } from '../../../core/query/cursor.ts'
 import { optionsIn, type TargetOptions } from '../../../core/query/parse.ts'
@@ -53,7 +54,8 @@ export class Selector {
   }
 
   matches(path: string): boolean {
-    return this.globs.some((glob) => matches(glob, path))
+    const { globs } = this
+    return globs.length === 1 ? matches(globs[0]!, path) : isCovered(path, globs)
   }
 
   /** True if the version belongs to the list, and does not sort after `last`. */

@@ -1,8 +1,11 @@
-import { covers, EVERYTHING, sharedKeys } from '../../../core/path.ts'
+import { EVERYTHING, sharedKeys } from '../../../core/path.ts'
+import { isCovered } from '../../../core/patterns.ts'
 import type { Selector } from './selector.ts'
 import { VersionSet } from './version-set.ts'
 import type { Version } from './version.ts'
 import type { Coverage } from '../storage/schema.ts'
+
+type List = Pick<Selector, 'globs' | 'conditions'> & { readonly target?: string }
 
 export interface TableListener {
   version(path: string, before: Version | undefined): void
@@ -48,21 +51,22 @@ export class EntryTable extends VersionSet {
    * True if the table has every entry that meets the conditions.
    * @param counts selects the coverages to rely on, by their targets; default all
    */
-  hasAll(
-    list: Pick<Selector, 'globs' | 'conditions'>,
-    counts?: (target: string) => boolean,
-  ): boolean {
+  hasAll(list: List, counts?: (target: string) => boolean): boolean {
     return this.hasReadAll(list, (each) => !each.mayHaveGap && counts?.(each.target) !== false)
   }
 
   /** Like {@link hasAll}, but also true if single entries have joined the list since it was read. */
   hasReadAll(
-    { globs, conditions }: Pick<Selector, 'globs' | 'conditions'>,
+    { target = '', globs, conditions }: List,
     counts?: (coverage: Coverage) => boolean,
   ): boolean {
-    const wider = [...this.coverages.values()]
-      .filter((each) => !each.last && each.conditions.every((one) => conditions.includes(one)))
-      .flatMap((each) => (counts?.(each) === false ? [] : each.globs))
+    const isUsable = (each: Coverage) =>
+      !each.last &&
+      each.conditions.every((one) => conditions.includes(one)) &&
+      counts?.(each) !== false
+    const own = this.coverages.get(target)
+    if (own && isUsable(own) && areCovered(globs, own.globs)) return true
+    const wider = [...this.coverages.values()].filter(isUsable).flatMap((each) => each.globs)
     return areCovered(globs, wider)
   }
 
@@ -83,7 +87,7 @@ export class EntryTable extends VersionSet {
 
 /** True if each of the paths and globs lies within one of `wider`. */
 export function areCovered(patterns: readonly string[], wider: readonly string[]): boolean {
-  return patterns.every((pattern) => wider.some((glob) => covers(glob, pattern)))
+  return patterns.every((pattern) => isCovered(pattern, wider))
 }
 
 /** Estimates the memory of a version, in characters. */
