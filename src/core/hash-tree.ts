@@ -63,6 +63,10 @@ export class HashTree {
   #count = 0
   #characters = 0
 
+  get bucketCount(): number {
+    return this.#buckets.size
+  }
+
   /** Adds, replaces or removes the entry at a path. Returns false if nothing changed. */
   set(path: string, version: Visible | undefined): boolean {
     const hash = hashOfPath(path)

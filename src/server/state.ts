@@ -42,6 +42,11 @@ export function stateOn(
     evictAfterMs: options.evictAfterMs,
     hookFailed: ({ hook, path, error }) =>
       logger.warn({ err: error, hook, path }, 'a filter refused or failed'),
+    scannedByKeep: (glob, fields) =>
+      logger.warn(
+        { glob, fields },
+        "a list that devices keep with 'where' scans the whole glob; name its fields by --index, which serves no glob with a read filter",
+      ),
     scannedByRight: (glob, fields) =>
       logger.warn(
         { glob, fields },

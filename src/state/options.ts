@@ -46,6 +46,8 @@ export interface StateOptions {
   readonly hookFailed?: (failure: HookFailure) => void
   /** Called once for a glob that is scanned, since no index serves these fields of a conditional permission. */
   readonly scannedByRight?: (glob: string, fields: readonly string[]) => void
+  /** The same for the fields in `where` of a list that devices keep. */
+  readonly scannedByKeep?: (glob: string, fields: readonly string[]) => void
   /** Waits for other nodes to acknowledge a write that asks for a commit level. Default: only this node counts. */
   readonly committer?: Committer
 }

@@ -4,6 +4,8 @@ export const SUBSCRIPTION_BYTES = 1000
 
 /** Counts the memory of views and subscriptions, without their entries. One caller may use half of it. */
 export class WatchBudget {
+  /** Evicts an idle view of a caller, or of anyone. Returns false if there is none. */
+  reclaim: ((caller?: string) => boolean) | undefined
   readonly #maxBytes: number
   readonly #byCaller = new Map<string | undefined, number>()
   #bytes = 0
@@ -12,9 +14,12 @@ export class WatchBudget {
     this.#maxBytes = maxBytes
   }
 
+  /** True if the caller has no room, even after idle views are evicted. */
   isUsedUp(caller: string | undefined): boolean {
-    const own = caller === undefined ? 0 : (this.#byCaller.get(caller) ?? 0)
-    return this.#bytes >= this.#maxBytes || own >= this.#maxBytes / 2
+    const own = () => (caller === undefined ? 0 : (this.#byCaller.get(caller) ?? 0))
+    while (own() >= this.#maxBytes / 2) if (!this.reclaim?.(caller)) return true
+    while (this.#bytes >= this.#maxBytes) if (!this.reclaim?.()) return true
+    return false
   }
 
   /** Charges memory to a caller; negative `bytes` refund it. */

@@ -22,6 +22,9 @@ const FRAME_CHARACTERS = 90
 /** The memory of an entry in the tree apart from its path, in the characters that views are charged in. */
 const LEAF_CHARACTERS = 30
 
+/** The memory of a bucket of the tree without its entries. */
+const BUCKET_BYTES = 300
+
 /**
  * Completes the answers to a device by reading the entries that they list. An entry may be newer than the tree by then,
  * or deleted; its patch follows.
@@ -55,6 +58,10 @@ export class KeptContents implements Contents {
   get heldCharacters(): number {
     if (this.#entries) return this.characters
     return this.#pathCharacters + LEAF_CHARACTERS * this.#count
+  }
+
+  get bucketBytes(): number {
+    return BUCKET_BYTES * this.#tree.bucketCount
   }
 
   /** Offers no earlier version, since devices don't accept diffs. */

@@ -1,6 +1,6 @@
 import { Backlog, type Job, jobOf } from '../../core/backlog.ts'
 import { type Entry, sizeOf } from '../../core/entry.ts'
-import type { CancelTimer, Env } from '../../core/env.ts'
+import type { Env } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import type { BranchAnswer, Question } from '../../core/hash-tree.ts'
 import { intersect, isGlob, matches } from '../../core/path.ts'
@@ -19,10 +19,12 @@ import type { Rules } from '../rules/rules.ts'
 import { bytesOf, SUBSCRIPTION_BYTES, type WatchBudget, WatchedEntries } from './budget.ts'
 import { type Contents, EntryContents, ListContents, ReloadNeeded } from './contents.ts'
 import { ViewFilter } from './filtered.ts'
+import { IdleViews } from './idle-views.ts'
 import { KeptContents, type Plan } from './kept.ts'
 import { KeptFailures } from './kept-failures.ts'
 import { Patterns } from '../../core/patterns.ts'
 import { Router } from './router.ts'
+import { SharedScans } from './shared-scans.ts'
 import { type EndReason, type Subscriber, Subscription } from './subscription.ts'
 import { type Subject, View } from './view.ts'
 import { admitted, Window } from './window.ts'
@@ -33,8 +35,8 @@ const LINGER_MS = 30_000
 /** The same for a synced glob, so that a device that returns after a weekend finds its hash tree. */
 const KEPT_LINGER_MS = 7 * 86_400_000
 
-/** Limit on the live views without subscribers, for watches and for synced globs each. The oldest is evicted first. */
-const MAX_LINGERING = 64
+/** Limit on the memory of views without subscribers, as a part of `maxWatchBytes`. */
+const IDLE_SHARE = 1 / 4
 
 /** The fewest entries that a live query keeps beyond its limit, to replace results that are deleted. */
 const RESERVE = 32
@@ -85,8 +87,8 @@ export class Live {
   readonly #router = new Router()
   /** The last pending load of each queue. Live queries on one glob load one at a time, and share a time slice. */
   readonly #loadQueues = new Map<string, Promise<TimeSlice>>()
-  /** The views without subscribers, each with the timer that drops it. */
-  readonly #lingering = new Map<View, CancelTimer>()
+  readonly #sharedScans: SharedScans
+  readonly #idle: IdleViews
   readonly #unwatch: () => void
   readonly #versionSecret: string
   /** True if live queries have fallen too far behind the commits. They then ignore commits and reload later. */
@@ -97,6 +99,17 @@ export class Live {
     const { store, env } = options
     this.#entries = new WatchedEntries(options.maxWatchedCharacters)
     this.#budget = budget
+    const maxIdleBytes = (options.maxWatchBytes ?? Infinity) * IDLE_SHARE
+    this.#idle = new IdleViews(maxIdleBytes, (view) => this.#drop(view))
+    budget.reclaim = (caller) => {
+      const view = this.#idle.oldest(caller)
+      if (view) this.#drop(view)
+      return view !== undefined
+    }
+    this.#sharedScans = new SharedScans(store, env, {
+      inTurn: (view, scan) => this.#inTurn(view, false, scan),
+      charge: (view, characters) => this.#countLoad(view, characters),
+    })
     this.#backlog = new Backlog(env)
     this.#directBacklog = new Backlog(env)
     this.keptFailures = new KeptFailures(env)
@@ -181,8 +194,7 @@ export class Live {
     const existing = this.#mapOf(subject).get(name)
     const view = existing ?? this.#open(subject)
     this.#budget.add(caller, SUBSCRIPTION_BYTES)
-    this.#lingering.get(view)?.()
-    this.#lingering.delete(view)
+    this.#idle.delete(view)
     if (existing?.contents) this.keptFailures.delete(name)
     const subscription: Subscription = new Subscription(subscriber, this.#env, {
       needsSnapshot: () => view.sendSnapshot(subscription),
@@ -230,6 +242,7 @@ export class Live {
 
   close(): void {
     this.#unwatch()
+    this.#sharedScans.close()
     for (const view of this.views()) this.#end(view, 'stopped')
   }
 
@@ -271,15 +284,22 @@ export class Live {
         const isWindow = query && !comparesEntries && isGlob(pattern)
         return isWindow ? this.#loadWindow(view, query) : this.#loadWhole(view)
       }
-      const scan = () => this.#scan(`${view.caller}\n${isIndexed}`, load)
-      if (!isGlob(pattern)) await load()
-      else await (query ? this.#inQueue(`${pattern}\n${isIndexed}`, scan) : scan())
+      const isKeptQuery = view.isKept && query && isGlob(pattern)
+      if (isKeptQuery && !isIndexed) this.#search.warnOfKept(pattern, query)
+      if (isKeptQuery && !this.#rules.reader(pattern))
+        await this.#loadMatches(view, query, isIndexed)
+      else await (isGlob(pattern) ? this.#inTurn(view, isIndexed, load) : load())
       this.#charge(view)
       if (this.#isOpen(view)) this.keptFailures.delete(view.name)
     } catch (error) {
       const isLarge = error instanceof SkerryError && error.code === 'SKERRY_WATCH_TOO_LARGE'
       this.#end(view, isLarge ? 'large' : 'failed')
     }
+  }
+
+  #inTurn(view: View, isIndexed: boolean, load: () => Promise<void>): Promise<void> {
+    const scan = () => this.#scan(`${view.caller}\n${isIndexed}`, load)
+    return view.query ? this.#inQueue(`${view.pattern}\n${isIndexed}`, scan) : scan()
   }
 
   async #scan(caller: string, load: () => Promise<void>): Promise<void> {
@@ -356,19 +376,34 @@ export class Live {
     for (let isFilled = false; !isFilled && this.#isOpen(view);) {
       const { pattern, query } = view
       const filter = this.#filterOf(view)
-      let kept = new KeptContents(query)
+      const kept = new KeptContents(query)
       const add = (entry: Entry): void => {
         kept.set(entry.path, filter ? filter.reader.show(entry) : entry)
         this.#chargeLoad(view, kept.heldCharacters)
       }
-      let seq = 0
-      if (query && isGlob(pattern) && (await this.#search.byIndex(pattern, query, add))) {
-        await caughtUp(this.#store, this.#env)
-      } else {
-        kept = new KeptContents(query)
-        seq = await this.#store.visit(pattern, add, new TimeSlice(this.#env))
-      }
+      const seq = await this.#store.visit(pattern, add, new TimeSlice(this.#env))
       isFilled = await this.#backlog.run(view.fill(seq, kept, filter))
+    }
+  }
+
+  /** Like {@link Live.#loadHashes}, for a query without read filters. Reads by an index, or else by a shared scan. */
+  async #loadMatches(view: View, query: Query, isIndexed: boolean): Promise<void> {
+    for (let isFilled = false; !isFilled && this.#isOpen(view);) {
+      let found: { seq: number; tree: KeptContents } | undefined
+      const lookUp = async (): Promise<void> => {
+        const tree = new KeptContents(query)
+        const add = (entry: Entry): void => {
+          tree.set(entry.path, entry)
+          this.#chargeLoad(view, tree.heldCharacters)
+        }
+        if (!this.#isOpen(view) || !(await this.#search.byIndex(view.pattern, query, add))) return
+        await caughtUp(this.#store, this.#env)
+        found = { seq: 0, tree }
+      }
+      if (isIndexed) await this.#inTurn(view, true, lookUp)
+      if (this.#isOpen(view)) found ??= await this.#sharedScans.read(view)
+      if (found === undefined) return
+      isFilled = await this.#backlog.run(view.fill(found.seq, found.tree, this.#filterOf(view)))
     }
   }
 
@@ -379,9 +414,13 @@ export class Live {
 
   /** Counts the entries that a load has read so far. Throws if its view has ended. */
   #chargeLoad(view: View, characters: number): void {
+    this.#countLoad(view, characters)
+    if (!this.#isOpen(view)) tooLarge(view)
+  }
+
+  #countLoad(view: View, characters: number): void {
     view.loadedCharacters = characters
     this.#charge(view, characters > this.#entries.maxCharacters * SMALL_VIEW)
-    if (!this.#isOpen(view)) tooLarge(view)
   }
 
   /**
@@ -390,8 +429,9 @@ export class Live {
    */
   #charge(view: View, yields = false): void {
     if (this.#isOpen(view)) this.#entries.set(view, view.heldCharacters)
+    this.#idle.charge(view)
     while (this.#entries.isOverfull) {
-      const [unwatched] = this.#lingering.keys()
+      const unwatched = this.#idle.oldest()
       this.#end(
         unwatched ?? (yields && this.#isOpen(view) ? view : this.#entries.largest()),
         'large',
@@ -401,19 +441,18 @@ export class Live {
 
   #linger(view: View): void {
     if (!this.#isOpen(view)) return
-    const alike = [...this.#lingering.keys()].filter(({ isKept }) => isKept === view.isKept)
-    if (alike.length >= MAX_LINGERING) this.#drop(alike[0]!)
     // A filter may depend on more than the entries, so its verdict is not reused for long.
     const isLasting = view.isKept && !this.#rules.hooksReads(view.pattern)
     const cancel = this.#env.setTimer(isLasting ? KEPT_LINGER_MS : LINGER_MS, () =>
       this.#drop(view),
     )
-    this.#lingering.set(view, cancel)
+    // Lists that differ only in a range, such as a date, would pile up, and each write would update them all.
+    this.#idle.add(view, view.isKept ? this.#router.routeOf(view) : '', cancel)
   }
 
   #drop(view: View): void {
-    this.#lingering.get(view)?.()
-    this.#lingering.delete(view)
+    this.#idle.delete(view)
+    this.#sharedScans.leave(view)
     this.#router.delete(view)
     this.#direct.delete(view)
     this.#entries.set(view, 0)
@@ -482,7 +521,7 @@ export class Live {
   }
 
   #reload(view: View): void {
-    if (view.isKept && this.#lingering.has(view)) this.#drop(view)
+    if (view.isKept && this.#idle.has(view)) this.#drop(view)
     else if (view.invalidate()) void this.#load(view)
   }
 

@@ -46,6 +46,12 @@ export class Router {
     this.#routes.set(view, { query, clauses })
   }
 
+  /** Returns a text that is equal for views which are tested against the same entries. */
+  routeOf(view: View): string {
+    const { clauses = [] } = this.#routes.get(view) ?? {}
+    return clauses.map((each) => [nameOf(view.pattern, each), each?.operands.map(String)]).join()
+  }
+
   delete(view: View): void {
     for (const clause of this.#routes.get(view)?.clauses ?? []) {
       const name = nameOf(view.pattern, clause)
@@ -68,7 +74,7 @@ export class Router {
    * Visits the live views whose query matches the entry, some of them repeatedly. Lets the caller pause after each view
    * and each table.
    */
-  *byEntry(entry: Entry, visitor: (view: View) => void): Iterable<void> {
+  *byEntry(entry: Entry, visitor: (view: View) => void): Generator<void, void> {
     const fields = fieldsOf(entry)
     for (const { clause, views } of this.#patterns.matching(entry.path)) {
       const keys = keysFor(clause, fields)

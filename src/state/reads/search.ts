@@ -23,8 +23,10 @@ const MAX_ONE_BY_ONE = 10_000
 /** The longest wait to be notified of writes that other servers made to a shared store. */
 const CATCH_UP_MS = 1000
 
-/** The most globs for which to warn that permissions slow down reads. */
+/** The most globs for which to warn of a missing index, for each cause. */
 const MAX_WARNINGS = 100
+
+type Warn = (glob: string, fields: readonly string[]) => void
 
 /** Runs queries through the read filters: by a secondary index, by the index of creation times, or by a scan. */
 export class Search {
@@ -33,12 +35,13 @@ export class Search {
   readonly #rules: Rules
   readonly #indexes: SecondaryIndexes | undefined
   readonly #maxListed: number
-  readonly #warn: StateOptions['scannedByRight']
-  readonly #warned = new Set<string>()
+  readonly #warnOfPermission: Warn
+  readonly #warnOfKeep: Warn
 
   constructor(options: StateOptions, rules: Rules) {
     const { store, env, indexes, maxWatchedCharacters } = options
-    this.#warn = options.scannedByRight
+    this.#warnOfPermission = oncePerGlob(options.scannedByRight)
+    this.#warnOfKeep = oncePerGlob(options.scannedByKeep)
     this.#store = store
     this.env = env
     this.#rules = rules
@@ -139,11 +142,21 @@ export class Search {
     return this.#rules.reader(glob) === undefined ? this.#indexes : undefined
   }
 
+  /** Warns that no index serves the conditions of a kept list. */
+  warnOfKept(glob: string, query: Query): void {
+    this.#unindexed(glob, query)
+    const clauses = [query.clauses, ...(query.branches ?? [])].flat()
+    this.#warnOfKeep(
+      glob,
+      clauses.map(({ field }) => field),
+    )
+  }
+
   #unindexed(glob: string, { options: { anyOf = [] } }: Query): void {
-    const fields = [...new Set(anyOf.flatMap(({ members }) => members))]
-    if (fields.length === 0 || this.#warned.has(glob) || this.#warned.size === MAX_WARNINGS) return
-    this.#warned.add(glob)
-    this.#warn?.(glob, fields)
+    this.#warnOfPermission(
+      glob,
+      anyOf.flatMap(({ members }) => members),
+    )
   }
 
   #indexed(glob: string, hints: Hints | undefined): Source {
@@ -173,6 +186,15 @@ export class Search {
       if (slice.isOver) await slice.next()
     }
     return true
+  }
+}
+
+function oncePerGlob(warn: Warn | undefined): Warn {
+  const warned = new Set<string>()
+  return (glob, fields) => {
+    if (fields.length === 0 || warned.has(glob) || warned.size === MAX_WARNINGS) return
+    warned.add(glob)
+    warn?.(glob, [...new Set(fields)])
   }
 }
 
